@@ -16,6 +16,21 @@ use sqlx::{AssertSqlSafe, MySqlPool};
 /// Rows per claim in [`timed_claim`].
 pub const CLAIM_ROWS: u32 = 200;
 
+/// Rows per INSERT, which limits the undo log of a transaction.
+pub const CHUNK: u32 = 100_000;
+
+/// A set of similar rows to insert.
+#[derive(Clone, Copy, Debug)]
+pub struct Fill {
+    pub table: &'static str,
+    /// Prefix of the event ids.
+    pub prefix: &'static str,
+    pub status: &'static str,
+    pub rows: u32,
+    /// Creation and due time of the first row, in seconds from now. Each further row is due 1 µs later.
+    pub due_seconds: i32,
+}
+
 #[derive(Clone)]
 pub struct Database {
     pub store: mysql::Database,
@@ -65,6 +80,44 @@ impl Database {
 
     pub fn outbox(&self, table: &str) -> anyhow::Result<Outbox> {
         Ok(Outbox::new(self.store.clone(), mapping(table)?, "bench"))
+    }
+
+    /// Inserts the rows and periodically prints the estimated remaining time.
+    pub async fn fill(&self, fill: Fill) -> anyhow::Result<()> {
+        const PRINT_INTERVAL: Duration = Duration::from_secs(10);
+        let Fill { table, prefix, status, rows, due_seconds } = fill;
+        let (started, mut last_printed) = (Instant::now(), Instant::now());
+        for first in (0..rows).step_by(CHUNK as usize) {
+            let count = CHUNK.min(rows - first);
+            self.sql(format!(
+                "INSERT INTO {table} (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
+                 WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
+                 SELECT CONCAT('{prefix}-', LPAD(number, 9, '0')), number, 'OrderPaid',
+                        JSON_OBJECT('orderId', number, 'userId', 7, 'amount', 100), '{status}',
+                        NOW(6) + INTERVAL {due_seconds} SECOND + INTERVAL number MICROSECOND,
+                        NOW(6) + INTERVAL {due_seconds} SECOND
+                 FROM (SELECT {first} + a.n + 10 * b.n + 100 * c.n + 1000 * d.n + 10000 * e.n AS number
+                       FROM ten a, ten b, ten c, ten d, ten e) AS numbers
+                 WHERE number < {first} + {count}
+                 ORDER BY number"
+            ))
+            .await?;
+            let filled = first + count;
+            if last_printed.elapsed() >= PRINT_INTERVAL && filled < rows {
+                let left = started.elapsed().mul_f64(f64::from(rows - filled) / f64::from(filled));
+                eprintln!(
+                    "bench: {filled} of {rows} {status} rows in {table}, about {} s left",
+                    left.as_secs()
+                );
+                last_printed = Instant::now();
+            }
+        }
+        Ok(())
+    }
+
+    /// Refreshes the table statistics, so that results do not depend on when the server last did.
+    pub async fn analyze(&self, table: &str) -> anyhow::Result<()> {
+        self.sql(format!("ANALYZE TABLE {table}")).await
     }
 
     /// Returns true if no row of the outbox table is NEW or SENDING.

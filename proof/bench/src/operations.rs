@@ -13,11 +13,11 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::process::Child;
 use tokio::time::{Instant, sleep};
 
-use crate::database::Database;
+use crate::database::{CHUNK, Database, Fill};
 use crate::queue::Queue;
-use crate::relay_process::{Task, program};
+use crate::relay_process::{Task, peak_mib, program};
 use crate::runner::{Report, interruptible};
-use crate::scale::scratch::{CHUNK, Fill, SENT, Scratch};
+use crate::scale::scratch::{SENT, Scratch};
 use crate::{median, median_ratio, rounded};
 
 /// Name of the exchange, the queue, the consumer and the marker table.
@@ -77,21 +77,21 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Repor
     };
     let scratch = Scratch::create(config).await?;
     bench.remove().await?;
-    let measured = interruptible(bench.measure(&scratch, arguments)).await;
+    let measured = interruptible(bench.measure(arguments)).await;
     scratch.remove().await?;
     bench.remove().await?;
     measured.map(|()| bench.report)
 }
 
 impl Bench<'_> {
-    async fn measure(&mut self, scratch: &Scratch, arguments: &Arguments) -> anyhow::Result<()> {
-        self.fill(scratch, arguments).await?;
+    async fn measure(&mut self, arguments: &Arguments) -> anyhow::Result<()> {
+        self.fill(arguments).await?;
         self.pages().await?;
         self.reconcile(arguments.sent).await?;
         self.drain().await
     }
 
-    async fn fill(&self, scratch: &Scratch, arguments: &Arguments) -> anyhow::Result<()> {
+    async fn fill(&self, arguments: &Arguments) -> anyhow::Result<()> {
         let (migration, _folder) = self.start("migrate", &[])?;
         ensure!(
             migration.wait_with_output().await?.status.success(),
@@ -101,7 +101,7 @@ impl Bench<'_> {
         for (prefix, status, rows) in
             [("dead", "DEAD", 10_000), ("sent", "SENT", arguments.sent), ("waits", "NEW", arguments.backlog)]
         {
-            scratch.fill(Fill { table: SENT, prefix, status, rows, due_seconds: -3600 }).await?;
+            self.database.fill(Fill { table: SENT, prefix, status, rows, due_seconds: -3600 }).await?;
         }
         eprintln!("bench: writing deduplication records");
         for first in (0..arguments.sent).step_by(CHUNK as usize) {
@@ -113,7 +113,7 @@ impl Bench<'_> {
             );
             self.database.sql(insert).await?;
         }
-        scratch.analyze(&format!("{SENT}, {NAME}")).await
+        self.database.analyze(&format!("{SENT}, {NAME}")).await
     }
 
     async fn remove(&self) -> anyhow::Result<()> {
@@ -141,19 +141,17 @@ impl Bench<'_> {
 
     async fn reconcile(&mut self, sent: u32) -> anyhow::Result<()> {
         let (mut run, _folder) = self.start("reconcile", &["--json", "--rows-per-second", "0"])?;
-        let (begun, status) =
-            (Instant::now(), format!("/proc/{}/status", run.id().context("reconcile exited early")?));
+        let (begun, id) = (Instant::now(), run.id().context("reconcile exited early")?);
         let mut output = run.stdout.take().context("cannot read the output of reconcile")?;
-        let (mut printed, mut peak_kib) = (Vec::new(), f64::NAN);
+        let (mut printed, mut peak) = (Vec::new(), f64::NAN);
         while !matches!(
             tokio::time::timeout(LOOK_EVERY, output.read_buf(&mut printed)).await,
             Ok(Ok(0) | Err(_))
         ) {
-            peak_kib =
-                number(&std::fs::read_to_string(&status).unwrap_or_default(), "VmHWM:").unwrap_or(peak_kib);
+            peak = peak_mib(id).unwrap_or(peak);
         }
         self.record("reconcile_seconds", begun.elapsed().as_secs_f64());
-        self.record("reconcile_peak_mib", peak_kib / 1024.0);
+        self.record("reconcile_peak_mib", peak);
         let check = &serde_json::from_slice::<Value>(&printed)?["checks"][0];
         let is_whole = run.wait().await?.success() && check["left"] == sent && check["right"] == sent;
         ensure!(is_whole, "reconcile did not match every event with its deduplication record: {check}");

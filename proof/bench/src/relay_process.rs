@@ -171,3 +171,10 @@ pub fn numbers(config: &Config) -> String {
     }
     text
 }
+
+/// Returns the peak resident memory of a process in MiB, or `None` if it has exited.
+pub fn peak_mib(id: u32) -> Option<f64> {
+    let status = std::fs::read_to_string(format!("/proc/{id}/status")).ok()?;
+    let kib: f64 = status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()?;
+    Some(kib / 1024.0)
+}

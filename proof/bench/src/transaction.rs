@@ -9,7 +9,6 @@ mod topic_reader;
 use consign_config::Config;
 
 use crate::runner::{Report, interruptible};
-use measure::Figures;
 use scratch::Scratch;
 
 #[derive(Debug, clap::Args)]
@@ -40,27 +39,7 @@ pub struct Arguments {
 
 pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Report> {
     let scratch = Scratch::create(config).await?;
-    let figures = interruptible(measure::transactions(&scratch, arguments)).await;
+    let report = interruptible(measure::transactions(&scratch, arguments)).await;
     scratch.remove().await?;
-    Ok(report(arguments, &figures?))
-}
-
-fn report(arguments: &Arguments, figures: &Figures) -> Report {
-    let Figures { local, producer, findings, .. } = figures;
-    Report::default()
-        .detail("connections", arguments.connections)
-        .figure("transactions", figures.transactions)
-        .figure("concurrency", arguments.concurrency)
-        .rate("local_per_second", &local.per_second)
-        .rate("producer_per_second", &producer.per_second)
-        .ratio("ratio_to_local", &producer.per_second, &local.per_second)
-        .figure("local_p50_ms", local.spans.milliseconds(0.5))
-        .figure("local_p99_ms", local.spans.milliseconds(0.99))
-        .figure("producer_p50_ms", producer.spans.milliseconds(0.5))
-        .figure("producer_p99_ms", producer.spans.milliseconds(0.99))
-        .figure("committed", findings.committed)
-        .figure("delivered", findings.delivered)
-        .figure("lost", findings.lost)
-        .figure("repeats", findings.repeats)
-        .figure("unfounded", findings.unfounded)
+    report
 }

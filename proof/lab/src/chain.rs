@@ -18,29 +18,29 @@ use consign::effects::{Effects, Provider};
 use consign::inbox::{BuildConsumer, HandledConsumer, column};
 use consign::relay::RelayRuntime;
 use consign::reload::Reload;
-use consign::shutdown::{ShutdownTrigger, shutdown};
+use consign::shutdown::{Shutdown, ShutdownTrigger, shutdown};
 use consign::wakeup::Wakeup;
 use consign_core::guard::{Guard, Step};
 use consign_core::inbox::{HandlerError, Inbox};
 use consign_core::lease::PublishLimits;
-use consign_core::ports::{InboxStore, InboxTransaction, OutboxStore, Parking};
+use consign_core::ports::{InboxStore, InboxTransaction};
 use consign_core::relay::RelaySettings;
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
-use consign_store::{mysql, sqlite};
+use consign_store::{Outbox, sqlite};
 use futures_util::future::BoxFuture;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::database::Database;
 use super::life::{Life, Paid};
 use super::mailbox::Mailbox;
 use super::place::{Broker, INVISIBLE, Messages};
 use super::record::{Actor, What};
 
+use futures_util::FutureExt;
 use watched::Hands;
-pub use watched::{Deaths, Watched};
+pub use watched::{Deaths, Watched, order_of};
 
 /// How long the pipeline must stay idle before we assume that no delivery is in transit.
 const QUIET: Duration = Duration::from_millis(600);
@@ -160,40 +160,17 @@ pub async fn run_beside(
     consumers: Vec<Consuming>,
     script: impl Future<Output = anyhow::Result<()>>,
 ) -> anyhow::Result<()> {
-    match life.database.clone() {
-        Database::Sqlite(store, _) => {
-            let outbox = sqlite::Outbox::new(store.clone(), OutboxMapping::default(), "lab");
-            let inbox = sqlite::Inbox::new(store, MarkerMapping::default());
-            Box::pin(drive(life, Arc::new(outbox), &inbox, (&relays, &consumers), script)).await
-        }
-        Database::MySql(store) => {
-            let outbox = mysql::Outbox::new(store.clone(), OutboxMapping::default(), "lab");
-            let inbox = mysql::Inbox::new(store, MarkerMapping::default());
-            Box::pin(drive(life, Arc::new(outbox), &inbox, (&relays, &consumers), script)).await
-        }
-    }
-}
-
-async fn drive<O, S>(
-    life: &Life,
-    outbox: Arc<O>,
-    inbox: &S,
-    (relays, consumers): (&[Relaying], &[Consuming]),
-    script: impl Future<Output = anyhow::Result<()>>,
-) -> anyhow::Result<()>
-where
-    O: OutboxStore + 'static,
-    S: InboxStore + Parking + Clone + 'static,
-{
+    let outbox = Arc::new(Outbox::new(life.database.store(), OutboxMapping::default(), "lab"));
+    let inbox = consign_store::Inbox::new(life.database.store(), MarkerMapping::default());
     let IdleTiming { longest, redelivery_time, look_every } = IdleTiming::of(life);
     let started = Instant::now();
     let mailbox = life.mailbox().await?;
     let mut running = Running::default();
-    for relay in relays {
+    for relay in &relays {
         running.start_relay(life, &outbox, relay).await?;
     }
-    for consumer in consumers {
-        running.start_consumer(life, inbox, consumer).await?;
+    for consumer in &consumers {
+        running.start_consumer(life, &inbox, consumer).await?;
     }
     script.await?;
     let idle_check = IdleCheck {
@@ -248,10 +225,10 @@ struct Running {
 }
 
 impl Running {
-    async fn start_relay<O: OutboxStore + 'static>(
+    async fn start_relay(
         &mut self,
         life: &Life,
-        outbox: &Arc<O>,
+        outbox: &Arc<Outbox>,
         relay: &Relaying,
     ) -> anyhow::Result<()> {
         let clock = ProcessClock::start();
@@ -261,14 +238,8 @@ impl Running {
         let mut routes = vec![("*", name, destination)];
         if let Some(provider) = relay.provider.clone() {
             let table = sqlite::Outbox::new(life.database.file()?, OutboxMapping::default(), "lab");
-            routes.insert(
-                0,
-                (
-                    CHARGE,
-                    DestinationName::new("provider"),
-                    AnyDestination::Http(Effects::new(provider, &table, clock)),
-                ),
-            );
+            let http = AnyDestination::Http(Effects::new(provider, &table, clock));
+            routes.insert(0, (CHARGE, DestinationName::new("provider"), http));
         }
         let key = Template::parse(life.place.route()).expect("the route key is a valid template");
         let (mut rules, mut destinations) = (Vec::new(), BTreeMap::new());
@@ -291,18 +262,16 @@ impl Running {
             wakeup: Wakeup::default(),
             reload: Reload::default(),
         };
-        let (trigger, asked) = shutdown();
-        self.triggers.push(trigger);
-        self.tasks.push(tokio::spawn(async move {
-            runtime.run(asked).await;
-        }));
+        self.spawn(|asked| runtime.run(asked));
         Ok(())
     }
 
-    async fn start_consumer<S>(&mut self, life: &Life, inbox: &S, consuming: &Consuming) -> anyhow::Result<()>
-    where
-        S: InboxStore + Parking + Clone + 'static,
-    {
+    async fn start_consumer(
+        &mut self,
+        life: &Life,
+        inbox: &consign_store::Inbox,
+        consuming: &Consuming,
+    ) -> anyhow::Result<()> {
         let source = life.place.source(consuming.prefetch).await?;
         let inbox = Inbox::new(inbox.clone());
         let consumer = consumer(life, &inbox, consuming);
@@ -328,12 +297,14 @@ impl Running {
         };
         let hands = self.hands.clone();
         let source = Watched { inner: source, life: life.clone(), actor, deaths, hands };
+        self.spawn(|asked| runtime.run(source, asked));
+        Ok(())
+    }
+
+    fn spawn<F: Future + Send + 'static>(&mut self, run: impl FnOnce(Shutdown) -> F) {
         let (trigger, asked) = shutdown();
         self.triggers.push(trigger);
-        self.tasks.push(tokio::spawn(async move {
-            runtime.run(source, asked).await;
-        }));
-        Ok(())
+        self.tasks.push(tokio::spawn(run(asked).map(drop)));
     }
 
     fn check(&self) -> anyhow::Result<()> {

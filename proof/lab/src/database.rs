@@ -79,6 +79,14 @@ impl Database {
         }
     }
 
+    /// Returns consign's connections, whichever the dialect.
+    pub fn store(&self) -> consign_store::Database {
+        match self {
+            Self::Sqlite(store, _) => store.clone().into(),
+            Self::MySql(store) => store.clone().into(),
+        }
+    }
+
     /// Returns consign's SQLite connections, or an error if the store is MySQL.
     pub fn file(&self) -> anyhow::Result<sqlite::Database> {
         let Self::Sqlite(file, _) = self else { anyhow::bail!("the HTTP scenarios run only on SQLite") };

@@ -125,9 +125,7 @@ pub fn message_id(life: &Life, order: i64) -> String {
 }
 
 pub async fn commit_order(life: &Life, order: i64) -> anyhow::Result<()> {
-    let mut tx = life.database.begin().await?;
-    insert_order(&mut tx, Paid::order(order)).await?;
-    tx.commit().await?;
+    open_order(life, order).await?.commit().await?;
     life.tell(Actor::Shop, What::OrderCommitted, order);
     Ok(())
 }

@@ -84,10 +84,11 @@ fn story(page: &mut String, compared: &Compared, language: Language) {
     let (story, words, id) = (language.story(compared.id), language.words(), escaped(compared.id.name()));
     let _ = writeln!(page, "<h2 id=\"{id}\">{} <code>{id}</code></h2>", escaped(story.title));
     let _ = writeln!(page, "<p>{}</p>", escaped(story.window));
-    for (who, text) in
-        [(words.naive, story.naive), (words.consign, story.consign), (words.backend, story.backends)]
+    let backends = language.backends(compared.id);
+    for (label, text) in
+        [(words.naive, story.naive), (words.consign, story.consign), (words.backend, backends)]
     {
-        let _ = writeln!(page, "<p><strong>{}:</strong> {}</p>", escaped(who), escaped(text));
+        let _ = writeln!(page, "<p><strong>{}:</strong> {}</p>", escaped(label), escaped(text));
     }
 }
 

@@ -201,14 +201,10 @@ impl Mailbox {
             if !nothing_there && let Some(letter) = self.receive().await? {
                 return Ok(Some(letter));
             }
-            let quiet = match self.left().await? {
-                // The remaining messages are leased to a consumer that may have crashed.
-                1.. => None,
-                0 => Some(*empty_since.get_or_insert_with(Instant::now)),
-            };
-            empty_since = quiet;
+            // Remaining messages are leased to a consumer that may have crashed.
+            empty_since = (self.left().await? == 0).then(|| empty_since.unwrap_or_else(Instant::now));
             let quiet_time = if matches!(self.kind, Kind::File(_)) { Duration::ZERO } else { QUIET };
-            if quiet.is_some_and(|since| since.elapsed() >= quiet_time) {
+            if empty_since.is_some_and(|since| since.elapsed() >= quiet_time) {
                 return Ok(None);
             }
             tokio::time::sleep(self.look_every()).await;

@@ -32,72 +32,96 @@ impl Actor {
     ];
 }
 
-/// The action of a step. `text::en::what` describes each variant.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum What {
-    Started,
-    Died,
-    OrderCommitted,
-    EventCommitted,
-    NotYetCommitted,
-    SentBlindly,
-    Confirmed,
-    ConfirmedUnroutable,
-    TopicMissing,
-    Unroutable,
-    Unknown,
-    Refused,
-    TimedOut,
-    Selected,
-    Claimed,
-    MarkedSent,
-    MarkedNew,
-    Fenced,
-    Paused,
-    Resumed,
-    Delivered,
-    NoMarkerSeen,
-    MarkerStored,
-    EffectCommitted,
-    EffectOpen,
-    TakenForRepeat,
-    ConflictRecorded,
-    Stale,
-    Acknowledged,
-    Requeued,
-    Failed,
-    PutAside,
-    StillBlocked,
-    LineDead,
-    LineRestored,
-    LineCut,
-    QueueBound,
-    TopicMade,
-    MarkersPurged,
-    PurgeRefused,
-    Replayed,
-    MemoryLost,
-    HalfSent,
-    EndSent,
-    Asked,
-    AnsweredCommit,
-    AnsweredRollback,
-    LeftOpen,
-    DatabaseAway,
-    DatabaseBack,
-    StillAtWork,
-    KeyFenced,
-    LocalRolledBack,
-    GivenUp,
-    NoQuestion,
-    Found,
-    Charged,
-    Declined,
-    NothingFound,
-    Withheld,
-    LeftToPeople,
-    KeyForgotten,
-    RequestRefused,
+/// The colour of a step in the timeline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tone {
+    Good,
+    Bad,
+    Plain,
+}
+
+macro_rules! actions {
+    ($($variant:ident: $tone:ident,)*) => {
+        /// The action of a step. `text::en::what` describes each variant.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        pub enum What {
+            $($variant,)*
+        }
+
+        impl What {
+            pub const fn tone(self) -> Tone {
+                match self {
+                    $(Self::$variant => Tone::$tone,)*
+                }
+            }
+        }
+    };
+}
+
+actions! {
+    Started: Plain,
+    Died: Bad,
+    OrderCommitted: Good,
+    EventCommitted: Good,
+    NotYetCommitted: Bad,
+    SentBlindly: Bad,
+    Confirmed: Good,
+    ConfirmedUnroutable: Bad,
+    TopicMissing: Bad,
+    Unroutable: Plain,
+    Unknown: Plain,
+    Refused: Plain,
+    TimedOut: Bad,
+    Selected: Plain,
+    Claimed: Plain,
+    MarkedSent: Plain,
+    MarkedNew: Plain,
+    Fenced: Good,
+    Paused: Bad,
+    Resumed: Plain,
+    Delivered: Plain,
+    NoMarkerSeen: Plain,
+    MarkerStored: Plain,
+    EffectCommitted: Good,
+    EffectOpen: Plain,
+    TakenForRepeat: Plain,
+    ConflictRecorded: Good,
+    Stale: Plain,
+    Acknowledged: Plain,
+    Requeued: Plain,
+    Failed: Bad,
+    PutAside: Good,
+    StillBlocked: Bad,
+    LineDead: Bad,
+    LineRestored: Plain,
+    LineCut: Bad,
+    QueueBound: Plain,
+    TopicMade: Plain,
+    MarkersPurged: Plain,
+    PurgeRefused: Good,
+    Replayed: Plain,
+    MemoryLost: Bad,
+    HalfSent: Plain,
+    EndSent: Plain,
+    Asked: Plain,
+    AnsweredCommit: Plain,
+    AnsweredRollback: Plain,
+    LeftOpen: Plain,
+    DatabaseAway: Bad,
+    DatabaseBack: Plain,
+    StillAtWork: Bad,
+    KeyFenced: Good,
+    LocalRolledBack: Plain,
+    GivenUp: Bad,
+    NoQuestion: Bad,
+    Found: Good,
+    Charged: Good,
+    Declined: Plain,
+    NothingFound: Bad,
+    Withheld: Plain,
+    LeftToPeople: Good,
+    KeyForgotten: Bad,
+    RequestRefused: Good,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

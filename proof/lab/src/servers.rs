@@ -5,7 +5,6 @@ use std::path::Path;
 use consign_config::{
     Config, ConnectionUrl, Database, DestinationConfig, Environment, parts, writes_password,
 };
-use consign_core::route::DestinationName;
 use consign_rocketmq::Options;
 
 use super::place::{Address, Backend, Cluster};
@@ -112,13 +111,11 @@ impl Servers {
             ));
         };
         let mysql = Address::plain(url.expose());
-        let broker = |(_, destination): (&DestinationName, &DestinationConfig)| match destination {
+        let broker = |destination: &DestinationConfig| match destination {
             DestinationConfig::RabbitMq(broker) => Some(broker.clone()),
-            DestinationConfig::RocketMq(_) | DestinationConfig::Embedded(_) | DestinationConfig::Http(_) => {
-                None
-            }
+            _ => None,
         };
-        let rabbitmq = config.destinations.iter().find_map(broker).map(|broker| Address {
+        let rabbitmq = config.destinations.values().find_map(broker).map(|broker| Address {
             url: broker.url.expose(),
             ca: broker.tls.ca.clone(),
             client: broker.tls.client_cert.clone().zip(broker.tls.client_key.clone()),
@@ -128,14 +125,11 @@ impl Servers {
             ca: filter.tls_ca_file.clone(),
             client: None,
         });
-        let cluster = |(_, destination): (&DestinationName, &DestinationConfig)| match destination {
+        let cluster = |destination: &DestinationConfig| match destination {
             DestinationConfig::RocketMq(cluster) if !cluster.name_servers.is_empty() => Some(cluster.clone()),
-            DestinationConfig::RocketMq(_)
-            | DestinationConfig::RabbitMq(_)
-            | DestinationConfig::Embedded(_)
-            | DestinationConfig::Http(_) => None,
+            _ => None,
         };
-        let rocketmq = config.destinations.iter().find_map(cluster).map(|cluster| {
+        let rocketmq = config.destinations.values().find_map(cluster).map(|cluster| {
             let name_servers: Vec<String> = cluster.name_servers.iter().map(ToString::to_string).collect();
             anyhow::Ok(Cluster::new(parts::rocketmq::connect_options(&cluster)?, name_servers.join(";")))
         });

@@ -20,12 +20,8 @@ pub async fn take_orders(life: &Life, orders: impl IntoIterator<Item = i64>) -> 
 pub async fn open_order(life: &Life, paid: Paid) -> anyhow::Result<Transaction> {
     let mut tx = life.database.begin().await?;
     insert_order(&mut tx, paid).await?;
-    append(life, &mut tx, paid).await?;
+    append_event(life, &mut tx, NewEvent::new("OrderPaid", paid.order_id, paid.body())).await?;
     Ok(tx)
-}
-
-pub async fn append(life: &Life, tx: &mut Transaction, paid: Paid) -> anyhow::Result<()> {
-    append_event(life, tx, NewEvent::new("OrderPaid", paid.order_id, paid.body())).await
 }
 
 pub async fn append_event(life: &Life, tx: &mut Transaction, event: NewEvent) -> anyhow::Result<()> {

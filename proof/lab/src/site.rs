@@ -112,6 +112,12 @@ impl Site {
         })
     }
 
+    async fn execute(&self, sql: String) -> anyhow::Result<()> {
+        let mut connection = self.mysql().await?;
+        sqlx::raw_sql(AssertSqlSafe(sql)).execute(&mut connection).await?;
+        Ok(connection.close().await?)
+    }
+
     pub async fn create(&self, backend: Backend, id: Window) -> anyhow::Result<Place> {
         let (bindings, messages) = (id.bindings(), id.messages());
         let number = self.places.fetch_add(1, Ordering::Relaxed);
@@ -130,14 +136,9 @@ impl Site {
         };
         if let Store::Server(_) = &place.store {
             self.remaining.lock().unwrap_or_else(PoisonError::into_inner).push(place.clone());
-            let mut connection = self.mysql().await?;
-            sqlx::raw_sql(AssertSqlSafe(format!("CREATE DATABASE {}", place.name)))
-                .execute(&mut connection)
-                .await
-                .context(
-                    "cannot create a temporary database: the MySQL user needs the CREATE and DROP privileges",
-                )?;
-            connection.close().await?;
+            let denied =
+                "cannot create a temporary database: the MySQL user needs the CREATE and DROP privileges";
+            self.execute(format!("CREATE DATABASE {}", place.name)).await.context(denied)?;
         }
         self.create_tables_and_queue(&place, bindings).await?;
         Ok(place)
@@ -214,11 +215,7 @@ impl Site {
 
     pub async fn remove(&self, place: &Place) -> anyhow::Result<()> {
         if let Store::Server(_) = &place.store {
-            let mut connection = self.mysql().await?;
-            sqlx::raw_sql(AssertSqlSafe(format!("DROP DATABASE IF EXISTS {}", place.name)))
-                .execute(&mut connection)
-                .await?;
-            connection.close().await?;
+            self.execute(format!("DROP DATABASE IF EXISTS {}", place.name)).await?;
         }
         if let Broker::RabbitMq(_) = &place.broker {
             let connection = Connection::open(&place.rabbitmq()?).await?;

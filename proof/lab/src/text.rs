@@ -23,8 +23,6 @@ pub struct Story {
     pub window: &'static str,
     pub naive: &'static str,
     pub consign: &'static str,
-    /// The backends on which the scenario runs, and how the failure is injected there.
-    pub backends: &'static str,
 }
 
 /// The labels and general texts of the report.
@@ -67,6 +65,14 @@ impl Language {
         match self {
             Self::En => en::story(id),
             Self::Zh => zh::story(id),
+        }
+    }
+
+    /// Describes where a scenario runs, and how its failure is injected there.
+    pub const fn backends(self, id: Window) -> &'static str {
+        match self {
+            Self::En => en::backends(id),
+            Self::Zh => zh::backends(id),
         }
     }
 

@@ -14,8 +14,7 @@ use crate::stage::Scenery;
 /// A running server setup. Call [`Ready::leave`] to stop it.
 pub struct Ready {
     pub scenery: Scenery,
-    /// The servers to restore afterwards.
-    servers: Vec<Arc<Servers>>,
+
     disk: Option<SmallDisk>,
 }
 
@@ -54,17 +53,15 @@ impl Ready {
                 (Scenery { store, broker, nodes, disk }, Some(small))
             }
         };
-        let mut servers = vec![Arc::clone(&scenery.store)];
-        if !Arc::ptr_eq(&scenery.store, &scenery.broker) {
-            servers.push(Arc::clone(&scenery.broker));
-        }
-        Ok(Ok(Self { scenery, servers, disk }))
+
+        Ok(Ok(Self { scenery, disk }))
     }
 
     /// Stops the servers that `prepare` started.
     pub async fn leave(self) -> Result<()> {
-        for servers in &self.servers {
-            servers.put_back().await?;
+        self.scenery.store.put_back().await?;
+        if !Arc::ptr_eq(&self.scenery.store, &self.scenery.broker) {
+            self.scenery.broker.put_back().await?;
         }
         drop(self.disk);
         Ok(())

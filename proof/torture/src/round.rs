@@ -66,9 +66,8 @@ pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Repor
         plan.mode,
         plan.faults.len()
     );
-    let inject_faults = inject_faults(&mut stage, plan).await;
-    let (faults, recovery_seconds) = match inject_faults {
-        Ok(done) => done,
+    let (faults, recovery_seconds) = match inject_faults(&mut stage, plan).await {
+        Ok(injected) => injected,
         Err(error) => return Err(abandon(stage, error)),
     };
     let kills = stage.fleet.kills() + stage.server_kills;

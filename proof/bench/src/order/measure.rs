@@ -32,12 +32,8 @@ const DEADLINE: Duration = Duration::from_mins(10);
 pub struct Figures {
     /// Events appended in all rounds of ordered mode.
     pub events: u64,
-    /// Events that overtook an earlier event of their aggregate.
-    pub violations: u64,
-    /// Events that were never delivered.
-    pub lost: u64,
-    /// Duplicate deliveries.
-    pub repeats: u64,
+    /// The audits of all ordered rounds, added up.
+    pub seen: Audit,
     pub relay_kills: u32,
     /// For each aggregate of a killed relay, the milliseconds from just before the kill until another relay
     /// marked one of its events SENT.
@@ -88,9 +84,9 @@ pub async fn order(config: &Config, scratch: &Scratch, arguments: &Arguments) ->
 impl Figures {
     fn count(&mut self, events: u32, audit: &Audit) {
         self.events += u64::from(events);
-        self.violations += audit.violations;
-        self.repeats += audit.repeats;
-        self.lost += u64::from(events).saturating_sub(audit.events);
+        self.seen.violations += audit.violations;
+        self.seen.repeats += audit.repeats;
+        self.seen.events += audit.events.min(u64::from(events));
     }
 }
 

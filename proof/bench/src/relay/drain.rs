@@ -10,7 +10,7 @@ use sqlx::Row;
 
 use super::measure::draining;
 use super::scratch::{OUTBOX, Scratch};
-use crate::relay_process::{RelayProcess, numbers, on_store};
+use crate::relay_process::{RelayProcess, numbers, on_store, peak_mib};
 use crate::{median, rounded};
 
 /// The name in the report, and the values of `mode` and `on_sent`.
@@ -56,7 +56,7 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
     for relay in &relays {
         let process = Path::new("/proc").join(relay.id()?.to_string());
         let ((_, micros), peak) = cpu(&process)
-            .zip(peak_mib(&process))
+            .zip(peak_mib(relay.id()?))
             .context("cannot read the relay's CPU time and memory from /proc")?;
         *per_event.entry("relay_cpu_us").or_default() += micros;
         peak_rss_mib = peak.max(peak_rss_mib);
@@ -128,10 +128,4 @@ fn cpu(process: &Path) -> Option<(String, f64)> {
     let (program, fields) = stat.split_once('(')?.1.rsplit_once(") ")?;
     let ticks: Option<f64> = fields.split(' ').skip(11).take(2).map(|ticks| ticks.parse::<f64>().ok()).sum();
     Some((program.into(), ticks? * MICROS_PER_TICK))
-}
-
-fn peak_mib(process: &Path) -> Option<f64> {
-    let status = std::fs::read_to_string(process.join("status")).ok()?;
-    let kib: f64 = status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()?;
-    Some(kib / 1024.0)
 }

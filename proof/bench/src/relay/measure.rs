@@ -13,12 +13,12 @@ use consign::reload::Reload;
 use consign::shutdown::shutdown;
 use consign::wakeup::Wakeup;
 use consign_config::Config;
-use consign_core::lease::{Claim, ClaimRequest, Pending, Publish};
+use consign_core::lease::{ClaimRequest, Publish};
 use consign_core::outcome::{Outcome, Proof};
 use consign_core::ports::{Destination, Lane, OutboxStore, Readiness};
 use consign_core::relay::RelaySettings;
 use consign_core::route::{DestinationName, Route, RouteTable, Rule, Template};
-use consign_core::settle::{SettleBatch, Settled};
+use consign_core::settle::{SettleBatch, Settled, Settlement};
 use consign_core::time::Draw;
 use consign_store::mysql::Outbox;
 use consign_store::retention::AttemptLog;
@@ -26,7 +26,7 @@ use consign_store::retention::AttemptLog;
 use super::broker::NAME;
 use super::drain::{Drain, MODES, drain};
 use super::scratch::{Backlog, FRESH, HISTORY, OUTBOX, Scratch};
-use crate::database::{CLAIM_ROWS, timed_claim};
+use crate::database::{CLAIM_ROWS, Fill, timed_claim};
 use crate::queue::wait_until_ready;
 
 pub const ROUNDS: u32 = 5;
@@ -112,13 +112,8 @@ impl Destination for NullDestination {
 }
 
 fn routes() -> anyhow::Result<RouteTable> {
-    let destination = DestinationName::new(NAME);
-    let rule = Rule {
-        event_type: "*".into(),
-        destination: destination.clone(),
-        key: Template::parse("{event_type}")?,
-        retry: None,
-    };
+    let (destination, key) = (DestinationName::new(NAME), Template::parse("{event_type}")?);
+    let rule = Rule { event_type: "*".into(), destination: destination.clone(), key, retry: None };
     Ok(RouteTable::new(vec![rule], vec![destination]))
 }
 
@@ -145,11 +140,7 @@ async fn store_limit(config: &Config, scratch: &Scratch) -> anyhow::Result<f64> 
             settlements.push(pending.confirmed(Proof::Appended { partition: 0, offset: 0 }));
             rows += 1;
         }
-        let settled = store.settle(&SettleBatch { settlements, repeat: false }).await?;
-        ensure!(
-            settled.iter().all(|one| *one == Settled::Applied),
-            "cannot mark a row SENT: its lease was lost"
-        );
+        settle(&store, settlements).await?;
     }
 }
 
@@ -215,42 +206,39 @@ async fn one_by_one(scratch: &Scratch) -> anyhow::Result<f64> {
     let limits = RelaySettings::default();
     let started = Instant::now();
     let mut rows = 0_u32;
-    while let Some(claim) = claim_one(&store, &clock).await? {
+    let one_row =
+        || ClaimRequest::new(1, usize::MAX, Duration::from_secs(30), SystemDraw.bits(), clock.now());
+    while let Some(claim) = store.claim(one_row()).await?.claims.pop() {
         let key = scratch.broker.key(&claim.event().event_type);
         let route = Route { destination: DestinationName::new(NAME), key };
         let Ok((publish, pending)) = claim.start(clock.now(), limits.publish, route) else {
             bail!("the lease expired before the row was published")
         };
         let outcome = destination.publish(Lane::Window, publish).await;
-        settle_one(&store, pending, outcome).await?;
+        let Outcome::Confirmed(proof) = outcome else {
+            bail!("the broker did not confirm a message: {outcome:?}")
+        };
+        settle(&store, vec![pending.confirmed(proof)]).await?;
         rows += 1;
     }
     Ok(f64::from(rows) / started.elapsed().as_secs_f64())
 }
 
-async fn claim_one(store: &Outbox, clock: &ProcessClock) -> anyhow::Result<Option<Claim>> {
-    let lease = Duration::from_secs(30);
-    let request = ClaimRequest::new(1, usize::MAX, lease, SystemDraw.bits(), clock.now());
-    Ok(store.claim(request).await?.claims.pop())
-}
-
-async fn settle_one(store: &Outbox, pending: Pending, outcome: Outcome) -> anyhow::Result<()> {
-    let Outcome::Confirmed(proof) = outcome else {
-        bail!("the broker did not confirm a message: {outcome:?}")
-    };
-    let batch = SettleBatch { settlements: vec![pending.confirmed(proof)], repeat: false };
-    let settled = store.settle(&batch).await?;
-    ensure!(settled == [Settled::Applied], "cannot mark a row SENT: {settled:?}");
+async fn settle(store: &Outbox, settlements: Vec<Settlement>) -> anyhow::Result<()> {
+    let settled = store.settle(&SettleBatch { settlements, repeat: false }).await?;
+    ensure!(settled.iter().all(|row| *row == Settled::Applied), "cannot mark a row SENT: its lease was lost");
     Ok(())
 }
 
 /// Alternates claims between both tables, so that background load affects them equally.
 async fn claim_ratio(scratch: &Scratch, sent_rows: u32) -> anyhow::Result<f64> {
     const CLAIMS: u32 = 30;
-    scratch.fill_sent(sent_rows).await?;
+    let history =
+        Fill { table: HISTORY, prefix: "sent", status: "SENT", rows: sent_rows, due_seconds: -3600 };
+    scratch.database.fill(history).await?;
     for table in [HISTORY, FRESH] {
         scratch.fill(table, CLAIMS * CLAIM_ROWS).await?;
-        scratch.database.sql(format!("ANALYZE TABLE {table}")).await?;
+        scratch.database.analyze(table).await?;
     }
     let mut costs = BTreeMap::from([(HISTORY, Vec::new()), (FRESH, Vec::new())]);
     for _ in 0..CLAIMS {

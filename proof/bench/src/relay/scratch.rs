@@ -73,28 +73,6 @@ impl Scratch {
         Ok(Backlog { first: ids.into_iter().next().unwrap_or_else(|| last.clone()), last })
     }
 
-    /// Inserts `rows` SENT rows into [`HISTORY`].
-    pub async fn fill_sent(&self, rows: u32) -> anyhow::Result<()> {
-        const CHUNK: u32 = 50_000;
-        let mut filled = 0;
-        while filled < rows {
-            let count = CHUNK.min(rows - filled);
-            self.database.sql(format!(
-                "INSERT INTO {HISTORY} (event_id, aggregate_id, event_type, payload, status, attempts, available_at, created_at)
-                 WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
-                 SELECT CONCAT('sent-', {filled} + number), number, 'OrderPaid',
-                        '{{\"orderId\":1,\"userId\":7,\"amount\":100}}', 'SENT', 1,
-                        NOW(6) - INTERVAL 1 HOUR, NOW(6) - INTERVAL 1 HOUR
-                 FROM (SELECT a.n + 10 * b.n + 100 * c.n + 1000 * d.n + 10000 * e.n AS number
-                       FROM ten a, ten b, ten c, ten d, ten e) AS numbers
-                 WHERE number < {count}"
-            ))
-            .await?;
-            filled += count;
-        }
-        Ok(())
-    }
-
     /// Returns the status of a row in [`OUTBOX`]. A deleted row counts as SENT.
     pub async fn status(&self, event: &EventId) -> anyhow::Result<String> {
         let sql = "SELECT CAST(status AS CHAR) FROM consign_bench_outbox WHERE event_id = ?";

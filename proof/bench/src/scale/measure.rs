@@ -8,8 +8,8 @@ use consign_store::mysql::Outbox;
 use crate::median;
 
 use super::purge::Purge;
-use super::scratch::{BACKLOG, EMPTY, Fill, LOCKED, SENT, Scratch};
-use crate::database::{CLAIM_ROWS, timed_claim};
+use super::scratch::{BACKLOG, EMPTY, LOCKED, SENT, Scratch};
+use crate::database::{CLAIM_ROWS, Fill, timed_claim};
 use crate::rounded;
 use crate::runner::Report;
 
@@ -76,10 +76,10 @@ async fn fill(scratch: &Scratch, sent: u32, backlog: u32, locked: u32) -> anyhow
         new(LOCKED, taken),
         new(EMPTY, 3 * taken),
     ] {
-        scratch.fill(fill).await?;
+        scratch.database.fill(fill).await?;
     }
     for table in [EMPTY, SENT, BACKLOG, LOCKED] {
-        scratch.analyze(table).await?;
+        scratch.database.analyze(table).await?;
     }
     Ok(())
 }

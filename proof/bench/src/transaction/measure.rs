@@ -16,6 +16,7 @@ use super::audit::{Audit, Findings};
 use super::scratch::Scratch;
 use super::shop::{Shop, Side};
 use super::topic_reader::TopicReader;
+use crate::runner::Report;
 
 /// Even, so that each side goes first equally often.
 const ROUNDS: u32 = 4;
@@ -26,33 +27,23 @@ const WARM_UP: u32 = 200;
 const QUIET: Duration = Duration::from_secs(90);
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-#[derive(Debug)]
-pub struct Figures {
-    /// Measured transactions per side.
-    pub transactions: u32,
-    /// The side without messages.
-    pub local: Measured,
-    /// The side with transaction messages.
-    pub producer: Measured,
-    pub findings: Findings,
-}
-
-#[derive(Debug)]
-pub struct Measured {
+/// The measurements of one side.
+#[derive(Default)]
+struct Measured {
     /// Transactions per second, per round.
-    pub per_second: Vec<f64>,
-    /// Duration of each transaction, including the half message and the wait for a connection.
-    pub spans: Spans,
+    per_second: Vec<f64>,
+    /// Microseconds per transaction, including the half message and the wait for a connection.
+    spans: Vec<u64>,
 }
 
-pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::Result<Figures> {
+pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::Result<Report> {
     let mut reader = TopicReader::at_the_end(&scratch.admin, &scratch.topic).await?;
     let shop = Arc::new(Shop::open(scratch, arguments.connections).await?);
     for side in [Side::Local, Side::Producer] {
-        run(&shop, side, 0..WARM_UP, arguments.concurrency).await?;
+        run(&shop, side, 0..WARM_UP, arguments.concurrency, &mut Measured::default()).await?;
     }
     let per_round = arguments.transactions / ROUNDS;
-    let (mut local, mut producer) = (Vec::new(), Vec::new());
+    let (mut local, mut producer) = (Measured::default(), Measured::default());
     for round in 1..=ROUNDS {
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} transactions with and without messages");
         let first = WARM_UP + (round - 1) * per_round;
@@ -60,42 +51,43 @@ pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::R
         // Alternate the order, because the second run benefits from warm caches.
         let sides = [Side::Local, Side::Producer];
         for side in if round % 2 == 1 { sides } else { [sides[1], sides[0]] } {
-            let ran = run(&shop, side, orders.clone(), arguments.concurrency).await?;
-            match side {
-                Side::Local => local.push(ran),
-                Side::Producer => producer.push(ran),
-            }
+            let measured = match side {
+                Side::Local => &mut local,
+                Side::Producer => &mut producer,
+            };
+            run(&shop, side, orders.clone(), arguments.concurrency, measured).await?;
         }
     }
     eprintln!("bench: auditing the topic");
     let findings = audit(scratch, &mut reader).await?;
     Arc::into_inner(shop).context("a transaction is still running")?.close().await?;
-    Ok(Figures {
-        transactions: per_round * ROUNDS,
-        local: Measured::of(local),
-        producer: Measured::of(producer),
-        findings,
-    })
-}
-
-/// The result of one side in one round.
-struct Round {
-    per_second: f64,
-    /// Transaction durations in microseconds.
-    spans: Vec<u64>,
-}
-
-impl Measured {
-    fn of(rounds: Vec<Round>) -> Self {
-        Self {
-            per_second: rounds.iter().map(|round| round.per_second).collect(),
-            spans: Spans::of(rounds.into_iter().flat_map(|round| round.spans)),
-        }
-    }
+    let (local_spans, producer_spans) = (Spans::of(local.spans), Spans::of(producer.spans));
+    Ok(Report::default()
+        .detail("connections", arguments.connections)
+        .figure("transactions", per_round * ROUNDS)
+        .figure("concurrency", arguments.concurrency)
+        .rate("local_per_second", &local.per_second)
+        .rate("producer_per_second", &producer.per_second)
+        .ratio("ratio_to_local", &producer.per_second, &local.per_second)
+        .figure("local_p50_ms", local_spans.milliseconds(0.5))
+        .figure("local_p99_ms", local_spans.milliseconds(0.99))
+        .figure("producer_p50_ms", producer_spans.milliseconds(0.5))
+        .figure("producer_p99_ms", producer_spans.milliseconds(0.99))
+        .figure("committed", findings.committed)
+        .figure("delivered", findings.delivered)
+        .figure("lost", findings.lost)
+        .figure("repeats", findings.repeats)
+        .figure("unfounded", findings.unfounded))
 }
 
 /// Commits the orders with `concurrency` transactions at a time.
-async fn run(shop: &Arc<Shop>, side: Side, orders: Range<u32>, concurrency: u32) -> anyhow::Result<Round> {
+async fn run(
+    shop: &Arc<Shop>,
+    side: Side,
+    orders: Range<u32>,
+    concurrency: u32,
+    into: &mut Measured,
+) -> anyhow::Result<()> {
     let count = orders.len();
     let next = Arc::new(AtomicU32::new(orders.start));
     let started = Instant::now();
@@ -115,13 +107,14 @@ async fn run(shop: &Arc<Shop>, side: Side, orders: Range<u32>, concurrency: u32)
             }
         });
     }
-    let mut spans = Vec::with_capacity(count);
+
     while let Some(worker) = workers.join_next().await {
-        spans.extend(worker.context("a transaction task panicked")??);
+        into.spans.extend(worker.context("a transaction task panicked")??);
     }
     #[expect(clippy::cast_precision_loss, reason = "no bench has 2^52 transactions")]
     let per_second = count as f64 / started.elapsed().as_secs_f64();
-    Ok(Round { per_second, spans })
+    into.per_second.push(per_second);
+    Ok(())
 }
 
 /// Reads the topic until every order has its message or no more messages arrive.

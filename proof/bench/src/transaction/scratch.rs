@@ -109,14 +109,10 @@ async fn topic_of(database: &Database) -> anyhow::Result<String> {
 fn cluster(config: &Config) -> anyhow::Result<(&DestinationName, &RocketMqConfig)> {
     let chosen = config.transaction.as_ref().map(|transaction| &transaction.destination);
     for (name, destination) in &config.destinations {
-        match destination {
-            DestinationConfig::RocketMq(cluster) if chosen.is_none_or(|chosen| chosen == name) => {
-                return Ok((name, cluster));
-            }
-            DestinationConfig::RocketMq(_)
-            | DestinationConfig::RabbitMq(_)
-            | DestinationConfig::Embedded(_)
-            | DestinationConfig::Http(_) => {}
+        if let DestinationConfig::RocketMq(cluster) = destination
+            && chosen.is_none_or(|chosen| chosen == name)
+        {
+            return Ok((name, cluster));
         }
     }
     bail!(

@@ -17,6 +17,7 @@ use crate::life::{Life, Paid};
 use crate::mailbox;
 use crate::place::Broker;
 use crate::record::{Actor, What};
+use consign_core::event::Event;
 
 /// The point at which the first process runs of a side crash.
 #[derive(Clone, Debug, Default)]
@@ -86,16 +87,15 @@ impl<T> Watched<T> {
     }
 }
 
-fn order(publish: &Publish) -> Option<i64> {
-    publish.event.aggregate.id.as_ref().and_then(|id| id.parse().ok())
+pub fn order_of(event: &Event) -> Option<i64> {
+    event.aggregate.id.as_ref().and_then(|id| id.parse().ok())
 }
 
 impl<S: OutboxStore> OutboxStore for Watched<Arc<S>> {
     async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
         let claimed = self.inner.claim(request).await?;
         for claim in &claimed.claims {
-            let order = claim.event().aggregate.id.as_ref().and_then(|id| id.parse().ok());
-            self.life.tell(self.actor, What::Claimed, order);
+            self.life.tell(self.actor, What::Claimed, order_of(claim.event()));
         }
         Ok(claimed)
     }
@@ -103,14 +103,11 @@ impl<S: OutboxStore> OutboxStore for Watched<Arc<S>> {
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         let answers = self.inner.settle(batch).await?;
         for (settlement, answer) in batch.settlements.iter().zip(&answers) {
-            let what = match (answer, settlement.to()) {
-                (Settled::Fenced, _) => What::Fenced,
-                (Settled::Applied | Settled::AlreadyApplied, Transition::Dead { .. }) => What::PutAside,
-                (Settled::Applied | Settled::AlreadyApplied, Transition::Sent(_)) => What::MarkedSent,
-                (
-                    Settled::Applied | Settled::AlreadyApplied,
-                    Transition::Retry { .. } | Transition::Release { .. },
-                ) => What::MarkedNew,
+            let what = match settlement.to() {
+                _ if *answer == Settled::Fenced => What::Fenced,
+                Transition::Dead { .. } => What::PutAside,
+                Transition::Sent(_) => What::MarkedSent,
+                Transition::Retry { .. } | Transition::Release { .. } => What::MarkedNew,
             };
             self.life.tell(self.actor, what, None);
         }
@@ -128,7 +125,7 @@ impl<S: OutboxStore> OutboxStore for Watched<Arc<S>> {
 
 impl<D: Destination> Destination for Watched<D> {
     async fn publish(&self, lane: Lane, publish: Publish) -> Outcome {
-        let order = order(&publish);
+        let order = order_of(&publish.event);
         let outcome = self.inner.publish(lane, publish).await;
         let what = match &outcome {
             Outcome::Confirmed(Proof::Answered(ending)) if ending.answer.status == Some(402) => {

@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use super::escaped;
-use crate::record::{Actor, Moment, What};
+use crate::record::{Actor, Moment, Tone, What};
 use crate::text::Language;
 
 const ROW: usize = 22;
@@ -22,14 +22,6 @@ struct Row {
     actor: Actor,
     what: What,
     orders: Vec<i64>,
-}
-
-/// The colour of a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Tone {
-    Good,
-    Bad,
-    Plain,
 }
 
 pub fn picture(page: &mut String, title: &str, moments: &[Moment], language: Language) {
@@ -82,7 +74,7 @@ pub fn picture(page: &mut String, title: &str, moments: &[Moment], language: Lan
 fn draw(page: &mut String, row: &Row, (x, text_x, y): (usize, usize, usize), language: Language) {
     let seconds = format!("{:.3} s", row.at.as_secs_f64());
     let _ = write!(page, "<text class=\"time\" x=\"0\" y=\"{}\">{seconds}</text>", y + 4);
-    let tone = tone(row.what);
+    let tone = row.what.tone();
     let class = match tone {
         Tone::Good => " good",
         Tone::Bad => " bad",
@@ -140,74 +132,6 @@ fn ranges(numbers: &[i64]) -> String {
         _ => format!("{first}-{last}"),
     });
     written.collect::<Vec<_>>().join(", ")
-}
-
-const fn tone(what: What) -> Tone {
-    match what {
-        What::Died
-        | What::NotYetCommitted
-        | What::SentBlindly
-        | What::ConfirmedUnroutable
-        | What::TopicMissing
-        | What::TimedOut
-        | What::Paused
-        | What::Failed
-        | What::StillBlocked
-        | What::LineDead
-        | What::LineCut
-        | What::GivenUp
-        | What::DatabaseAway
-        | What::StillAtWork
-        | What::NoQuestion
-        | What::MemoryLost
-        | What::NothingFound
-        | What::KeyForgotten => Tone::Bad,
-        What::OrderCommitted
-        | What::EventCommitted
-        | What::Confirmed
-        | What::Fenced
-        | What::EffectCommitted
-        | What::ConflictRecorded
-        | What::PutAside
-        | What::KeyFenced
-        | What::Found
-        | What::PurgeRefused
-        | What::Charged
-        | What::LeftToPeople
-        | What::RequestRefused => Tone::Good,
-        What::Started
-        | What::Unroutable
-        | What::Unknown
-        | What::Refused
-        | What::Selected
-        | What::Claimed
-        | What::MarkedSent
-        | What::MarkedNew
-        | What::Resumed
-        | What::Delivered
-        | What::NoMarkerSeen
-        | What::MarkerStored
-        | What::EffectOpen
-        | What::TakenForRepeat
-        | What::Stale
-        | What::Acknowledged
-        | What::Requeued
-        | What::LineRestored
-        | What::QueueBound
-        | What::TopicMade
-        | What::MarkersPurged
-        | What::HalfSent
-        | What::EndSent
-        | What::Asked
-        | What::AnsweredCommit
-        | What::AnsweredRollback
-        | What::LeftOpen
-        | What::DatabaseBack
-        | What::LocalRolledBack
-        | What::Replayed
-        | What::Declined
-        | What::Withheld => Tone::Plain,
-    }
 }
 
 #[cfg(test)]

@@ -26,6 +26,13 @@ pub async fn add_order(life: &Life, paid: Paid) -> anyhow::Result<()> {
     tx.commit().await
 }
 
+/// Publishes a payment on a new connection and records the confirm.
+pub async fn publish(life: &Life, actor: Actor, id: &str, paid: Paid) -> anyhow::Result<()> {
+    life.mailbox().await?.send(id, &paid.body()).await?;
+    life.tell(actor, What::Confirmed, paid.order_id);
+    Ok(())
+}
+
 /// Returns a hook that crashes the process while the handler processes this order.
 pub fn die_at(life: &Life, order: i64) -> Inside {
     let life = life.clone();

@@ -23,8 +23,7 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {
     if life.first() {
-        let producer = halves::shipped(life).await?;
-        return died_before_final_commit::commit_and_die(life, &producer).await;
+        return died_before_final_commit::commit_and_die(life).await;
     }
     let keys = life.database.rows("SELECT 3, transaction_key FROM consign_transaction").await?;
     ensure!(keys.len() == 1, "expected exactly one row in consign_transaction");

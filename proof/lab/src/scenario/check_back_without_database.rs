@@ -29,8 +29,7 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {
     if life.first() {
-        let producer = halves::shipped(life).await?;
-        return died_before_final_commit::commit_and_die(life, &producer).await;
+        return died_before_final_commit::commit_and_die(life).await;
     }
     let dead_end = DeadEnd::open(&life.place).await?;
     life.tell(Actor::Operator, What::DatabaseAway, None);

@@ -17,16 +17,10 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
 }
 
 async fn send(life: &Life, actor: Actor, together: &Barrier) -> anyhow::Result<()> {
-    let mailbox = life.mailbox().await?;
     let rows = todo::pending(life).await?;
     life.tell(actor, What::Selected, None);
     together.wait().await;
-    for (order, body) in rows {
-        mailbox.send(&format!("message-{order}"), &body).await?;
-        life.tell(actor, What::Confirmed, order);
-        todo::mark(life, actor, order, "SENT").await?;
-    }
-    Ok(())
+    todo::send(life, actor, rows).await
 }
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {

@@ -21,18 +21,21 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
         }
         todo::mark(life, Actor::Relay, order, "SENT").await?;
     }
-    site::bind(&life.place).await?;
-    life.tell(Actor::Operator, What::QueueBound, None);
-    Ok(())
+    bind(life, What::QueueBound).await
 }
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    chain::run_beside(life, vec![Relaying::default()], vec![], async {
+    let script = Box::pin(async {
         shop::take_orders(life, 1..=3).await?;
         life.until("SELECT COUNT(*) > 0 FROM outbox_event WHERE last_error IS NOT NULL").await?;
-        site::bind(&life.place).await?;
-        life.tell(Actor::Operator, What::QueueBound, None);
-        Ok(())
-    })
-    .await
+        bind(life, What::QueueBound).await
+    });
+    chain::run_beside(life, vec![Relaying::default()], vec![], script).await
+}
+
+/// Binds the queue or creates the topic, and records that as `action`.
+pub async fn bind(life: &Life, action: What) -> anyhow::Result<()> {
+    site::bind(&life.place).await?;
+    life.tell(Actor::Operator, action, None);
+    Ok(())
 }

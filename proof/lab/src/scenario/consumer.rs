@@ -58,6 +58,25 @@ impl<'a> Consumer<'a> {
         Ok(())
     }
 
+    /// Empties the queue and stores each marker outside the effect's transaction. `store_marker` returns
+    /// false for a duplicate. The first process run crashes between the marker and the effect of order 3.
+    pub async fn consume_marking_first(
+        &self,
+        mut store_marker: impl AsyncFnMut(&str, Paid) -> anyhow::Result<bool>,
+    ) -> anyhow::Result<()> {
+        while let Some((letter, paid)) = self.next().await? {
+            if store_marker(&letter.id, paid).await? {
+                self.life.tell(self.actor, What::MarkerStored, paid.order_id);
+                self.crash_at(3, paid);
+                self.award(paid).await?;
+            } else {
+                self.life.tell(self.actor, What::TakenForRepeat, paid.order_id);
+            }
+            self.ack(letter, paid).await?;
+        }
+        Ok(())
+    }
+
     pub async fn ack(&self, letter: Letter, paid: Paid) -> anyhow::Result<()> {
         self.mailbox.ack(letter).await?;
         self.life.tell(self.actor, What::Acknowledged, paid.order_id);

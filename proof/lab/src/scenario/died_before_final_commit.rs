@@ -27,16 +27,16 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
 pub async fn consign(life: &Life) -> anyhow::Result<()> {
     if life.first() {
         halves::take_orders(life, 1..=2).await?;
-        let producer = halves::shipped(life).await?;
-        commit_and_die(life, &producer).await?;
+        commit_and_die(life).await?;
     }
     halves::answering(life, halves::all_found(life)).await?;
     halves::consume(life).await
 }
 
 /// Commits the third order's local transaction and crashes before committing its half message.
-pub async fn commit_and_die(life: &Life, producer: &halves::Shipped) -> anyhow::Result<()> {
-    let prepared = halves::begin(life, producer, 3).await?;
+pub async fn commit_and_die(life: &Life) -> anyhow::Result<()> {
+    let producer = halves::shipped(life).await?;
+    let prepared = halves::begin(life, &producer, 3).await?;
     let mut tx = halves::open_order(life, 3).await?;
     let _marked = prepared.mark(&mut tx).await?;
     tx.commit().await?;

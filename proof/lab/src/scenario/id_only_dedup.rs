@@ -2,7 +2,7 @@
 
 use crate::chain::{self, Consuming};
 use crate::life::{AMOUNT, Life, Paid};
-use crate::record::{Actor, What};
+use crate::record::Actor;
 use crate::scenario::backlog;
 use crate::scenario::consumer::Consumer;
 
@@ -27,7 +27,5 @@ async fn fill(life: &Life) -> anyhow::Result<()> {
     let corrected = Paid { amount: AMOUNT + 150, ..Paid::order(2) };
     let sql = "UPDATE purchase_order SET amount = ? WHERE id = ?";
     life.database.execute(sql, &[corrected.amount.into(), corrected.order_id.into()]).await?;
-    life.mailbox().await?.send("message-2-corrected", &corrected.body()).await?;
-    life.tell(Actor::Shop, What::Confirmed, corrected.order_id);
-    Ok(())
+    backlog::publish(life, Actor::Shop, "message-2-corrected", corrected).await
 }

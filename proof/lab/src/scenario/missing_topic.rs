@@ -5,8 +5,9 @@ use crate::life::Life;
 use crate::line::PATIENCE;
 use crate::mailbox::Answer;
 use crate::record::{Actor, What};
+use crate::scenario::confirm_without_mandatory::bind;
 use crate::scenario::todo;
-use crate::{shop, site};
+use crate::shop;
 
 pub async fn naive(life: &Life) -> anyhow::Result<()> {
     todo::take_orders(life, 1..=3).await?;
@@ -19,20 +20,14 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
         // The flaw: any send that returns counts as a success.
         todo::mark(life, Actor::Relay, order, "SENT").await?;
     }
-    make_topic(life).await
+    bind(life, What::TopicMade).await
 }
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    chain::run_beside(life, vec![Relaying::default()], vec![], async {
+    let script = Box::pin(async {
         shop::take_orders(life, 1..=3).await?;
         life.until("SELECT COUNT(*) = 3 FROM outbox_event WHERE last_error IS NOT NULL").await?;
-        make_topic(life).await
-    })
-    .await
-}
-
-async fn make_topic(life: &Life) -> anyhow::Result<()> {
-    site::bind(&life.place).await?;
-    life.tell(Actor::Operator, What::TopicMade, None);
-    Ok(())
+        bind(life, What::TopicMade).await
+    });
+    chain::run_beside(life, vec![Relaying::default()], vec![], script).await
 }

@@ -51,7 +51,6 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
 async fn fill(life: &Life) -> anyhow::Result<()> {
     let poison = Paid { user_id: 8, ..Paid::order(1) };
     backlog::add_order(life, poison).await?;
-    life.mailbox().await?.send("message-1", &poison.body()).await?;
-    life.tell(Actor::Shop, What::Confirmed, 1);
+    backlog::publish(life, Actor::Shop, "message-1", poison).await?;
     backlog::fill(life, 2..=5).await
 }

@@ -12,24 +12,9 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, 1..=5).await?;
     let (consumer, mut memory) =
         (Consumer::open(life, Actor::Consumer).await?, Memory::open(&life.place).await?);
-    consume(life, &consumer, &mut memory).await?;
+    consumer.consume_marking_first(async |_, paid| memory.set_if_absent(&paid.key()).await).await?;
     flush_and_republish(life, &mut memory).await?;
-    consume(life, &consumer, &mut memory).await
-}
-
-async fn consume(life: &Life, consumer: &Consumer<'_>, memory: &mut Memory) -> anyhow::Result<()> {
-    while let Some((letter, paid)) = consumer.next().await? {
-        if !memory.set_if_absent(&paid.key()).await? {
-            life.tell(Actor::Consumer, What::TakenForRepeat, paid.order_id);
-            consumer.ack(letter, paid).await?;
-            continue;
-        }
-        life.tell(Actor::Consumer, What::MarkerStored, paid.order_id);
-        consumer.crash_at(3, paid);
-        consumer.award(paid).await?;
-        consumer.ack(letter, paid).await?;
-    }
-    Ok(())
+    consumer.consume_marking_first(async |_, paid| memory.set_if_absent(&paid.key()).await).await
 }
 
 pub async fn consign(life: &Life) -> anyhow::Result<()> {
@@ -44,7 +29,5 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
 async fn flush_and_republish(life: &Life, memory: &mut Memory) -> anyhow::Result<()> {
     memory.forget().await?;
     life.tell(Actor::Operator, What::MemoryLost, None);
-    life.mailbox().await?.send("message-1", &Paid::order(1).body()).await?;
-    life.tell(Actor::Relay, What::Confirmed, 1);
-    Ok(())
+    backlog::publish(life, Actor::Relay, "message-1", Paid::order(1)).await
 }

@@ -58,7 +58,10 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
         }
     };
     chain::run(life, vec![], vec![consumer(Actor::Consumer), consumer(Actor::OtherConsumer)]).await?;
-    anyhow::ensure!(met.load(Ordering::SeqCst), "the two consumers did not handle the duplicates concurrently");
+    anyhow::ensure!(
+        met.load(Ordering::SeqCst),
+        "the two consumers did not handle the duplicates concurrently"
+    );
     Ok(())
 }
 
@@ -77,7 +80,5 @@ async fn wait_for_both(read: Arc<AtomicU32>, met: Arc<AtomicBool>) {
 /// Commits one order and publishes its message twice.
 async fn fill(life: &Life) -> anyhow::Result<()> {
     backlog::fill(life, [1]).await?;
-    life.mailbox().await?.send("message-1", &Paid::order(1).body()).await?;
-    life.tell(Actor::Shop, What::Confirmed, 1);
-    Ok(())
+    backlog::publish(life, Actor::Shop, "message-1", Paid::order(1)).await
 }

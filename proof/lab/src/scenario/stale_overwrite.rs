@@ -30,12 +30,8 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
 
 /// Publishes version 2 of an order, then version 1.
 async fn fill(life: &Life) -> anyhow::Result<()> {
-    let mailbox = life.mailbox().await?;
     let (first, second) = (Paid::order(1), Paid { version: 2, amount: AMOUNT + 150, ..Paid::order(1) });
     backlog::add_order(life, second).await?;
-    for (id, paid) in [("message-1-second", second), ("message-1-first", first)] {
-        mailbox.send(id, &paid.body()).await?;
-        life.tell(Actor::Relay, What::Confirmed, paid.order_id);
-    }
-    Ok(())
+    backlog::publish(life, Actor::Relay, "message-1-second", second).await?;
+    backlog::publish(life, Actor::Relay, "message-1-first", first).await
 }

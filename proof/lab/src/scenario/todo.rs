@@ -29,3 +29,14 @@ pub async fn mark(life: &Life, actor: Actor, order: i64, status: &str) -> anyhow
     life.tell(actor, if status == "SENT" { What::MarkedSent } else { What::MarkedNew }, order);
     Ok(())
 }
+
+/// Publishes each message and marks its row SENT.
+pub async fn send(life: &Life, actor: Actor, rows: Vec<(i64, String)>) -> anyhow::Result<()> {
+    let mailbox = life.mailbox().await?;
+    for (order, body) in rows {
+        mailbox.send(&format!("message-{order}"), &body).await?;
+        life.tell(actor, What::Confirmed, order);
+        mark(life, actor, order, "SENT").await?;
+    }
+    Ok(())
+}

@@ -1,6 +1,7 @@
 //! The English texts.
 
 use super::{Story, Words};
+use crate::place::Backend;
 use crate::record::{Actor, What};
 use crate::scenario::Window;
 
@@ -107,9 +108,6 @@ pub const fn what(what: What) -> &'static str {
     }
 }
 
-const EFFECTS: &str = "Any database. The lab uses SQLite and a local stub provider.";
-const EVERYWHERE: &str = "Any database and broker: embedded, or MySQL with RabbitMQ or RocketMQ.";
-
 #[expect(clippy::too_many_lines, reason = "a text for each scenario")]
 pub const fn story(id: Window) -> Story {
     match id {
@@ -120,7 +118,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Commits the order, then publishes. Crashes after committing the third order.",
             consign: "Commits the order and its event in one transaction. The next relay to run publishes \
                       the event.",
-            backends: EVERYWHERE,
         },
         Window::SendThenCommit => Story {
             title: "crash after send, before commit",
@@ -128,7 +125,6 @@ pub const fn story(id: Window) -> Story {
                      an order that does not exist.",
             naive: "Publishes inside the open transaction. Crashes before the third commit.",
             consign: "The event is a row in the same transaction, so it is rolled back with the order.",
-            backends: EVERYWHERE,
         },
         Window::ClaimWithoutLease => Story {
             title: "two relays read the same rows",
@@ -137,7 +133,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Each relay selects the NEW rows, publishes them and marks them SENT.",
             consign: "A relay locks rows with SKIP LOCKED (the write lock on SQLite) and leases them, so no \
                       other relay gets them.",
-            backends: EVERYWHERE,
         },
         Window::DurableWithoutConfirms => Story {
             title: "durable queue, no confirms",
@@ -147,8 +142,6 @@ pub const fn story(id: Window) -> Story {
                     fails after the second message.",
             consign: "Marks a row SENT only after the broker confirms that message. Otherwise it publishes \
                       the row again with the same event id.",
-            backends: "RabbitMQ: the connection drops traffic and is then reset. Embedded: another writer \
-                       locks the queue file, and the process crashes with inserts pending.",
         },
         Window::SendStatusIgnored => Story {
             title: "the send status is ignored",
@@ -158,7 +151,6 @@ pub const fn story(id: Window) -> Story {
                     second message.",
             consign: "Marks a row SENT only after SEND_OK for that message. With any other status, or none, \
                       it sends the row again with the same message id.",
-            backends: "RocketMQ: the connection to the proxy drops traffic and is then reset.",
         },
         Window::ConfirmWithoutMandatory => Story {
             title: "confirm without mandatory",
@@ -167,8 +159,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Checks only the publisher confirm.",
             consign: "Publishes with the mandatory flag and never marks a returned message SENT. The rows \
                       wait until the queue is bound.",
-            backends: "RabbitMQ confirms and returns the message. Embedded: the INSERT into the bound queues \
-                       adds no row, and the row count is not checked.",
         },
         Window::MissingTopic => Story {
             title: "the topic does not exist yet",
@@ -177,7 +167,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Logs the error and marks the rows SENT anyway.",
             consign: "Treats a missing topic as unroutable. The rows wait until an operator creates the \
                       topic.",
-            backends: "RocketMQ with autoCreateTopicEnable=false.",
         },
         Window::TimeoutMarkedSent => Story {
             title: "a timeout counts as sent",
@@ -186,8 +175,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Marks the row SENT after a timeout.",
             consign: "Treats a timeout as an unknown outcome and publishes again. Only the broker's \
                       confirmation can mark a row SENT.",
-            backends: "RabbitMQ and RocketMQ: the connection drops the message. Embedded: another writer \
-                       locks the queue file.",
         },
         Window::SettleWithoutToken => Story {
             title: "a paused relay writes late",
@@ -196,7 +183,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Updates rows by id alone. The late NEW overwrites SENT, and the messages are sent again.",
             consign: "Every claim has a random lease token, and every update checks it. The late update \
                       changes no row and is counted as fenced.",
-            backends: EVERYWHERE,
         },
         Window::HalfThenDied => Story {
             title: "crash after the half message",
@@ -205,7 +191,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Tracks failed transactions in memory, and answers commit for all others.",
             consign: "Looks for the transaction's marker. Once the transaction's time limit has passed, it \
                       commits a rollback marker and then answers rollback.",
-            backends: "RocketMQ: a transaction topic.",
         },
         Window::DiedBeforeFinalCommit => Story {
             title: "crash before the final commit",
@@ -214,7 +199,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Tracks commits in memory, loses them in the crash, and answers rollback.",
             consign: "Commits a marker with the order, so any instance that can reach the database answers \
                       commit.",
-            backends: "RocketMQ: a transaction topic.",
         },
         Window::CheckBackWhileOpen => Story {
             title: "check-back during the transaction",
@@ -224,7 +208,6 @@ pub const fn story(id: Window) -> Story {
                     its final commit, and the broker never checks again.",
             consign: "Does not answer while the transaction may be open. It then inserts a rollback marker, \
                       which stops the transaction from committing, and the customer orders again.",
-            backends: "RocketMQ: a transaction topic.",
         },
         Window::CheckBackGivenUp => Story {
             title: "the broker stops checking back",
@@ -233,8 +216,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Could answer correctly from the orders table, but restarts too late.",
             consign: "Verifies that the message of every committed marker is in the topic, and resends any \
                       that is missing.",
-            backends: "RocketMQ: a transaction topic, and a broker that checks back five times, once per \
-                       second.",
         },
         Window::CheckBackWithoutDatabase => Story {
             title: "check-back without the database",
@@ -243,8 +224,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Treats the database error as a missing order and answers rollback.",
             consign: "Does not answer after an error, so the broker checks again. Once the database is back, \
                       the marker gives the answer.",
-            backends: "RocketMQ: a transaction topic. The database address accepts connections but never \
-                       responds.",
         },
         Window::RetryWithNewId => Story {
             title: "a retry with a new message id",
@@ -253,7 +232,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Generates a message id for every publish. The consumer deduplicates by message id.",
             consign: "Every duplicate carries the same event id, and the consumer deduplicates by business \
                       key.",
-            backends: EVERYWHERE,
         },
         Window::AckBeforeCommit => Story {
             title: "acknowledge before the commit",
@@ -261,7 +239,6 @@ pub const fn story(id: Window) -> Story {
                      broker has already deleted the message.",
             naive: "Acknowledges on receipt, as auto-ack does. Crashes at the third message.",
             consign: "Acknowledges only after the commit, so the broker redelivers the message.",
-            backends: EVERYWHERE,
         },
         Window::LostAckWithoutMarker => Story {
             title: "lost ack, no deduplication",
@@ -270,7 +247,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Commits the effect, then acknowledges. Keeps no deduplication record.",
             consign: "Commits a deduplication record with the effect. The redelivery is recognised as a \
                       duplicate and only acknowledged.",
-            backends: EVERYWHERE,
         },
         Window::MarkerOutsideTransaction => Story {
             title: "deduplication outside the transaction",
@@ -279,7 +255,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Inserts the message id under a primary key, then starts a separate transaction for the \
                     effect.",
             consign: "Commits the deduplication record and the effect together, or neither.",
-            backends: EVERYWHERE,
         },
         Window::RedisSetnxAlone => Story {
             title: "Redis SETNX alone",
@@ -289,8 +264,6 @@ pub const fn story(id: Window) -> Story {
                     Redis is flushed and the first message is sent again.",
             consign: "Uses Redis only as a hint, written after the commit. The deduplication record in the \
                       database decides.",
-            backends: "Embedded: a separate SQLite file stands in for Redis. On servers: Redis with MySQL \
-                       and RabbitMQ.",
         },
         Window::SelectThenInsert => Story {
             title: "check first, then write",
@@ -299,7 +272,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Runs a SELECT for the order's entry, and awards the points if there is none.",
             consign: "Inserts a deduplication record under a unique key. The second consumer waits, finds \
                       the key taken, and compares the content.",
-            backends: EVERYWHERE,
         },
         Window::IdOnlyDedup => Story {
             title: "same key, different content",
@@ -308,7 +280,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Stores keys in the effect's transaction, but does not compare content.",
             consign: "Also compares the content. It records a difference as a conflict before it \
                       acknowledges the message.",
-            backends: EVERYWHERE,
         },
         Window::BatchAckOverUnfinished => Story {
             title: "one ack for an unfinished batch",
@@ -316,7 +287,6 @@ pub const fn story(id: Window) -> Story {
                      earlier ones. The process crashes before those are committed.",
             naive: "Sends a cumulative ack, or commits an offset, for the highest finished message.",
             consign: "Acknowledges only committed messages, individually or as a fully committed prefix.",
-            backends: EVERYWHERE,
         },
         Window::RedeliveryStorm => Story {
             title: "repeated redelivery of a batch",
@@ -326,7 +296,6 @@ pub const fn story(id: Window) -> Story {
                     the ack.",
             consign: "Crashes at the same point, but commits the batch once and skips every redelivery as a \
                       duplicate.",
-            backends: EVERYWHERE,
         },
         Window::PoisonAtTheHead => Story {
             title: "poison message blocks the queue",
@@ -335,7 +304,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Requeues the message after every error.",
             consign: "Stores the message in the database for later retries, so the queue keeps moving. After \
                       the last retry it dead-letters the message with the reason.",
-            backends: EVERYWHERE,
         },
         Window::PoisonInAMessageGroup => Story {
             title: "poison message blocks its group",
@@ -344,8 +312,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Retries the message almost without limit, as the classic ordered listener does.",
             consign: "After the last attempt, records the message with the reason and moves it to the \
                       dead-letter topic. The group then continues.",
-            backends: "RocketMQ: a FIFO topic and a group with consumeMessageOrderly. Other topic types do \
-                       not block.",
         },
         Window::HandleExpired => Story {
             title: "handler outlasts the invisible time",
@@ -354,7 +320,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Both consumers award the points. The broker silently ignores the late ack.",
             consign: "Extends the invisible time while the handler runs. A second consumer would also find \
                       the deduplication record.",
-            backends: "RocketMQ: an invisible time of 10 s.",
         },
         Window::StaleOverwrite => Story {
             title: "an old version overwrites a new one",
@@ -363,7 +328,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Deduplicates by message id, and overwrites its copy of the order with every message.",
             consign: "A version guard stores each aggregate's version in the same transaction, and skips \
                       older versions.",
-            backends: EVERYWHERE,
         },
         Window::PurgeBeforeHorizon => Story {
             title: "deduplication records purged too early",
@@ -371,7 +335,6 @@ pub const fn story(id: Window) -> Story {
                      last night's events, and they are applied again.",
             naive: "A nightly job empties the deduplication table.",
             consign: "Refuses to purge records that are within the retry and replay horizon.",
-            backends: EVERYWHERE,
         },
         Window::ChargeInsideTransaction => Story {
             title: "charge inside the transaction",
@@ -379,14 +342,12 @@ pub const fn story(id: Window) -> Story {
                      the charge.",
             naive: "Calls the provider, then commits the order. The result is a charge without an order.",
             consign: "Stores the request in the same transaction, so nothing is sent without a commit.",
-            backends: EFFECTS,
         },
         Window::ChargeAfterCommit => Story {
             title: "charge after the commit",
             window: "The process commits an order and crashes before it calls the provider.",
             naive: "Commits, then calls the provider. The order is never charged.",
             consign: "Commits the request with the order, and the next relay sends it.",
-            backends: EFFECTS,
         },
         Window::RetryWithNewKey => Story {
             title: "a new key for each attempt",
@@ -394,7 +355,6 @@ pub const fn story(id: Window) -> Story {
                      idempotency key.",
             naive: "Generates a key for each attempt, so the retry is a second charge.",
             consign: "Derives the key from the event id, so the retry gets the original response.",
-            backends: EFFECTS,
         },
         Window::ResendOnHangUp => Story {
             title: "resend after a closed connection",
@@ -403,7 +363,6 @@ pub const fn story(id: Window) -> Story {
             naive: "The HTTP client resends automatically when a connection closes before the response.",
             consign: "Treats the outcome as unknown once any byte was sent. It marks the event DEAD for an \
                       operator and does not resend.",
-            backends: EFFECTS,
         },
         Window::KeyForgotten => Story {
             title: "the idempotency key expired",
@@ -411,7 +370,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Retries with the same key, no matter how late.",
             consign: "Retries only while the provider still keeps the key. After that it leaves the in-doubt \
                       call to an operator.",
-            backends: EFFECTS,
         },
         Window::LookupTooEarly => Story {
             title: "lookup too early",
@@ -420,7 +378,6 @@ pub const fn story(id: Window) -> Story {
             naive: "Takes the empty lookup as proof that nothing was charged, and sends again.",
             consign: "Trusts an empty lookup only after the provider's maximum processing time. The next \
                       lookup finds the charge.",
-            backends: EFFECTS,
         },
         Window::DeclinedIsRetried => Story {
             title: "a declined card is retried",
@@ -429,7 +386,6 @@ pub const fn story(id: Window) -> Story {
                     notified.",
             consign: "Records the response and emits a follow-up event, and the shop marks the order as \
                       declined.",
-            backends: EFFECTS,
         },
         Window::AnswerBesideTransaction => Story {
             title: "the response is stored separately",
@@ -438,7 +394,6 @@ pub const fn story(id: Window) -> Story {
                     second order.",
             consign: "Commits the key, order and response in one transaction. The retry gets the stored \
                       response.",
-            backends: EFFECTS,
         },
         Window::LockShorterThanWork => Story {
             title: "the lock expires too early",
@@ -446,14 +401,12 @@ pub const fn story(id: Window) -> Story {
                      retries.",
             naive: "The retry finds the lock expired and runs concurrently with the first request.",
             consign: "The open transaction is the lock. The retry waits for it and gets the stored response.",
-            backends: EFFECTS,
         },
         Window::TokenOnly => Story {
             title: "same key, different amount",
             window: "A client reuses an idempotency key for a different amount.",
             naive: "Replays the old response, so the client assumes an order that does not exist.",
             consign: "Stores a fingerprint of the request with the key, and rejects the mismatch with 422.",
-            backends: EFFECTS,
         },
         Window::LateToken => Story {
             title: "a retry after the purge",
@@ -462,7 +415,49 @@ pub const fn story(id: Window) -> Story {
             naive: "Does not recognise the key and creates the order again.",
             consign: "Keys contain a timestamp, and a key older than the retention period is rejected with \
                       410.",
-            backends: EFFECTS,
         },
+    }
+}
+
+pub const fn backends(id: Window) -> &'static str {
+    match id {
+        Window::DurableWithoutConfirms => {
+            "RabbitMQ: the connection drops traffic and is then reset. Embedded: another writer \
+             locks the queue file, and the process crashes with inserts pending."
+        }
+        Window::SendStatusIgnored => "RocketMQ: the connection to the proxy drops traffic and is then reset.",
+        Window::ConfirmWithoutMandatory => {
+            "RabbitMQ confirms and returns the message. Embedded: the INSERT into the bound queues \
+             adds no row, and the row count is not checked."
+        }
+        Window::MissingTopic => "RocketMQ with autoCreateTopicEnable=false.",
+        Window::TimeoutMarkedSent => {
+            "RabbitMQ and RocketMQ: the connection drops the message. Embedded: another writer \
+             locks the queue file."
+        }
+        Window::HalfThenDied | Window::DiedBeforeFinalCommit | Window::CheckBackWhileOpen => {
+            "RocketMQ: a transaction topic."
+        }
+        Window::CheckBackGivenUp => {
+            "RocketMQ: a transaction topic, and a broker that checks back five times, once per \
+             second."
+        }
+        Window::CheckBackWithoutDatabase => {
+            "RocketMQ: a transaction topic. The database address accepts connections but never \
+             responds."
+        }
+        Window::RedisSetnxAlone => {
+            "Embedded: a separate SQLite file stands in for Redis. On servers: Redis with MySQL \
+             and RabbitMQ."
+        }
+        Window::PoisonInAMessageGroup => {
+            "RocketMQ: a FIFO topic and a group with consumeMessageOrderly. Other topic types do \
+             not block."
+        }
+        Window::HandleExpired => "RocketMQ: an invisible time of 10 s.",
+        _ if matches!(id.backends(), [Backend::Effects]) => {
+            "Any database. The lab uses SQLite and a local stub provider."
+        }
+        _ => "Any database and broker: embedded, or MySQL with RabbitMQ or RocketMQ.",
     }
 }
