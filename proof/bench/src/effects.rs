@@ -26,7 +26,7 @@ const KILLS: u64 = 100;
 const CONNECTIONS: u32 = 8;
 /// The benchmark fails if nothing is charged for this long.
 const STALLED: Duration = Duration::from_mins(2);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 const HONOURS_KEYS: (&str, &str) = ("refunds", "second_copy = \"recognised\"\nkey_hours = 24");
 const IGNORES_KEYS: (&str, &str) = ("messages", "second_copy = \"harmful\"");
@@ -147,7 +147,7 @@ impl Bench<'_> {
         more(1).await?;
         let (began, mut moved) = (Instant::now(), Instant::now());
         loop {
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
             relay.check()?;
             let is_done = *charges.borrow() >= u64::from(self.effects);
             if charges.borrow_and_update().has_changed() && !is_done {

@@ -7,6 +7,7 @@
 
 mod consume;
 mod database;
+mod durations;
 mod effects;
 mod latency;
 mod operations;
@@ -16,7 +17,6 @@ mod relay;
 mod relay_process;
 mod runner;
 mod scale;
-mod spans;
 mod topic;
 mod transaction;
 

@@ -25,7 +25,7 @@ const NAME: &str = "consign_bench_operations";
 /// Rounds per page, and rounds of draining with and without reconcile.
 const ROUNDS: usize = 7;
 const DRAIN_ROUND: Duration = Duration::from_secs(4);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const START_WITHIN: Duration = Duration::from_mins(1);
 const PAGES: [(&str, &str); 12] = [
     ("metrics", "/metrics"),
@@ -145,7 +145,7 @@ impl Bench<'_> {
         let mut output = run.stdout.take().context("cannot read the output of reconcile")?;
         let (mut printed, mut peak) = (Vec::new(), f64::NAN);
         while !matches!(
-            tokio::time::timeout(LOOK_EVERY, output.read_buf(&mut printed)).await,
+            tokio::time::timeout(POLL_INTERVAL, output.read_buf(&mut printed)).await,
             Ok(Ok(0) | Err(_))
         ) {
             peak = peak_mib(id).unwrap_or(peak);
@@ -223,7 +223,7 @@ impl Bench<'_> {
         let begun = Instant::now();
         while let Err(error) = self.get("/metrics").await {
             ensure!(begun.elapsed() < START_WITHIN, error);
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 pub const QUEUES: u32 = 8;
 /// Time limit for a new topic to become known to the proxy.
 const ROUTE_DEADLINE: Duration = Duration::from_mins(1);
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Returns the cluster's admin client. `bench` names the command in error messages.
 pub fn admin(destination: &DestinationName, cluster: &RocketMqConfig, bench: &str) -> anyhow::Result<Admin> {
@@ -41,7 +41,7 @@ pub async fn create(
             Instant::now() < end,
             "topic {name} did not become available within {ROUTE_DEADLINE:?}: {error}"
         );
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     producer.close().await;
     Ok(())

@@ -3,9 +3,9 @@
 use serde::Serialize;
 
 use super::database::Database;
-use super::life::Paid;
-use super::mailbox::Mailbox;
-use super::place::{Broker, Place};
+use super::process::Paid;
+use super::queue::QueueClient;
+use super::sandbox::{Broker, Sandbox};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Audit {
@@ -103,14 +103,14 @@ const REQUESTS_LOST: &str =
 const REQUESTS_DOUBLED: &str = "SELECT COUNT(*) - COUNT(DISTINCT version) FROM purchase_order";
 
 impl Audit {
-    pub async fn take(self, place: &Place) -> anyhow::Result<Found> {
-        let database = Database::open(&place.store).await?;
-        let found = self.query(place, &database).await;
+    pub async fn take(self, sandbox: &Sandbox) -> anyhow::Result<Found> {
+        let database = Database::open(&sandbox.store).await?;
+        let found = self.query(sandbox, &database).await;
         database.close().await;
         found
     }
 
-    async fn query(self, place: &Place, database: &Database) -> anyhow::Result<Found> {
+    async fn query(self, sandbox: &Sandbox, database: &Database) -> anyhow::Result<Found> {
         let count = async |sql| database.number(sql, &[]).await;
         Ok(match self {
             Self::Effects => Found {
@@ -125,11 +125,11 @@ impl Audit {
             },
             Self::Messages | Self::Charges => {
                 if self == Self::Charges {
-                    for order in place.provider().await?.ledger("SELECT order_id FROM charge").await? {
+                    for order in sandbox.provider().await?.ledger("SELECT order_id FROM charge").await? {
                         arrived(database, "charge", order).await?;
                     }
                 } else {
-                    collect(place, database).await?;
+                    collect(sandbox, database).await?;
                 }
                 Found {
                     lost: count(MESSAGES_LOST).await?,
@@ -145,19 +145,19 @@ impl Audit {
 }
 
 /// Copies the queue's messages into a table, so that SQL can join them.
-async fn collect(place: &Place, database: &Database) -> anyhow::Result<()> {
-    let mailbox = Mailbox::open(place, database, None).await?;
-    if let Broker::RocketMq(_) = &place.broker {
-        for message in mailbox.topic()?.stored().await? {
+async fn collect(sandbox: &Sandbox, database: &Database) -> anyhow::Result<()> {
+    let queue = QueueClient::open(sandbox, database, None).await?;
+    if let Broker::RocketMq(_) = &sandbox.broker {
+        for message in queue.topic()?.stored().await? {
             let (id, order) = (message.message_id().unwrap_or_default(), Paid::read(&message.body)?.order_id);
             arrived(database, id, order).await?;
         }
         return Ok(());
     }
-    while let Some(letter) = mailbox.next().await? {
-        let order = Paid::read(&letter.body)?.order_id;
-        arrived(database, &letter.id, order).await?;
-        mailbox.ack(letter).await?;
+    while let Some(delivery) = queue.next().await? {
+        let order = Paid::read(&delivery.body)?.order_id;
+        arrived(database, &delivery.id, order).await?;
+        queue.ack(delivery).await?;
     }
     Ok(())
 }

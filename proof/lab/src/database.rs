@@ -7,7 +7,7 @@ use consign_store::{mysql, sqlite};
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions};
 use sqlx::{MySql, Sqlite, SqlitePool};
 
-use super::place::Store;
+use super::sandbox::Store;
 
 #[derive(Clone)]
 pub enum Database {

@@ -4,7 +4,7 @@ mod timeline;
 
 use std::fmt::Write;
 
-use super::Compared;
+use super::Comparison;
 use super::audit::Found;
 use super::report::Report;
 use super::text::{Language, Words};
@@ -60,7 +60,7 @@ pub fn document(report: &Report<'_>, language: Language) -> String {
 fn overview(page: &mut String, report: &Report<'_>, language: Language) {
     let words = language.words();
     page.push_str("<table>\n<tr>");
-    for heading in [words.scenario, words.backend, words.window, words.naive, words.consign] {
+    for heading in [words.scenario, words.backend, words.failure, words.naive, words.consign] {
         let _ = write!(page, "<th>{}</th>", escaped(heading));
     }
     page.push_str("</tr>\n");
@@ -80,10 +80,10 @@ fn overview(page: &mut String, report: &Report<'_>, language: Language) {
     page.push_str("</table>\n");
 }
 
-fn story(page: &mut String, compared: &Compared, language: Language) {
+fn story(page: &mut String, compared: &Comparison, language: Language) {
     let (story, words, id) = (language.story(compared.id), language.words(), escaped(compared.id.name()));
     let _ = writeln!(page, "<h2 id=\"{id}\">{} <code>{id}</code></h2>", escaped(story.title));
-    let _ = writeln!(page, "<p>{}</p>", escaped(story.window));
+    let _ = writeln!(page, "<p>{}</p>", escaped(story.failure));
     let backends = language.backends(compared.id);
     for (label, text) in
         [(words.naive, story.naive), (words.consign, story.consign), (words.backend, backends)]
@@ -92,13 +92,13 @@ fn story(page: &mut String, compared: &Compared, language: Language) {
     }
 }
 
-fn sides(page: &mut String, compared: &Compared, language: Language) {
+fn sides(page: &mut String, compared: &Comparison, language: Language) {
     let words = language.words();
     page.push_str("<div class=\"sides\">\n");
-    for (name, ran) in [(words.naive, &compared.naive), (words.consign, &compared.consign)] {
+    for (name, result) in [(words.naive, &compared.naive), (words.consign, &compared.consign)] {
         let title = format!("{} / {}", compared.backend.name(), name);
-        let _ = writeln!(page, "<div>\n<h3>{}: {}</h3>", escaped(&title), figures(ran.found, words));
-        timeline::picture(page, &title, &ran.moments, language);
+        let _ = writeln!(page, "<div>\n<h3>{}: {}</h3>", escaped(&title), figures(result.found, words));
+        timeline::picture(page, &title, &result.timeline, language);
         page.push_str("</div>\n");
     }
     page.push_str("</div>\n");

@@ -1,30 +1,30 @@
 //! `consign lab`: reproduces failures between a commit, a message and its effect. Each scenario has two
 //! sides: a naive implementation that must show a defect, and one with consign that must not.
 //!
-//! - `scenario`: one file per scenario; `rig`: runs a side as child processes; `life`: one such process
-//! - `chain`, `shop`: the side with consign; `mailbox`, `memory`, `database`: clients for the naive side
-//! - `halves`: RocketMQ transaction messages for both sides; `line`: injects network failures
-//! - `servers`: the servers to use; `site`, `place`: an isolated database and queue for each side
+//! - `scenario`: one file per scenario; `runner`: runs a side as child processes; `process`: one such process
+//! - `pipeline`, `shop`: the side with consign; `queue`, `cache`, `database`: clients for the naive side
+//! - `transactional`: RocketMQ transaction messages for both sides; `link`: injects network failures
+//! - `servers`: the servers to use; `provisioner`, `sandbox`: an isolated database and queue for each side
 //! - `audit`: counts defects; `record`: the timeline; `report`, `html`, `text`: the output
 
 mod audit;
-mod chain;
+mod cache;
 mod database;
-mod halves;
 mod html;
-mod life;
-mod line;
-mod mailbox;
-mod memory;
-mod place;
+mod link;
+mod pipeline;
+mod process;
+mod provisioner;
+mod queue;
 mod record;
 mod report;
-mod rig;
+mod runner;
+mod sandbox;
 mod scenario;
 mod servers;
 mod shop;
-mod site;
 mod text;
+mod transactional;
 
 use std::cmp::Reverse;
 use std::path::PathBuf;
@@ -34,15 +34,15 @@ use clap::ValueEnum;
 use consign_operations::output::Exit;
 use futures_util::{StreamExt, TryStreamExt};
 
-pub use life::{Arguments as LifeArguments, run as live};
+pub use process::{Arguments as LifeArguments, run as live};
 
-use life::Side;
-use place::Backend;
+use process::Side;
+use provisioner::Provisioner;
 use report::Report;
-use rig::Ran;
-use scenario::Window;
-use servers::{Refused, ServerArguments, Servers, refused};
-use site::Site;
+use runner::SideResult;
+use sandbox::Backend;
+use scenario::Scenario;
+use servers::{ServerArguments, Servers, UsageError, usage_error};
 use text::Language;
 
 /// The arguments of `consign lab`.
@@ -82,14 +82,14 @@ const CONCURRENCY: usize = 4;
 const ROCKETMQ_CONCURRENCY: usize = 8;
 
 /// The results of both sides of a scenario on one backend.
-struct Compared {
-    id: Window,
+struct Comparison {
+    id: Scenario,
     backend: Backend,
-    naive: Ran,
-    consign: Ran,
+    naive: SideResult,
+    consign: SideResult,
 }
 
-impl Compared {
+impl Comparison {
     /// Returns true if the naive side shows the scenario's defect and the side with consign shows none.
     fn passed(&self) -> bool {
         self.naive.found.shows(self.id.defect()) && self.consign.found.is_good()
@@ -112,7 +112,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             }
             Ok(if report.passed() { Exit::Fine } else { Exit::Failed })
         }
-        Err(error) if error.is::<Refused>() => {
+        Err(error) if error.is::<UsageError>() => {
             eprintln!("error: {error}");
             Ok(Exit::Usage)
         }
@@ -120,72 +120,78 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     }
 }
 
-async fn compare(arguments: &Arguments) -> anyhow::Result<Vec<Compared>> {
-    let on_servers = |word: &String| match Window::from_str(word, false) {
+async fn compare(arguments: &Arguments) -> anyhow::Result<Vec<Comparison>> {
+    let on_servers = |word: &String| match Scenario::from_str(word, false) {
         Ok(id) => id.backends().iter().all(|it| it.needs_servers()),
         Err(_) => Backend::ALL.iter().any(|it| it.needs_servers() && it.name() == word),
     };
     let servers = Servers::of(&arguments.servers, arguments.only.iter().any(on_servers))?;
     let chosen = choose(&arguments.only, &servers)?;
-    let site = &Site::new(servers)?;
-    site.reach(&chosen.iter().map(|(_, backend)| *backend).collect::<Vec<_>>()).await?;
+    let provisioner = &Provisioner::new(servers)?;
+    provisioner.reach(&chosen.iter().map(|(_, backend)| *backend).collect::<Vec<_>>()).await?;
     let (mut waiting, busy): (Vec<_>, Vec<_>) =
         chosen.into_iter().partition(|(_, backend)| *backend == Backend::RocketMq);
     // Every crash adds a wait, so start the scenarios with the most crashes first.
-    waiting.sort_by_key(|(id, _)| Reverse(id.deaths(Side::Naive)));
+    waiting.sort_by_key(|(id, _)| Reverse(id.crashes(Side::Naive)));
     let running = async {
         let (mut compared, waited) = tokio::try_join!(
-            compare_all(site, busy, CONCURRENCY),
-            compare_all(site, waiting, ROCKETMQ_CONCURRENCY)
+            compare_all(provisioner, busy, CONCURRENCY),
+            compare_all(provisioner, waiting, ROCKETMQ_CONCURRENCY)
         )?;
         compared.extend(waited);
-        compared
-            .sort_by_key(|compared| (Window::ALL.iter().position(|id| *id == compared.id), compared.backend));
+        compared.sort_by_key(|compared| {
+            (Scenario::ALL.iter().position(|id| *id == compared.id), compared.backend)
+        });
         anyhow::Ok(compared)
     };
     let compared = tokio::select! {
         compared = running => compared,
         _ = tokio::signal::ctrl_c() => Err(anyhow!("interrupted")),
     };
-    let cleared = site.clear().await;
+    let cleared = provisioner.clear().await;
     let compared = compared?;
     cleared?;
     Ok(compared)
 }
 
 async fn compare_all(
-    site: &Site,
-    chosen: Vec<(Window, Backend)>,
+    provisioner: &Provisioner,
+    chosen: Vec<(Scenario, Backend)>,
     concurrency: usize,
-) -> anyhow::Result<Vec<Compared>> {
+) -> anyhow::Result<Vec<Comparison>> {
     let comparing = futures_util::stream::iter(chosen).map(|(id, backend)| async move {
-        let sides = (rig::run(site, backend, id, Side::Naive), rig::run(site, backend, id, Side::Consign));
+        let sides = (
+            runner::run(provisioner, backend, id, Side::Naive),
+            runner::run(provisioner, backend, id, Side::Consign),
+        );
         let (naive, consign) = if backend == Backend::RocketMq {
             tokio::try_join!(sides.0, sides.1)?
         } else {
             (sides.0.await?, sides.1.await?)
         };
-        anyhow::Ok(Compared { id, backend, naive, consign })
+        anyhow::Ok(Comparison { id, backend, naive, consign })
     });
     comparing.buffer_unordered(concurrency).try_collect().await
 }
 
 /// Returns every scenario on every available backend, filtered by `--only`.
-fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Window, Backend)>> {
+fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Scenario, Backend)>> {
     let (mut ids, mut backends) = (Vec::new(), Vec::new());
     for word in only {
-        match (Window::from_str(word, false), Backend::ALL.into_iter().find(|backend| backend.name() == word))
-        {
+        match (
+            Scenario::from_str(word, false),
+            Backend::ALL.into_iter().find(|backend| backend.name() == word),
+        ) {
             (_, Some(backend)) => backends.push(backend),
             (Ok(id), None) => ids.push(id),
             (Err(_), None) => {
-                let known: Vec<&str> = Window::ALL.iter().map(|id| id.name()).collect();
+                let known: Vec<&str> = Scenario::ALL.iter().map(|id| id.name()).collect();
                 let text = format!(
                     "{word:?} is not a backend (embedded, effects, rabbitmq, redis, rocketmq) or a scenario \
                      ({})",
                     known.join(", ")
                 );
-                return Err(refused("--only", text));
+                return Err(usage_error("--only", text));
             }
         }
     }
@@ -196,12 +202,12 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Window, Bac
             Backend::RocketMq => "--mysql, --rocketmq and --rocketmq-name-servers",
             Backend::RabbitMq | Backend::Embedded | Backend::Effects => "--mysql and --rabbitmq",
         };
-        return Err(refused(
+        return Err(usage_error(
             "--only",
             format!("{} needs {needs}, or a --config that names these servers", missing.name()),
         ));
     }
-    let chosen: Vec<_> = Window::ALL
+    let chosen: Vec<_> = Scenario::ALL
         .iter()
         .filter(|id| ids.is_empty() || ids.contains(id))
         .flat_map(|id| id.backends().iter().map(|backend| (*id, *backend)))
@@ -210,7 +216,10 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Window, Bac
         })
         .collect();
     if chosen.is_empty() {
-        return Err(refused("--only", "nothing to run: the selected scenarios run only on other backends"));
+        return Err(usage_error(
+            "--only",
+            "nothing to run: the selected scenarios run only on other backends",
+        ));
     }
     Ok(chosen)
 }

@@ -42,13 +42,13 @@ pub enum Tone {
 
 macro_rules! actions {
     ($($variant:ident: $tone:ident,)*) => {
-        /// The action of a step. `text::en::what` describes each variant.
+        /// The action of a step. `text::en::action` describes each variant.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-        pub enum What {
+        pub enum Action {
             $($variant,)*
         }
 
-        impl What {
+        impl Action {
             pub const fn tone(self) -> Tone {
                 match self {
                     $(Self::$variant => Tone::$tone,)*
@@ -60,7 +60,7 @@ macro_rules! actions {
 
 actions! {
     Started: Plain,
-    Died: Bad,
+    Crashed: Bad,
     OrderCommitted: Good,
     EventCommitted: Good,
     NotYetCommitted: Bad,
@@ -84,42 +84,42 @@ actions! {
     MarkerStored: Plain,
     EffectCommitted: Good,
     EffectOpen: Plain,
-    TakenForRepeat: Plain,
+    SkippedDuplicate: Plain,
     ConflictRecorded: Good,
     Stale: Plain,
     Acknowledged: Plain,
     Requeued: Plain,
     Failed: Bad,
-    PutAside: Good,
+    DeadLettered: Good,
     StillBlocked: Bad,
-    LineDead: Bad,
-    LineRestored: Plain,
-    LineCut: Bad,
+    LinkDropping: Bad,
+    LinkRestored: Plain,
+    LinkReset: Bad,
     QueueBound: Plain,
     TopicMade: Plain,
     MarkersPurged: Plain,
     PurgeRefused: Good,
     Replayed: Plain,
-    MemoryLost: Bad,
+    CacheFlushed: Bad,
     HalfSent: Plain,
     EndSent: Plain,
     Asked: Plain,
     AnsweredCommit: Plain,
     AnsweredRollback: Plain,
     LeftOpen: Plain,
-    DatabaseAway: Bad,
+    DatabaseDown: Bad,
     DatabaseBack: Plain,
     StillAtWork: Bad,
     KeyFenced: Good,
     LocalRolledBack: Plain,
-    GivenUp: Bad,
-    NoQuestion: Bad,
+    HalfDiscarded: Bad,
+    NoCheckBack: Bad,
     Found: Good,
     Charged: Good,
     Declined: Plain,
     NothingFound: Bad,
     Withheld: Plain,
-    LeftToPeople: Good,
+    LeftToOperator: Good,
     KeyForgotten: Bad,
     RequestRefused: Good,
 }
@@ -127,25 +127,25 @@ actions! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
     pub actor: Actor,
-    pub what: What,
+    pub action: Action,
     pub order: Option<i64>,
 }
 
 /// A step and the time at which the parent read it, relative to the start of the side.
 #[derive(Clone, Copy, Debug)]
-pub struct Moment {
+pub struct TimedStep {
     pub at: Duration,
     pub step: Step,
 }
 
 impl Step {
     /// Prints the step for the parent process. Panics if the parent has exited.
-    pub fn tell(self) {
+    pub fn record(self) {
         self.write(&mut std::io::stdout().lock());
     }
 
     /// Prints the step and aborts. Holds the stdout lock, so that no other thread can print a later step.
-    pub fn tell_last(self) -> ! {
+    pub fn record_and_abort(self) -> ! {
         let mut out = std::io::stdout().lock();
         self.write(&mut out);
         std::process::abort()

@@ -3,12 +3,12 @@
 use consign_operations::output::{self, Table};
 use serde::Serialize;
 
-use super::Compared;
+use super::Comparison;
 use super::audit::Found;
 use super::text::{Language, Words};
 
 pub struct Report<'a> {
-    pub compared: &'a [Compared],
+    pub compared: &'a [Comparison],
 }
 
 #[derive(Serialize)]
@@ -27,11 +27,11 @@ struct Entry {
 
 impl Report<'_> {
     pub fn passed(&self) -> bool {
-        self.compared.iter().all(Compared::passed)
+        self.compared.iter().all(Comparison::passed)
     }
 
     pub fn print_json(&self) -> anyhow::Result<()> {
-        let entry = |compared: &Compared| Entry {
+        let entry = |compared: &Comparison| Entry {
             id: compared.id.name(),
             backend: compared.backend.name(),
             naive: compared.naive.found,
@@ -44,10 +44,11 @@ impl Report<'_> {
 
     pub fn print_table(&self, language: Language) -> anyhow::Result<()> {
         let words = language.words();
-        let headings = [words.scenario, words.backend, words.window, words.naive, words.consign];
+        let headings = [words.scenario, words.backend, words.failure, words.naive, words.consign];
         let mut table = Table::new(headings.map(str::to_uppercase));
         for compared in self.compared {
-            let [naive, consign] = [&compared.naive, &compared.consign].map(|ran| describe(ran.found, words));
+            let [naive, consign] =
+                [&compared.naive, &compared.consign].map(|result| describe(result.found, words));
             let title = language.story(compared.id).title;
             table.row([compared.id.name(), compared.backend.name(), title, &naive, &consign]);
         }
@@ -67,14 +68,14 @@ fn describe(found: Found, words: &Words) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::place::Backend;
-    use super::super::rig::Ran;
-    use super::super::scenario::Window;
+    use super::super::runner::SideResult;
+    use super::super::sandbox::Backend;
+    use super::super::scenario::Scenario;
     use super::*;
 
-    fn compared(naive: Found, consign: Found) -> Compared {
-        let [naive, consign] = [naive, consign].map(|found| Ran { found, moments: Vec::new() });
-        Compared { id: Window::CommitThenSend, backend: Backend::Embedded, naive, consign }
+    fn compared(naive: Found, consign: Found) -> Comparison {
+        let [naive, consign] = [naive, consign].map(|found| SideResult { found, timeline: Vec::new() });
+        Comparison { id: Scenario::CommitThenSend, backend: Backend::Embedded, naive, consign }
     }
 
     #[test]

@@ -1,29 +1,29 @@
 //! The failure scenarios. Each has a file with a `naive` and a `consign` function.
 
 use super::audit::{Audit, Defect};
-use super::life::{Life, Side};
-use super::place::{Backend, Messages};
-use super::site::Bindings;
+use super::process::{Process, Side};
+use super::provisioner::Bindings;
+use super::sandbox::{Backend, Messages};
 
 mod api;
 mod backlog;
 mod consumer;
+mod naive_outbox;
 mod payment;
-mod todo;
 
 macro_rules! scenarios {
     ($($variant:ident, $module:ident, $name:literal, $audit:ident, $defect:ident, $backends:ident, $crashes:expr;)*) => {
         $(mod $module;)*
 
         #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-        pub enum Window {
+        pub enum Scenario {
             $(
                 #[doc = $name]
                 $variant,
             )*
         }
 
-        impl Window {
+        impl Scenario {
             /// All scenarios, in the order of a message's path from producer to consumer.
             pub const ALL: &[Self] = &[$(Self::$variant),*];
 
@@ -55,7 +55,7 @@ macro_rules! scenarios {
             }
 
             /// Returns how often a side must crash. Any other count means that it missed the failure point.
-            pub const fn deaths(self, side: Side) -> usize {
+            pub const fn crashes(self, side: Side) -> usize {
                 match (self, side) {
                     $(
                         (Self::$variant, Side::Naive) => $crashes[0],
@@ -65,11 +65,11 @@ macro_rules! scenarios {
             }
 
             /// Executes one process run of a side.
-            pub async fn live(self, side: Side, life: &Life) -> anyhow::Result<()> {
+            pub async fn run(self, side: Side, process: &Process) -> anyhow::Result<()> {
                 match (self, side) {
                     $(
-                        (Self::$variant, Side::Naive) => Box::pin($module::naive(life)).await,
-                        (Self::$variant, Side::Consign) => Box::pin($module::consign(life)).await,
+                        (Self::$variant, Side::Naive) => Box::pin($module::naive(process)).await,
+                        (Self::$variant, Side::Consign) => Box::pin($module::consign(process)).await,
                     )*
                 }
             }
@@ -128,7 +128,7 @@ scenarios! {
     LateToken, late_token, "late-token", Requests, Doubled, HTTP, [0, 0];
 }
 
-impl Window {
+impl Scenario {
     /// Returns whether the queue binding or topic exists from the start.
     pub const fn bindings(self) -> Bindings {
         match self {

@@ -7,7 +7,7 @@ use consign_config::{
 };
 use consign_rocketmq::Options;
 
-use super::place::{Address, Backend, Cluster};
+use super::sandbox::{Address, Backend, Cluster};
 
 #[derive(Debug, clap::Args)]
 pub struct ServerArguments {
@@ -78,11 +78,11 @@ impl Servers {
         let flag = "--rocketmq";
         if let Some(text) = rocketmq.clone().or_else(|| test_server("CONSIGN_TEST_ROCKETMQ_URL")) {
             let url = checked(flag, &text, &["rocketmq", "rocketmqs"], variable)?;
-            let options: Options = url.parse().map_err(|error| refused(flag, format!("{error}")))?;
+            let options: Options = url.parse().map_err(|error| usage_error(flag, format!("{error}")))?;
             let name_servers =
                 rocketmq_name_servers.clone().or_else(|| test_server("CONSIGN_TEST_ROCKETMQ_NAMESRV"));
             let name_servers = name_servers
-                .ok_or_else(|| refused("--rocketmq-name-servers", "is needed with --rocketmq"))?;
+                .ok_or_else(|| usage_error("--rocketmq-name-servers", "is needed with --rocketmq"))?;
             servers.rocketmq = Some(Cluster::new(options, name_servers));
         }
         servers.validate()
@@ -91,10 +91,10 @@ impl Servers {
     fn validate(self) -> anyhow::Result<Self> {
         let brokers = self.rabbitmq.is_some() || self.rocketmq.is_some();
         match (&self.mysql, brokers, &self.rabbitmq, &self.redis) {
-            (Some(_), false, ..) => Err(refused("--rabbitmq", "or --rocketmq is needed with --mysql")),
-            (None, true, ..) => Err(refused("--mysql", "is needed with --rabbitmq or --rocketmq")),
+            (Some(_), false, ..) => Err(usage_error("--rabbitmq", "or --rocketmq is needed with --mysql")),
+            (None, true, ..) => Err(usage_error("--mysql", "is needed with --rabbitmq or --rocketmq")),
             (None, false, _, Some(_)) | (Some(_), true, None, Some(_)) => {
-                Err(refused("--mysql", "and --rabbitmq are needed with --redis"))
+                Err(usage_error("--mysql", "and --rabbitmq are needed with --redis"))
             }
             (Some(_), true, Some(_), _) | (Some(_), true, None, None) | (None, false, _, None) => Ok(self),
         }
@@ -102,7 +102,7 @@ impl Servers {
 
     fn of_config(config: &Config, file: &Path) -> anyhow::Result<Self> {
         let Database::MySql { url, .. } = &config.store.database else {
-            return Err(refused(
+            return Err(usage_error(
                 "--config",
                 format!(
                     "{} has a SQLite store: omit --config to run the lab without servers",
@@ -156,9 +156,10 @@ fn checked(
     schemes: &[&str],
     variable: impl Fn(&str) -> Option<String>,
 ) -> anyhow::Result<String> {
-    let url = ConnectionUrl::parse(text, variable).map_err(|invalid| refused(flag, invalid.to_string()))?;
+    let url =
+        ConnectionUrl::parse(text, variable).map_err(|invalid| usage_error(flag, invalid.to_string()))?;
     if !schemes.contains(&url.scheme.as_str()) {
-        return Err(refused(flag, format!("must begin with {}://", schemes.join(":// or "))));
+        return Err(usage_error(flag, format!("must begin with {}://", schemes.join(":// or "))));
     }
     Ok(url.expose())
 }
@@ -166,11 +167,11 @@ fn checked(
 /// An invalid command line.
 #[derive(Debug, thiserror::Error)]
 #[error("{flag}: {problem}")]
-pub struct Refused {
+pub struct UsageError {
     flag: &'static str,
     problem: String,
 }
 
-pub fn refused(flag: &'static str, problem: impl Into<String>) -> anyhow::Error {
-    Refused { flag, problem: problem.into() }.into()
+pub fn usage_error(flag: &'static str, problem: impl Into<String>) -> anyhow::Error {
+    UsageError { flag, problem: problem.into() }.into()
 }

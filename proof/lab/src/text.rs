@@ -3,8 +3,8 @@
 mod en;
 mod zh;
 
-use super::record::{Actor, What};
-use super::scenario::Window;
+use super::record::{Action, Actor};
+use super::scenario::Scenario;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Language {
@@ -20,7 +20,7 @@ pub enum Language {
 pub struct Story {
     pub title: &'static str,
     /// What goes wrong, and why.
-    pub window: &'static str,
+    pub failure: &'static str,
     pub naive: &'static str,
     pub consign: &'static str,
 }
@@ -36,7 +36,7 @@ pub struct Words {
     pub failed: &'static str,
     pub scenario: &'static str,
     /// Column heading for the scenario titles.
-    pub window: &'static str,
+    pub failure: &'static str,
     pub backend: &'static str,
     pub naive: &'static str,
     pub consign: &'static str,
@@ -61,7 +61,7 @@ impl Language {
         }
     }
 
-    pub const fn story(self, id: Window) -> Story {
+    pub const fn story(self, id: Scenario) -> Story {
         match self {
             Self::En => en::story(id),
             Self::Zh => zh::story(id),
@@ -69,7 +69,7 @@ impl Language {
     }
 
     /// Describes where a scenario runs, and how its failure is injected there.
-    pub const fn backends(self, id: Window) -> &'static str {
+    pub const fn backends(self, id: Scenario) -> &'static str {
         match self {
             Self::En => en::backends(id),
             Self::Zh => zh::backends(id),
@@ -83,10 +83,10 @@ impl Language {
         }
     }
 
-    pub const fn what(self, what: What) -> &'static str {
+    pub const fn action(self, action: Action) -> &'static str {
         match self {
-            Self::En => en::what(what),
-            Self::Zh => zh::what(what),
+            Self::En => en::action(action),
+            Self::Zh => zh::action(action),
         }
     }
 }

@@ -12,9 +12,9 @@ use tokio::time::{Instant, timeout};
 
 use crate::fleet::Mode;
 
-const ANSWER: Duration = Duration::from_secs(20);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Time limit for reading the whole audit queue.
-const READING: Duration = Duration::from_mins(10);
+const READ_TIMEOUT: Duration = Duration::from_mins(10);
 const ROWS_PER_INSERT: usize = 500;
 
 /// The audit result of a round. [`Findings::is_clean`] lists the counts that must be 0.
@@ -127,7 +127,7 @@ pub async fn audit(
     mode: Mode,
     acknowledged: &[u64],
 ) -> Result<Findings> {
-    timeout(READING, read_queue(pool, broker_url, queue))
+    timeout(READ_TIMEOUT, read_queue(pool, broker_url, queue))
         .await
         .context("timed out reading the audit queue")??;
     for numbers in acknowledged.chunks(ROWS_PER_INSERT) {
@@ -137,10 +137,10 @@ pub async fn audit(
         });
         insert.build().execute(pool).await?;
     }
-    ask(pool, mode).await
+    query_findings(pool, mode).await
 }
 
-pub async fn ask(pool: &MySqlPool, mode: Mode) -> Result<Findings> {
+pub async fn query_findings(pool: &MySqlPool, mode: Mode) -> Result<Findings> {
     let unexplained = UNEXPLAINED.replace('?', &(mode == Mode::Exclusive).to_string());
     let number = async |query: &str| {
         let query = format!("SELECT CAST(({query}) AS UNSIGNED)");
@@ -180,7 +180,7 @@ async fn read_queue(pool: &MySqlPool, broker_url: &str, queue: &str) -> Result<(
         properties,
         body: String::new().into(),
     };
-    let verdict = publisher.publish(mark, Instant::now() + ANSWER).await;
+    let verdict = publisher.publish(mark, Instant::now() + REPLY_TIMEOUT).await;
     ensure!(
         matches!(verdict, Verdict::Acked { .. }),
         "the broker did not confirm the end-of-queue message: {verdict:?}"
@@ -209,7 +209,7 @@ async fn read_queue(pool: &MySqlPool, broker_url: &str, queue: &str) -> Result<(
             break;
         }
     }
-    connection.close(ANSWER).await;
+    connection.close(REPLY_TIMEOUT).await;
     Ok(())
 }
 
@@ -221,7 +221,7 @@ pub async fn delete_topology(broker_url: &str, name: &str) -> Result<()> {
         connection.open_channel().await?.queue_delete(&format!("{name}-{queue}"), false, false).await?;
     }
     connection.open_channel().await?.exchange_delete(name, false).await?;
-    connection.close(ANSWER).await;
+    connection.close(REPLY_TIMEOUT).await;
     Ok(())
 }
 

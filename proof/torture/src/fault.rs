@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::fleet::{Mode, Role};
 use crate::servers::{MYSQL, RABBITMQ};
 use crate::stage::Stage;
-use network::Trouble;
+use network::NetworkFault;
 
 /// A fault that can be injected during a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,13 +54,13 @@ pub enum Fault {
     /// The database's disk fills up.
     FillDisk,
     /// A network fault between processes and a server.
-    Network(Trouble),
+    Network(NetworkFault),
 }
 
 /// The server setup that a fault needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Place {
+pub enum Setup {
     /// One database server and one broker.
     Usual,
     /// A broker of three nodes.
@@ -69,7 +69,7 @@ pub enum Place {
     SmallDisk,
 }
 
-impl Place {
+impl Setup {
     pub const ALL: [Self; 3] = [Self::Usual, Self::Cluster, Self::SmallDisk];
 }
 
@@ -142,31 +142,31 @@ pub const FAULTS: &[Entry] = &[
     entry("kill-leader", Fault::KillLeader),
     entry("freeze-leader", Fault::FreezeLeader),
     entry("disk-full", Fault::FillDisk),
-    entry("store-reset", Fault::Network(Trouble::StoreReset)),
-    entry("store-half-open", Fault::Network(Trouble::StoreHalfOpen)),
-    entry("store-answers-lost", Fault::Network(Trouble::StoreAnswersLost)),
-    entry("store-delay", Fault::Network(Trouble::StoreDelay)),
-    entry("broker-reset", Fault::Network(Trouble::BrokerReset)),
-    entry("broker-cut-in-frame", Fault::Network(Trouble::BrokerCutInFrame)),
-    entry("broker-half-open", Fault::Network(Trouble::BrokerHalfOpen)),
-    entry("confirms-lost", Fault::Network(Trouble::ConfirmsLost)),
-    entry("confirms-late", Fault::Network(Trouble::ConfirmsLate)),
-    entry("broker-slow", Fault::Network(Trouble::BrokerSlow)),
-    entry("acks-lost", Fault::Network(Trouble::AcksLost)),
-    entry("inbox-answers-lost", Fault::Network(Trouble::InboxAnswersLost)),
+    entry("store-reset", Fault::Network(NetworkFault::StoreReset)),
+    entry("store-half-open", Fault::Network(NetworkFault::StoreHalfOpen)),
+    entry("store-answers-lost", Fault::Network(NetworkFault::StoreAnswersLost)),
+    entry("store-delay", Fault::Network(NetworkFault::StoreDelay)),
+    entry("broker-reset", Fault::Network(NetworkFault::BrokerReset)),
+    entry("broker-cut-in-frame", Fault::Network(NetworkFault::BrokerCutInFrame)),
+    entry("broker-half-open", Fault::Network(NetworkFault::BrokerHalfOpen)),
+    entry("confirms-lost", Fault::Network(NetworkFault::ConfirmsLost)),
+    entry("confirms-late", Fault::Network(NetworkFault::ConfirmsLate)),
+    entry("broker-slow", Fault::Network(NetworkFault::BrokerSlow)),
+    entry("acks-lost", Fault::Network(NetworkFault::AcksLost)),
+    entry("inbox-answers-lost", Fault::Network(NetworkFault::InboxAnswersLost)),
 ];
 
 impl Fault {
-    pub fn place(self) -> Place {
+    pub fn place(self) -> Setup {
         match self {
-            Self::KillLeader | Self::FreezeLeader => Place::Cluster,
-            Self::FillDisk => Place::SmallDisk,
-            _ => Place::Usual,
+            Self::KillLeader | Self::FreezeLeader => Setup::Cluster,
+            Self::FillDisk => Setup::SmallDisk,
+            _ => Setup::Usual,
         }
     }
 
     /// Injects the fault and then removes it. Does not wait for the system to catch up.
-    pub async fn strike(self, stage: &mut Stage) -> Result<()> {
+    pub async fn inject(self, stage: &mut Stage) -> Result<()> {
         match self {
             Self::Kill(role) => process::kill(stage, role).await,
             Self::Storm => process::storm(stage).await,
@@ -185,7 +185,7 @@ impl Fault {
             Self::KillLeader => server::kill_leader(stage).await,
             Self::FreezeLeader => server::freeze_leader(stage).await,
             Self::FillDisk => server::fill_disk(stage).await,
-            Self::Network(trouble) => network::strike(stage, trouble).await,
+            Self::Network(trouble) => network::inject(stage, trouble).await,
         }
     }
 }

@@ -2,7 +2,7 @@
 //! tables.
 //!
 //! - [`round`]: runs one round; [`fault`]: the faults; [`stage`]: the database, queues and proxies of a round
-//! - [`place`]: the server setups; [`servers`]: starts and kills servers
+//! - [`setup`]: the server setups; [`servers`]: starts and kills servers
 //! - [`load`]: the producers; [`fleet`]: the relay and consumer processes
 //! - [`audit`]: counts lost and duplicated events; [`random`]: seeded random choices
 //!
@@ -12,10 +12,10 @@ mod audit;
 mod fault;
 mod fleet;
 mod load;
-mod place;
 mod random;
 mod round;
 mod servers;
+mod setup;
 mod stage;
 
 use std::collections::BTreeMap;
@@ -27,11 +27,11 @@ use anyhow::{Context, Result, bail};
 use clap::Parser;
 use serde_json::json;
 
-use fault::{Entry, FAULTS, Place};
+use fault::{Entry, FAULTS, Setup};
 use fleet::Mode;
-use place::{Impossible, Ready};
 use random::Random;
 use round::{Plan, Report};
+use setup::{Impossible, Ready};
 
 /// Each fault is injected once per this many events.
 const EVENTS_PER_PASS: u64 = 50_000;
@@ -95,7 +95,7 @@ async fn run(arguments: &Arguments) -> Result<bool> {
     };
     let mut outcome = Outcome::default();
     for round in 0..arguments.rounds {
-        for place in Place::ALL {
+        for place in Setup::ALL {
             let plans = arguments
                 .mode
                 .iter()
@@ -136,9 +136,9 @@ fn lock_servers(folder: &Path) -> Result<File> {
 }
 
 /// Plans the part of a round that uses this setup and mode. Returns `None` if it has no faults.
-fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Place, Mode), seed: u64) -> Option<Plan> {
+fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Setup, Mode), seed: u64) -> Option<Plan> {
     let faults = if arguments.short { &fault::short(mode) } else { faults };
-    let here = |place: Place| faults.iter().filter(move |entry| entry.fault.place() == place).copied();
+    let here = |place: Setup| faults.iter().filter(move |entry| entry.fault.place() == place).copied();
     let mut random = Random::new(seed);
     // Each pass injects all faults in a new random order.
     let passes = if arguments.only.is_empty() { arguments.events.div_ceil(EVENTS_PER_PASS) } else { 1 };
@@ -152,13 +152,13 @@ fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Place, Mode), s
         return None;
     }
     // The cluster and small-disk setups each get a tenth of the events.
-    let others = Place::ALL.iter().filter(|&&other| other != Place::Usual && here(other).next().is_some());
-    let (others, usual) = (others.count() as u64, here(Place::Usual).next().is_some());
+    let others = Setup::ALL.iter().filter(|&&other| other != Setup::Usual && here(other).next().is_some());
+    let (others, usual) = (others.count() as u64, here(Setup::Usual).next().is_some());
     let events = match place {
-        Place::Usual if arguments.short && mode == Mode::Exclusive => arguments.events / 5,
-        Place::Usual => arguments.events - arguments.events / 10 * others,
-        Place::Cluster | Place::SmallDisk if usual => arguments.events / 10,
-        Place::Cluster | Place::SmallDisk => arguments.events / others,
+        Setup::Usual if arguments.short && mode == Mode::Exclusive => arguments.events / 5,
+        Setup::Usual => arguments.events - arguments.events / 10 * others,
+        Setup::Cluster | Setup::SmallDisk if usual => arguments.events / 10,
+        Setup::Cluster | Setup::SmallDisk => arguments.events / others,
     };
     let together = if arguments.short { 4 } else { 1 };
     Some(Plan { events, faults: chosen, place, mode, together, seed })
@@ -251,7 +251,7 @@ mod tests {
     fn a_run_fails_without_rounds_or_with_an_unexpected_exit() {
         let report = |exits: &[&str]| Report {
             seed: 1,
-            place: Place::Usual,
+            place: Setup::Usual,
             mode: Mode::Competing,
             kills: 0,
             faults: BTreeMap::new(),

@@ -9,7 +9,7 @@ use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 use crate::audit::{self, Findings};
-use crate::fault::{Entry, Place};
+use crate::fault::{Entry, Setup};
 use crate::fleet::Mode;
 use crate::random::Random;
 use crate::stage::{Scenery, Stage};
@@ -22,7 +22,7 @@ pub struct Plan {
     pub events: u64,
     /// The faults, in injection order.
     pub faults: Vec<Entry>,
-    pub place: Place,
+    pub place: Setup,
     pub mode: Mode,
     /// Number of faults to inject between checks for full recovery.
     pub together: usize,
@@ -33,7 +33,7 @@ pub struct Plan {
 #[derive(Debug, Serialize)]
 pub struct Report {
     pub seed: u64,
-    pub place: Place,
+    pub place: Setup,
     pub mode: Mode,
     pub kills: u64,
     /// Number of injections per fault.
@@ -115,7 +115,7 @@ async fn inject_faults(stage: &mut Stage, plan: &Plan) -> Result<Injected> {
         stage.load.grant(share, spread(share));
         sleep(Duration::from_millis(stage.random.between(50, 300))).await;
         let began = Instant::now();
-        entry.fault.strike(stage).await.with_context(|| format!("{} (seed {})", entry.name, plan.seed))?;
+        entry.fault.inject(stage).await.with_context(|| format!("{} (seed {})", entry.name, plan.seed))?;
         let lasted = began.elapsed().as_secs_f64();
         *injected.entry(entry.name).or_default() += 1;
         eprint!("torture: {}/{total} {} lasted {lasted:.1} s", index + 1, entry.name);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::spans::Spans;
+use crate::durations::Durations;
 
 /// Timestamps per event, in microseconds since `origin`. Only the first is kept, so duplicates do not count.
 pub struct Timeline {
@@ -60,29 +60,29 @@ impl Timeline {
 
     /// Returns the durations from commit to delivery for delivered events from `first` on. A delivery that
     /// arrived before COMMIT returned counts as zero.
-    pub fn latencies(&self, first: u32) -> Spans {
-        spans(&self.committed, &self.delivered, first)
+    pub fn latencies(&self, first: u32) -> Durations {
+        durations(&self.committed, &self.delivered, first)
     }
 
     /// Returns the durations from BEGIN to the return of COMMIT.
-    pub fn commits(&self, first: u32) -> Spans {
-        spans(&self.begun, &self.committed, first)
+    pub fn commits(&self, first: u32) -> Durations {
+        durations(&self.begun, &self.committed, first)
     }
 
     /// Returns how far behind schedule each transaction started.
-    pub fn lateness(&self, first: u32) -> Spans {
+    pub fn lateness(&self, first: u32) -> Durations {
         let late = (first..).zip(self.begun.iter().skip(first as usize)).map(|(event, begun)| {
             let due = u64::try_from((self.every * event).as_micros()).unwrap_or(u64::MAX);
             begun.load(Ordering::SeqCst).saturating_sub(due)
         });
-        Spans::of(late)
+        Durations::of(late)
     }
 }
 
-fn spans(from: &[AtomicU64], to: &[AtomicU64], first: u32) -> Spans {
+fn durations(from: &[AtomicU64], to: &[AtomicU64], first: u32) -> Durations {
     let pairs = from.iter().zip(to).skip(first as usize);
     let pairs = pairs.map(|(from, to)| (from.load(Ordering::SeqCst), to.load(Ordering::SeqCst)));
-    Spans::of(pairs.filter(|(_, to)| *to != 0).map(|(from, to)| to.saturating_sub(from)))
+    Durations::of(pairs.filter(|(_, to)| *to != 0).map(|(from, to)| to.saturating_sub(from)))
 }
 
 #[cfg(test)]

@@ -24,7 +24,7 @@ const KILLS: u32 = 4;
 pub const PARTITION_LEASE: Duration = Duration::from_secs(3);
 /// Row lease in the round with kills.
 pub const LEASE: Duration = Duration::from_secs(5);
-const LOOK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Time limit for draining the backlog.
 const DEADLINE: Duration = Duration::from_mins(10);
 
@@ -103,7 +103,7 @@ async fn drain_with_kills(config: &Config, scratch: &Scratch, events: u32) -> an
         let share = u64::from(events) * u64::from(number) / u64::from(KILLS + 2);
         while scratch.sent().await? < share {
             ensure!(started.elapsed() < DEADLINE, "fewer than {share} events were sent within {DEADLINE:?}");
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         let (relay, victim) = relays.pop_front().context("no relay is left to kill")?;
         kills.push(Kill { relay, at: scratch.now().await? });
@@ -154,7 +154,7 @@ async fn drained(scratch: &Scratch, relay: &mut RelayProcess) -> anyhow::Result<
     while !scratch.database.is_drained(TABLE).await? {
         ensure!(started.elapsed() < DEADLINE, "the backlog was not drained within {DEADLINE:?}");
         relay.check()?;
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     Ok(started.elapsed())
 }

@@ -178,7 +178,7 @@ pub async fn draining(
     scratch: &Scratch,
     Backlog { first, last }: &Backlog,
 ) -> anyhow::Result<(Duration, u32)> {
-    const LOOK_EVERY: Duration = Duration::from_millis(15);
+    const POLL_INTERVAL: Duration = Duration::from_millis(15);
     let mut polls = 0;
     let asked = Instant::now();
     // A leader in exclusive mode changes no row before its first settle.
@@ -186,13 +186,13 @@ pub async fn draining(
     while scratch.status(first).await? == "NEW" && outbox.owner().await?.is_none() {
         ensure!(asked.elapsed() < DEADLINE, "nothing was claimed within {DEADLINE:?}");
         polls += 2;
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     let started = Instant::now();
     while scratch.status(last).await? != "SENT" || !scratch.database.is_drained(OUTBOX).await? {
         ensure!(started.elapsed() < DEADLINE, "the backlog was not drained within {DEADLINE:?}");
         polls += 1;
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     Ok((started.elapsed(), polls))
 }

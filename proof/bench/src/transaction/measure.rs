@@ -9,7 +9,7 @@ use anyhow::Context;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::spans::Spans;
+use crate::durations::Durations;
 
 use super::Arguments;
 use super::audit::{Audit, Findings};
@@ -25,7 +25,7 @@ const WARM_UP: u32 = 200;
 /// Missing messages count as lost once nothing has arrived for this long. If a final commit is lost, a broker
 /// with default settings checks back after at least 6 seconds, and then every 30 seconds.
 const QUIET: Duration = Duration::from_secs(90);
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The measurements of one side.
 #[derive(Default)]
@@ -33,7 +33,7 @@ struct Measured {
     /// Transactions per second, per round.
     per_second: Vec<f64>,
     /// Microseconds per transaction, including the half message and the wait for a connection.
-    spans: Vec<u64>,
+    durations: Vec<u64>,
 }
 
 pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::Result<Report> {
@@ -61,7 +61,7 @@ pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::R
     eprintln!("bench: auditing the topic");
     let findings = audit(scratch, &mut reader).await?;
     Arc::into_inner(shop).context("a transaction is still running")?.close().await?;
-    let (local_spans, producer_spans) = (Spans::of(local.spans), Spans::of(producer.spans));
+    let (local_times, producer_times) = (Durations::of(local.durations), Durations::of(producer.durations));
     Ok(Report::default()
         .detail("connections", arguments.connections)
         .figure("transactions", per_round * ROUNDS)
@@ -69,10 +69,10 @@ pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::R
         .rate("local_per_second", &local.per_second)
         .rate("producer_per_second", &producer.per_second)
         .ratio("ratio_to_local", &producer.per_second, &local.per_second)
-        .figure("local_p50_ms", local_spans.milliseconds(0.5))
-        .figure("local_p99_ms", local_spans.milliseconds(0.99))
-        .figure("producer_p50_ms", producer_spans.milliseconds(0.5))
-        .figure("producer_p99_ms", producer_spans.milliseconds(0.99))
+        .figure("local_p50_ms", local_times.milliseconds(0.5))
+        .figure("local_p99_ms", local_times.milliseconds(0.99))
+        .figure("producer_p50_ms", producer_times.milliseconds(0.5))
+        .figure("producer_p99_ms", producer_times.milliseconds(0.99))
         .figure("committed", findings.committed)
         .figure("delivered", findings.delivered)
         .figure("lost", findings.lost)
@@ -95,21 +95,21 @@ async fn run(
     for _ in 0..concurrency {
         let (shop, next, end) = (Arc::clone(shop), Arc::clone(&next), orders.end);
         workers.spawn(async move {
-            let mut spans = Vec::new();
+            let mut durations = Vec::new();
             loop {
                 let order = next.fetch_add(1, Ordering::SeqCst);
                 if order >= end {
-                    return anyhow::Ok(spans);
+                    return anyhow::Ok(durations);
                 }
                 let begun = Instant::now();
                 shop.sell(side, order).await?;
-                spans.push(u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX));
+                durations.push(u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX));
             }
         });
     }
 
     while let Some(worker) = workers.join_next().await {
-        into.spans.extend(worker.context("a transaction task panicked")??);
+        into.durations.extend(worker.context("a transaction task panicked")??);
     }
     #[expect(clippy::cast_precision_loss, reason = "no bench has 2^52 transactions")]
     let per_second = count as f64 / started.elapsed().as_secs_f64();
@@ -133,6 +133,6 @@ async fn audit(scratch: &Scratch, reader: &mut TopicReader) -> anyhow::Result<Fi
         if findings != last {
             (last, since) = (findings, Instant::now());
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

@@ -18,7 +18,7 @@ use super::scratch::Scratch;
 
 /// Time limit for the broker to accept the first half message on a new topic.
 const START_DEADLINE: Duration = Duration::from_mins(1);
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Longer than any benchmark, so that the service neither verifies messages nor purges markers meanwhile.
 const NEVER: Duration = Duration::from_hours(24);
 
@@ -82,7 +82,7 @@ impl Shop {
                 Err(error) if Instant::now() >= end => {
                     bail!("the broker accepted no half message within {START_DEADLINE:?}: {error}")
                 }
-                Err(_) => tokio::time::sleep(LOOK_EVERY).await,
+                Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
     }

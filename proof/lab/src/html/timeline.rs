@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use super::escaped;
-use crate::record::{Actor, Moment, Tone, What};
+use crate::record::{Action, Actor, TimedStep, Tone};
 use crate::text::Language;
 
 const ROW: usize = 22;
@@ -20,12 +20,12 @@ const LAST_ROWS: usize = 16;
 struct Row {
     at: Duration,
     actor: Actor,
-    what: What,
+    action: Action,
     orders: Vec<i64>,
 }
 
-pub fn picture(page: &mut String, title: &str, moments: &[Moment], language: Language) {
-    let rows = rows(moments);
+pub fn picture(page: &mut String, title: &str, timeline: &[TimedStep], language: Language) {
+    let rows = rows(timeline);
     let actors: Vec<Actor> =
         Actor::ALL.into_iter().filter(|actor| rows.iter().any(|row| row.actor == *actor)).collect();
     let left_out = rows.len().saturating_sub(ROWS_MAX);
@@ -74,13 +74,13 @@ pub fn picture(page: &mut String, title: &str, moments: &[Moment], language: Lan
 fn draw(page: &mut String, row: &Row, (x, text_x, y): (usize, usize, usize), language: Language) {
     let seconds = format!("{:.3} s", row.at.as_secs_f64());
     let _ = write!(page, "<text class=\"time\" x=\"0\" y=\"{}\">{seconds}</text>", y + 4);
-    let tone = row.what.tone();
+    let tone = row.action.tone();
     let class = match tone {
         Tone::Good => " good",
         Tone::Bad => " bad",
         Tone::Plain => "",
     };
-    if row.what == What::Died {
+    if row.action == Action::Crashed {
         let (left, right, above, below) = (x - 6, x + 6, y - 6, y + 6);
         let _ = write!(
             page,
@@ -95,22 +95,22 @@ fn draw(page: &mut String, row: &Row, (x, text_x, y): (usize, usize, usize), lan
         [order] => format!(" ({} {order})", words.order),
         several => format!(" ({} {})", words.orders, ranges(several)),
     };
-    let text = format!("{}: {}{orders}", language.actor(row.actor), language.what(row.what));
+    let text = format!("{}: {}{orders}", language.actor(row.actor), language.action(row.action));
     let class = if tone == Tone::Bad { " class=\"bad\"" } else { "" };
     let _ = writeln!(page, "<text{class} x=\"{text_x}\" y=\"{}\">{}</text>", y + 4, escaped(&text));
 }
 
-fn rows(moments: &[Moment]) -> Vec<Row> {
+fn rows(timeline: &[TimedStep]) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
-    for Moment { at, step } in moments {
+    for TimedStep { at, step } in timeline {
         match rows.last_mut() {
-            Some(last) if (last.actor, last.what) == (step.actor, step.what) => {
+            Some(last) if (last.actor, last.action) == (step.actor, step.action) => {
                 last.orders.extend(step.order);
             }
             _ => rows.push(Row {
                 at: *at,
                 actor: step.actor,
-                what: step.what,
+                action: step.action,
                 orders: step.order.into_iter().collect(),
             }),
         }
@@ -139,15 +139,16 @@ mod tests {
     use super::*;
     use crate::record::Step;
 
-    fn moment(what: What, order: i64) -> Moment {
-        Moment { at: Duration::ZERO, step: Step { actor: Actor::Shop, what, order: Some(order) } }
+    fn moment(action: Action, order: i64) -> TimedStep {
+        TimedStep { at: Duration::ZERO, step: Step { actor: Actor::Shop, action, order: Some(order) } }
     }
 
     #[test]
     fn consecutive_equal_steps_share_a_row() {
-        let moments = [(What::Confirmed, 1), (What::Confirmed, 2), (What::Died, 2), (What::Confirmed, 3)];
+        let timeline =
+            [(Action::Confirmed, 1), (Action::Confirmed, 2), (Action::Crashed, 2), (Action::Confirmed, 3)];
 
-        let rows = rows(&moments.map(|(what, order)| moment(what, order)));
+        let rows = rows(&timeline.map(|(action, order)| moment(action, order)));
 
         assert_eq!(
             rows.iter().map(|row| row.orders.clone()).collect::<Vec<_>>(),
@@ -162,12 +163,12 @@ mod tests {
 
     #[test]
     fn a_long_timeline_keeps_its_first_and_last_rows() {
-        let kinds = [What::Delivered, What::EffectCommitted];
-        let moments: Vec<Moment> =
+        let kinds = [Action::Delivered, Action::EffectCommitted];
+        let timeline: Vec<TimedStep> =
             (0..200).map(|order| moment(kinds[usize::from(order % 2 == 1)], order)).collect();
         let mut page = String::new();
 
-        picture(&mut page, "a < b", &moments, Language::En);
+        picture(&mut page, "a < b", &timeline, Language::En);
 
         assert_eq!(page.matches("<circle").count(), ROWS_MAX);
         assert!(

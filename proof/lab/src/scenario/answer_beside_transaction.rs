@@ -2,15 +2,15 @@
 
 use consign::once::{OnceSettings};
 
-use crate::life::Life;
+use crate::process::Process;
 use crate::record::{Actor};
 use crate::scenario::api;
 
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-let order = api::by_hand(life, 100, || life.die(Actor::Shop)).await?; api::believe(life, order, 100).await
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+let order = api::naive_handler(process, 100, || process.crash(Actor::Shop)).await?; api::record_response(process, order, 100).await
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-let order = api::once(life, OnceSettings::default(), ("the key", 100), async {}).await?; life.die(Actor::Shop); api::believe(life, order, 100).await
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+let order = api::consign_handler(process, OnceSettings::default(), ("the key", 100), async {}).await?; process.crash(Actor::Shop); api::record_response(process, order, 100).await
 }

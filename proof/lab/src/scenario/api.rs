@@ -2,16 +2,17 @@
 
 use consign::once::{Answer, Begun, Call, Fingerprint, Once, OnceSettings};
 
-use crate::life::Life;
-use crate::record::{Actor, What};
+use crate::process::Process;
+use crate::record::{Action, Actor};
 
 const ORDER: &str = "INSERT INTO purchase_order (id, user_id, amount, version, status)
                      SELECT COUNT(*) + 1, 7, ?, 1, 'PAID' FROM purchase_order RETURNING id";
 
 /// Records the order and amount that the client assumes from a response.
-pub async fn believe(life: &Life, order: Option<i64>, amount: i64) -> anyhow::Result<()> {
+pub async fn record_response(process: &Process, order: Option<i64>, amount: i64) -> anyhow::Result<()> {
     if let Some(order) = order {
-        life.database
+        process
+            .database
             .execute("REPLACE INTO order_copy VALUES (?, ?, 1)", &[order.into(), amount.into()])
             .await?;
     }
@@ -20,52 +21,57 @@ pub async fn believe(life: &Life, order: Option<i64>, amount: i64) -> anyhow::Re
 
 /// The naive handler, behind a middleware that stores responses by key. `between` runs after the handler's
 /// commit and before the middleware's.
-pub async fn by_hand(life: &Life, amount: i64, between: impl FnOnce()) -> anyhow::Result<Option<i64>> {
-    let stored = life.database.number("SELECT COALESCE(MAX(id), 0) FROM message_to_send", &[]).await?;
+pub async fn naive_handler(
+    process: &Process,
+    amount: i64,
+    between: impl FnOnce(),
+) -> anyhow::Result<Option<i64>> {
+    let stored = process.database.number("SELECT COALESCE(MAX(id), 0) FROM message_to_send", &[]).await?;
     if stored > 0 {
-        life.tell(Actor::Shop, What::TakenForRepeat, stored);
+        process.record(Actor::Shop, Action::SkippedDuplicate, stored);
         return Ok(Some(stored));
     }
-    let order = make_order(life, amount).await?;
+    let order = make_order(process, amount).await?;
     between();
-    life.database
+    process
+        .database
         .execute("INSERT INTO message_to_send VALUES (?, 'the key', '201')", &[order.into()])
         .await?;
-    life.tell(Actor::Shop, What::MarkerStored, order);
+    process.record(Actor::Shop, Action::MarkerStored, order);
     Ok(Some(order))
 }
 
-pub async fn make_order(life: &Life, amount: i64) -> anyhow::Result<i64> {
-    life.database.execute(ORDER, &[amount.into()]).await?;
-    let order = life.database.number("SELECT MAX(id) FROM purchase_order", &[]).await?;
-    life.tell(Actor::Shop, What::OrderCommitted, order);
+pub async fn make_order(process: &Process, amount: i64) -> anyhow::Result<i64> {
+    process.database.execute(ORDER, &[amount.into()]).await?;
+    let order = process.database.number("SELECT MAX(id) FROM purchase_order", &[]).await?;
+    process.record(Actor::Shop, Action::OrderCommitted, order);
     Ok(order)
 }
 
 /// The handler with consign. `work` runs inside its transaction.
-pub async fn once(
-    life: &Life,
+pub async fn consign_handler(
+    process: &Process,
     settings: OnceSettings,
     (key, amount): (&str, i64),
     work: impl Future<Output = ()>,
 ) -> anyhow::Result<Option<i64>> {
     let call = Call::new("client", key, Fingerprint::of("POST", "/orders", "", &amount.to_be_bytes()))?;
-    let (what, answer) = match Once::new(life.database.file()?, settings).begin(call).await? {
+    let (action, answer) = match Once::new(process.database.file()?, settings).begin(call).await? {
         Begun::Run(mut run) => {
             let order: i64 = sqlx::query_scalar(ORDER).bind(amount).fetch_one(&mut **run.tx()).await?;
             work.await;
             (
-                What::OrderCommitted,
+                Action::OrderCommitted,
                 Some(
                     run.finish(Answer { status: 201, headers: Vec::new(), body: order.to_string().into() })
                         .await?,
                 ),
             )
         }
-        Begun::Replayed(answer) => (What::TakenForRepeat, Some(answer)),
-        Begun::Refused(_) => (What::RequestRefused, None),
+        Begun::Replayed(answer) => (Action::SkippedDuplicate, Some(answer)),
+        Begun::Refused(_) => (Action::RequestRefused, None),
     };
     let order: Option<i64> = answer.map(|answer| serde_json::from_slice(&answer.body)).transpose()?;
-    life.tell(Actor::Shop, what, order);
+    process.record(Actor::Shop, action, order);
     Ok(order)
 }

@@ -1,14 +1,14 @@
 //! Five messages are handled concurrently. The last finishes first, and its ack also covers the other four.
 
-use crate::chain::{self, Consuming};
-use crate::life::Life;
+use crate::pipeline::{self, ConsumerSetup};
+use crate::process::Process;
 use crate::record::Actor;
 use crate::scenario::backlog;
 use crate::scenario::consumer::Consumer;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=5).await?;
-    let consumer = Consumer::open(life, Actor::Consumer).await?;
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=5).await?;
+    let consumer = Consumer::open(process, Actor::Consumer).await?;
     let mut batch = Vec::new();
     while batch.len() < 5 {
         let Some(delivery) = consumer.next().await? else { break };
@@ -18,16 +18,16 @@ pub async fn naive(life: &Life) -> anyhow::Result<()> {
 
     consumer.award(paid).await?;
     // Simulates a cumulative ack: `basic.ack` with `multiple`, or a committed offset.
-    for (letter, paid) in batch {
-        consumer.ack(letter, paid).await?;
+    for (delivery, paid) in batch {
+        consumer.ack(delivery, paid).await?;
     }
     // The other four messages are still being handled.
-    life.die(Actor::Consumer);
+    process.crash(Actor::Consumer);
     Ok(())
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=5).await?;
-    let consuming = Consuming { batch: 5, inside: backlog::die_at(life, 5), ..Consuming::default() };
-    chain::run(life, vec![], vec![consuming]).await
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=5).await?;
+    let setup = ConsumerSetup { batch: 5, before_commit: backlog::crash_at(process, 5), ..ConsumerSetup::default() };
+    pipeline::run(process, vec![], vec![setup]).await
 }

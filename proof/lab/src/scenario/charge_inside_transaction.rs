@@ -1,16 +1,16 @@
 //! The process calls the provider and crashes before COMMIT. The rollback does not undo the charge.
 
-use crate::life::Life;
-use crate::record::{Actor, What};
+use crate::process::Process;
+use crate::record::{Actor, Action};
 use crate::scenario::payment::{KEYS_FOR_A_DAY, Payment};
 
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-let payment = Payment::at(life, "/refunds", &[]).await?;
-if life.first() { let tx = payment.open_order().await?; payment.charge("order-1").await;life.tell(Actor::Shop, What::NotYetCommitted, 1);life.die(Actor::Shop);tx.commit().await?;}Ok(())
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+let payment = Payment::at(process, "/refunds", &[]).await?;
+if process.first() { let tx = payment.open_order().await?; payment.charge("order-1").await;process.record(Actor::Shop, Action::NotYetCommitted, 1);process.crash(Actor::Shop);tx.commit().await?;}Ok(())
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-let payment = Payment::at(life, "/refunds", &[]).await?;
-if life.first() { let tx = payment.open_request().await?;life.tell(Actor::Shop, What::NotYetCommitted, 1);life.die(Actor::Shop);tx.commit().await?;}payment.relay(payment.options(KEYS_FOR_A_DAY)).await
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+let payment = Payment::at(process, "/refunds", &[]).await?;
+if process.first() { let tx = payment.open_request().await?;process.record(Actor::Shop, Action::NotYetCommitted, 1);process.crash(Actor::Shop);tx.commit().await?;}payment.relay(payment.options(KEYS_FOR_A_DAY)).await
 }

@@ -2,32 +2,32 @@
 
 use anyhow::ensure;
 
-use crate::halves::{self, ByHand};
-use crate::life::Life;
+use crate::transactional::{self, NaiveProducer};
+use crate::process::Process;
 use crate::record::Actor;
 use crate::scenario::died_before_final_commit;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    if life.first() {
-        let by_hand = ByHand::open(life).await?;
-        let _half = by_hand.half(life, 3).await?;
-        halves::commit_order(life, 3).await?;
-        life.die(Actor::Shop);
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    if process.first() {
+        let producer = NaiveProducer::open(process).await?;
+        let _half = producer.half(process, 3).await?;
+        transactional::commit_order(process, 3).await?;
+        process.crash(Actor::Shop);
     }
-    halves::given_up(life, &halves::message_id(life, 3), 3).await?;
+    transactional::wait_until_discarded(process, &transactional::message_id(process, 3), 3).await?;
     // The producer could now answer correctly from the orders table, but no check-back comes.
-    let by_hand = ByHand::open(life).await?;
-    by_hand.no_question(life, 3).await?;
-    halves::consume(life).await
+    let producer = NaiveProducer::open(process).await?;
+    producer.expect_no_check_back(process, 3).await?;
+    transactional::consume(process).await
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    if life.first() {
-        return died_before_final_commit::commit_and_die(life).await;
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    if process.first() {
+        return died_before_final_commit::commit_and_crash(process).await;
     }
-    let keys = life.database.rows("SELECT 3, transaction_key FROM consign_transaction").await?;
+    let keys = process.database.rows("SELECT 3, transaction_key FROM consign_transaction").await?;
     ensure!(keys.len() == 1, "expected exactly one row in consign_transaction");
-    halves::given_up(life, &keys[0].1, keys[0].0).await?;
-    halves::answering(life, halves::all_found(life)).await?;
-    halves::consume(life).await
+    transactional::wait_until_discarded(process, &keys[0].1, keys[0].0).await?;
+    transactional::with_check_backs(process, transactional::wait_until_verified(process)).await?;
+    transactional::consume(process).await
 }

@@ -3,53 +3,53 @@
 use anyhow::ensure;
 use consign_rocketmq::Resolution;
 
-use crate::halves::{self, ByHand};
-use crate::life::{Life, Paid, insert_order};
-use crate::record::{Actor, What};
+use crate::transactional::{self, NaiveProducer};
+use crate::process::{Process, Paid, insert_order};
+use crate::record::{Actor, Action};
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    let by_hand = ByHand::open(life).await?;
-    if !life.first() {
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    let producer = NaiveProducer::open(process).await?;
+    if !process.first() {
         // A check-back would now find the order, but none comes.
-        by_hand.no_question(life, 1).await?;
-        return halves::consume(life).await;
+        producer.expect_no_check_back(process, 1).await?;
+        return transactional::consume(process).await;
     }
-    let _half = by_hand.half(life, 1).await?;
-    let mut tx = life.database.begin().await?;
+    let _half = producer.half(process, 1).await?;
+    let mut tx = process.database.begin().await?;
     insert_order(&mut tx, Paid::order(1)).await?;
-    life.tell(Actor::Shop, What::NotYetCommitted, 1);
+    process.record(Actor::Shop, Action::NotYetCommitted, 1);
     let mut answered = 0;
     // A busy broker may check back again before it has recorded the answer.
-    while let Some(question) = by_hand.question_soon(life).await? {
+    while let Some(check_back) = producer.next_check_back(process).await? {
         let sql = "SELECT COUNT(*) FROM purchase_order WHERE id = ?";
-        let found = life.database.number(sql, &[question.1.into()]).await?;
+        let found = process.database.number(sql, &[check_back.1.into()]).await?;
         ensure!(found == 0, "an uncommitted order was visible");
         // The order is not visible, so the naive code assumes a rollback.
-        by_hand.answer(life, question, Resolution::Rollback).await?;
+        producer.answer(process, check_back, Resolution::Rollback).await?;
         answered += 1;
     }
     ensure!(answered > 0, "the broker sent no check-back");
     tx.commit().await?;
-    life.tell(Actor::Shop, What::OrderCommitted, 1);
+    process.record(Actor::Shop, Action::OrderCommitted, 1);
     // The broker would still accept a final commit, but the producer crashes before sending it.
-    life.die(Actor::Shop);
+    process.crash(Actor::Shop);
     Ok(())
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    let producer = halves::shipped(life).await?;
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    let producer = transactional::consign_producer(process).await?;
     let script = async {
-        let prepared = halves::begin(life, &producer, 1).await?;
-        let mut tx = halves::open_order(life, 1).await?;
-        life.tell(Actor::Shop, What::NotYetCommitted, 1);
-        halves::fenced(life, 1).await?;
+        let prepared = transactional::begin(process, &producer, 1).await?;
+        let mut tx = transactional::open_order(process, 1).await?;
+        process.record(Actor::Shop, Action::NotYetCommitted, 1);
+        transactional::wait_for_rollback_marker(process, 1).await?;
         ensure!(prepared.mark(&mut tx).await.is_err(), "the transaction inserted its marker although a rollback marker exists");
         tx.rollback().await?;
-        life.tell(Actor::Shop, What::LocalRolledBack, 1);
+        process.record(Actor::Shop, Action::LocalRolledBack, 1);
         // The customer tries again.
-        halves::take_orders(life, [1]).await?;
-        halves::all_found(life).await
+        transactional::take_orders(process, [1]).await?;
+        transactional::wait_until_verified(process).await
     };
-    halves::answering(life, Box::pin(script)).await?;
-    halves::consume(life).await
+    transactional::with_check_backs(process, Box::pin(script)).await?;
+    transactional::consume(process).await
 }

@@ -2,28 +2,28 @@
 
 use tokio::sync::Barrier;
 
-use crate::chain::{self, Relaying};
-use crate::life::Life;
-use crate::record::{Actor, What};
-use crate::scenario::todo;
+use crate::pipeline::{self, RelaySetup};
+use crate::process::Process;
+use crate::record::{Actor, Action};
+use crate::scenario::naive_outbox;
 use crate::shop;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    todo::take_orders(life, 1..=5).await?;
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    naive_outbox::take_orders(process, 1..=5).await?;
     // Both relays read before either publishes.
     let together = Barrier::new(2);
-    tokio::try_join!(send(life, Actor::Relay, &together), send(life, Actor::OtherRelay, &together))?;
+    tokio::try_join!(send(process, Actor::Relay, &together), send(process, Actor::OtherRelay, &together))?;
     Ok(())
 }
 
-async fn send(life: &Life, actor: Actor, together: &Barrier) -> anyhow::Result<()> {
-    let rows = todo::pending(life).await?;
-    life.tell(actor, What::Selected, None);
+async fn send(process: &Process, actor: Actor, together: &Barrier) -> anyhow::Result<()> {
+    let rows = naive_outbox::pending(process).await?;
+    process.record(actor, Action::Selected, None);
     together.wait().await;
-    todo::send(life, actor, rows).await
+    naive_outbox::send(process, actor, rows).await
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    let relays = [Actor::Relay, Actor::OtherRelay].map(|actor| Relaying { actor, ..Relaying::default() });
-    chain::run_beside(life, relays.into(), vec![], shop::take_orders(life, 1..=5)).await
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    let relays = [Actor::Relay, Actor::OtherRelay].map(|actor| RelaySetup { actor, ..RelaySetup::default() });
+    pipeline::run_with(process, relays.into(), vec![], shop::take_orders(process, 1..=5)).await
 }

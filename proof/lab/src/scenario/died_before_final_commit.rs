@@ -2,45 +2,45 @@
 
 use consign_rocketmq::Resolution;
 
-use crate::halves::{self, ByHand};
-use crate::life::Life;
-use crate::record::{Actor, What};
+use crate::transactional::{self, NaiveProducer};
+use crate::process::Process;
+use crate::record::{Actor, Action};
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    let by_hand = ByHand::open(life).await?;
-    if life.first() {
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    let producer = NaiveProducer::open(process).await?;
+    if process.first() {
         for order in 1..=3 {
-            let half = by_hand.half(life, order).await?;
-            halves::commit_order(life, order).await?;
+            let half = producer.half(process, order).await?;
+            transactional::commit_order(process, order).await?;
             if order == 3 {
-                life.die(Actor::Shop);
+                process.crash(Actor::Shop);
             }
-            by_hand.commit(life, half, order).await?;
+            producer.commit(process, half, order).await?;
         }
     }
     // The naive producer tracked commits in memory and lost them in the crash.
-    let question = by_hand.question(life, 3).await?;
-    by_hand.answer(life, question, Resolution::Rollback).await?;
-    halves::consume(life).await
+    let check_back = producer.check_back(process, 3).await?;
+    producer.answer(process, check_back, Resolution::Rollback).await?;
+    transactional::consume(process).await
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    if life.first() {
-        halves::take_orders(life, 1..=2).await?;
-        commit_and_die(life).await?;
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    if process.first() {
+        transactional::take_orders(process, 1..=2).await?;
+        commit_and_crash(process).await?;
     }
-    halves::answering(life, halves::all_found(life)).await?;
-    halves::consume(life).await
+    transactional::with_check_backs(process, transactional::wait_until_verified(process)).await?;
+    transactional::consume(process).await
 }
 
 /// Commits the third order's local transaction and crashes before committing its half message.
-pub async fn commit_and_die(life: &Life) -> anyhow::Result<()> {
-    let producer = halves::shipped(life).await?;
-    let prepared = halves::begin(life, &producer, 3).await?;
-    let mut tx = halves::open_order(life, 3).await?;
+pub async fn commit_and_crash(process: &Process) -> anyhow::Result<()> {
+    let producer = transactional::consign_producer(process).await?;
+    let prepared = transactional::begin(process, &producer, 3).await?;
+    let mut tx = transactional::open_order(process, 3).await?;
     let _marked = prepared.mark(&mut tx).await?;
     tx.commit().await?;
-    life.tell(Actor::Shop, What::EventCommitted, 3);
-    life.die(Actor::Shop);
+    process.record(Actor::Shop, Action::EventCommitted, 3);
+    process.crash(Actor::Shop);
     Ok(())
 }

@@ -2,41 +2,41 @@
 
 use consign_rocketmq::Resolution;
 
-use crate::halves::{self, ByHand};
-use crate::life::Life;
+use crate::transactional::{self, NaiveProducer};
+use crate::process::Process;
 use crate::record::Actor;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    let by_hand = ByHand::open(life).await?;
-    if life.first() {
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    let producer = NaiveProducer::open(process).await?;
+    if process.first() {
         for order in 1..=3 {
-            let half = by_hand.half(life, order).await?;
+            let half = producer.half(process, order).await?;
             if order == 3 {
-                life.die(Actor::Shop);
+                process.crash(Actor::Shop);
             }
-            halves::commit_order(life, order).await?;
-            by_hand.commit(life, half, order).await?;
+            transactional::commit_order(process, order).await?;
+            producer.commit(process, half, order).await?;
         }
     }
     // The naive producer tracks failed orders in memory, and this order is not among them.
-    let question = by_hand.question(life, 3).await?;
-    by_hand.answer(life, question, Resolution::Commit).await?;
-    let topic = life.mailbox().await?.topic()?;
-    topic.wait_for(&halves::message_id(life, 3)).await?;
-    halves::consume(life).await
+    let check_back = producer.check_back(process, 3).await?;
+    producer.answer(process, check_back, Resolution::Commit).await?;
+    let topic = process.queue().await?.topic()?;
+    topic.wait_for(&transactional::message_id(process, 3)).await?;
+    transactional::consume(process).await
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    if life.first() {
-        halves::take_orders(life, 1..=2).await?;
-        let producer = halves::shipped(life).await?;
-        let _prepared = halves::begin(life, &producer, 3).await?;
-        life.die(Actor::Shop);
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    if process.first() {
+        transactional::take_orders(process, 1..=2).await?;
+        let producer = transactional::consign_producer(process).await?;
+        let _prepared = transactional::begin(process, &producer, 3).await?;
+        process.crash(Actor::Shop);
     }
-    halves::answering(life, async {
-        halves::all_found(life).await?;
-        halves::fenced(life, 3).await
+    transactional::with_check_backs(process, async {
+        transactional::wait_until_verified(process).await?;
+        transactional::wait_for_rollback_marker(process, 3).await
     })
     .await?;
-    halves::consume(life).await
+    transactional::consume(process).await
 }

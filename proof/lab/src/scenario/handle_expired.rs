@@ -5,43 +5,43 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-use crate::chain::{self, Consuming};
-use crate::life::Life;
-use crate::place::INVISIBLE;
-use crate::record::{Actor, What};
+use crate::pipeline::{self, ConsumerSetup};
+use crate::process::Process;
+use crate::sandbox::INVISIBLE;
+use crate::record::{Actor, Action};
 use crate::scenario::backlog;
 use crate::scenario::consumer::Consumer;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, [1]).await?;
-    let slow = Consumer::open(life, Actor::Consumer).await?;
-    let other = Consumer::open(life, Actor::OtherConsumer).await?;
-    let (letter, paid) = slow.next().await?.context("the message was not delivered")?;
-    life.tell(Actor::Consumer, What::StillAtWork, 1);
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, [1]).await?;
+    let slow = Consumer::open(process, Actor::Consumer).await?;
+    let other = Consumer::open(process, Actor::OtherConsumer).await?;
+    let (delivery, paid) = slow.next().await?.context("the message was not delivered")?;
+    process.record(Actor::Consumer, Action::StillAtWork, 1);
     let (again, _) = other.next().await?.context("the message was not redelivered")?;
     other.award(paid).await?;
     other.ack(again, paid).await?;
     slow.award(paid).await?;
-    slow.ack(letter, paid).await
+    slow.ack(delivery, paid).await
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
     /// Longer than the invisible time, but within the time limit of a transaction.
     const WORK: Duration = Duration::from_secs(INVISIBLE.as_secs() + 1);
-    backlog::fill(life, [1]).await?;
+    backlog::fill(process, [1]).await?;
     let consumer = |actor| {
-        let life = life.clone();
-        Consuming {
+        let process = process.clone();
+        ConsumerSetup {
             actor,
-            inside: Arc::new(move |paid| {
-                let life = life.clone();
+            before_commit: Arc::new(move |paid| {
+                let process = process.clone();
                 Box::pin(async move {
                     tokio::time::sleep(WORK).await;
-                    life.tell(actor, What::StillAtWork, paid.order_id);
+                    process.record(actor, Action::StillAtWork, paid.order_id);
                 })
             }),
-            ..Consuming::default()
+            ..ConsumerSetup::default()
         }
     };
-    chain::run(life, vec![], vec![consumer(Actor::Consumer), consumer(Actor::OtherConsumer)]).await
+    pipeline::run(process, vec![], vec![consumer(Actor::Consumer), consumer(Actor::OtherConsumer)]).await
 }

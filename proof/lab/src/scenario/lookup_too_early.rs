@@ -5,22 +5,22 @@ use std::time::Duration;
 use consign::effects::{Condition, Lookup, SecondCopy};
 use consign_core::json::Json;
 
-use crate::life::Life;
-use crate::record::{Actor, What};
+use crate::process::Process;
+use crate::record::{Actor, Action};
 use crate::scenario::payment::{Payment};
 
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-let payment = Payment::at(life, "/messages", &["slow"]).await?;
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+let payment = Payment::at(process, "/messages", &["slow"]).await?;
 payment.commit_order().await?;
 if !payment.charge("order-1").await && consign_stub::send(payment.stub.address, "GET /charges?key=order-1", "", "").await?.body.contains("[]") {
-life.tell(Actor::Shop, What::NothingFound, 1); payment.charge("order-1").await;
+process.record(Actor::Shop, Action::NothingFound, 1); payment.charge("order-1").await;
 // The stub provider runs in this process, so let it finish before exiting.
 payment.stub.charges().wait_for(|charges| *charges == 2).await?; } Ok(())
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-let payment = Payment::at(life, "/messages", &["slow"]).await?;
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+let payment = Payment::at(process, "/messages", &["slow"]).await?;
 payment.commit_request().await?;
 let mut options = payment.options(SecondCopy::Harmful);
 let found = Condition { statuses: vec![200..=200], values: Vec::new() };

@@ -1,33 +1,33 @@
 //! The publisher sends to a topic that does not exist yet, and only logs the error.
 
-use crate::chain::{self, Relaying};
-use crate::life::Life;
-use crate::line::PATIENCE;
-use crate::mailbox::Answer;
-use crate::record::{Actor, What};
+use crate::pipeline::{self, RelaySetup};
+use crate::process::Process;
+use crate::link::TIMEOUT;
+use crate::queue::Answer;
+use crate::record::{Actor, Action};
 use crate::scenario::confirm_without_mandatory::bind;
-use crate::scenario::todo;
+use crate::scenario::naive_outbox;
 use crate::shop;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    todo::take_orders(life, 1..=3).await?;
-    let mailbox = life.mailbox().await?;
-    for (order, body) in todo::pending(life).await? {
-        match mailbox.publish(&format!("message-{order}"), &body, PATIENCE * 10).await? {
-            Answer::NoQueue => life.tell(Actor::Relay, What::TopicMissing, order),
-            other => anyhow::bail!("expected a missing-topic error, but the reply was {other:?}"),
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    naive_outbox::take_orders(process, 1..=3).await?;
+    let queue = process.queue().await?;
+    for (order, body) in naive_outbox::pending(process).await? {
+        match queue.publish(&format!("message-{order}"), &body, TIMEOUT * 10).await? {
+            Answer::NoQueue => process.record(Actor::Relay, Action::TopicMissing, order),
+            _ => anyhow::bail!("the broker did not report the missing topic"),
         }
         // The flaw: any send that returns counts as a success.
-        todo::mark(life, Actor::Relay, order, "SENT").await?;
+        naive_outbox::mark(process, Actor::Relay, order, "SENT").await?;
     }
-    bind(life, What::TopicMade).await
+    bind(process, Action::TopicMade).await
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
     let script = Box::pin(async {
-        shop::take_orders(life, 1..=3).await?;
-        life.until("SELECT COUNT(*) = 3 FROM outbox_event WHERE last_error IS NOT NULL").await?;
-        bind(life, What::TopicMade).await
+        shop::take_orders(process, 1..=3).await?;
+        process.until("SELECT COUNT(*) = 3 FROM outbox_event WHERE last_error IS NOT NULL").await?;
+        bind(process, Action::TopicMade).await
     });
-    chain::run_beside(life, vec![Relaying::default()], vec![], script).await
+    pipeline::run_with(process, vec![RelaySetup::default()], vec![], script).await
 }

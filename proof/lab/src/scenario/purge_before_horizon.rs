@@ -6,67 +6,67 @@ use std::process::{ExitStatus, Stdio};
 use anyhow::ensure;
 use tokio::process::Command;
 
-use crate::chain::{self, Consuming};
+use crate::pipeline::{self, ConsumerSetup};
 use crate::database::Database;
-use crate::life::{Life, Paid};
-use crate::place::{Place, Store};
-use crate::record::{Actor, What};
+use crate::process::{Process, Paid};
+use crate::sandbox::{Sandbox, Store};
+use crate::record::{Actor, Action};
 use crate::scenario::backlog;
 use crate::scenario::consumer::Consumer;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=3).await?;
-    let consumer = Consumer::open(life, Actor::Consumer).await?;
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=3).await?;
+    let consumer = Consumer::open(process, Actor::Consumer).await?;
     consumer.consume_by_message_id().await?;
     // A nightly job empties the marker table.
-    life.database.execute("DELETE FROM processed_message", &[]).await?;
-    life.tell(Actor::Operator, What::MarkersPurged, None);
-    replay(life).await?;
+    process.database.execute("DELETE FROM processed_message", &[]).await?;
+    process.record(Actor::Operator, Action::MarkersPurged, None);
+    replay(process).await?;
     consumer.consume_by_message_id().await
 }
 
 /// Republishes the events with their original ids.
-async fn replay(life: &Life) -> anyhow::Result<()> {
-    let mailbox = life.mailbox().await?;
+async fn replay(process: &Process) -> anyhow::Result<()> {
+    let queue = process.queue().await?;
     for order in 1..=3 {
-        mailbox.send(&format!("message-{order}"), &Paid::order(order).body()).await?;
-        life.tell(Actor::Operator, What::Replayed, order);
+        queue.send(&format!("message-{order}"), &Paid::order(order).body()).await?;
+        process.record(Actor::Operator, Action::Replayed, order);
     }
     Ok(())
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=3).await?;
-    chain::run(life, vec![], vec![Consuming::default()]).await?;
-    age_markers(life).await?;
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=3).await?;
+    pipeline::run(process, vec![], vec![ConsumerSetup::default()]).await?;
+    age_markers(process).await?;
     let folder = tempfile::tempdir()?;
     let config = folder.path().join("consign.toml");
-    std::fs::write(&config, config_text(&life.place))?;
-    let rejected = purge(&life.place, &config, "1d").await?;
+    std::fs::write(&config, config_text(&process.sandbox))?;
+    let rejected = purge(&process.sandbox, &config, "1d").await?;
     ensure!(rejected.code() == Some(2), "a purge of markers within the replay horizon was not rejected: {rejected}");
-    life.tell(Actor::Operator, What::PurgeRefused, None);
-    let purged = purge(&life.place, &config, "30d").await?;
+    process.record(Actor::Operator, Action::PurgeRefused, None);
+    let purged = purge(&process.sandbox, &config, "30d").await?;
     ensure!(purged.success(), "a purge of markers older than the replay horizon failed: {purged}");
-    life.tell(Actor::Operator, What::MarkersPurged, None);
-    replay(life).await?;
-    chain::run(life, vec![], vec![Consuming::default()]).await
+    process.record(Actor::Operator, Action::MarkersPurged, None);
+    replay(process).await?;
+    pipeline::run(process, vec![], vec![ConsumerSetup::default()]).await
 }
 
 /// Makes all markers two days old.
-async fn age_markers(life: &Life) -> anyhow::Result<()> {
-    let sql = match &life.database {
+async fn age_markers(process: &Process) -> anyhow::Result<()> {
+    let sql = match &process.database {
         Database::Sqlite(..) => {
             "UPDATE consumed_operation SET applied_at = strftime('%Y-%m-%d %H:%M:%f000', 'now', '-2 days')"
         }
         Database::MySql(_) => "UPDATE consumed_operation SET applied_at = NOW(6) - INTERVAL 2 DAY",
     };
-    life.database.execute(sql, &[]).await.map(drop)
+    process.database.execute(sql, &[]).await.map(drop)
 }
 
 const STORE_URL: &str = "CONSIGN_LAB_STORE_URL";
 
-async fn purge(place: &Place, config: &Path, older_than: &str) -> anyhow::Result<ExitStatus> {
-    let url = match &place.store {
+async fn purge(sandbox: &Sandbox, config: &Path, older_than: &str) -> anyhow::Result<ExitStatus> {
+    let url = match &sandbox.store {
         Store::File(path) => format!("sqlite:{}", path.display()),
         Store::Server(address) => address.url.clone(),
     };
@@ -82,8 +82,8 @@ async fn purge(place: &Place, config: &Path, older_than: &str) -> anyhow::Result
 }
 
 /// Returns a config that declares the consumer. A purge never opens the queue, so its path is a dummy.
-fn config_text(place: &Place) -> String {
-    let url = match &place.store {
+fn config_text(sandbox: &Sandbox) -> String {
+    let url = match &sandbox.store {
         Store::File(path) => toml::Value::String(format!("sqlite:{}", path.display())),
         Store::Server(_) => toml::Value::String(format!("${{{STORE_URL}}}")),
     };

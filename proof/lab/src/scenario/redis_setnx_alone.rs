@@ -1,33 +1,33 @@
 //! Redis `SET NX` is the only deduplication. The consumer crashes after setting a key, and later Redis is
 //! flushed.
 
-use crate::chain::{self, Consuming};
-use crate::life::{Life, Paid};
-use crate::memory::Memory;
-use crate::record::{Actor, What};
+use crate::pipeline::{self, ConsumerSetup};
+use crate::process::{Process, Paid};
+use crate::cache::Cache;
+use crate::record::{Actor, Action};
 use crate::scenario::backlog;
 use crate::scenario::consumer::Consumer;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=5).await?;
-    let (consumer, mut memory) =
-        (Consumer::open(life, Actor::Consumer).await?, Memory::open(&life.place).await?);
-    consumer.consume_marking_first(async |_, paid| memory.set_if_absent(&paid.key()).await).await?;
-    flush_and_republish(life, &mut memory).await?;
-    consumer.consume_marking_first(async |_, paid| memory.set_if_absent(&paid.key()).await).await
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=5).await?;
+    let (consumer, mut cache) =
+        (Consumer::open(process, Actor::Consumer).await?, Cache::open(&process.sandbox).await?);
+    consumer.consume_marking_first(async |_, paid| cache.set_if_absent(&paid.key()).await).await?;
+    flush_and_republish(process, &mut cache).await?;
+    consumer.consume_marking_first(async |_, paid| cache.set_if_absent(&paid.key()).await).await
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=5).await?;
-    let consuming = Consuming { inside: backlog::die_at(life, 3), ..Consuming::default() };
-    chain::run(life, vec![], vec![consuming]).await?;
-    flush_and_republish(life, &mut Memory::open(&life.place).await?).await?;
-    chain::run(life, vec![], vec![Consuming::default()]).await
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=5).await?;
+    let setup = ConsumerSetup { before_commit: backlog::crash_at(process, 3), ..ConsumerSetup::default() };
+    pipeline::run(process, vec![], vec![setup]).await?;
+    flush_and_republish(process, &mut Cache::open(&process.sandbox).await?).await?;
+    pipeline::run(process, vec![], vec![ConsumerSetup::default()]).await
 }
 
 /// Flushes Redis and republishes the first message.
-async fn flush_and_republish(life: &Life, memory: &mut Memory) -> anyhow::Result<()> {
-    memory.forget().await?;
-    life.tell(Actor::Operator, What::MemoryLost, None);
-    backlog::publish(life, Actor::Relay, "message-1", Paid::order(1)).await
+async fn flush_and_republish(process: &Process, cache: &mut Cache) -> anyhow::Result<()> {
+    cache.flush().await?;
+    process.record(Actor::Operator, Action::CacheFlushed, None);
+    backlog::publish(process, Actor::Relay, "message-1", Paid::order(1)).await
 }

@@ -2,18 +2,18 @@
 
 use consign::effects::{SecondCopy};
 
-use crate::life::Life;
+use crate::process::Process;
 use crate::scenario::payment::{Payment};
 
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-let payment = Payment::at(life, "/messages", &["hang-up"]).await?;
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+let payment = Payment::at(process, "/messages", &["hang-up"]).await?;
 payment.commit_order().await?;
 if !payment.charge("order-1").await { payment.charge("order-1").await; } Ok(())
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-let payment = Payment::at(life, "/messages", &["hang-up"]).await?;
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+let payment = Payment::at(process, "/messages", &["hang-up"]).await?;
 payment.commit_request().await?;
 payment.relay(payment.options(SecondCopy::Harmful)).await
 }

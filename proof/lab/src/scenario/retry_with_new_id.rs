@@ -6,39 +6,39 @@ use std::time::Duration;
 use consign::draw::SystemDraw;
 use consign_core::time::Draw;
 
-use crate::chain::{self, Consuming, Deaths, Relaying};
-use crate::life::Life;
-use crate::record::{Actor, What};
+use crate::pipeline::{self, ConsumerSetup, Crashes, RelaySetup};
+use crate::process::Process;
+use crate::record::{Actor, Action};
 use crate::scenario::consumer::Consumer;
-use crate::scenario::todo;
+use crate::scenario::naive_outbox;
 use crate::shop;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    if life.first() {
-        todo::take_orders(life, 1..=3).await?;
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    if process.first() {
+        naive_outbox::take_orders(process, 1..=3).await?;
     }
-    let mailbox = life.mailbox().await?;
-    for (order, body) in todo::pending(life).await? {
-        mailbox.send(&format!("{:032x}", u128::from_le_bytes(SystemDraw.bits())), &body).await?;
-        life.tell(Actor::Relay, What::Confirmed, order);
+    let queue = process.queue().await?;
+    for (order, body) in naive_outbox::pending(process).await? {
+        queue.send(&format!("{:032x}", u128::from_le_bytes(SystemDraw.bits())), &body).await?;
+        process.record(Actor::Relay, Action::Confirmed, order);
         if order == 2 {
-            life.die(Actor::Relay);
+            process.crash(Actor::Relay);
         }
-        todo::mark(life, Actor::Relay, order, "SENT").await?;
+        naive_outbox::mark(process, Actor::Relay, order, "SENT").await?;
     }
-    Consumer::open(life, Actor::Consumer).await?.consume_by_message_id().await
+    Consumer::open(process, Actor::Consumer).await?.consume_by_message_id().await
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    let relay = Relaying {
-        deaths: Deaths::after_confirms(2),
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    let relay = RelaySetup {
+        crashes: Crashes::after_confirms(2),
         lease: Duration::from_millis(1500),
         deadline: Duration::from_secs(1),
-        ..Relaying::default()
+        ..RelaySetup::default()
     };
-    if life.first() {
-        shop::take_orders(life, 1..=3).await?;
-        return chain::run(life, vec![relay], vec![]).await;
+    if process.first() {
+        shop::take_orders(process, 1..=3).await?;
+        return pipeline::run(process, vec![relay], vec![]).await;
     }
-    chain::run(life, vec![relay], vec![Consuming::default()]).await
+    pipeline::run(process, vec![relay], vec![ConsumerSetup::default()]).await
 }

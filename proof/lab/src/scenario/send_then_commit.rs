@@ -1,38 +1,38 @@
 //! The process sends a message and crashes before it commits the order.
 
-use crate::chain::{self, Relaying};
-use crate::life::{Life, Paid, insert_order};
-use crate::record::{Actor, What};
+use crate::pipeline::{self, RelaySetup};
+use crate::process::{Process, Paid, insert_order};
+use crate::record::{Actor, Action};
 use crate::scenario::commit_then_send::orders;
 use crate::shop;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    let mailbox = life.mailbox().await?;
-    for order in orders(life) {
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    let queue = process.queue().await?;
+    for order in orders(process) {
         let paid = Paid::order(order);
-        let mut tx = life.database.begin().await?;
+        let mut tx = process.database.begin().await?;
         insert_order(&mut tx, paid).await?;
-        mailbox.send(&format!("message-{order}"), &paid.body()).await?;
-        life.tell(Actor::Shop, What::Confirmed, order);
+        queue.send(&format!("message-{order}"), &paid.body()).await?;
+        process.record(Actor::Shop, Action::Confirmed, order);
         if order == 3 {
-            life.tell(Actor::Shop, What::NotYetCommitted, order);
-            life.die(Actor::Shop);
+            process.record(Actor::Shop, Action::NotYetCommitted, order);
+            process.crash(Actor::Shop);
         }
         tx.commit().await?;
-        life.tell(Actor::Shop, What::OrderCommitted, order);
+        process.record(Actor::Shop, Action::OrderCommitted, order);
     }
     Ok(())
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    for order in orders(life) {
-        let tx = shop::open_order(life, Paid::order(order)).await?;
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    for order in orders(process) {
+        let tx = shop::open_order(process, Paid::order(order)).await?;
         if order == 3 {
-            life.tell(Actor::Shop, What::NotYetCommitted, order);
-            life.die(Actor::Shop);
+            process.record(Actor::Shop, Action::NotYetCommitted, order);
+            process.crash(Actor::Shop);
         }
         tx.commit().await?;
-        life.tell(Actor::Shop, What::EventCommitted, order);
+        process.record(Actor::Shop, Action::EventCommitted, order);
     }
-    chain::run(life, vec![Relaying::default()], vec![]).await
+    pipeline::run(process, vec![RelaySetup::default()], vec![]).await
 }

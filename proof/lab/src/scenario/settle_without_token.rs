@@ -12,51 +12,51 @@ use consign_core::time::Draw;
 use consign_store::Outbox;
 use consign_store::mapping::OutboxMapping;
 
-use crate::chain::{self, Relaying};
-use crate::life::Life;
-use crate::record::{Actor, What};
-use crate::scenario::todo;
+use crate::pipeline::{self, RelaySetup};
+use crate::process::Process;
+use crate::record::{Actor, Action};
+use crate::scenario::naive_outbox;
 use crate::shop;
 
 /// Lease of the relay that pauses.
 const LEASE: Duration = Duration::from_millis(300);
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    todo::take_orders(life, 1..=3).await?;
-    let claimed = todo::pending(life).await?;
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    naive_outbox::take_orders(process, 1..=3).await?;
+    let claimed = naive_outbox::pending(process).await?;
     for (order, _) in &claimed {
-        life.database
+        process.database
             .execute("UPDATE message_to_send SET status = 'SENDING' WHERE id = ?", &[(*order).into()])
             .await?;
-        life.tell(Actor::Relay, What::Claimed, *order);
+        process.record(Actor::Relay, Action::Claimed, *order);
     }
-    life.tell(Actor::Relay, What::Paused, None);
+    process.record(Actor::Relay, Action::Paused, None);
     tokio::time::sleep(LEASE).await;
     // The other relay resets rows that have been SENDING for too long.
     let sql = "UPDATE message_to_send SET status = 'NEW' WHERE status = 'SENDING'";
-    life.database.execute(sql, &[]).await?;
-    todo::send(life, Actor::OtherRelay, todo::pending(life).await?).await?;
-    life.tell(Actor::Relay, What::Resumed, None);
+    process.database.execute(sql, &[]).await?;
+    naive_outbox::send(process, Actor::OtherRelay, naive_outbox::pending(process).await?).await?;
+    process.record(Actor::Relay, Action::Resumed, None);
     for (order, _) in claimed {
         // The first relay lost its connection during the pause, so it marks its rows for a retry.
-        todo::mark(life, Actor::Relay, order, "NEW").await?;
+        naive_outbox::mark(process, Actor::Relay, order, "NEW").await?;
     }
-    todo::send(life, Actor::OtherRelay, todo::pending(life).await?).await
+    naive_outbox::send(process, Actor::OtherRelay, naive_outbox::pending(process).await?).await
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    shop::take_orders(life, 1..=3).await?;
-    let outbox = Outbox::new(life.database.store(), OutboxMapping::default(), "stopped");
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    shop::take_orders(process, 1..=3).await?;
+    let outbox = Outbox::new(process.database.store(), OutboxMapping::default(), "stopped");
     let request = ClaimRequest::new(10, 1 << 20, LEASE, SystemDraw.bits(), ProcessClock::start().now());
     let claimed = outbox.claim(request).await?.claims;
     ensure!(claimed.len() == 3, "the relay did not claim all three rows");
     for claim in &claimed {
-        life.tell(Actor::Relay, What::Claimed, chain::order_of(claim.event()));
+        process.record(Actor::Relay, Action::Claimed, pipeline::order_of(claim.event()));
     }
-    life.tell(Actor::Relay, What::Paused, None);
-    let other = Relaying { actor: Actor::OtherRelay, ..Relaying::default() };
-    chain::run(life, vec![other.clone()], vec![]).await?;
-    life.tell(Actor::Relay, What::Resumed, None);
+    process.record(Actor::Relay, Action::Paused, None);
+    let other = RelaySetup { actor: Actor::OtherRelay, ..RelaySetup::default() };
+    pipeline::run(process, vec![other.clone()], vec![]).await?;
+    process.record(Actor::Relay, Action::Resumed, None);
     let why = "the connection was lost during the pause";
     let settlements = claimed.into_iter().map(|claim| claim.release(Duration::ZERO, why)).collect();
     let answers = outbox.settle(&SettleBatch { settlements, repeat: false }).await?;
@@ -64,6 +64,6 @@ pub async fn consign(life: &Life) -> anyhow::Result<()> {
         answers.iter().all(|answer| *answer == Settled::Fenced),
         "a relay with an expired lease changed a row: {answers:?}"
     );
-    life.tell(Actor::Relay, What::Fenced, None);
-    chain::run(life, vec![other], vec![]).await
+    process.record(Actor::Relay, Action::Fenced, None);
+    pipeline::run(process, vec![other], vec![]).await
 }

@@ -2,14 +2,14 @@
 
 use consign::once::{OnceSettings};
 
-use crate::life::Life;
+use crate::process::Process;
 use crate::scenario::api;
 
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-for amount in [100, 250] { api::believe(life, api::by_hand(life, amount, || ()).await?, amount).await?; } Ok(())
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+for amount in [100, 250] { api::record_response(process, api::naive_handler(process, amount, || ()).await?, amount).await?; } Ok(())
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-for amount in [100, 250] { api::believe(life, api::once(life, OnceSettings::default(), ("the key", amount), async {}).await?, amount).await?; } Ok(())
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+for amount in [100, 250] { api::record_response(process, api::consign_handler(process, OnceSettings::default(), ("the key", amount), async {}).await?, amount).await?; } Ok(())
 }

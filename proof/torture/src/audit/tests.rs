@@ -51,7 +51,7 @@ async fn findings_in(mode: Mode, damage: &str) -> Findings {
     )
     .await;
     let pool = MySqlPool::connect_lazy_with(server.database(&name));
-    let findings = ask(&pool, mode).await;
+    let findings = query_findings(&pool, mode).await;
     pool.close().await;
     run(&mut connection, format!("DROP DATABASE {name}")).await;
     connection.close().await.expect("the connection closes");

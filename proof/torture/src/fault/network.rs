@@ -14,7 +14,7 @@ const DELAY: Duration = Duration::from_millis(300);
 const BYTES_PER_SECOND: u64 = 64 * 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Trouble {
+pub enum NetworkFault {
     /// Resets all connections from relays to the database.
     StoreReset,
     /// Silently drops all traffic between relays and the database.
@@ -41,25 +41,27 @@ pub enum Trouble {
     InboxAnswersLost,
 }
 
-pub async fn strike(stage: &mut Stage, fault: Trouble) -> Result<()> {
+pub async fn inject(stage: &mut Stage, fault: NetworkFault) -> Result<()> {
     use Direction::{ToClient, ToServer};
     let network = &stage.network;
     match fault {
-        Trouble::StoreReset => network.relays_store.cut(Cut::Reset),
-        Trouble::StoreHalfOpen => lose(&network.relays_store, &[ToServer, ToClient]).await,
-        Trouble::StoreAnswersLost => lose(&network.relays_store, &[ToClient]).await,
-        Trouble::StoreDelay => disturb(&network.relays_store, ToClient, Flow::Delay(DELAY)).await,
-        Trouble::BrokerReset => network.relays_broker.cut(Cut::Reset),
-        Trouble::BrokerCutInFrame => {
+        NetworkFault::StoreReset => network.relays_store.cut(Cut::Reset),
+        NetworkFault::StoreHalfOpen => lose(&network.relays_store, &[ToServer, ToClient]).await,
+        NetworkFault::StoreAnswersLost => lose(&network.relays_store, &[ToClient]).await,
+        NetworkFault::StoreDelay => disturb(&network.relays_store, ToClient, Flow::Delay(DELAY)).await,
+        NetworkFault::BrokerReset => network.relays_broker.cut(Cut::Reset),
+        NetworkFault::BrokerCutInFrame => {
             let bytes = stage.random.between(1000, 20_000);
             disturb(&network.relays_broker, ToServer, Flow::CutAfter(bytes)).await;
         }
-        Trouble::BrokerHalfOpen => lose(&network.relays_broker, &[ToServer, ToClient]).await,
-        Trouble::ConfirmsLost => lose(&network.relays_broker, &[ToClient]).await,
-        Trouble::ConfirmsLate => disturb(&network.relays_broker, ToClient, Flow::Hold).await,
-        Trouble::BrokerSlow => disturb(&network.relays_broker, ToServer, Flow::Slow(BYTES_PER_SECOND)).await,
-        Trouble::AcksLost => lose(&network.consumers_broker, &[ToServer]).await,
-        Trouble::InboxAnswersLost => lose(&network.consumers_store, &[ToClient]).await,
+        NetworkFault::BrokerHalfOpen => lose(&network.relays_broker, &[ToServer, ToClient]).await,
+        NetworkFault::ConfirmsLost => lose(&network.relays_broker, &[ToClient]).await,
+        NetworkFault::ConfirmsLate => disturb(&network.relays_broker, ToClient, Flow::Hold).await,
+        NetworkFault::BrokerSlow => {
+            disturb(&network.relays_broker, ToServer, Flow::Slow(BYTES_PER_SECOND)).await;
+        }
+        NetworkFault::AcksLost => lose(&network.consumers_broker, &[ToServer]).await,
+        NetworkFault::InboxAnswersLost => lose(&network.consumers_store, &[ToClient]).await,
     }
     Ok(())
 }

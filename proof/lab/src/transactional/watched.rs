@@ -8,14 +8,14 @@ use consign_core::transaction::{End, Verdict};
 use consign_rocketmq::Half;
 use tokio::sync::watch;
 
-use crate::life::Life;
-use crate::record::{Actor, What};
+use crate::process::Process;
+use crate::record::{Action, Actor};
 
 pub struct WatchedHalves {
     pub inner: RocketMqHalves,
-    pub life: Life,
+    pub process: Process,
     /// The answer to the latest check-back.
-    pub answers: Arc<watch::Sender<Option<What>>>,
+    pub answers: Arc<watch::Sender<Option<Action>>>,
 }
 
 impl HalfMessages for WatchedHalves {
@@ -32,15 +32,15 @@ impl HalfMessages for WatchedHalves {
 
     async fn next_orphan(&self) -> Option<WatchedOrphan> {
         let inner = self.inner.next_orphan().await?;
-        self.life.tell(Actor::CheckBack, What::Asked, None);
-        Some(WatchedOrphan { inner, life: self.life.clone(), answers: Arc::clone(&self.answers) })
+        self.process.record(Actor::CheckBack, Action::Asked, None);
+        Some(WatchedOrphan { inner, process: self.process.clone(), answers: Arc::clone(&self.answers) })
     }
 }
 
 pub struct WatchedOrphan {
     inner: RocketMqOrphan,
-    life: Life,
-    answers: Arc<watch::Sender<Option<What>>>,
+    process: Process,
+    answers: Arc<watch::Sender<Option<Action>>>,
 }
 
 impl Orphan for WatchedOrphan {
@@ -49,14 +49,14 @@ impl Orphan for WatchedOrphan {
     }
 
     async fn answer(self, verdict: Verdict) -> Result<(), EndLost> {
-        let what = match &verdict {
-            Verdict::Commit(_) => What::AnsweredCommit,
-            Verdict::Rollback(_) => What::AnsweredRollback,
-            Verdict::Unknown(_) => What::LeftOpen,
+        let action = match &verdict {
+            Verdict::Commit(_) => Action::AnsweredCommit,
+            Verdict::Rollback(_) => Action::AnsweredRollback,
+            Verdict::Unknown(_) => Action::LeftOpen,
         };
         self.inner.answer(verdict).await?;
-        self.life.tell(Actor::CheckBack, what, None);
-        self.answers.send_replace(Some(what));
+        self.process.record(Actor::CheckBack, action, None);
+        self.answers.send_replace(Some(action));
         Ok(())
     }
 }

@@ -1,7 +1,7 @@
 //! The temporary database, queue and optional Redis prefix in which one side of a scenario runs.
 
 mod cluster;
-mod dead_end;
+mod unreachable_database;
 
 use std::num::NonZeroU16;
 use std::path::PathBuf;
@@ -19,9 +19,9 @@ use consign_stub::Stub;
 use serde::{Deserialize, Serialize};
 
 pub use cluster::Cluster;
-pub use dead_end::DeadEnd;
+pub use unreachable_database::UnreachableDatabase;
 
-use super::mailbox::ROUTE;
+use super::queue::ROUTE;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Backend {
@@ -92,7 +92,7 @@ pub enum Messages {
 /// Connection details for a side's processes. Contains secrets: pass it in the environment and never print
 /// it.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct Place {
+pub struct Sandbox {
     pub store: Store,
     pub broker: Broker,
     pub redis: Option<Address>,
@@ -106,7 +106,7 @@ pub const DELIVERY_LEASE: Duration = Duration::from_millis(1200);
 /// How long RocketMQ hides a received message from other consumers: a proxy's default minimum.
 pub const INVISIBLE: Duration = Duration::from_secs(10);
 
-impl Place {
+impl Sandbox {
     /// Starts a stub provider. Its ledger persists across process runs.
     pub async fn provider(&self) -> anyhow::Result<Stub> {
         let Store::File(path) = &self.store else { anyhow::bail!("the HTTP scenarios run only on SQLite") };
@@ -147,11 +147,11 @@ impl Place {
         Ok(Store::Server(Address { url: url.expose(), ..address.clone() }))
     }
 
-    /// Opens consign's destination. `through` is an optional local proxy port.
+    /// Opens consign's destination. `proxy_port` is an optional local proxy port.
     pub async fn destination(
         &self,
         clock: ProcessClock,
-        through: Option<u16>,
+        proxy_port: Option<u16>,
     ) -> anyhow::Result<AnyDestination> {
         Ok(match &self.broker {
             Broker::File(file) => {
@@ -160,7 +160,7 @@ impl Place {
             }
             Broker::RabbitMq(address) => {
                 let mut connect = address.rabbitmq()?;
-                if let Some(port) = through {
+                if let Some(port) = proxy_port {
                     redirect(&mut connect, port);
                 }
                 let options = rabbitmq::DestinationOptions::new(connect, self.name.clone());
@@ -172,7 +172,7 @@ impl Place {
             Broker::RocketMq(cluster) => {
                 // Do not declare the topic: the relay would wait for a missing declared topic without trying
                 // to send.
-                let options = rocketmq::DestinationOptions::new(cluster.options_through(through));
+                let options = rocketmq::DestinationOptions::new(cluster.options_through(proxy_port));
                 let destination = rocketmq::RocketMqDestination::start(options, clock.origin()).await?;
                 AnyDestination::RocketMq(Box::new(destination))
             }

@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::database::{Database, Transaction};
-use super::mailbox::Mailbox;
-use super::place::Place;
-use super::record::{Actor, Step, What};
-use super::scenario::Window;
+use super::queue::QueueClient;
+use super::record::{Action, Actor, Step};
+use super::sandbox::Sandbox;
+use super::scenario::Scenario;
 
-/// The environment variable that passes the [`Place`] to a child process.
-pub const PLACE: &str = "CONSIGN_LAB_PLACE";
+/// The environment variable that passes the [`Sandbox`] to a child process.
+pub const SANDBOX: &str = "CONSIGN_LAB_PLACE";
 /// The user who receives the points.
 pub const USER: i64 = 7;
 /// The default amount of an order.
@@ -37,12 +37,12 @@ impl Side {
     }
 }
 
-/// The arguments of the hidden `consign lab-life` command, which only the lab calls.
+/// The arguments of the hidden `consign lab-process` command, which only the lab calls.
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
     /// The scenario to run.
     #[arg(long)]
-    scenario: Window,
+    scenario: Scenario,
     /// The implementation to run.
     #[arg(long)]
     side: Side,
@@ -84,23 +84,24 @@ impl Paid {
 
 /// The context of one process run.
 #[derive(Clone)]
-pub struct Life {
+pub struct Process {
     /// Number of this run, starting at 1.
     pub number: u32,
-    pub place: Place,
+    pub sandbox: Sandbox,
     pub database: Database,
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<()> {
     #[cfg(feature = "mutants")]
     disable_safeguard()?;
-    let place = std::env::var(PLACE).with_context(|| {
-        format!("{PLACE} is not set: this command is internal, run `consign lab` instead")
+    let sandbox = std::env::var(SANDBOX).with_context(|| {
+        format!("{SANDBOX} is not set: this command is internal, run `consign lab` instead")
     })?;
-    let place: Place = serde_json::from_str(&place).with_context(|| format!("cannot parse {PLACE}"))?;
-    let database = Database::open(&place.store).await?;
-    let life = Life { number: arguments.number, place, database };
-    arguments.scenario.live(arguments.side, &life).await
+    let sandbox: Sandbox =
+        serde_json::from_str(&sandbox).with_context(|| format!("cannot parse {SANDBOX}"))?;
+    let database = Database::open(&sandbox.store).await?;
+    let process = Process { number: arguments.number, sandbox, database };
+    arguments.scenario.run(arguments.side, &process).await
 }
 
 /// Disables the safeguard named in `CONSIGN_LAB_WITHOUT`, for `cargo xtask mutants`.
@@ -114,7 +115,7 @@ fn disable_safeguard() -> anyhow::Result<()> {
     Ok(())
 }
 
-impl Life {
+impl Process {
     /// Returns true in the first run, which is the one that crashes.
     pub const fn first(&self) -> bool {
         self.number == 1
@@ -122,30 +123,30 @@ impl Life {
 
     /// Adds a step to the timeline.
     #[expect(clippy::unused_self, reason = "only a process run may record steps")]
-    pub fn tell(&self, actor: Actor, what: What, order: impl Into<Option<i64>>) {
-        Step { actor, what, order: order.into() }.tell();
+    pub fn record(&self, actor: Actor, action: Action, order: impl Into<Option<i64>>) {
+        Step { actor, action, order: order.into() }.record();
     }
 
     /// Aborts the process in the first run, without running destructors, closing connections or flushing.
-    pub fn die(&self, actor: Actor) {
-        self.die_often(actor, 1);
+    pub fn crash(&self, actor: Actor) {
+        self.crash_in_runs(actor, 1);
     }
 
-    /// Aborts the process in each of the first `lives` runs.
-    pub fn die_often(&self, actor: Actor, lives: u32) {
-        if self.number <= lives {
-            Step { actor, what: What::Died, order: None }.tell_last();
+    /// Aborts the process in each of the first `runs` runs.
+    pub fn crash_in_runs(&self, actor: Actor, runs: u32) {
+        if self.number <= runs {
+            Step { actor, action: Action::Crashed, order: None }.record_and_abort();
         }
     }
 
     /// Waits until a query returns a nonzero number.
     pub async fn until(&self, sql: &'static str) -> anyhow::Result<()> {
-        const PATIENCE: Duration = Duration::from_secs(30);
-        let deadline = Instant::now() + PATIENCE;
+        const TIMEOUT: Duration = Duration::from_secs(30);
+        let deadline = Instant::now() + TIMEOUT;
         while self.database.number(sql, &[]).await? == 0 {
             anyhow::ensure!(
                 Instant::now() < deadline,
-                "this query still returned 0 after {PATIENCE:?}: {sql}"
+                "this query still returned 0 after {TIMEOUT:?}: {sql}"
             );
             tokio::time::sleep(Duration::from_millis(15)).await;
         }
@@ -153,13 +154,13 @@ impl Life {
     }
 
     /// Opens the queue client for naive code.
-    pub async fn mailbox(&self) -> anyhow::Result<Mailbox> {
-        self.mailbox_through(None).await
+    pub async fn queue(&self) -> anyhow::Result<QueueClient> {
+        self.queue_through(None).await
     }
 
     /// Opens the queue client, optionally through a local proxy port.
-    pub async fn mailbox_through(&self, through: Option<u16>) -> anyhow::Result<Mailbox> {
-        Mailbox::open(&self.place, &self.database, through).await
+    pub async fn queue_through(&self, proxy_port: Option<u16>) -> anyhow::Result<QueueClient> {
+        QueueClient::open(&self.sandbox, &self.database, proxy_port).await
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result, bail};
 use tempfile::TempDir;
 
-use crate::fault::Place;
+use crate::fault::Setup;
 use crate::servers::{CLUSTER, MYSQL, RABBITMQ, Servers};
 use crate::stage::Scenery;
 
@@ -24,16 +24,16 @@ pub struct Impossible(pub String);
 
 impl Ready {
     /// Starts the servers, or returns why this machine does not support the setup.
-    pub async fn prepare(place: Place, runner: &Path) -> Result<Result<Self, Impossible>> {
+    pub async fn prepare(place: Setup, runner: &Path) -> Result<Result<Self, Impossible>> {
         let raise =
             async |names: &[&'static str]| Servers::raise(runner.to_owned(), names).await.map(Arc::new);
         let nodes = [RABBITMQ, RABBITMQ];
         let (scenery, disk) = match place {
-            Place::Usual => {
+            Setup::Usual => {
                 let servers = raise(&[MYSQL, RABBITMQ]).await?;
                 (Scenery { store: Arc::clone(&servers), broker: servers, nodes, disk: None }, None)
             }
-            Place::Cluster => {
+            Setup::Cluster => {
                 let names: Vec<&'static str> = [MYSQL].into_iter().chain(CLUSTER).collect();
                 let servers = raise(&names).await?;
                 // Connect to two different nodes, so that killing the leader cannot break both sets of
@@ -41,7 +41,7 @@ impl Ready {
                 let nodes = [CLUSTER[1], CLUSTER[2]];
                 (Scenery { store: Arc::clone(&servers), broker: servers, nodes, disk: None }, None)
             }
-            Place::SmallDisk => {
+            Setup::SmallDisk => {
                 let small = match SmallDisk::mount() {
                     Ok(disk) => disk,
                     Err(error) => return Ok(Err(Impossible(format!("{error:#}")))),

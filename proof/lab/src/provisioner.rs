@@ -21,9 +21,9 @@ use sqlx::mysql::MySqlConnection;
 use sqlx::{AssertSqlSafe, Connection as _};
 
 use super::database::Database;
-use super::mailbox::ROUTE;
-use super::place::{Address, Backend, Broker, Cluster, Messages, Place, Store};
-use super::scenario::Window;
+use super::queue::ROUTE;
+use super::sandbox::{Address, Backend, Broker, Cluster, Messages, Sandbox, Store};
+use super::scenario::Scenario;
 use super::servers::Servers;
 
 /// The business tables. `points_entry` has no unique key, so that duplicate effects are visible.
@@ -39,13 +39,13 @@ CREATE TABLE arrived_message (message_id VARCHAR(64) NOT NULL, order_id BIGINT N
 CREATE TABLE acknowledged_message (message_id VARCHAR(64) NOT NULL);
 INSERT INTO points_account (user_id, points) VALUES (7, 0);";
 
-pub struct Site {
+pub struct Provisioner {
     servers: Servers,
     folder: tempfile::TempDir,
     name: String,
-    places: AtomicU32,
+    created: AtomicU32,
     /// Sandboxes on servers that have not been removed yet.
-    remaining: Mutex<Vec<Place>>,
+    remaining: Mutex<Vec<Sandbox>>,
 }
 
 /// Whether a sandbox starts with its queue binding or topic.
@@ -55,7 +55,7 @@ pub enum Bindings {
     Missing,
 }
 
-impl Site {
+impl Provisioner {
     pub fn new(servers: Servers) -> anyhow::Result<Self> {
         let folder = tempfile::Builder::new().prefix("consign-lab-").tempdir()?;
         let own =
@@ -64,7 +64,7 @@ impl Site {
             servers,
             folder,
             name: format!("consign_lab_{own}"),
-            places: AtomicU32::new(0),
+            created: AtomicU32::new(0),
             remaining: Mutex::default(),
         })
     }
@@ -93,7 +93,7 @@ impl Site {
         }
         if backends.contains(&Backend::Redis) {
             let address = needed(self.servers.redis.as_ref(), "Redis")?;
-            super::memory::connect(address).await.context("cannot reach Redis: check --redis")?;
+            super::cache::connect(address).await.context("cannot reach Redis: check --redis")?;
         }
         Ok(())
     }
@@ -118,12 +118,12 @@ impl Site {
         Ok(connection.close().await?)
     }
 
-    pub async fn create(&self, backend: Backend, id: Window) -> anyhow::Result<Place> {
+    pub async fn create(&self, backend: Backend, id: Scenario) -> anyhow::Result<Sandbox> {
         let (bindings, messages) = (id.bindings(), id.messages());
-        let number = self.places.fetch_add(1, Ordering::Relaxed);
+        let number = self.created.fetch_add(1, Ordering::Relaxed);
         let name = format!("{}_{number}", self.name);
-        let place = match backend {
-            Backend::Embedded | Backend::Effects => Place {
+        let sandbox = match backend {
+            Backend::Embedded | Backend::Effects => Sandbox {
                 store: Store::File(self.folder.path().join(format!("{name}.db"))),
                 broker: Broker::File(self.folder.path().join(format!("{name}-queue.db"))),
                 redis: None,
@@ -134,21 +134,21 @@ impl Site {
                 self.on_servers(backend, name, messages)?
             }
         };
-        if let Store::Server(_) = &place.store {
-            self.remaining.lock().unwrap_or_else(PoisonError::into_inner).push(place.clone());
+        if let Store::Server(_) = &sandbox.store {
+            self.remaining.lock().unwrap_or_else(PoisonError::into_inner).push(sandbox.clone());
             let denied =
                 "cannot create a temporary database: the MySQL user needs the CREATE and DROP privileges";
-            self.execute(format!("CREATE DATABASE {}", place.name)).await.context(denied)?;
+            self.execute(format!("CREATE DATABASE {}", sandbox.name)).await.context(denied)?;
         }
-        self.create_tables_and_queue(&place, bindings).await?;
-        Ok(place)
+        self.create_tables_and_queue(&sandbox, bindings).await?;
+        Ok(sandbox)
     }
 
-    fn on_servers(&self, backend: Backend, name: String, messages: Messages) -> anyhow::Result<Place> {
+    fn on_servers(&self, backend: Backend, name: String, messages: Messages) -> anyhow::Result<Sandbox> {
         let address = needed(self.servers.mysql.as_ref(), "MySQL")?;
         let mut url = mysql_url(address)?;
         url.path = Some(name.clone());
-        Ok(Place {
+        Ok(Sandbox {
             store: Store::Server(Address { url: url.expose(), ..address.clone() }),
             broker: match backend {
                 Backend::RocketMq => Broker::RocketMq(self.cluster()?.clone()),
@@ -165,14 +165,14 @@ impl Site {
     /// Removes the sandboxes that an interrupted or failed run left on servers.
     pub async fn clear(&self) -> anyhow::Result<()> {
         let remaining = std::mem::take(&mut *self.remaining.lock().unwrap_or_else(PoisonError::into_inner));
-        for place in &remaining {
-            self.remove(place).await.with_context(|| format!("cannot remove {}", place.name))?;
+        for sandbox in &remaining {
+            self.remove(sandbox).await.with_context(|| format!("cannot remove {}", sandbox.name))?;
         }
         Ok(())
     }
 
-    async fn create_tables_and_queue(&self, place: &Place, bindings: Bindings) -> anyhow::Result<()> {
-        let database = Database::open(&place.store).await?;
+    async fn create_tables_and_queue(&self, sandbox: &Sandbox, bindings: Bindings) -> anyhow::Result<()> {
+        let database = Database::open(&sandbox.store).await?;
         database.script(BUSINESS).await?;
         let columns = ["user_id", "amount"].map(|name| ComparisonColumn {
             name: Identifier::column(name).expect("the column name is valid"),
@@ -199,46 +199,48 @@ impl Site {
             }
         }
         database.close().await;
-        match &place.broker {
+        match &sandbox.broker {
             Broker::File(path) => {
-                embedded::Queue::open(path).await?.declare(&place.name, &[]).await?;
+                embedded::Queue::open(path).await?.declare(&sandbox.name, &[]).await?;
             }
-            Broker::RabbitMq(_) => topology(&place.name, Bindings::Missing).apply(&place.rabbitmq()?).await?,
+            Broker::RabbitMq(_) => {
+                topology(&sandbox.name, Bindings::Missing).apply(&sandbox.rabbitmq()?).await?
+            }
             // A topic has no separate bindings, so `bind` creates all of it.
             Broker::RocketMq(_) => {}
         }
         if bindings == Bindings::Present {
-            bind(place).await?;
+            bind(sandbox).await?;
         }
         Ok(())
     }
 
-    pub async fn remove(&self, place: &Place) -> anyhow::Result<()> {
-        if let Store::Server(_) = &place.store {
-            self.execute(format!("DROP DATABASE IF EXISTS {}", place.name)).await?;
+    pub async fn remove(&self, sandbox: &Sandbox) -> anyhow::Result<()> {
+        if let Store::Server(_) = &sandbox.store {
+            self.execute(format!("DROP DATABASE IF EXISTS {}", sandbox.name)).await?;
         }
-        if let Broker::RabbitMq(_) = &place.broker {
-            let connection = Connection::open(&place.rabbitmq()?).await?;
+        if let Broker::RabbitMq(_) = &sandbox.broker {
+            let connection = Connection::open(&sandbox.rabbitmq()?).await?;
             let channel = connection.open_channel().await?;
-            channel.queue_delete(&place.name, false, false).await?;
-            channel.exchange_delete(&place.name, false).await?;
+            channel.queue_delete(&sandbox.name, false, false).await?;
+            channel.exchange_delete(&sandbox.name, false).await?;
             connection.close(Duration::from_secs(5)).await;
         }
-        if let Broker::RocketMq(cluster) = &place.broker {
-            topic::remove(place, cluster).await?;
+        if let Broker::RocketMq(cluster) = &sandbox.broker {
+            topic::remove(sandbox, cluster).await?;
         }
         let mut remaining = self.remaining.lock().unwrap_or_else(PoisonError::into_inner);
-        remaining.retain(|other| other.name != place.name);
+        remaining.retain(|other| other.name != sandbox.name);
         Ok(())
     }
 }
 
 /// Binds the sandbox's queue or creates its topic, as an operator would.
-pub async fn bind(place: &Place) -> anyhow::Result<()> {
-    match &place.broker {
-        Broker::File(path) => embedded::Queue::open(path).await?.declare(&place.name, &[ROUTE]).await?,
-        Broker::RabbitMq(_) => topology(&place.name, Bindings::Present).apply(&place.rabbitmq()?).await?,
-        Broker::RocketMq(cluster) => topic::make(place, cluster).await?,
+pub async fn bind(sandbox: &Sandbox) -> anyhow::Result<()> {
+    match &sandbox.broker {
+        Broker::File(path) => embedded::Queue::open(path).await?.declare(&sandbox.name, &[ROUTE]).await?,
+        Broker::RabbitMq(_) => topology(&sandbox.name, Bindings::Present).apply(&sandbox.rabbitmq()?).await?,
+        Broker::RocketMq(cluster) => topic::make(sandbox, cluster).await?,
     }
     Ok(())
 }
@@ -251,8 +253,8 @@ fn topology(name: &str, bindings: Bindings) -> Topology {
     Topology { exchanges: vec![Exchange::durable(name, ExchangeKind::Topic)], queues: vec![queue] }
 }
 
-fn needed<'a>(address: Option<&'a Address>, what: &str) -> anyhow::Result<&'a Address> {
-    address.with_context(|| format!("no {what} URL was given"))
+fn needed<'a>(address: Option<&'a Address>, action: &str) -> anyhow::Result<&'a Address> {
+    address.with_context(|| format!("no {action} URL was given"))
 }
 
 fn mysql_url(address: &Address) -> anyhow::Result<ConnectionUrl> {

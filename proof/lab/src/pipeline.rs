@@ -33,14 +33,14 @@ use futures_util::future::BoxFuture;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use super::life::{Life, Paid};
-use super::mailbox::Mailbox;
-use super::place::{Broker, INVISIBLE, Messages};
-use super::record::{Actor, What};
+use super::process::{Paid, Process};
+use super::queue::QueueClient;
+use super::record::{Action, Actor};
+use super::sandbox::{Broker, INVISIBLE, Messages};
 
 use futures_util::FutureExt;
-use watched::Hands;
-pub use watched::{Deaths, Watched, order_of};
+use watched::Unacked;
+pub use watched::{Crashes, Watched, order_of};
 
 /// How long the pipeline must stay idle before we assume that no delivery is in transit.
 const QUIET: Duration = Duration::from_millis(600);
@@ -54,43 +54,43 @@ struct IdleTiming {
     longest: Duration,
     /// How long the messages of a crashed process may still be redelivered, even if recorded as acknowledged.
     redelivery_time: Duration,
-    look_every: Duration,
+    poll_interval: Duration,
 }
 
 impl IdleTiming {
-    fn of(life: &Life) -> Self {
-        match &life.place.broker {
+    fn of(process: &Process) -> Self {
+        match &process.sandbox.broker {
             Broker::File(_) | Broker::RabbitMq(_) => Self {
                 longest: Duration::from_secs(40),
                 redelivery_time: Duration::ZERO,
-                look_every: Duration::from_millis(15),
+                poll_interval: Duration::from_millis(15),
             },
             // Each poll is a network call, and a crashed consumer's messages return only after their
             // invisible time.
             Broker::RocketMq(_) => Self {
                 longest: Duration::from_secs(90),
                 // Only producers crash in the transaction message scenarios.
-                redelivery_time: if life.first() || life.place.messages == Messages::Transaction {
+                redelivery_time: if process.first() || process.sandbox.messages == Messages::Transaction {
                     Duration::ZERO
                 } else {
                     INVISIBLE
                 },
-                look_every: Duration::from_millis(150),
+                poll_interval: Duration::from_millis(150),
             },
         }
     }
 }
 
 /// A hook that runs inside the consumer's transaction, before the commit.
-pub type Inside = Arc<dyn Fn(Paid) -> BoxFuture<'static, ()> + Send + Sync>;
+pub type BeforeCommit = Arc<dyn Fn(Paid) -> BoxFuture<'static, ()> + Send + Sync>;
 
 #[derive(Clone, Debug)]
-pub struct Relaying {
+pub struct RelaySetup {
     /// The relay's name in the timeline.
     pub actor: Actor,
-    pub deaths: Deaths,
+    pub crashes: Crashes,
     /// Local proxy port through which to reach the broker.
-    pub through: Option<u16>,
+    pub proxy_port: Option<u16>,
     pub lease: Duration,
     /// Time limit for a publish.
     pub deadline: Duration,
@@ -98,13 +98,13 @@ pub struct Relaying {
     pub provider: Option<Arc<Provider>>,
 }
 
-impl Default for Relaying {
+impl Default for RelaySetup {
     /// Uses long timeouts, so that a lease does not expire merely because the machine is slow.
     fn default() -> Self {
         Self {
             actor: Actor::Relay,
-            deaths: Deaths::default(),
-            through: None,
+            crashes: Crashes::default(),
+            proxy_port: None,
             lease: Duration::from_secs(20),
             deadline: Duration::from_secs(10),
             provider: None,
@@ -113,11 +113,11 @@ impl Default for Relaying {
 }
 
 #[derive(Clone)]
-pub struct Consuming {
+pub struct ConsumerSetup {
     /// The consumer's name in the timeline.
     pub actor: Actor,
-    pub deaths: Deaths,
-    pub inside: Inside,
+    pub crashes: Crashes,
+    pub before_commit: BeforeCommit,
     /// A hook that runs as soon as a message is parsed.
     pub on_read: Arc<dyn Fn(Paid) + Send + Sync>,
     pub effect: Effect,
@@ -134,12 +134,12 @@ pub enum Effect {
     Copy,
 }
 
-impl Default for Consuming {
+impl Default for ConsumerSetup {
     fn default() -> Self {
         Self {
             actor: Actor::Consumer,
-            deaths: Deaths::default(),
-            inside: Arc::new(|_| Box::pin(std::future::ready(()))),
+            crashes: Crashes::default(),
+            before_commit: Arc::new(|_| Box::pin(std::future::ready(()))),
             on_read: Arc::new(|_| ()),
             effect: Effect::Award,
             batch: 1,
@@ -149,45 +149,49 @@ impl Default for Consuming {
 }
 
 /// Runs relays and consumers until they are idle.
-pub async fn run(life: &Life, relays: Vec<Relaying>, consumers: Vec<Consuming>) -> anyhow::Result<()> {
-    run_beside(life, relays, consumers, async { Ok(()) }).await
+pub async fn run(
+    process: &Process,
+    relays: Vec<RelaySetup>,
+    consumers: Vec<ConsumerSetup>,
+) -> anyhow::Result<()> {
+    run_with(process, relays, consumers, async { Ok(()) }).await
 }
 
 /// Like [`run`], but also runs `script` concurrently and waits for it first.
-pub async fn run_beside(
-    life: &Life,
-    relays: Vec<Relaying>,
-    consumers: Vec<Consuming>,
+pub async fn run_with(
+    process: &Process,
+    relays: Vec<RelaySetup>,
+    consumers: Vec<ConsumerSetup>,
     script: impl Future<Output = anyhow::Result<()>>,
 ) -> anyhow::Result<()> {
-    let outbox = Arc::new(Outbox::new(life.database.store(), OutboxMapping::default(), "lab"));
-    let inbox = consign_store::Inbox::new(life.database.store(), MarkerMapping::default());
-    let IdleTiming { longest, redelivery_time, look_every } = IdleTiming::of(life);
+    let outbox = Arc::new(Outbox::new(process.database.store(), OutboxMapping::default(), "lab"));
+    let inbox = consign_store::Inbox::new(process.database.store(), MarkerMapping::default());
+    let IdleTiming { longest, redelivery_time, poll_interval } = IdleTiming::of(process);
     let started = Instant::now();
-    let mailbox = life.mailbox().await?;
+    let queue = process.queue().await?;
     let mut running = Running::default();
     for relay in &relays {
-        running.start_relay(life, &outbox, relay).await?;
+        running.start_relay(process, &outbox, relay).await?;
     }
     for consumer in &consumers {
-        running.start_consumer(life, &inbox, consumer).await?;
+        running.start_consumer(process, &inbox, consumer).await?;
     }
     script.await?;
     let idle_check = IdleCheck {
-        life,
-        mailbox: &mailbox,
+        process,
+        queue: &queue,
         relays: !relays.is_empty(),
         consumers: !consumers.is_empty(),
-        hands: running.hands.clone(),
+        unacked: running.unacked.clone(),
     };
     let mut quiet_since = None;
     while quiet_since.is_none_or(|since: Instant| since.elapsed() < QUIET) {
         running.check()?;
         if started.elapsed() > longest {
-            let left = mailbox.left().await?;
+            let left = queue.left().await?;
             bail!("the pipeline did not become idle within {longest:?}; unacknowledged messages: {left}");
         }
-        tokio::time::sleep(look_every).await;
+        tokio::time::sleep(poll_interval).await;
         let idle =
             idle_check.reached().await? && (consumers.is_empty() || started.elapsed() >= redelivery_time);
         quiet_since = if idle { quiet_since.or(Some(Instant::now())) } else { None };
@@ -197,21 +201,21 @@ pub async fn run_beside(
 
 /// Checks that the outbox, the queue and the consumers have no work left.
 struct IdleCheck<'a> {
-    life: &'a Life,
-    mailbox: &'a Mailbox,
+    process: &'a Process,
+    queue: &'a QueueClient,
     relays: bool,
     consumers: bool,
-    hands: Hands,
+    unacked: Unacked,
 }
 
 impl IdleCheck<'_> {
     async fn reached(&self) -> anyhow::Result<bool> {
-        let none = async |sql| anyhow::Ok(self.life.database.number(sql, &[]).await? == 0);
+        let none = async |sql| anyhow::Ok(self.process.database.number(sql, &[]).await? == 0);
         let relayed = !self.relays
             || none("SELECT COUNT(*) FROM outbox_event WHERE status IN ('NEW', 'SENDING')").await?;
         let consumed = !self.consumers
-            || (self.hands.are_empty()
-                && self.mailbox.left().await? == 0
+            || (self.unacked.is_empty()
+                && self.queue.left().await? == 0
                 && none("SELECT COUNT(*) FROM consign_parked_delivery").await?);
         Ok(relayed && consumed)
     }
@@ -221,27 +225,27 @@ impl IdleCheck<'_> {
 struct Running {
     triggers: Vec<ShutdownTrigger>,
     tasks: Vec<JoinHandle<()>>,
-    hands: Hands,
+    unacked: Unacked,
 }
 
 impl Running {
     async fn start_relay(
         &mut self,
-        life: &Life,
+        process: &Process,
         outbox: &Arc<Outbox>,
-        relay: &Relaying,
+        relay: &RelaySetup,
     ) -> anyhow::Result<()> {
         let clock = ProcessClock::start();
         let name = DestinationName::new("lab");
-        let destination = life.place.destination(clock, relay.through).await?;
-        let store = Watched::for_relay(Arc::clone(outbox), life, relay);
+        let destination = process.sandbox.destination(clock, relay.proxy_port).await?;
+        let store = Watched::for_relay(Arc::clone(outbox), process, relay);
         let mut routes = vec![("*", name, destination)];
         if let Some(provider) = relay.provider.clone() {
-            let table = sqlite::Outbox::new(life.database.file()?, OutboxMapping::default(), "lab");
+            let table = sqlite::Outbox::new(process.database.file()?, OutboxMapping::default(), "lab");
             let http = AnyDestination::Http(Effects::new(provider, &table, clock));
             routes.insert(0, (CHARGE, DestinationName::new("provider"), http));
         }
-        let key = Template::parse(life.place.route()).expect("the route key is a valid template");
+        let key = Template::parse(process.sandbox.route()).expect("the route key is a valid template");
         let (mut rules, mut destinations) = (Vec::new(), BTreeMap::new());
         for (event_type, name, inner) in routes {
             rules.push(Rule {
@@ -250,7 +254,7 @@ impl Running {
                 key: key.clone(),
                 retry: None,
             });
-            destinations.insert(name, Arc::new(Watched::for_relay(inner, life, relay)));
+            destinations.insert(name, Arc::new(Watched::for_relay(inner, process, relay)));
         }
         let runtime = RelayRuntime {
             name: "outbox".into(),
@@ -268,23 +272,23 @@ impl Running {
 
     async fn start_consumer(
         &mut self,
-        life: &Life,
+        process: &Process,
         inbox: &consign_store::Inbox,
-        consuming: &Consuming,
+        setup: &ConsumerSetup,
     ) -> anyhow::Result<()> {
-        let source = life.place.source(consuming.prefetch).await?;
+        let source = process.sandbox.source(setup.prefetch).await?;
         let inbox = Inbox::new(inbox.clone());
-        let consumer = consumer(life, &inbox, consuming);
-        let (actor, deaths) = (consuming.actor, consuming.deaths.clone());
+        let consumer = consumer(process, &inbox, setup);
+        let (actor, crashes) = (setup.actor, setup.crashes.clone());
         let runtime = ConsumerRuntime {
             inbox: Arc::new(inbox),
             consumer: Arc::new(consumer),
             dead_letters: Arc::new(DeadLetters::<AnyDestination>::Table),
-            filter: life.place.filter()?,
-            observer: Arc::new(watched::Observer { life: life.clone(), actor }),
+            filter: process.sandbox.filter()?,
+            observer: Arc::new(watched::Observer { process: process.clone(), actor }),
             settings: ConsumerSettings {
                 workers: 5,
-                batch: consuming.batch,
+                batch: setup.batch,
                 batch_bytes: 1 << 20,
                 linger: Duration::from_millis(2),
                 attempts_max: 3,
@@ -295,8 +299,8 @@ impl Running {
             },
             clock: ProcessClock::start(),
         };
-        let hands = self.hands.clone();
-        let source = Watched { inner: source, life: life.clone(), actor, deaths, hands };
+        let unacked = self.unacked.clone();
+        let source = Watched { inner: source, process: process.clone(), actor, crashes, unacked };
         self.spawn(|asked| runtime.run(source, asked));
         Ok(())
     }
@@ -327,7 +331,7 @@ impl Running {
 }
 
 /// Uses short intervals, so that retries and sweeps happen quickly.
-fn settings(relay: &Relaying) -> RelaySettings {
+fn settings(relay: &RelaySetup) -> RelaySettings {
     RelaySettings {
         lease: relay.lease,
         publish: PublishLimits { deadline: relay.deadline, margin: Duration::from_millis(300) },
@@ -345,13 +349,17 @@ fn settings(relay: &Relaying) -> RelaySettings {
 }
 
 /// Builds the consumer as an application would with the library.
-fn consumer<S>(life: &Life, inbox: &Inbox<S>, consuming: &Consuming) -> HandledConsumer<S::Transaction, Paid>
+fn consumer<S>(
+    process: &Process,
+    inbox: &Inbox<S>,
+    setup: &ConsumerSetup,
+) -> HandledConsumer<S::Transaction, Paid>
 where
     S: InboxStore + 'static,
 {
-    let on_read = Arc::clone(&consuming.on_read);
-    let (inside, effect) = (Arc::clone(&consuming.inside), consuming.effect);
-    let (life, actor) = (life.clone(), consuming.actor);
+    let on_read = Arc::clone(&setup.on_read);
+    let (before_commit, effect) = (Arc::clone(&setup.before_commit), setup.effect);
+    let (process, actor) = (process.clone(), setup.actor);
     let keyed = match effect {
         Effect::Award => inbox.consumer::<Paid>("points-award").key(move |event| {
             on_read(event.payload);
@@ -369,14 +377,14 @@ where
         vec![column("user_id", event.payload.user_id), column("amount", event.payload.amount)]
     });
     keyed.handle(move |tx, event| {
-        let (paid, inside, life) = (event.payload, Arc::clone(&inside), life.clone());
+        let (paid, before_commit, process) = (event.payload, Arc::clone(&before_commit), process.clone());
         Box::pin(async move {
             match effect {
                 Effect::Award => award(tx, paid).await?,
                 Effect::Copy => copy(tx, paid).await?,
             }
-            life.tell(actor, What::EffectOpen, paid.order_id);
-            inside(paid).await;
+            process.record(actor, Action::EffectOpen, paid.order_id);
+            before_commit(paid).await;
             Ok(())
         })
     })

@@ -11,12 +11,12 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-use super::life::Life;
-use super::place::Broker;
-use super::record::{Actor, What};
+use super::process::Process;
+use super::record::{Action, Actor};
+use super::sandbox::Broker;
 
-pub struct Line<'a> {
-    life: &'a Life,
+pub struct Link<'a> {
+    process: &'a Process,
     kind: Kind,
 }
 
@@ -26,12 +26,12 @@ enum Kind {
     Lock(Option<Transaction<'static, Sqlite>>),
 }
 
-impl<'a> Line<'a> {
-    pub async fn open(life: &'a Life) -> anyhow::Result<Self> {
-        let kind = match &life.place.broker {
+impl<'a> Link<'a> {
+    pub async fn open(process: &'a Process) -> anyhow::Result<Self> {
+        let kind = match &process.sandbox.broker {
             Broker::File(_) => Kind::Lock(None),
             Broker::RabbitMq(_) => {
-                let options = life.place.rabbitmq()?;
+                let options = process.sandbox.rabbitmq()?;
                 Kind::Proxy(Proxy::start(options.host.clone(), options.port).await?)
             }
             Broker::RocketMq(cluster) => {
@@ -39,7 +39,7 @@ impl<'a> Line<'a> {
                 Kind::Proxy(Proxy::start(host, port).await?)
             }
         };
-        Ok(Self { life, kind })
+        Ok(Self { process, kind })
     }
 
     /// Returns the proxy's port, or `None` for the embedded queue.
@@ -51,11 +51,11 @@ impl<'a> Line<'a> {
     }
 
     /// Starts dropping traffic silently.
-    pub async fn lose(&mut self) -> anyhow::Result<()> {
+    pub async fn drop_traffic(&mut self) -> anyhow::Result<()> {
         match &mut self.kind {
             Kind::Proxy(proxy) => proxy.state.send_modify(|state| state.dropping = true),
             Kind::Lock(held) => {
-                let Broker::File(path) = &self.life.place.broker else {
+                let Broker::File(path) = &self.process.sandbox.broker else {
                     unreachable!("only the embedded queue uses a lock")
                 };
                 let url = format!("sqlite:{}", path.display());
@@ -63,7 +63,7 @@ impl<'a> Line<'a> {
                 *held = Some(pool.begin_with("BEGIN IMMEDIATE").await?);
             }
         }
-        self.life.tell(Actor::Operator, What::LineDead, None);
+        self.process.record(Actor::Operator, Action::LinkDropping, None);
         Ok(())
     }
 
@@ -72,7 +72,7 @@ impl<'a> Line<'a> {
         match &mut self.kind {
             Kind::Proxy(proxy) => {
                 proxy.state.send_modify(|state| *state = State { dropping: false, cuts: state.cuts + 1 });
-                self.life.tell(Actor::Operator, What::LineCut, None);
+                self.process.record(Actor::Operator, Action::LinkReset, None);
             }
             Kind::Lock(held) => {
                 if let Some(held) = held.take() {
@@ -80,7 +80,7 @@ impl<'a> Line<'a> {
                 }
             }
         }
-        self.life.tell(Actor::Operator, What::LineRestored, None);
+        self.process.record(Actor::Operator, Action::LinkRestored, None);
         Ok(())
     }
 }
@@ -137,4 +137,4 @@ async fn pump(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, state: Option<wat
 }
 
 /// How long the naive code waits for the broker's reply.
-pub const PATIENCE: Duration = Duration::from_millis(800);
+pub const TIMEOUT: Duration = Duration::from_millis(800);

@@ -11,7 +11,7 @@ use sqlx::sqlite::{SqliteConnectOptions, SqlitePoolOptions};
 use tokio::time::Instant;
 
 use super::database::Database;
-use super::place::{Broker, DELIVERY_LEASE, Place, redirect};
+use super::sandbox::{Broker, DELIVERY_LEASE, Sandbox, redirect};
 
 pub use topic::{Topic, acknowledged, reader};
 
@@ -19,13 +19,13 @@ pub use topic::{Topic, acknowledged, reader};
 pub const ROUTE: &str = "OrderPaid";
 /// How long a queue must stay empty. A broker redelivers messages only after it notices the consumer's crash.
 const QUIET: Duration = Duration::from_millis(600);
-const LOOK_EVERY: Duration = Duration::from_millis(15);
-const ANSWER: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(15);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 const BUSY: Duration = Duration::from_millis(700);
 /// Time limit for the next message to arrive.
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
-pub struct Mailbox {
+pub struct QueueClient {
     name: String,
     kind: Kind,
 }
@@ -37,7 +37,7 @@ enum Kind {
 }
 
 /// A received message that is not yet acknowledged or requeued.
-pub struct Letter {
+pub struct Delivery {
     pub id: String,
     pub body: Vec<u8>,
     handle: Handle,
@@ -60,18 +60,22 @@ pub enum Answer {
     None,
 }
 
-impl Mailbox {
-    /// Opens the queue. `through` is an optional local proxy port.
-    pub async fn open(place: &Place, database: &Database, through: Option<u16>) -> anyhow::Result<Self> {
-        let kind = match &place.broker {
+impl QueueClient {
+    /// Opens the queue. `proxy_port` is an optional local proxy port.
+    pub async fn open(
+        sandbox: &Sandbox,
+        database: &Database,
+        proxy_port: Option<u16>,
+    ) -> anyhow::Result<Self> {
+        let kind = match &sandbox.broker {
             Broker::File(path) => {
                 // A file that stays locked for longer than this counts as an unresponsive broker.
                 let options = SqliteConnectOptions::new().filename(path).busy_timeout(BUSY);
                 Kind::File(SqlitePoolOptions::new().max_connections(3).connect_with(options).await?)
             }
             Broker::RabbitMq(_) => {
-                let mut options = place.rabbitmq()?;
-                if let Some(port) = through {
+                let mut options = sandbox.rabbitmq()?;
+                if let Some(port) = proxy_port {
                     redirect(&mut options, port);
                 }
                 let connection = Connection::open(&options).await.context("cannot connect to RabbitMQ")?;
@@ -79,9 +83,11 @@ impl Mailbox {
                 let publisher = connection.open_publisher().await?;
                 Kind::RabbitMq { channel, publisher, _connection: connection }
             }
-            Broker::RocketMq(_) => Kind::RocketMq(Box::new(Topic::open(place, database, through).await?)),
+            Broker::RocketMq(_) => {
+                Kind::RocketMq(Box::new(Topic::open(sandbox, database, proxy_port).await?))
+            }
         };
-        Ok(Self { name: place.name.clone(), kind })
+        Ok(Self { name: sandbox.name.clone(), kind })
     }
 
     /// Publishes a message and waits up to `within` for the broker's reply.
@@ -122,9 +128,10 @@ impl Mailbox {
 
     /// Publishes a message and fails unless the broker accepts it.
     pub async fn send(&self, id: &str, body: &str) -> anyhow::Result<()> {
-        match self.publish(id, body, ANSWER).await? {
+        match self.publish(id, body, REPLY_TIMEOUT).await? {
             Answer::Taken => Ok(()),
-            other => bail!("the broker did not accept a message: {other:?}"),
+            Answer::NoQueue => bail!("cannot publish message {id}: no queue is bound for it"),
+            Answer::None => bail!("the broker did not confirm message {id}"),
         }
     }
 
@@ -135,12 +142,12 @@ impl Mailbox {
                 let (file, name, id, body) =
                     (file.clone(), self.name.clone(), id.to_owned(), body.to_owned());
                 tokio::spawn(async move {
-                    let mailbox = Self { name, kind: Kind::File(file) };
-                    let _ = mailbox.publish(&id, &body, ANSWER).await;
+                    let queue = Self { name, kind: Kind::File(file) };
+                    let _ = queue.publish(&id, &body, REPLY_TIMEOUT).await;
                 });
             }
             Kind::RabbitMq { publisher, .. } => {
-                drop(publisher.publish(self.publication(id, body), Instant::now() + ANSWER));
+                drop(publisher.publish(self.publication(id, body), Instant::now() + REPLY_TIMEOUT));
             }
             Kind::RocketMq(topic) => topic.send_blindly(topic.message(id, body)),
         }
@@ -158,7 +165,7 @@ impl Mailbox {
     }
 
     /// Returns the next message, if one is available now.
-    pub async fn receive(&self) -> anyhow::Result<Option<Letter>> {
+    pub async fn receive(&self) -> anyhow::Result<Option<Delivery>> {
         match &self.kind {
             Kind::File(file) => {
                 let found: Option<(i64, String, Vec<u8>)> = sqlx::query_as(
@@ -175,15 +182,15 @@ impl Mailbox {
                 .bind(&self.name)
                 .fetch_optional(file)
                 .await?;
-                Ok(found.map(|(row, id, body)| Letter { id, body, handle: Handle::Row(row) }))
+                Ok(found.map(|(row, id, body)| Delivery { id, body, handle: Handle::Row(row) }))
             }
             Kind::RabbitMq { channel, .. } => {
                 let Some(delivery) = channel.get(&self.name).await? else { return Ok(None) };
                 let id = delivery.properties.ok().and_then(|properties| properties.message_id);
                 let handle = Handle::Delivery(delivery.handle);
-                Ok(Some(Letter { id: id.unwrap_or_default(), body: delivery.body.to_vec(), handle }))
+                Ok(Some(Delivery { id: id.unwrap_or_default(), body: delivery.body.to_vec(), handle }))
             }
-            Kind::RocketMq(topic) => Ok(topic.receive(1).await?.pop().map(|received| Letter {
+            Kind::RocketMq(topic) => Ok(topic.receive(1).await?.pop().map(|received| Delivery {
                 id: received.message_id,
                 body: received.body.to_vec(),
                 handle: Handle::Receipt(received.handle),
@@ -192,14 +199,14 @@ impl Mailbox {
     }
 
     /// Waits for the next message. Returns `None` once the queue stays empty.
-    pub async fn next(&self) -> anyhow::Result<Option<Letter>> {
+    pub async fn next(&self) -> anyhow::Result<Option<Delivery>> {
         let mut empty_since: Option<Instant> = None;
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
             // Skip the long poll if the topic has nothing left.
             let nothing_there = matches!(self.kind, Kind::RocketMq(_)) && self.left().await? == 0;
-            if !nothing_there && let Some(letter) = self.receive().await? {
-                return Ok(Some(letter));
+            if !nothing_there && let Some(delivery) = self.receive().await? {
+                return Ok(Some(delivery));
             }
             // Remaining messages are leased to a consumer that may have crashed.
             empty_since = (self.left().await? == 0).then(|| empty_since.unwrap_or_else(Instant::now));
@@ -207,15 +214,15 @@ impl Mailbox {
             if empty_since.is_some_and(|since| since.elapsed() >= quiet_time) {
                 return Ok(None);
             }
-            tokio::time::sleep(self.look_every()).await;
+            tokio::time::sleep(self.poll_interval()).await;
         }
         Ok(None)
     }
 
-    const fn look_every(&self) -> Duration {
+    const fn poll_interval(&self) -> Duration {
         match self.kind {
-            Kind::File(_) | Kind::RabbitMq { .. } => LOOK_EVERY,
-            Kind::RocketMq(_) => topic::LOOK_EVERY,
+            Kind::File(_) | Kind::RabbitMq { .. } => POLL_INTERVAL,
+            Kind::RocketMq(_) => topic::POLL_INTERVAL,
         }
     }
 
@@ -246,8 +253,8 @@ impl Mailbox {
     }
 
     /// Acknowledges a message and waits until the broker has processed the ack.
-    pub async fn ack(&self, letter: Letter) -> anyhow::Result<()> {
-        match (&self.kind, letter.handle) {
+    pub async fn ack(&self, delivery: Delivery) -> anyhow::Result<()> {
+        match (&self.kind, delivery.handle) {
             (Kind::File(file), Handle::Row(row)) => {
                 let sql = "DELETE FROM consign_queue_message WHERE id = ?";
                 sqlx::query(sql).bind(row).execute(file).await?;
@@ -256,7 +263,7 @@ impl Mailbox {
                 handle.ack()?;
                 self.left().await?;
             }
-            (Kind::RocketMq(topic), Handle::Receipt(handle)) => topic.ack(&letter.id, handle).await?,
+            (Kind::RocketMq(topic), Handle::Receipt(handle)) => topic.ack(&delivery.id, handle).await?,
             (Kind::File(_) | Kind::RabbitMq { .. } | Kind::RocketMq(_), _) => {
                 unreachable!("the delivery came from another kind of broker")
             }
@@ -265,8 +272,8 @@ impl Mailbox {
     }
 
     /// Returns a message to the head of the queue.
-    pub async fn requeue(&self, letter: Letter) -> anyhow::Result<()> {
-        match (&self.kind, letter.handle) {
+    pub async fn requeue(&self, delivery: Delivery) -> anyhow::Result<()> {
+        match (&self.kind, delivery.handle) {
             (Kind::File(file), Handle::Row(row)) => {
                 let sql =
                     "UPDATE consign_queue_message SET locked_until = NULL, lease_token = NULL WHERE id = ?";

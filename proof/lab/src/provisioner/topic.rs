@@ -7,21 +7,21 @@ use consign_broker::rocketmq::{Filter, Group, Subscription, Topic, Topology};
 use consign_rocketmq::{Producer, TopicKind};
 use tokio::time::Instant;
 
-use crate::mailbox::reader;
-use crate::place::{Cluster, Messages, Place};
+use crate::queue::reader;
+use crate::sandbox::{Cluster, Messages, Sandbox};
 
 /// Redeliveries before a message is dead-lettered. 16 is the broker's default. Ordered groups follow the
 /// classic clients, which retry almost without limit.
 const RETRIES: u32 = 16;
 const RETRIES_ORDERED: u32 = 100_000;
 /// Time limit for a new topic to appear. A proxy caches for a while that a topic was missing.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Creates the topic and its groups as consign does, including their start offsets, and waits until the proxy
 /// has a route to the topic.
-pub async fn make(place: &Place, cluster: &Cluster) -> anyhow::Result<()> {
-    let name = &place.name;
-    let (kind, ordered) = match place.messages {
+pub async fn make(sandbox: &Sandbox, cluster: &Cluster) -> anyhow::Result<()> {
+    let name = &sandbox.name;
+    let (kind, ordered) = match sandbox.messages {
         Messages::Normal => (TopicKind::Normal, false),
         Messages::Fifo => (TopicKind::Fifo, true),
         Messages::Transaction => (TopicKind::Transaction, false),
@@ -38,14 +38,14 @@ pub async fn make(place: &Place, cluster: &Cluster) -> anyhow::Result<()> {
     };
     topology.apply(&cluster.admin()?).await?;
     let producer = Producer::start(&cluster.options(), [name.clone()]).await?;
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         let asked = Instant::now() + Duration::from_secs(5);
         let route = Box::pin(producer.route(name, asked)).await;
         if route.is_ok_and(|route| !route.writable.is_empty() && route.accepts.contains(&kind)) {
             break;
         }
-        ensure!(Instant::now() < deadline, "the proxy has no route to topic {name} after {PATIENCE:?}");
+        ensure!(Instant::now() < deadline, "the proxy has no route to topic {name} after {TIMEOUT:?}");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     producer.close().await;
@@ -53,8 +53,8 @@ pub async fn make(place: &Place, cluster: &Cluster) -> anyhow::Result<()> {
 }
 
 /// Deletes the topic, its groups, and the retry and dead-letter topics that the broker created.
-pub async fn remove(place: &Place, cluster: &Cluster) -> anyhow::Result<()> {
-    let (admin, name) = (cluster.admin()?, &place.name);
+pub async fn remove(sandbox: &Sandbox, cluster: &Cluster) -> anyhow::Result<()> {
+    let (admin, name) = (cluster.admin()?, &sandbox.name);
     for group in [name, &reader(name)] {
         admin.delete_group(group).await?;
     }

@@ -8,18 +8,18 @@ use redis::aio::MultiplexedConnection;
 use sqlx::SqlitePool;
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePoolOptions};
 
-use super::place::{Address, Broker, Place};
+use super::sandbox::{Address, Broker, Sandbox};
 
-pub enum Memory {
+pub enum Cache {
     /// A connection and this side's key prefix.
     Redis(MultiplexedConnection, String),
     File(SqlitePool),
 }
 
-impl Memory {
-    pub async fn open(place: &Place) -> anyhow::Result<Self> {
-        match (&place.redis, &place.broker) {
-            (Some(address), _) => Ok(Self::Redis(connect(address).await?, place.name.clone())),
+impl Cache {
+    pub async fn open(sandbox: &Sandbox) -> anyhow::Result<Self> {
+        match (&sandbox.redis, &sandbox.broker) {
+            (Some(address), _) => Ok(Self::Redis(connect(address).await?, sandbox.name.clone())),
             (None, Broker::File(queue)) => {
                 let options = SqliteConnectOptions::new().filename(queue.with_extension("memory"));
                 let pool = SqlitePoolOptions::new().max_connections(1);
@@ -50,7 +50,7 @@ impl Memory {
     }
 
     /// Deletes all keys of this side, as a flush, failover or eviction would.
-    pub async fn forget(&mut self) -> anyhow::Result<()> {
+    pub async fn flush(&mut self) -> anyhow::Result<()> {
         match self {
             Self::Redis(connection, prefix) => {
                 let mut search = redis::cmd("KEYS");
@@ -69,9 +69,11 @@ impl Memory {
 }
 
 pub async fn connect(address: &Address) -> anyhow::Result<MultiplexedConnection> {
-    const ANSWER: Duration = Duration::from_secs(5);
+    const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
     // Discard the error, because it could quote a URL with a password.
     let client = redis::Client::open(address.url.as_str()).ok().context("the Redis URL is invalid")?;
     let connecting = client.get_multiplexed_async_connection();
-    Ok(tokio::time::timeout(ANSWER, connecting).await.context("Redis did not respond within 5 s")??)
+    Ok(tokio::time::timeout(REPLY_TIMEOUT, connecting)
+        .await
+        .context("Redis did not respond within 5 s")??)
 }

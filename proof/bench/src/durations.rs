@@ -2,13 +2,13 @@
 
 /// Durations in microseconds, sorted.
 #[derive(Debug, Default)]
-pub struct Spans(Vec<u64>);
+pub struct Durations(Vec<u64>);
 
-impl Spans {
-    pub fn of(spans: impl IntoIterator<Item = u64>) -> Self {
-        let mut spans: Vec<u64> = spans.into_iter().collect();
-        spans.sort_unstable();
-        Self(spans)
+impl Durations {
+    pub fn of(durations: impl IntoIterator<Item = u64>) -> Self {
+        let mut durations: Vec<u64> = durations.into_iter().collect();
+        durations.sort_unstable();
+        Self(durations)
     }
 
     #[cfg(test)]
@@ -38,15 +38,15 @@ impl Spans {
 
 #[cfg(test)]
 mod tests {
-    use super::Spans;
+    use super::Durations;
 
     #[test]
     fn quantiles_are_measured_values() {
-        let spans = Spans::of((1..=1000).rev());
+        let durations = Durations::of((1..=1000).rev());
 
-        let figures = [0.0, 0.5, 0.99, 0.999, 1.0].map(|share| spans.quantile(share));
+        let figures = [0.0, 0.5, 0.99, 0.999, 1.0].map(|share| durations.quantile(share));
 
         assert_eq!(figures, [1, 500, 990, 999, 1000]);
-        assert_eq!(Spans::of(std::iter::empty()).quantile(0.5), 0);
+        assert_eq!(Durations::of(std::iter::empty()).quantile(0.5), 0);
     }
 }

@@ -13,46 +13,46 @@ use consign_core::ports::{Claimed, Destination, Lane, OutboxStore, Readiness, So
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 
-use crate::life::{Life, Paid};
-use crate::mailbox;
-use crate::place::Broker;
-use crate::record::{Actor, What};
+use crate::process::{Paid, Process};
+use crate::queue;
+use crate::record::{Action, Actor};
+use crate::sandbox::Broker;
 use consign_core::event::Event;
 
 /// The point at which the first process runs of a side crash.
 #[derive(Clone, Debug, Default)]
-pub struct Deaths {
+pub struct Crashes {
     /// Crash after this many confirmed publishes, before the last one is settled.
     pub after_confirms: Option<u32>,
     /// Crash between the commit and the acknowledgement with this number.
     pub before_ack: Option<u32>,
     /// Number of process runs that crash.
-    pub lives: u32,
+    pub runs: u32,
     passed: Arc<AtomicU32>,
 }
 
-impl Deaths {
+impl Crashes {
     pub fn after_confirms(count: u32) -> Self {
-        Self { after_confirms: Some(count), lives: 1, ..Self::default() }
+        Self { after_confirms: Some(count), runs: 1, ..Self::default() }
     }
 
-    pub fn before_ack(number: u32, lives: u32) -> Self {
-        Self { before_ack: Some(number), lives, ..Self::default() }
+    pub fn before_ack(number: u32, runs: u32) -> Self {
+        Self { before_ack: Some(number), runs, ..Self::default() }
     }
 
-    fn pass(&self, at: Option<u32>, life: &Life, actor: Actor) {
+    fn pass(&self, at: Option<u32>, process: &Process, actor: Actor) {
         if at.is_some_and(|at| self.passed.fetch_add(1, Ordering::SeqCst) + 1 >= at) {
-            life.die_often(actor, self.lives);
+            process.crash_in_runs(actor, self.runs);
         }
     }
 }
 
 /// Counts the consumers' unacknowledged deliveries, which RabbitMQ's queue depth does not include.
 #[derive(Clone, Debug, Default)]
-pub struct Hands(Arc<AtomicUsize>);
+pub struct Unacked(Arc<AtomicUsize>);
 
-impl Hands {
-    pub fn are_empty(&self) -> bool {
+impl Unacked {
+    pub fn is_empty(&self) -> bool {
         self.0.load(Ordering::SeqCst) == 0
     }
 
@@ -73,17 +73,17 @@ impl Drop for UnackedGuard {
 
 pub struct Watched<T> {
     pub inner: T,
-    pub life: Life,
+    pub process: Process,
     pub actor: Actor,
-    pub deaths: Deaths,
+    pub crashes: Crashes,
     /// Used only by consumers.
-    pub hands: Hands,
+    pub unacked: Unacked,
 }
 
 impl<T> Watched<T> {
-    pub fn for_relay(inner: T, life: &Life, relay: &super::Relaying) -> Self {
-        let (actor, deaths) = (relay.actor, relay.deaths.clone());
-        Self { inner, life: life.clone(), actor, deaths, hands: Hands::default() }
+    pub fn for_relay(inner: T, process: &Process, relay: &super::RelaySetup) -> Self {
+        let (actor, crashes) = (relay.actor, relay.crashes.clone());
+        Self { inner, process: process.clone(), actor, crashes, unacked: Unacked::default() }
     }
 }
 
@@ -95,7 +95,7 @@ impl<S: OutboxStore> OutboxStore for Watched<Arc<S>> {
     async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
         let claimed = self.inner.claim(request).await?;
         for claim in &claimed.claims {
-            self.life.tell(self.actor, What::Claimed, order_of(claim.event()));
+            self.process.record(self.actor, Action::Claimed, order_of(claim.event()));
         }
         Ok(claimed)
     }
@@ -103,13 +103,13 @@ impl<S: OutboxStore> OutboxStore for Watched<Arc<S>> {
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         let answers = self.inner.settle(batch).await?;
         for (settlement, answer) in batch.settlements.iter().zip(&answers) {
-            let what = match settlement.to() {
-                _ if *answer == Settled::Fenced => What::Fenced,
-                Transition::Dead { .. } => What::PutAside,
-                Transition::Sent(_) => What::MarkedSent,
-                Transition::Retry { .. } | Transition::Release { .. } => What::MarkedNew,
+            let action = match settlement.to() {
+                _ if *answer == Settled::Fenced => Action::Fenced,
+                Transition::Dead { .. } => Action::DeadLettered,
+                Transition::Sent(_) => Action::MarkedSent,
+                Transition::Retry { .. } | Transition::Release { .. } => Action::MarkedNew,
             };
-            self.life.tell(self.actor, what, None);
+            self.process.record(self.actor, action, None);
         }
         Ok(answers)
     }
@@ -127,21 +127,21 @@ impl<D: Destination> Destination for Watched<D> {
     async fn publish(&self, lane: Lane, publish: Publish) -> Outcome {
         let order = order_of(&publish.event);
         let outcome = self.inner.publish(lane, publish).await;
-        let what = match &outcome {
+        let action = match &outcome {
             Outcome::Confirmed(Proof::Answered(ending)) if ending.answer.status == Some(402) => {
-                What::Declined
+                Action::Declined
             }
-            Outcome::Confirmed(Proof::Answered(_)) => What::Charged,
-            Outcome::Confirmed(_) => What::Confirmed,
-            Outcome::Unroutable { .. } => What::Unroutable,
-            Outcome::Declined { .. } | Outcome::Rejected { .. } | Outcome::Refused { .. } => What::Refused,
-            Outcome::Doubtful { again: Some(_), .. } => What::Withheld,
-            Outcome::Doubtful { again: None, .. } => What::LeftToPeople,
-            Outcome::Unknown(_) => What::Unknown,
+            Outcome::Confirmed(Proof::Answered(_)) => Action::Charged,
+            Outcome::Confirmed(_) => Action::Confirmed,
+            Outcome::Unroutable { .. } => Action::Unroutable,
+            Outcome::Declined { .. } | Outcome::Rejected { .. } | Outcome::Refused { .. } => Action::Refused,
+            Outcome::Doubtful { again: Some(_), .. } => Action::Withheld,
+            Outcome::Doubtful { again: None, .. } => Action::LeftToOperator,
+            Outcome::Unknown(_) => Action::Unknown,
         };
-        self.life.tell(self.actor, what, order);
+        self.process.record(self.actor, action, order);
         if matches!(outcome, Outcome::Confirmed(_)) {
-            self.deaths.pass(self.deaths.after_confirms, &self.life, self.actor);
+            self.crashes.pass(self.crashes.after_confirms, &self.process, self.actor);
         }
         outcome
     }
@@ -157,15 +157,15 @@ impl<Q: Source> Source for Watched<Q> {
     async fn next(&mut self) -> Option<Delivery<Self::Receipt>> {
         let Delivery { message, receipt } = self.inner.next().await?;
         let order = Paid::read(&message.body).ok().map(|paid| paid.order_id);
-        self.life.tell(self.actor, What::Delivered, order);
+        self.process.record(self.actor, Action::Delivered, order);
         let receipt = WatchedReceipt {
             inner: receipt,
-            life: self.life.clone(),
+            process: self.process.clone(),
             actor: self.actor,
-            deaths: self.deaths.clone(),
+            crashes: self.crashes.clone(),
             id: message.id.clone(),
             order,
-            _unacked: self.hands.take(),
+            _unacked: self.unacked.take(),
         };
         Some(Delivery { message, receipt })
     }
@@ -181,9 +181,9 @@ impl<Q: Source> Source for Watched<Q> {
 
 pub struct WatchedReceipt<R> {
     inner: R,
-    life: Life,
+    process: Process,
     actor: Actor,
-    deaths: Deaths,
+    crashes: Crashes,
     id: Option<String>,
     order: Option<i64>,
     _unacked: UnackedGuard,
@@ -191,31 +191,31 @@ pub struct WatchedReceipt<R> {
 
 /// Records an acknowledgement before sending it. Another task may crash the process at any moment, and the
 /// next run would wait in vain for a message that was acknowledged but not recorded.
-async fn note(life: &Life, id: Option<&str>) {
-    if let (Broker::RocketMq(_), Some(id)) = (&life.place.broker, id) {
-        mailbox::acknowledged(&life.database, id).await.expect("the acknowledgement is recorded");
+async fn note(process: &Process, id: Option<&str>) {
+    if let (Broker::RocketMq(_), Some(id)) = (&process.sandbox.broker, id) {
+        queue::acknowledged(&process.database, id).await.expect("the acknowledgement is recorded");
     }
 }
 
 impl<R: Receipt> Receipt for WatchedReceipt<R> {
     async fn ack(self, permit: AckPermit) -> Result<(), ReceiptLost> {
-        self.deaths.pass(self.deaths.before_ack, &self.life, self.actor);
-        note(&self.life, self.id.as_deref()).await;
+        self.crashes.pass(self.crashes.before_ack, &self.process, self.actor);
+        note(&self.process, self.id.as_deref()).await;
         self.inner.ack(permit).await?;
-        self.life.tell(self.actor, What::Acknowledged, self.order);
+        self.process.record(self.actor, Action::Acknowledged, self.order);
         Ok(())
     }
 
     async fn retry(self, delay: Duration) -> Result<(), ReceiptLost> {
         self.inner.retry(delay).await?;
-        self.life.tell(self.actor, What::Requeued, self.order);
+        self.process.record(self.actor, Action::Requeued, self.order);
         Ok(())
     }
 
     async fn put_aside(self, permit: AckPermit) -> Result<(), ReceiptLost> {
-        note(&self.life, self.id.as_deref()).await;
+        note(&self.process, self.id.as_deref()).await;
         self.inner.put_aside(permit).await?;
-        self.life.tell(self.actor, What::Acknowledged, self.order);
+        self.process.record(self.actor, Action::Acknowledged, self.order);
         Ok(())
     }
 
@@ -226,22 +226,22 @@ impl<R: Receipt> Receipt for WatchedReceipt<R> {
 
 /// Records the result of each delivery.
 pub struct Observer {
-    pub life: Life,
+    pub process: Process,
     pub actor: Actor,
 }
 
 impl Observe for Observer {
     fn processed(&self, observation: &Observation<'_>) {
-        let what = match observation.result {
-            Ok(Processed::Applied) => What::EffectCommitted,
-            Ok(Processed::Duplicate) => What::TakenForRepeat,
-            Ok(Processed::Conflict) => What::ConflictRecorded,
-            Ok(Processed::Stale) => What::Stale,
-            Err(ProcessError::Handler(_)) => What::Failed,
+        let action = match observation.result {
+            Ok(Processed::Applied) => Action::EffectCommitted,
+            Ok(Processed::Duplicate) => Action::SkippedDuplicate,
+            Ok(Processed::Conflict) => Action::ConflictRecorded,
+            Ok(Processed::Stale) => Action::Stale,
+            Err(ProcessError::Handler(_)) => Action::Failed,
             // The delivery is retried, and the retry is recorded.
             Err(_) => return,
         };
         let order = observation.operation.key.split(':').nth(1).and_then(|order| order.parse().ok());
-        self.life.tell(self.actor, what, order);
+        self.process.record(self.actor, action, order);
     }
 }

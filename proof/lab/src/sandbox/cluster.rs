@@ -64,9 +64,9 @@ impl Cluster {
     }
 
     /// Returns the options, optionally redirected to a local port that forwards to the first proxy.
-    pub fn options_through(&self, through: Option<u16>) -> Options {
+    pub fn options_through(&self, proxy_port: Option<u16>) -> Options {
         let mut options = self.options();
-        let Some(port) = through else { return options };
+        let Some(port) = proxy_port else { return options };
         if let (Some(tls), Some((host, _))) = (&mut options.tls, self.proxies.first()) {
             tls.server_name.get_or_insert_with(|| host.clone());
         }

@@ -11,15 +11,15 @@ use consign_rocketmq::{
 use tokio::sync::{Mutex, OnceCell};
 use tokio::time::Instant;
 
-use super::{ANSWER, Answer, ROUTE};
+use super::{Answer, REPLY_TIMEOUT, ROUTE};
 use crate::database::Database;
-use crate::place::{INVISIBLE, Messages, Place};
+use crate::sandbox::{INVISIBLE, Messages, Sandbox};
 
 /// The shortest long poll that a proxy allows by default.
 const POLL: Duration = Duration::from_secs(5);
 const PULL: u32 = 32;
 /// Interval between polls for new messages. Each poll queries two servers.
-pub const LOOK_EVERY: Duration = Duration::from_millis(100);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Returns the name of the group that reads stored messages for the audit without consuming them.
 pub fn reader(name: &str) -> String {
@@ -27,7 +27,7 @@ pub fn reader(name: &str) -> String {
 }
 
 pub struct Topic {
-    place: Place,
+    sandbox: Sandbox,
     producer: Producer,
     /// Joins the group on the first receive.
     consumer: OnceCell<Consumer>,
@@ -45,14 +45,18 @@ struct Seen {
 }
 
 impl Topic {
-    /// Opens the topic. `through` is an optional local proxy port.
-    pub async fn open(place: &Place, database: &Database, through: Option<u16>) -> anyhow::Result<Self> {
-        let cluster = place.cluster()?;
-        let producer = Producer::start(&cluster.options_through(through), [place.name.clone()]).await?;
+    /// Opens the topic. `proxy_port` is an optional local proxy port.
+    pub async fn open(
+        sandbox: &Sandbox,
+        database: &Database,
+        proxy_port: Option<u16>,
+    ) -> anyhow::Result<Self> {
+        let cluster = sandbox.cluster()?;
+        let producer = Producer::start(&cluster.options_through(proxy_port), [sandbox.name.clone()]).await?;
         let admin = cluster.admin()?;
         let master = admin.masters().await?.remove(0).address;
         Ok(Self {
-            place: place.clone(),
+            sandbox: sandbox.clone(),
             producer,
             consumer: OnceCell::new(),
             admin,
@@ -65,11 +69,11 @@ impl Topic {
     /// Builds a message. On a FIFO topic, all messages share one message group.
     pub fn message(&self, id: &str, body: &str) -> Message {
         Message {
-            topic: self.place.name.clone(),
+            topic: self.sandbox.name.clone(),
             message_id: id.to_owned(),
             body: body.to_owned().into(),
             tag: Some(ROUTE.to_owned()),
-            kind: match self.place.messages {
+            kind: match self.sandbox.messages {
                 Messages::Fifo => Kind::Fifo { group: "orders".to_owned() },
                 Messages::Normal | Messages::Transaction => Kind::Normal,
             },
@@ -90,13 +94,13 @@ impl Topic {
     /// Sends a message and ignores its status.
     pub fn send_blindly(&self, message: Message) {
         let producer = self.producer.clone();
-        tokio::spawn(async move { producer.send(message, Instant::now() + ANSWER).await });
+        tokio::spawn(async move { producer.send(message, Instant::now() + REPLY_TIMEOUT).await });
     }
 
     async fn consumer(&self) -> anyhow::Result<&Consumer> {
         let starting = || async {
-            let subscription = Subscription { topic: self.place.name.clone(), filter: Filter::All };
-            Consumer::start(&self.place.cluster()?.options(), &self.place.name, vec![subscription])
+            let subscription = Subscription { topic: self.sandbox.name.clone(), filter: Filter::All };
+            Consumer::start(&self.sandbox.cluster()?.options(), &self.sandbox.name, vec![subscription])
                 .await
                 .context("cannot join the consumer group")
         };
@@ -109,7 +113,7 @@ impl Topic {
             Ok(received) => Ok(received),
             // The proxy does not know this client at the moment. The caller polls again.
             Err(CallError::NotSent { .. } | CallError::Answered { .. } | CallError::Unknown { .. }) => {
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
                 Ok(Vec::new())
             }
         }
@@ -117,7 +121,7 @@ impl Topic {
 
     /// Acknowledges a message. With an expired handle this has no effect, and the message is redelivered.
     pub async fn ack(&self, id: &str, handle: Handle) -> anyhow::Result<()> {
-        if self.consumer().await?.ack(handle, Instant::now() + ANSWER).await.is_ok() {
+        if self.consumer().await?.ack(handle, Instant::now() + REPLY_TIMEOUT).await.is_ok() {
             acknowledged(&self.database, id).await?;
         }
         Ok(())
@@ -126,7 +130,8 @@ impl Topic {
     /// Makes a message visible again after a short delay.
     pub async fn requeue(&self, handle: Handle) -> anyhow::Result<()> {
         const SOON: Duration = Duration::from_millis(100);
-        let given_back = self.consumer().await?.change_invisible(handle, SOON, Instant::now() + ANSWER).await;
+        let given_back =
+            self.consumer().await?.change_invisible(handle, SOON, Instant::now() + REPLY_TIMEOUT).await;
         given_back.map(drop).map_err(|kept| kept.error.into())
     }
 
@@ -156,20 +161,20 @@ impl Topic {
 
     /// Waits until a message is visible to consumers.
     pub async fn wait_for(&self, id: &str) -> anyhow::Result<()> {
-        const PATIENCE: Duration = Duration::from_secs(30);
-        let deadline = Instant::now() + PATIENCE;
+        const TIMEOUT: Duration = Duration::from_secs(30);
+        let deadline = Instant::now() + TIMEOUT;
         while !self.stored().await?.iter().any(|message| message.message_id() == Some(id)) {
             anyhow::ensure!(
                 Instant::now() < deadline,
-                "message {id} did not reach the topic within {PATIENCE:?}"
+                "message {id} did not reach the topic within {TIMEOUT:?}"
             );
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 
     async fn stored_from(&self, mut offset: u64) -> anyhow::Result<(Vec<StoredMessage>, u64)> {
-        let (reader, topic) = (reader(&self.place.name), &self.place.name);
+        let (reader, topic) = (reader(&self.sandbox.name), &self.sandbox.name);
         let mut stored = Vec::new();
         loop {
             let pulled = self.admin.pull(&self.master, &reader, topic, 0, offset, PULL).await?;

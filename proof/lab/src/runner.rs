@@ -8,11 +8,11 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{Child, Command};
 
 use super::audit::Found;
-use super::life::{PLACE, Side};
-use super::place::{Backend, Place};
-use super::record::{Moment, Step, What};
-use super::scenario::Window;
-use super::site::Site;
+use super::process::{SANDBOX, Side};
+use super::provisioner::Provisioner;
+use super::record::{Action, Step, TimedStep};
+use super::sandbox::{Backend, Sandbox};
+use super::scenario::Scenario;
 
 /// Maximum number of process runs per side.
 const RUNS_MAX: u32 = 8;
@@ -20,41 +20,49 @@ const RUNS_MAX: u32 = 8;
 const RUN_TIMEOUT: Duration = Duration::from_mins(2);
 
 #[derive(Clone, Debug)]
-pub struct Ran {
+pub struct SideResult {
     pub found: Found,
-    pub moments: Vec<Moment>,
+    pub timeline: Vec<TimedStep>,
 }
 
-pub async fn run(site: &Site, backend: Backend, id: Window, side: Side) -> anyhow::Result<Ran> {
-    let place = site.create(backend, id).await?;
-    let ran = run_until_done(&place, id, side).await;
-    let ran = match ran {
-        Ok(moments) => id.audit().take(&place).await.map(|found| Ran { found, moments }),
+pub async fn run(
+    provisioner: &Provisioner,
+    backend: Backend,
+    id: Scenario,
+    side: Side,
+) -> anyhow::Result<SideResult> {
+    let sandbox = provisioner.create(backend, id).await?;
+    let result = run_until_done(&sandbox, id, side).await;
+    let result = match result {
+        Ok(timeline) => id.audit().take(&sandbox).await.map(|found| SideResult { found, timeline }),
         Err(error) => Err(error),
     };
-    let removed = site.remove(&place).await;
-    let ran = ran.with_context(|| format!("{} on {}, {} side", id.name(), backend.name(), side.name()))?;
+    let removed = provisioner.remove(&sandbox).await;
+    let result =
+        result.with_context(|| format!("{} on {}, {} side", id.name(), backend.name(), side.name()))?;
     removed.context("cannot remove the lab's temporary database and queue")?;
-    Ok(ran)
+    Ok(result)
 }
 
-async fn run_until_done(place: &Place, id: Window, side: Side) -> anyhow::Result<Vec<Moment>> {
+async fn run_until_done(sandbox: &Sandbox, id: Scenario, side: Side) -> anyhow::Result<Vec<TimedStep>> {
     let started = Instant::now();
-    let mut moments = Vec::new();
+    let mut timeline = Vec::new();
     for number in 1..=RUNS_MAX {
-        if let Some(Moment { step: Step { actor, .. }, .. }) = moments.last().copied() {
-            let step = Step { actor, what: What::Started, order: None };
-            moments.push(Moment { at: started.elapsed(), step });
+        if let Some(TimedStep { step: Step { actor, .. }, .. }) = timeline.last().copied() {
+            let step = Step { actor, action: Action::Started, order: None };
+            timeline.push(TimedStep { at: started.elapsed(), step });
         }
-        let (status, errors) = run_once(place, id, side, number, started, &mut moments).await?;
-        let deaths = moments.iter().filter(|moment| moment.step.what == What::Died).count();
+        let (status, errors) = run_once(sandbox, id, side, number, started, &mut timeline).await?;
+        let crashes = timeline.iter().filter(|moment| moment.step.action == Action::Crashed).count();
         if status.success() {
-            let wanted = id.deaths(side);
-            ensure!(deaths == wanted, "wrong number of crashes: expected {wanted}, found {deaths}");
-            return Ok(moments);
+            let wanted = id.crashes(side);
+            ensure!(crashes == wanted, "wrong number of crashes: expected {wanted}, found {crashes}");
+            return Ok(timeline);
         }
         // A planned crash is recorded just before the abort. Any other exit is an error in the lab.
-        if moments.last().is_none_or(|moment| moment.step.what != What::Died) || status.code().is_some() {
+        if timeline.last().is_none_or(|moment| moment.step.action != Action::Crashed)
+            || status.code().is_some()
+        {
             bail!("process run {number} failed with {status}: {}", errors.trim());
         }
     }
@@ -62,14 +70,14 @@ async fn run_until_done(place: &Place, id: Window, side: Side) -> anyhow::Result
 }
 
 async fn run_once(
-    place: &Place,
-    id: Window,
+    sandbox: &Sandbox,
+    id: Scenario,
     side: Side,
     number: u32,
     started: Instant,
-    moments: &mut Vec<Moment>,
+    timeline: &mut Vec<TimedStep>,
 ) -> anyhow::Result<(ExitStatus, String)> {
-    let mut child = spawn(place, id, side, number)?;
+    let mut child = spawn(sandbox, id, side, number)?;
     let out = child.stdout.take().context("cannot read the child process's stdout")?;
     let mut errors = child.stderr.take().context("cannot read the child process's stderr")?;
     let mut lines = BufReader::new(out).lines();
@@ -79,7 +87,7 @@ async fn run_once(
             while let Some(line) = lines.next_line().await? {
                 let step: Step = serde_json::from_str(&line)
                     .context("the child process printed a line that is not a timeline step")?;
-                moments.push(Moment { at: started.elapsed(), step });
+                timeline.push(TimedStep { at: started.elapsed(), step });
             }
             anyhow::Ok(())
         };
@@ -94,11 +102,11 @@ async fn run_once(
     Ok((ended?, text))
 }
 
-fn spawn(place: &Place, id: Window, side: Side, number: u32) -> anyhow::Result<Child> {
+fn spawn(sandbox: &Sandbox, id: Scenario, side: Side, number: u32) -> anyhow::Result<Child> {
     let program = std::env::current_exe().context("cannot find the path of the consign binary")?;
     Command::new(program)
         .args(["lab-life", "--scenario", id.name(), "--side", side.name(), "--number", &number.to_string()])
-        .env(PLACE, serde_json::to_string(place)?)
+        .env(SANDBOX, serde_json::to_string(sandbox)?)
         .env("CONSIGN_LOG", "off")
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
