@@ -28,6 +28,7 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
 
 pub async fn consign(process: &Process) -> anyhow::Result<()> {
     backlog::fill(process, 1..=5).await?;
-    let setup = ConsumerSetup { batch: 5, before_commit: backlog::crash_at(process, 5), ..ConsumerSetup::default() };
+    let setup =
+        ConsumerSetup { batch: 5, before_commit: backlog::crash_at(process, 5), ..ConsumerSetup::default() };
     pipeline::run(process, vec![], vec![setup]).await
 }

@@ -2,10 +2,10 @@
 
 use anyhow::ensure;
 
-use crate::transactional::{self, NaiveProducer};
 use crate::process::Process;
 use crate::record::Actor;
 use crate::scenario::died_before_final_commit;
+use crate::transactional::{self, NaiveProducer};
 
 pub async fn naive(process: &Process) -> anyhow::Result<()> {
     if process.first() {

@@ -3,9 +3,9 @@
 use anyhow::ensure;
 use consign_rocketmq::Resolution;
 
+use crate::process::{Paid, Process, insert_order};
+use crate::record::{Action, Actor};
 use crate::transactional::{self, NaiveProducer};
-use crate::process::{Process, Paid, insert_order};
-use crate::record::{Actor, Action};
 
 pub async fn naive(process: &Process) -> anyhow::Result<()> {
     let producer = NaiveProducer::open(process).await?;
@@ -43,7 +43,10 @@ pub async fn consign(process: &Process) -> anyhow::Result<()> {
         let mut tx = transactional::open_order(process, 1).await?;
         process.record(Actor::Shop, Action::NotYetCommitted, 1);
         transactional::wait_for_rollback_marker(process, 1).await?;
-        ensure!(prepared.mark(&mut tx).await.is_err(), "the transaction inserted its marker although a rollback marker exists");
+        ensure!(
+            prepared.mark(&mut tx).await.is_err(),
+            "the transaction inserted its marker although a rollback marker exists"
+        );
         tx.rollback().await?;
         process.record(Actor::Shop, Action::LocalRolledBack, 1);
         // The customer tries again.

@@ -3,11 +3,11 @@
 use anyhow::ensure;
 use consign_rocketmq::Resolution;
 
-use crate::transactional::{self, NaiveProducer};
 use crate::process::Process;
+use crate::record::{Action, Actor};
 use crate::sandbox::UnreachableDatabase;
-use crate::record::{Actor, Action};
 use crate::scenario::died_before_final_commit;
+use crate::transactional::{self, NaiveProducer};
 
 pub async fn naive(process: &Process) -> anyhow::Result<()> {
     let producer = NaiveProducer::open(process).await?;
@@ -33,7 +33,8 @@ pub async fn consign(process: &Process) -> anyhow::Result<()> {
     }
     let unreachable_database = UnreachableDatabase::open(&process.sandbox).await?;
     process.record(Actor::Operator, Action::DatabaseDown, None);
-    let left_open = transactional::answer_until(process, &unreachable_database.database, Action::LeftOpen).await?;
+    let left_open =
+        transactional::answer_until(process, &unreachable_database.database, Action::LeftOpen).await?;
     ensure!(left_open, "no check-back was left unanswered while the database was unavailable");
     process.record(Actor::Operator, Action::DatabaseBack, None);
     transactional::with_check_backs(process, transactional::wait_until_verified(process)).await?;

@@ -4,7 +4,7 @@ use tokio::sync::Barrier;
 
 use crate::pipeline::{self, RelaySetup};
 use crate::process::Process;
-use crate::record::{Actor, Action};
+use crate::record::{Action, Actor};
 use crate::scenario::naive_outbox;
 use crate::shop;
 

@@ -1,8 +1,8 @@
 //! The process commits an order and crashes before it sends the message.
 
 use crate::pipeline::{self, RelaySetup};
-use crate::process::{Process, Paid};
-use crate::record::{Actor, Action};
+use crate::process::{Paid, Process};
+use crate::record::{Action, Actor};
 use crate::scenario::backlog;
 use crate::shop;
 

@@ -1,12 +1,12 @@
 //! The broker confirms a message that reached no queue, and the publisher checks only the confirm.
 
+use crate::link::TIMEOUT;
 use crate::pipeline::{self, RelaySetup};
 use crate::process::Process;
-use crate::link::TIMEOUT;
 use crate::queue::Answer;
-use crate::record::{Actor, Action};
+use crate::record::{Action, Actor};
 use crate::scenario::naive_outbox;
-use crate::{shop, provisioner};
+use crate::{provisioner, shop};
 
 pub async fn naive(process: &Process) -> anyhow::Result<()> {
     naive_outbox::take_orders(process, 1..=3).await?;

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
+use crate::link::Link;
 use crate::pipeline::{self, RelaySetup};
 use crate::process::Process;
-use crate::link::Link;
-use crate::record::{Actor, Action};
+use crate::record::{Action, Actor};
 use crate::scenario::naive_outbox;
 use crate::shop;
 
@@ -49,7 +49,8 @@ pub async fn lose_three_messages(process: &Process) -> anyhow::Result<()> {
         process.until("SELECT COUNT(*) = 2 FROM outbox_event WHERE status = 'SENT'").await?;
         link.drop_traffic().await?;
         shop::take_orders(process, 3..=5).await?;
-        process.until("SELECT COUNT(*) > 2 FROM outbox_event WHERE last_error IS NOT NULL OR status = 'SENT'")
+        process
+            .until("SELECT COUNT(*) > 2 FROM outbox_event WHERE last_error IS NOT NULL OR status = 'SENT'")
             .await?;
         link.restore().await
     })

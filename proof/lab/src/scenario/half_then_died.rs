@@ -2,9 +2,9 @@
 
 use consign_rocketmq::Resolution;
 
-use crate::transactional::{self, NaiveProducer};
 use crate::process::Process;
 use crate::record::Actor;
+use crate::transactional::{self, NaiveProducer};
 
 pub async fn naive(process: &Process) -> anyhow::Result<()> {
     let producer = NaiveProducer::open(process).await?;

@@ -7,8 +7,8 @@ use anyhow::Context;
 
 use crate::pipeline::{self, ConsumerSetup};
 use crate::process::Process;
+use crate::record::{Action, Actor};
 use crate::sandbox::INVISIBLE;
-use crate::record::{Actor, Action};
 use crate::scenario::backlog;
 use crate::scenario::consumer::Consumer;
 

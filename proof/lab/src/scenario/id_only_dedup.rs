@@ -1,7 +1,7 @@
 //! A known key arrives with different content, but the consumer compares only keys.
 
 use crate::pipeline::{self, ConsumerSetup};
-use crate::process::{AMOUNT, Process, Paid};
+use crate::process::{AMOUNT, Paid, Process};
 use crate::record::Actor;
 use crate::scenario::backlog;
 use crate::scenario::consumer::Consumer;

@@ -5,24 +5,27 @@ use std::time::Duration;
 use consign::once::{Once, OnceSettings};
 
 use crate::process::Process;
-use crate::record::{Actor, Action};
+use crate::record::{Action, Actor};
 use crate::scenario::api;
 
-
 pub async fn naive(process: &Process) -> anyhow::Result<()> {
-api::record_response(process, api::naive_handler(process, 100, || ()).await?, 100).await?;
-process.database.execute("DELETE FROM message_to_send", &[]).await?; process.record(Actor::Operator, Action::MarkersPurged, None);
-api::record_response(process, api::naive_handler(process, 100, || ()).await?, 100).await
+    api::record_response(process, api::naive_handler(process, 100, || ()).await?, 100).await?;
+    process.database.execute("DELETE FROM message_to_send", &[]).await?;
+    process.record(Actor::Operator, Action::MarkersPurged, None);
+    api::record_response(process, api::naive_handler(process, 100, || ()).await?, 100).await
 }
 
 pub async fn consign(process: &Process) -> anyhow::Result<()> {
-let millis = process.database.number("SELECT unixepoch() * 1000", &[]).await?;
-let key = format!("{millis:012x}70008000000000000001");
-let mut settings = OnceSettings::default(); settings.dated_tokens = true;
-api::record_response(process, api::consign_handler(process, settings, (&key, 100), async {}).await?, 100).await?;
-// Simulate that a month has passed.
-(settings.answers_kept, settings.markers_kept) = (Duration::ZERO, Duration::ZERO);
-while Once::new(process.database.file()?, settings).forget(1).await?.markers == 0 {}
-process.record(Actor::Operator, Action::MarkersPurged, None);
-api::record_response(process, api::consign_handler(process, settings, (&key, 100), async {}).await?, 100).await
+    let millis = process.database.number("SELECT unixepoch() * 1000", &[]).await?;
+    let key = format!("{millis:012x}70008000000000000001");
+    let mut settings = OnceSettings::default();
+    settings.dated_tokens = true;
+    api::record_response(process, api::consign_handler(process, settings, (&key, 100), async {}).await?, 100)
+        .await?;
+    // Simulate that a month has passed.
+    (settings.answers_kept, settings.markers_kept) = (Duration::ZERO, Duration::ZERO);
+    while Once::new(process.database.file()?, settings).forget(1).await?.markers == 0 {}
+    process.record(Actor::Operator, Action::MarkersPurged, None);
+    api::record_response(process, api::consign_handler(process, settings, (&key, 100), async {}).await?, 100)
+        .await
 }

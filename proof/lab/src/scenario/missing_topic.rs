@@ -1,10 +1,10 @@
 //! The publisher sends to a topic that does not exist yet, and only logs the error.
 
+use crate::link::TIMEOUT;
 use crate::pipeline::{self, RelaySetup};
 use crate::process::Process;
-use crate::link::TIMEOUT;
 use crate::queue::Answer;
-use crate::record::{Actor, Action};
+use crate::record::{Action, Actor};
 use crate::scenario::confirm_without_mandatory::bind;
 use crate::scenario::naive_outbox;
 use crate::shop;

@@ -1,8 +1,8 @@
 //! A poison message is requeued at the head of the queue forever and blocks all other messages.
 
 use crate::pipeline::{self, ConsumerSetup};
-use crate::process::{Process, Paid, award};
-use crate::record::{Actor, Action};
+use crate::process::{Paid, Process, award};
+use crate::record::{Action, Actor};
 use crate::scenario::backlog;
 
 /// Number of deliveries after which the queue counts as blocked.

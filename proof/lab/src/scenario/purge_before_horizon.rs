@@ -6,11 +6,11 @@ use std::process::{ExitStatus, Stdio};
 use anyhow::ensure;
 use tokio::process::Command;
 
-use crate::pipeline::{self, ConsumerSetup};
 use crate::database::Database;
-use crate::process::{Process, Paid};
+use crate::pipeline::{self, ConsumerSetup};
+use crate::process::{Paid, Process};
+use crate::record::{Action, Actor};
 use crate::sandbox::{Sandbox, Store};
-use crate::record::{Actor, Action};
 use crate::scenario::backlog;
 use crate::scenario::consumer::Consumer;
 
@@ -43,7 +43,10 @@ pub async fn consign(process: &Process) -> anyhow::Result<()> {
     let config = folder.path().join("consign.toml");
     std::fs::write(&config, config_text(&process.sandbox))?;
     let rejected = purge(&process.sandbox, &config, "1d").await?;
-    ensure!(rejected.code() == Some(2), "a purge of markers within the replay horizon was not rejected: {rejected}");
+    ensure!(
+        rejected.code() == Some(2),
+        "a purge of markers within the replay horizon was not rejected: {rejected}"
+    );
     process.record(Actor::Operator, Action::PurgeRefused, None);
     let purged = purge(&process.sandbox, &config, "30d").await?;
     ensure!(purged.success(), "a purge of markers older than the replay horizon failed: {purged}");

@@ -28,5 +28,6 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
 pub async fn consign(process: &Process) -> anyhow::Result<()> {
     backlog::fill(process, 1..=10).await?;
     let crashes = Crashes::before_ack(1, CRASHES);
-    pipeline::run(process, vec![], vec![ConsumerSetup { batch: BATCH, crashes, ..ConsumerSetup::default() }]).await
+    pipeline::run(process, vec![], vec![ConsumerSetup { batch: BATCH, crashes, ..ConsumerSetup::default() }])
+        .await
 }

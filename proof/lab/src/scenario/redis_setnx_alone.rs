@@ -1,10 +1,10 @@
 //! Redis `SET NX` is the only deduplication. The consumer crashes after setting a key, and later Redis is
 //! flushed.
 
-use crate::pipeline::{self, ConsumerSetup};
-use crate::process::{Process, Paid};
 use crate::cache::Cache;
-use crate::record::{Actor, Action};
+use crate::pipeline::{self, ConsumerSetup};
+use crate::process::{Paid, Process};
+use crate::record::{Action, Actor};
 use crate::scenario::backlog;
 use crate::scenario::consumer::Consumer;
 

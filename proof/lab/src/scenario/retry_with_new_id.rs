@@ -8,7 +8,7 @@ use consign_core::time::Draw;
 
 use crate::pipeline::{self, ConsumerSetup, Crashes, RelaySetup};
 use crate::process::Process;
-use crate::record::{Actor, Action};
+use crate::record::{Action, Actor};
 use crate::scenario::consumer::Consumer;
 use crate::scenario::naive_outbox;
 use crate::shop;

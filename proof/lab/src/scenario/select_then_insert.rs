@@ -10,8 +10,8 @@ use tokio::sync::Barrier;
 use tokio::time::Instant;
 
 use crate::pipeline::{self, ConsumerSetup};
-use crate::process::{Process, Paid};
-use crate::record::{Actor, Action};
+use crate::process::{Paid, Process};
+use crate::record::{Action, Actor};
 use crate::scenario::backlog;
 use crate::scenario::consumer::Consumer;
 

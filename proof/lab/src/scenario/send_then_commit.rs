@@ -1,8 +1,8 @@
 //! The process sends a message and crashes before it commits the order.
 
 use crate::pipeline::{self, RelaySetup};
-use crate::process::{Process, Paid, insert_order};
-use crate::record::{Actor, Action};
+use crate::process::{Paid, Process, insert_order};
+use crate::record::{Action, Actor};
 use crate::scenario::commit_then_send::orders;
 use crate::shop;
 

@@ -14,7 +14,7 @@ use consign_store::mapping::OutboxMapping;
 
 use crate::pipeline::{self, RelaySetup};
 use crate::process::Process;
-use crate::record::{Actor, Action};
+use crate::record::{Action, Actor};
 use crate::scenario::naive_outbox;
 use crate::shop;
 
@@ -25,7 +25,8 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
     naive_outbox::take_orders(process, 1..=3).await?;
     let claimed = naive_outbox::pending(process).await?;
     for (order, _) in &claimed {
-        process.database
+        process
+            .database
             .execute("UPDATE message_to_send SET status = 'SENDING' WHERE id = ?", &[(*order).into()])
             .await?;
         process.record(Actor::Relay, Action::Claimed, *order);

@@ -1,8 +1,8 @@
 //! Two versions of an order arrive out of order, and the older one overwrites the newer.
 
 use crate::pipeline::{self, ConsumerSetup, Effect};
-use crate::process::{AMOUNT, Process, Paid};
-use crate::record::{Actor, Action};
+use crate::process::{AMOUNT, Paid, Process};
+use crate::record::{Action, Actor};
 use crate::scenario::backlog;
 use crate::scenario::consumer::{Consumer, INSERT_MARKER};
 

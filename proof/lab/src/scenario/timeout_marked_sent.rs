@@ -1,9 +1,9 @@
 //! A publish times out, and the relay marks the row SENT anyway.
 
-use crate::process::Process;
 use crate::link::{Link, TIMEOUT};
+use crate::process::Process;
 use crate::queue::Answer;
-use crate::record::{Actor, Action};
+use crate::record::{Action, Actor};
 use crate::scenario::{durable_without_confirms, naive_outbox};
 
 pub async fn naive(process: &Process) -> anyhow::Result<()> {

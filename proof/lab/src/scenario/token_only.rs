@@ -1,15 +1,25 @@
 //! A client reuses an idempotency key for a different amount.
 
-use consign::once::{OnceSettings};
+use consign::once::OnceSettings;
 
 use crate::process::Process;
 use crate::scenario::api;
 
-
 pub async fn naive(process: &Process) -> anyhow::Result<()> {
-for amount in [100, 250] { api::record_response(process, api::naive_handler(process, amount, || ()).await?, amount).await?; } Ok(())
+    for amount in [100, 250] {
+        api::record_response(process, api::naive_handler(process, amount, || ()).await?, amount).await?;
+    }
+    Ok(())
 }
 
 pub async fn consign(process: &Process) -> anyhow::Result<()> {
-for amount in [100, 250] { api::record_response(process, api::consign_handler(process, OnceSettings::default(), ("the key", amount), async {}).await?, amount).await?; } Ok(())
+    for amount in [100, 250] {
+        api::record_response(
+            process,
+            api::consign_handler(process, OnceSettings::default(), ("the key", amount), async {}).await?,
+            amount,
+        )
+        .await?;
+    }
+    Ok(())
 }
