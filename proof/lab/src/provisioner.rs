@@ -204,7 +204,7 @@ impl Provisioner {
                 embedded::Queue::open(path).await?.declare(&sandbox.name, &[]).await?;
             }
             Broker::RabbitMq(_) => {
-                topology(&sandbox.name, Bindings::Missing).apply(&sandbox.rabbitmq()?).await?
+                topology(&sandbox.name, Bindings::Missing).apply(&sandbox.rabbitmq()?).await?;
             }
             // A topic has no separate bindings, so `bind` creates all of it.
             Broker::RocketMq(_) => {}
