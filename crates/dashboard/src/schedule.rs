@@ -151,7 +151,7 @@ async fn run(dashboard: &Dashboard, home: &Database, checks: Vec<String>) -> any
     for Checked { name: check, outcome } in reconciler.run(home).await? {
         match outcome.map(|outcome| outcome.counts) {
             Ok(counts) if counts.discrepancies() == 0 => {
-                tracing::info!(check, counts = counters(&counts), "reconciled")
+                tracing::info!(check, counts = counters(&counts), "reconciled");
             }
             Ok(counts) => {
                 tracing::warn!(

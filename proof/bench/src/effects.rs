@@ -1,4 +1,4 @@
-//! `consign bench effects`: relay processes against the stub provider, whose ledger judges.
+//! `consign bench effects`: runs relay processes against the stub provider and audits the provider's ledger.
 
 mod requests;
 
@@ -6,52 +6,50 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, anyhow, bail, ensure};
+use anyhow::{Context, bail, ensure};
 use consign::NewEvent;
 use consign_config::{Config, Environment, parts, setup};
-use consign_operations::output::{self, Exit, Progress, Table};
-use consign_store::mapping::{Identifier, OutboxMapping};
+use consign_operations::output::Progress;
 use consign_store::record::DeadFilter;
 use consign_store::{Database, Outbox, PayloadColumn, Schema};
 use consign_stub::Stub;
-use serde_json::{Value, json};
+use serde_json::json;
 use tokio::time::{sleep, timeout};
 
+use crate::database::mapping;
 use crate::relay_process::RelayProcess;
 use crate::rounded;
+use crate::runner::{Report, interruptible};
 
 const TABLE: &str = "consign_bench_effects";
 const KILLS: u64 = 100;
 const CONNECTIONS: u32 = 8;
-/// Nothing is charged for so long: the bench gives up.
+/// The benchmark fails if nothing is charged for this long.
 const STALLED: Duration = Duration::from_mins(2);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 const HONOURS_KEYS: (&str, &str) = ("refunds", "second_copy = \"recognised\"\nkey_hours = 24");
-const KNOWS_NO_KEYS: (&str, &str) = ("messages", "second_copy = \"harmful\"");
+const IGNORES_KEYS: (&str, &str) = ("messages", "second_copy = \"harmful\"");
 
-/// What a killed relay held is to be little, and to come back soon.
-const SHORT_LIVES: &str = "batch_rows = 32\nheld_rows = 64\nlease_seconds = 5\npublish_deadline_seconds = 3\n\
+/// Small batches and short leases, so that the rows of a killed relay are few and are recovered quickly.
+const SHORT_LEASES: &str = "batch_rows = 32\nheld_rows = 64\nlease_seconds = 5\npublish_deadline_seconds = 3\n\
                            margin_seconds = 1\nsweep_seconds = 1\nsweep_delay_seconds = 0";
 
-/// What `consign bench effects` is asked to do.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign bench effects --config consign.toml\n  consign bench effects --kill --json\n\n\
-    On a MySQL store it uses tables of its own (consign_bench*) and removes them afterwards; with any other, or without a \
-    config, a SQLite file of its own. The provider is always a stub on this machine. Exit code 1: an effect was lost or \
-    done twice."
+    after_help = "Examples:\n  consign bench effects --config consign.toml\n  consign bench effects --kill \
+         --json\n\nWith a MySQL store, creates its own tables (consign_bench*) and removes them afterwards. \
+         With any other store, or without a config, uses a temporary SQLite file. The provider is always a \
+         local stub.\n\nExits with code 1 if an HTTP call was lost or charged twice."
 )]
 pub struct Arguments {
-    /// Effects to send.
+    /// Number of HTTP calls to send.
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(2_000..=1_000_000))]
     effects: u32,
-    /// Kill the relay a hundred times meanwhile; then all of it again at a provider that knows no keys.
+    /// Kill the relay 100 times during the run, then repeat the run against a provider without idempotency
+    /// keys.
     #[arg(long)]
     kill: bool,
-    /// Print one JSON document.
-    #[arg(long)]
-    json: bool,
 }
 
 struct Bench<'b> {
@@ -65,12 +63,12 @@ struct Round {
     per_second: f64,
     kills: u64,
     twice: usize,
-    /// Neither charged nor DEAD.
+    /// Events that were neither charged nor marked DEAD.
     lost: usize,
     dead: usize,
 }
 
-pub async fn run(config: Option<&Config>, arguments: &Arguments) -> anyhow::Result<Exit> {
+pub async fn run(config: Option<&Config>, arguments: &Arguments) -> anyhow::Result<Report> {
     let folder = tempfile::tempdir()?;
     let own =
         Config::read("bench", "[store]\nurl = \"sqlite:bench.db\"", folder.path(), &Environment::default())?;
@@ -80,55 +78,38 @@ pub async fn run(config: Option<&Config>, arguments: &Arguments) -> anyhow::Resu
         setup::set_up(&own).await?;
     }
     let config = server.unwrap_or(&own);
-    let outbox = Outbox::new(
-        parts::open_store(config).await?.home,
-        OutboxMapping::new(Identifier::table(TABLE)?),
-        "bench",
-    );
+    let outbox = Outbox::new(parts::open_store(config).await?.home, mapping(TABLE)?, "bench");
     let bench = Bench { config, outbox, folder: folder.path(), effects: arguments.effects };
-    let measured = tokio::select! {
-        document = bench.measure(arguments.kill) => document,
-        _ = tokio::signal::ctrl_c() => Err(anyhow!("interrupted")),
-    };
+    let measured = interruptible(bench.measure(arguments.kill)).await;
     bench.clear().await?;
-    let mut document = measured?;
-    document["store"] = if server.is_some() { "mysql" } else { "sqlite" }.into();
-    if arguments.json {
-        output::print_json(&document)?;
-    } else {
-        let mut table = Table::new(["figure", "value"]);
-        for (name, value) in document.as_object().into_iter().flatten() {
-            table.row([name, &value.to_string()]);
-        }
-        output::print(&table)?;
-    }
-    let wrong =
-        ["charged_twice", "blind_repeats", "lost"].iter().any(|name| document[name].as_u64() > Some(0));
-    Ok(if wrong { Exit::Failed } else { Exit::Fine })
+    Ok(measured?.figure("store", if server.is_some() { "mysql" } else { "sqlite" }))
+}
+
+/// Returns true if a call was lost or charged twice.
+pub fn has_failed(report: &Report) -> bool {
+    ["charged_twice", "blind_repeats", "lost"].iter().any(|key| report.document[key].as_u64() > Some(0))
 }
 
 impl Bench<'_> {
-    async fn measure(&self, kill: bool) -> anyhow::Result<Value> {
+    async fn measure(&self, kill: bool) -> anyhow::Result<Report> {
         let keyed = self.round(HONOURS_KEYS, kill).await?;
-        let mut document = json!({
-            "effects": self.effects, "connections": CONNECTIONS, "charged_twice": keyed.twice,
-            "lost": keyed.lost + keyed.dead, "relay_kills": keyed.kills,
-        });
-        if kill {
-            let keyless = self.round(KNOWS_NO_KEYS, kill).await?;
-            document["blind_repeats"] = keyless.twice.into();
-            document["left_to_people"] = keyless.dead.into();
-            document["lost"] = (keyed.lost + keyed.dead + keyless.lost).into();
-            document["relay_kills"] = (keyed.kills + keyless.kills).into();
+        let (mut lost, mut kills) = (keyed.lost + keyed.dead, keyed.kills);
+        let report = Report::default().figure("effects", self.effects).figure("connections", CONNECTIONS);
+        let report = if kill {
+            let keyless = self.round(IGNORES_KEYS, kill).await?;
+            lost += keyless.lost;
+            kills += keyless.kills;
+            report.figure("blind_repeats", keyless.twice).figure("left_to_people", keyless.dead)
         } else {
-            // In a task, as handlers are: the main thread would have to be woken for every answer.
+            // Run in a task, as request handlers do. On the main thread, every reply would need a wake-up.
             let outbox = self.outbox.clone();
             let cost = tokio::spawn(async move { requests::cost(&outbox).await }).await??;
-            document["effects_per_second"] = rounded(keyed.per_second).into();
-            document["business_transaction_ms"] = rounded(cost.plain_ms).into();
-            document["idempotent_request_ratio"] = rounded(cost.ratio).into();
-        }
-        Ok(document)
+            report
+                .figure("effects_per_second", rounded(keyed.per_second))
+                .figure("business_transaction_ms", rounded(cost.plain_ms))
+                .figure("idempotent_request_ratio", rounded(cost.ratio))
+        };
+        Ok(report.figure("charged_twice", keyed.twice).figure("lost", lost).figure("relay_kills", kills))
     }
 
     async fn round(&self, (path, terms): (&str, &str), kill: bool) -> anyhow::Result<Round> {
@@ -141,19 +122,20 @@ impl Bench<'_> {
              [[route]]\nevent_type = \"*\"\ndestination = \"stub\"\n\
              [destination.stub]\ntype = \"http\"\nurl = \"http://{}/{path}\"\nallow_networks = [\"127.0.0.1\"]\n\
              concurrency = {CONNECTIONS}\n{terms}\nanswer = [{{ status = [200], outcome = \"confirmed\", reference = \"/id\" }}]\n",
-            if kill { SHORT_LIVES } else { "" },
+            if kill { SHORT_LEASES } else { "" },
             stub.address
         );
         let (mut charges, mut progress, mut kills) = (stub.charges(), Progress::start(), 0);
         let mut relay = RelayProcess::with_sections(self.config, &sections)?;
-        // Each kill may leave as many uncharged as there are connections, and a few more are charged until it lands.
+        // A kill may leave one call per connection uncharged, and a few more are charged before it takes
+        // effect.
         let each = (u64::from(self.effects) / KILLS).saturating_sub(4 * u64::from(CONNECTIONS)).max(1);
         let mut more = async |more| {
             let wanted = *charges.borrow() + more;
             timeout(STALLED, charges.wait_for(|charges| *charges >= wanted))
                 .await
                 .map(drop)
-                .context("the relay sends nothing")
+                .context("the relay stopped sending calls")
         };
         while kill && kills < KILLS {
             more(each).await?;
@@ -165,7 +147,7 @@ impl Bench<'_> {
         more(1).await?;
         let (began, mut moved) = (Instant::now(), Instant::now());
         loop {
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
             relay.check()?;
             let is_done = *charges.borrow() >= u64::from(self.effects);
             if charges.borrow_and_update().has_changed() && !is_done {
@@ -173,7 +155,7 @@ impl Bench<'_> {
             } else if self.outbox.unsent().await.map(|unsent| unsent.new + unsent.sending)? == 0 {
                 break;
             }
-            ensure!(moved.elapsed() < STALLED, "events are neither sent nor given up");
+            ensure!(moved.elapsed() < STALLED, "the relay stalled: some events are neither SENT nor DEAD");
         }
         let per_second = f64::from(self.effects) / began.elapsed().as_secs_f64();
         relay.stop().await?;
@@ -202,7 +184,7 @@ impl Bench<'_> {
                 Outbox::new(file, mapping, "bench").append_all(&mut tx, events).await?;
                 Ok(tx.commit().await?)
             }
-            _ => bail!("bench effects knows MySQL and SQLite"),
+            _ => bail!("bench effects supports only MySQL and SQLite"),
         }
     }
 

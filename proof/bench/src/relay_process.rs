@@ -1,42 +1,39 @@
-//! A relay process of its own, as it is run in production, on a bench's table and queue.
+//! Runs `consign` commands as child processes with a generated config.
 
 use std::fmt::Write;
 use std::process::Stdio;
 
 use anyhow::{Context, bail, ensure};
-use consign_config::{Config, Database};
+use consign_config::{Config, Database, TlsFiles};
 use tokio::process::{Child, Command};
 
-use super::site::Site;
+use crate::queue::Queue;
 
-/// What the relay works on.
+/// The benchmark-specific parts of a relay's config.
 #[derive(Clone, Copy, Debug)]
 pub struct Task<'a> {
-    /// The outbox table.
     pub table: &'a str,
-    /// The exchange, and the name of outbox and destination.
-    pub name: &'a str,
-    /// The template of the route key.
+
+    /// The route key template.
     pub key: &'a str,
-    /// Lines of `[relay]` beyond the configured numbers.
+    /// Additional lines for `[relay]`.
     pub relay: &'a str,
 }
 
-/// A running relay; killed when dropped.
+/// A running relay process, which is killed on drop.
 pub struct RelayProcess {
     child: Child,
-    /// Holds its config.
+    /// Keeps the config file alive.
     _folder: tempfile::TempDir,
 }
 
 impl RelayProcess {
-    /// Starts the process.
-    pub fn start(config: &Config, site: &Site, task: Task<'_>) -> anyhow::Result<Self> {
-        let (command, folder) = program("relay", config, site, task, "")?;
+    pub fn start(config: &Config, queue: &Queue, task: Task<'_>) -> anyhow::Result<Self> {
+        let (command, folder) = program("relay", config, queue, task, "")?;
         Self::spawn(command, folder)
     }
 
-    /// Starts one on the configured store, with these sections beside `[store]`.
+    /// Starts a relay with the configured `[store]` and these additional config sections.
     pub fn with_sections(config: &Config, sections: &str) -> anyhow::Result<Self> {
         let (mut command, folder) = on_store("relay", config, sections)?;
         command.env("CONSIGN_LOG", "off");
@@ -49,52 +46,58 @@ impl RelayProcess {
     }
 
     pub fn id(&self) -> anyhow::Result<u32> {
-        self.child.id().context("the relay process has ended")
+        self.child.id().context("the relay process has exited")
     }
 
-    /// Resolves when the process ends by itself.
+    /// Waits for the process to exit and returns that as an error.
     pub async fn ended(&mut self) -> anyhow::Error {
-        self.child
-            .wait()
-            .await
-            .map_or_else(Into::into, |status| anyhow::anyhow!("the relay process ended by itself: {status}"))
+        self.child.wait().await.map_or_else(Into::into, |status| {
+            anyhow::anyhow!("the relay process exited unexpectedly: {status}")
+        })
     }
 
-    /// Fails when the process has ended by itself.
+    /// Fails if the process has exited.
     pub fn check(&mut self) -> anyhow::Result<()> {
         match self.child.try_wait()? {
             None => Ok(()),
-            Some(status) => bail!("the relay process ended by itself: {status}"),
+            Some(status) => bail!("the relay process exited unexpectedly: {status}"),
         }
     }
 
-    /// SIGKILL, and waits for the end.
+    /// Sends SIGKILL and waits for the process to exit.
     pub async fn kill(mut self) -> anyhow::Result<()> {
         self.child.kill().await.context("cannot kill a relay process")
     }
 
     pub async fn stop(mut self) -> anyhow::Result<()> {
-        let id = self.child.id().context("the relay process is running")?;
+        let id = self.child.id().context("the relay process has already exited")?;
         Command::new("kill").args(["-TERM", &id.to_string()]).status().await?;
-        ensure!(self.child.wait().await?.success(), "the relay process did not drain");
+        ensure!(
+            self.child.wait().await?.success(),
+            "the relay process did not shut down cleanly after SIGTERM"
+        );
         Ok(())
     }
 }
 
-/// A command of this program on the task's config with further `sections`, and the folder that holds that config.
+/// Builds the command `consign <name>` for a task. The returned directory holds its config file.
 pub fn program(
     name: &str,
     config: &Config,
-    site: &Site,
+    queue: &Queue,
     task: Task<'_>,
     sections: &str,
 ) -> anyhow::Result<(Command, tempfile::TempDir)> {
-    let (mut command, folder) = on_store(name, config, &(relay_config(config, site, task) + sections))?;
-    command.env("CONSIGN_BENCH_BROKER_URL", site.broker.url.expose());
+    let Task { table, key, relay } = task;
+    let outbox = format!("[[outbox]]\nname = \"{}\"\ntable = \"{table}\"\n[relay]\n{relay}\n", queue.name);
+    let sections = outbox + &numbers(config) + &queue.sections(key) + sections;
+    let (mut command, folder) = on_store(name, config, &sections)?;
+    command.env("CONSIGN_BENCH_BROKER_URL", queue.broker.url.expose());
     Ok((command, folder))
 }
 
-/// Urls come by the environment: they may hold secrets.
+/// Builds the command `consign <name>` for the configured store. URLs are passed in the environment because
+/// they may contain passwords.
 pub fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(Command, tempfile::TempDir)> {
     let (url, secret, time_zone) = match &config.store.database {
         Database::MySql { url, time_zone } => {
@@ -108,7 +111,7 @@ pub fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(
     let file = folder.path().join("consign.toml");
     std::fs::write(&file, text + sections)?;
     let mut command = Command::new(std::env::current_exe()?);
-    // Overrides of the bench's own config are no keys of the relay's.
+    // Overrides of the benchmark's config do not apply to the generated one.
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("CONSIGN__")) {
         command.env_remove(name);
     }
@@ -122,17 +125,9 @@ pub fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(
     Ok((command, folder))
 }
 
-fn relay_config(config: &Config, site: &Site, task: Task<'_>) -> String {
-    let Task { table, name, key, relay: lines } = task;
-    let mut text = format!("[[outbox]]\nname = \"{name}\"\ntable = \"{table}\"\n[relay]\n{lines}\n");
-    text += &numbers(config);
-    let _ = write!(
-        text,
-        "[destination.{name}]\ntype = \"rabbitmq\"\nurl = \"${{CONSIGN_BENCH_BROKER_URL}}\"\nchannels = {}\n\
-         exchange = {{ name = \"{name}\", type = \"topic\", durable = true }}\n",
-        site.broker.channels
-    );
-    let tls = &site.broker.tls;
+/// Returns a `[destination]` with these `settings`, and a `[[route]]` that sends all events to it.
+pub fn destination_sections(name: &str, tls: &TlsFiles, settings: &str, key: &str) -> String {
+    let mut text = format!("[destination.{name}]\nurl = \"${{CONSIGN_BENCH_BROKER_URL}}\"\n{settings}\n");
     let files = [
         ("tls_ca_file", &tls.ca),
         ("tls_client_cert_file", &tls.client_cert),
@@ -154,7 +149,7 @@ fn text_keys<const N: usize>(text: &mut String, keys: [(&str, Option<String>); N
     }
 }
 
-/// The configured numbers, as lines of `[relay]`.
+/// Returns the configured limits and timeouts as lines for `[relay]`.
 pub fn numbers(config: &Config) -> String {
     let mut text = String::new();
     let relay = &config.relay.settings;
@@ -175,4 +170,11 @@ pub fn numbers(config: &Config) -> String {
         let _ = writeln!(text, "{key} = {value}");
     }
     text
+}
+
+/// Returns the peak resident memory of a process in MiB, or `None` if it has exited.
+pub fn peak_mib(id: u32) -> Option<f64> {
+    let status = std::fs::read_to_string(format!("/proc/{id}/status")).ok()?;
+    let kib: f64 = status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()?;
+    Some(kib / 1024.0)
 }

@@ -1,49 +1,45 @@
-//! What a side came to, queried from its tables and its queue after the run. Both sides are asked the same questions.
+//! Audits a side's tables and queue after its run. Both sides of a scenario get the same queries.
 
 use serde::Serialize;
 
 use super::database::Database;
-use super::life::Paid;
-use super::mailbox::Mailbox;
-use super::place::{Broker, Place};
+use super::process::Paid;
+use super::queue::QueueClient;
+use super::sandbox::{Broker, Sandbox};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Audit {
-    /// Points for orders, as far as the consumers went.
+    /// Compares awarded points with paid orders.
     Effects,
-    /// Messages for orders, as they stand in the queue.
+    /// Compares the messages in the queue with paid orders.
     Messages,
-    /// Copies of orders.
+    /// Compares the consumer's copy of each order with the original.
     Copies,
-    /// Charges for orders, as they stand in the provider's ledger.
+    /// Compares the provider's ledger with paid orders.
     Charges,
-    /// Orders for the intents of an API's client, and what it was told.
+    /// Compares the orders that an API created with the responses that its client received.
     Requests,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Found {
-    /// Facts that arrived nowhere and are recorded nowhere.
+    /// Operations that were neither applied nor recorded as failed.
     pub lost: i64,
-    /// Facts that arrived more than once.
+    /// Operations that were applied more than once.
     pub doubled: i64,
-    /// Facts that never were, and figures that do not fit.
+    /// Operations without a committed order, and values that do not match.
     pub wrong: i64,
 }
 
-/// What can be found.
+/// One of the counts of [`Found`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Defect {
-    /// Facts that arrived nowhere.
     Lost,
-    /// Facts that arrived more than once.
     Doubled,
-    /// Facts that never were, or state that is not the latest.
     Wrong,
 }
 
 impl Found {
-    /// Whether this defect is among what was found.
     pub const fn shows(self, defect: Defect) -> bool {
         let count = match defect {
             Defect::Lost => self.lost,
@@ -53,13 +49,12 @@ impl Found {
         count > 0
     }
 
-    /// True without any defect.
     pub fn is_good(self) -> bool {
         self == Self::default()
     }
 }
 
-/// An order's payment has an effect of its content, or stands among the conflicts or the dead, where operators see it.
+/// Counts paid orders that have no matching points entry and are not recorded as a conflict or dead letter.
 const EFFECTS_LOST: &str = "
 SELECT COUNT(*) FROM purchase_order
 WHERE status = 'PAID'
@@ -72,7 +67,7 @@ WHERE status = 'PAID'
 const EFFECTS_DOUBLED: &str = "
 SELECT CAST(COALESCE(SUM(entries - 1), 0) AS SIGNED)
 FROM (SELECT COUNT(*) AS entries FROM points_entry GROUP BY order_id) AS counted";
-/// An entry without its order, or an account that does not add up.
+/// Counts entries without an order, and accounts whose balance differs from the sum of their entries.
 const EFFECTS_WRONG: &str = "
 SELECT (SELECT COUNT(*) FROM points_entry
         WHERE NOT EXISTS (SELECT 1 FROM purchase_order
@@ -101,21 +96,21 @@ SELECT COUNT(*) FROM order_copy
 JOIN purchase_order ON purchase_order.id = order_copy.order_id
 WHERE order_copy.version <> purchase_order.version OR order_copy.amount <> purchase_order.amount";
 
-/// The client has one intent, and notes in `order_copy` what it is told.
+/// The client wants exactly one order, and stores the response that it receives in `order_copy`.
 const REQUESTS_LOST: &str =
     "SELECT NOT EXISTS (SELECT 1 FROM order_copy JOIN purchase_order ON id = order_id)";
 
 const REQUESTS_DOUBLED: &str = "SELECT COUNT(*) - COUNT(DISTINCT version) FROM purchase_order";
 
 impl Audit {
-    pub async fn take(self, place: &Place) -> anyhow::Result<Found> {
-        let database = Database::open(&place.store).await?;
-        let found = self.query(place, &database).await;
+    pub async fn take(self, sandbox: &Sandbox) -> anyhow::Result<Found> {
+        let database = Database::open(&sandbox.store).await?;
+        let found = self.query(sandbox, &database).await;
         database.close().await;
         found
     }
 
-    async fn query(self, place: &Place, database: &Database) -> anyhow::Result<Found> {
+    async fn query(self, sandbox: &Sandbox, database: &Database) -> anyhow::Result<Found> {
         let count = async |sql| database.number(sql, &[]).await;
         Ok(match self {
             Self::Effects => Found {
@@ -130,11 +125,11 @@ impl Audit {
             },
             Self::Messages | Self::Charges => {
                 if self == Self::Charges {
-                    for order in place.provider().await?.ledger("SELECT order_id FROM charge").await? {
+                    for order in sandbox.provider().await?.ledger("SELECT order_id FROM charge").await? {
                         arrived(database, "charge", order).await?;
                     }
                 } else {
-                    collect(place, database).await?;
+                    collect(sandbox, database).await?;
                 }
                 Found {
                     lost: count(MESSAGES_LOST).await?,
@@ -149,20 +144,20 @@ impl Audit {
     }
 }
 
-/// Copies what is in the queue into a table, where it can be joined.
-async fn collect(place: &Place, database: &Database) -> anyhow::Result<()> {
-    let mailbox = Mailbox::open(place, database, None).await?;
-    if let Broker::RocketMq(_) = &place.broker {
-        for message in mailbox.topic()?.stored().await? {
+/// Copies the queue's messages into a table, so that SQL can join them.
+async fn collect(sandbox: &Sandbox, database: &Database) -> anyhow::Result<()> {
+    let queue = QueueClient::open(sandbox, database, None).await?;
+    if let Broker::RocketMq(_) = &sandbox.broker {
+        for message in queue.topic()?.stored().await? {
             let (id, order) = (message.message_id().unwrap_or_default(), Paid::read(&message.body)?.order_id);
             arrived(database, id, order).await?;
         }
         return Ok(());
     }
-    while let Some(letter) = mailbox.next().await? {
-        let order = Paid::read(&letter.body)?.order_id;
-        arrived(database, &letter.id, order).await?;
-        mailbox.ack(letter).await?;
+    while let Some(delivery) = queue.next().await? {
+        let order = Paid::read(&delivery.body)?.order_id;
+        arrived(database, &delivery.id, order).await?;
+        queue.ack(delivery).await?;
     }
     Ok(())
 }

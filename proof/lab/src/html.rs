@@ -1,10 +1,10 @@
-//! The report as one HTML file: no scripts, nothing from elsewhere, every text escaped.
+//! Renders the report as one HTML file with no scripts or external resources. All text is escaped.
 
 mod timeline;
 
 use std::fmt::Write;
 
-use super::Compared;
+use super::Comparison;
 use super::audit::Found;
 use super::report::Report;
 use super::text::{Language, Words};
@@ -45,11 +45,11 @@ pub fn document(report: &Report<'_>, language: Language) -> String {
     let (class, verdict) = if report.passed() { ("good", words.passed) } else { ("bad", words.failed) };
     let _ = writeln!(page, "<p class=\"{class}\"><strong>{}</strong></p>", escaped(verdict));
     overview(&mut page, report, language);
-    let mut told = None;
+    let mut previous = None;
     for compared in report.compared {
-        if told != Some(compared.id) {
+        if previous != Some(compared.id) {
             story(&mut page, compared, language);
-            told = Some(compared.id);
+            previous = Some(compared.id);
         }
         sides(&mut page, compared, language);
     }
@@ -60,7 +60,7 @@ pub fn document(report: &Report<'_>, language: Language) -> String {
 fn overview(page: &mut String, report: &Report<'_>, language: Language) {
     let words = language.words();
     page.push_str("<table>\n<tr>");
-    for heading in [words.scenario, words.backend, words.window, words.naive, words.consign] {
+    for heading in [words.scenario, words.backend, words.failure, words.naive, words.consign] {
         let _ = write!(page, "<th>{}</th>", escaped(heading));
     }
     page.push_str("</tr>\n");
@@ -80,24 +80,25 @@ fn overview(page: &mut String, report: &Report<'_>, language: Language) {
     page.push_str("</table>\n");
 }
 
-fn story(page: &mut String, compared: &Compared, language: Language) {
+fn story(page: &mut String, compared: &Comparison, language: Language) {
     let (story, words, id) = (language.story(compared.id), language.words(), escaped(compared.id.name()));
     let _ = writeln!(page, "<h2 id=\"{id}\">{} <code>{id}</code></h2>", escaped(story.title));
-    let _ = writeln!(page, "<p>{}</p>", escaped(story.window));
-    for (who, text) in
-        [(words.naive, story.naive), (words.consign, story.consign), (words.backend, story.backends)]
+    let _ = writeln!(page, "<p>{}</p>", escaped(story.failure));
+    let backends = language.backends(compared.id);
+    for (label, text) in
+        [(words.naive, story.naive), (words.consign, story.consign), (words.backend, backends)]
     {
-        let _ = writeln!(page, "<p><strong>{}:</strong> {}</p>", escaped(who), escaped(text));
+        let _ = writeln!(page, "<p><strong>{}:</strong> {}</p>", escaped(label), escaped(text));
     }
 }
 
-fn sides(page: &mut String, compared: &Compared, language: Language) {
+fn sides(page: &mut String, compared: &Comparison, language: Language) {
     let words = language.words();
     page.push_str("<div class=\"sides\">\n");
-    for (name, ran) in [(words.naive, &compared.naive), (words.consign, &compared.consign)] {
+    for (name, result) in [(words.naive, &compared.naive), (words.consign, &compared.consign)] {
         let title = format!("{} / {}", compared.backend.name(), name);
-        let _ = writeln!(page, "<div>\n<h3>{}: {}</h3>", escaped(&title), figures(ran.found, words));
-        timeline::picture(page, &title, &ran.moments, language);
+        let _ = writeln!(page, "<div>\n<h3>{}: {}</h3>", escaped(&title), figures(result.found, words));
+        timeline::picture(page, &title, &result.timeline, language);
         page.push_str("</div>\n");
     }
     page.push_str("</div>\n");
@@ -113,7 +114,7 @@ fn figures(found: Found, words: &Words) -> String {
         .join(", ")
 }
 
-/// Text that is nothing but text in HTML and in attributes.
+/// Escapes text for use in HTML elements and attributes.
 pub fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for character in text.chars() {
@@ -134,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_can_open_neither_a_tag_nor_an_attribute() {
+    fn escaped_text_cannot_open_a_tag_or_attribute() {
         assert_eq!(escaped("<b a=\"1\" c='2'>&"), "&lt;b a=&quot;1&quot; c=&#39;2&#39;&gt;&amp;");
     }
 }

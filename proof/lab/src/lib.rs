@@ -1,30 +1,30 @@
-//! `consign lab`: every window between a commit, a message and an effect, opened on purpose, the naive way and with
-//! consign.
+//! `consign lab`: reproduces failures between a commit, a message and its effect. Each scenario has two
+//! sides: a naive implementation that must show a defect, and one with consign that must not.
 //!
-//! - `scenario`: the windows, one file each; `rig`: runs a side as processes that really die; `life`: such a process
-//! - `halves`: transaction messages of RocketMQ, both ways
-//! - `chain`, `shop`: the side with consign; `mailbox`, `memory`, `database`: what hand-written code uses
-//! - `site`, `place`, `servers`: where a side runs; `line`: what breaks around it
-//! - `audit`: what a side came to; `record`: what happened when; `report`, `html`, `text`: how it is told
+//! - `scenario`: one file per scenario; `runner`: runs a side as child processes; `process`: one such process
+//! - `pipeline`, `shop`: the side with consign; `queue`, `cache`, `database`: clients for the naive side
+//! - `transactional`: RocketMQ transaction messages for both sides; `link`: injects network failures
+//! - `servers`: the servers to use; `provisioner`, `sandbox`: an isolated database and queue for each side
+//! - `audit`: counts defects; `record`: the timeline; `report`, `html`, `text`: the output
 
 mod audit;
-mod chain;
+mod cache;
 mod database;
-mod halves;
 mod html;
-mod life;
-mod line;
-mod mailbox;
-mod memory;
-mod place;
+mod link;
+mod pipeline;
+mod process;
+mod provisioner;
+mod queue;
 mod record;
 mod report;
-mod rig;
+mod runner;
+mod sandbox;
 mod scenario;
 mod servers;
 mod shop;
-mod site;
 mod text;
+mod transactional;
 
 use std::cmp::Reverse;
 use std::path::PathBuf;
@@ -34,67 +34,69 @@ use clap::ValueEnum;
 use consign_operations::output::Exit;
 use futures_util::{StreamExt, TryStreamExt};
 
-pub use life::{Arguments as LifeArguments, run as live};
+pub use process::{Arguments as LifeArguments, run as live};
 
-use life::Side;
-use place::Backend;
+use process::Side;
+use provisioner::Provisioner;
 use report::Report;
-use rig::Ran;
-use scenario::Window;
-use servers::{Refused, ServerArguments, Servers, refused};
-use site::Site;
+use runner::SideResult;
+use sandbox::Backend;
+use scenario::Scenario;
+use servers::{ServerArguments, Servers, UsageError, usage_error};
 use text::Language;
 
-/// What `consign lab` is asked to do.
+/// The arguments of `consign lab`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign lab\n  consign lab --only commit-then-send --json\n  consign lab --html lab.html --language zh\n  \
-                  consign lab --mysql 'mysql://root:${PASSWORD}@127.0.0.1:3306/mysql' --rabbitmq amqp://127.0.0.1/ --only rabbitmq\n  \
-                  consign lab --only rocketmq --mysql mysql://root@127.0.0.1:3306/mysql --rocketmq rocketmq://127.0.0.1:8081 \
-                  --rocketmq-name-servers 127.0.0.1:9876\n\n\
-                  Without servers everything runs on SQLite and the embedded queue. Exit code 1: a naive side did not show its \
-                  defect, or a side with consign has one."
+    after_help = "Examples:\n  consign lab\n  consign lab --only commit-then-send --json\n  consign lab --html \
+         lab.html --language zh\n  consign lab --mysql 'mysql://root:${PASSWORD}@127.0.0.1:3306/mysql' \
+         --rabbitmq amqp://127.0.0.1/ --only rabbitmq\n  consign lab --only rocketmq --mysql \
+         mysql://root@127.0.0.1:3306/mysql --rocketmq rocketmq://127.0.0.1:8081 --rocketmq-name-servers \
+         127.0.0.1:9876\n\nEach scenario runs twice: with naive code and with consign. Without server \
+         options, the lab uses SQLite and the embedded queue.\n\nExits with code 1 if the naive code did \
+         not show the expected defect, or if consign showed any defect."
 )]
 pub struct Arguments {
-    /// Only this scenario, or this backend: embedded, effects (providers and APIs),
-    /// rabbitmq or rocketmq (with MySQL), or redis (with MySQL and RabbitMQ).
-    /// May be repeated. A backend without named servers takes those of `cargo xtask services urls`.
+    /// Run only this scenario or backend. May be repeated. The backends are embedded, effects (HTTP calls and
+    /// APIs), rabbitmq and rocketmq (each with MySQL), and redis (with MySQL and RabbitMQ). If you name no
+    /// servers, those from `cargo xtask services urls` are used.
     #[arg(long, value_name = "ID|BACKEND")]
     only: Vec<String>,
     #[command(flatten)]
     servers: ServerArguments,
-    /// Print one JSON document.
+    /// Print the results as JSON.
     #[arg(long)]
     json: bool,
-    /// Write a report with pictures of what happened when: one HTML file that needs nothing else.
+    /// Write a self-contained HTML report with a timeline of each run.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// The language of the table and the report.
+    /// Language of the table and the HTML report.
     #[arg(long, value_enum, default_value_t)]
     language: Language,
 }
 
-/// How many scenarios run at a time.
-const SIDE_BY_SIDE: usize = 4;
-/// The same on RocketMQ, where sides mostly wait for invisible times to end; each has a topic and a group of its own.
-const SIDE_BY_SIDE_WAITING: usize = 8;
+/// Number of scenarios that run concurrently.
+const CONCURRENCY: usize = 4;
+/// Higher on RocketMQ, where sides mostly wait for invisible times to expire. Each has its own topic and
+/// group.
+const ROCKETMQ_CONCURRENCY: usize = 8;
 
-/// A scenario on a backend, and what its two sides came to.
-struct Compared {
-    id: Window,
+/// The results of both sides of a scenario on one backend.
+struct Comparison {
+    id: Scenario,
     backend: Backend,
-    naive: Ran,
-    consign: Ran,
+    naive: SideResult,
+    consign: SideResult,
 }
 
-impl Compared {
-    /// The naive side shows the defect of this window, and the other one has none.
+impl Comparison {
+    /// Returns true if the naive side shows the scenario's defect and the side with consign shows none.
     fn passed(&self) -> bool {
         self.naive.found.shows(self.id.defect()) && self.consign.found.is_good()
     }
 }
 
-/// Runs the scenarios.
+/// Runs the selected scenarios and prints the report.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     match compare(&arguments).await {
         Ok(compared) => {
@@ -110,7 +112,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             }
             Ok(if report.passed() { Exit::Fine } else { Exit::Failed })
         }
-        Err(error) if error.is::<Refused>() => {
+        Err(error) if error.is::<UsageError>() => {
             eprintln!("error: {error}");
             Ok(Exit::Usage)
         }
@@ -118,71 +120,78 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     }
 }
 
-async fn compare(arguments: &Arguments) -> anyhow::Result<Vec<Compared>> {
-    let on_servers = |word: &String| match Window::from_str(word, false) {
+async fn compare(arguments: &Arguments) -> anyhow::Result<Vec<Comparison>> {
+    let on_servers = |word: &String| match Scenario::from_str(word, false) {
         Ok(id) => id.backends().iter().all(|it| it.needs_servers()),
         Err(_) => Backend::ALL.iter().any(|it| it.needs_servers() && it.name() == word),
     };
     let servers = Servers::of(&arguments.servers, arguments.only.iter().any(on_servers))?;
     let chosen = choose(&arguments.only, &servers)?;
-    let site = &Site::new(servers)?;
-    site.reach(&chosen.iter().map(|(_, backend)| *backend).collect::<Vec<_>>()).await?;
+    let provisioner = &Provisioner::new(servers)?;
+    provisioner.reach(&chosen.iter().map(|(_, backend)| *backend).collect::<Vec<_>>()).await?;
     let (mut waiting, busy): (Vec<_>, Vec<_>) =
         chosen.into_iter().partition(|(_, backend)| *backend == Backend::RocketMq);
-    // Behind each death is a wait: the longest come first.
-    waiting.sort_by_key(|(id, _)| Reverse(id.deaths(Side::Naive)));
+    // Every crash adds a wait, so start the scenarios with the most crashes first.
+    waiting.sort_by_key(|(id, _)| Reverse(id.crashes(Side::Naive)));
     let running = async {
         let (mut compared, waited) = tokio::try_join!(
-            compare_all(site, busy, SIDE_BY_SIDE),
-            compare_all(site, waiting, SIDE_BY_SIDE_WAITING)
+            compare_all(provisioner, busy, CONCURRENCY),
+            compare_all(provisioner, waiting, ROCKETMQ_CONCURRENCY)
         )?;
         compared.extend(waited);
-        compared
-            .sort_by_key(|compared| (Window::ALL.iter().position(|id| *id == compared.id), compared.backend));
+        compared.sort_by_key(|compared| {
+            (Scenario::ALL.iter().position(|id| *id == compared.id), compared.backend)
+        });
         anyhow::Ok(compared)
     };
     let compared = tokio::select! {
         compared = running => compared,
         _ = tokio::signal::ctrl_c() => Err(anyhow!("interrupted")),
     };
-    let cleared = site.clear().await;
+    let cleared = provisioner.clear().await;
     let compared = compared?;
     cleared?;
     Ok(compared)
 }
 
 async fn compare_all(
-    site: &Site,
-    chosen: Vec<(Window, Backend)>,
-    side_by_side: usize,
-) -> anyhow::Result<Vec<Compared>> {
+    provisioner: &Provisioner,
+    chosen: Vec<(Scenario, Backend)>,
+    concurrency: usize,
+) -> anyhow::Result<Vec<Comparison>> {
     let comparing = futures_util::stream::iter(chosen).map(|(id, backend)| async move {
-        let sides = (rig::run(site, backend, id, Side::Naive), rig::run(site, backend, id, Side::Consign));
+        let sides = (
+            runner::run(provisioner, backend, id, Side::Naive),
+            runner::run(provisioner, backend, id, Side::Consign),
+        );
         let (naive, consign) = if backend == Backend::RocketMq {
             tokio::try_join!(sides.0, sides.1)?
         } else {
             (sides.0.await?, sides.1.await?)
         };
-        anyhow::Ok(Compared { id, backend, naive, consign })
+        anyhow::Ok(Comparison { id, backend, naive, consign })
     });
-    comparing.buffer_unordered(side_by_side).try_collect().await
+    comparing.buffer_unordered(concurrency).try_collect().await
 }
 
-/// What is run: every scenario on every backend there is, or what `--only` leaves of that.
-fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Window, Backend)>> {
+/// Returns every scenario on every available backend, filtered by `--only`.
+fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Scenario, Backend)>> {
     let (mut ids, mut backends) = (Vec::new(), Vec::new());
     for word in only {
-        match (Window::from_str(word, false), Backend::ALL.into_iter().find(|backend| backend.name() == word))
-        {
+        match (
+            Scenario::from_str(word, false),
+            Backend::ALL.into_iter().find(|backend| backend.name() == word),
+        ) {
             (_, Some(backend)) => backends.push(backend),
             (Ok(id), None) => ids.push(id),
             (Err(_), None) => {
-                let known: Vec<&str> = Window::ALL.iter().map(|id| id.name()).collect();
+                let known: Vec<&str> = Scenario::ALL.iter().map(|id| id.name()).collect();
                 let text = format!(
-                    "{word:?} is neither embedded, effects, rabbitmq, redis, rocketmq nor one of {}",
+                    "{word:?} is not a backend (embedded, effects, rabbitmq, redis, rocketmq) or a scenario \
+                     ({})",
                     known.join(", ")
                 );
-                return Err(refused("--only", text));
+                return Err(usage_error("--only", text));
             }
         }
     }
@@ -193,12 +202,12 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Window, Bac
             Backend::RocketMq => "--mysql, --rocketmq and --rocketmq-name-servers",
             Backend::RabbitMq | Backend::Embedded | Backend::Effects => "--mysql and --rabbitmq",
         };
-        return Err(refused(
+        return Err(usage_error(
             "--only",
-            format!("{} needs {needs}, or a --config that has them", missing.name()),
+            format!("{} needs {needs}, or a --config that names these servers", missing.name()),
         ));
     }
-    let chosen: Vec<_> = Window::ALL
+    let chosen: Vec<_> = Scenario::ALL
         .iter()
         .filter(|id| ids.is_empty() || ids.contains(id))
         .flat_map(|id| id.backends().iter().map(|backend| (*id, *backend)))
@@ -207,9 +216,9 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Window, Bac
         })
         .collect();
     if chosen.is_empty() {
-        return Err(refused(
+        return Err(usage_error(
             "--only",
-            "nothing is left to run: this scenario's window exists on other backends",
+            "nothing to run: the selected scenarios run only on other backends",
         ));
     }
     Ok(chosen)

@@ -1,16 +1,14 @@
-//! What a run came to, as a table and as JSON.
+//! Prints the results as a table or as JSON.
 
 use consign_operations::output::{self, Table};
 use serde::Serialize;
 
-use super::Compared;
+use super::Comparison;
 use super::audit::Found;
 use super::text::{Language, Words};
 
-/// The results of a run.
 pub struct Report<'a> {
-    /// The scenarios, in the order they are told.
-    pub compared: &'a [Compared],
+    pub compared: &'a [Comparison],
 }
 
 #[derive(Serialize)]
@@ -28,14 +26,12 @@ struct Entry {
 }
 
 impl Report<'_> {
-    /// True when every naive side shows its defect and no side with consign has one.
     pub fn passed(&self) -> bool {
-        self.compared.iter().all(Compared::passed)
+        self.compared.iter().all(Comparison::passed)
     }
 
-    /// Prints one JSON document.
     pub fn print_json(&self) -> anyhow::Result<()> {
-        let entry = |compared: &Compared| Entry {
+        let entry = |compared: &Comparison| Entry {
             id: compared.id.name(),
             backend: compared.backend.name(),
             naive: compared.naive.found,
@@ -46,13 +42,13 @@ impl Report<'_> {
         Ok(output::print_json(&document)?)
     }
 
-    /// Prints a table, and what it means.
     pub fn print_table(&self, language: Language) -> anyhow::Result<()> {
         let words = language.words();
-        let headings = [words.scenario, words.backend, words.window, words.naive, words.consign];
+        let headings = [words.scenario, words.backend, words.failure, words.naive, words.consign];
         let mut table = Table::new(headings.map(str::to_uppercase));
         for compared in self.compared {
-            let [naive, consign] = [&compared.naive, &compared.consign].map(|ran| told(ran.found, words));
+            let [naive, consign] =
+                [&compared.naive, &compared.consign].map(|result| describe(result.found, words));
             let title = language.story(compared.id).title;
             table.row([compared.id.name(), compared.backend.name(), title, &naive, &consign]);
         }
@@ -62,8 +58,8 @@ impl Report<'_> {
     }
 }
 
-/// What was found and is not zero.
-fn told(found: Found, words: &Words) -> String {
+/// Lists the nonzero defect counts.
+fn describe(found: Found, words: &Words) -> String {
     let figures = [(words.lost, found.lost), (words.doubled, found.doubled), (words.wrong, found.wrong)];
     let defects = figures.iter().filter(|(_, count)| *count != 0);
     let defects: Vec<String> = defects.map(|(word, count)| format!("{word} {count}")).collect();
@@ -72,14 +68,14 @@ fn told(found: Found, words: &Words) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::place::Backend;
-    use super::super::rig::Ran;
-    use super::super::scenario::Window;
+    use super::super::runner::SideResult;
+    use super::super::sandbox::Backend;
+    use super::super::scenario::Scenario;
     use super::*;
 
-    fn compared(naive: Found, consign: Found) -> Compared {
-        let [naive, consign] = [naive, consign].map(|found| Ran { found, moments: Vec::new() });
-        Compared { id: Window::CommitThenSend, backend: Backend::Embedded, naive, consign }
+    fn compared(naive: Found, consign: Found) -> Comparison {
+        let [naive, consign] = [naive, consign].map(|found| SideResult { found, timeline: Vec::new() });
+        Comparison { id: Scenario::CommitThenSend, backend: Backend::Embedded, naive, consign }
     }
 
     #[test]
@@ -90,7 +86,7 @@ mod tests {
 
         assert!(passed(lost, clean));
         assert!(!passed(clean, clean), "the naive side did not show its defect");
-        assert!(!passed(wrong, clean), "the naive side showed a defect that is not that of its window");
+        assert!(!passed(wrong, clean), "the naive side showed a different defect than expected");
         assert!(!passed(lost, wrong), "the side with consign has a defect");
     }
 }

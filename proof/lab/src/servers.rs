@@ -1,56 +1,49 @@
-//! Which servers a run has: named on the command line, or in a config.
+//! Determines which servers to use from the command line, a config file or the environment.
 
 use std::path::Path;
 
 use consign_config::{
     Config, ConnectionUrl, Database, DestinationConfig, Environment, parts, writes_password,
 };
-use consign_core::route::DestinationName;
 use consign_rocketmq::Options;
 
-use super::place::{Address, Backend, Cluster};
+use super::sandbox::{Address, Backend, Cluster};
 
-/// The servers on the command line.
 #[derive(Debug, clap::Args)]
 pub struct ServerArguments {
-    /// A config whose store, RabbitMQ and RocketMQ destinations and filter are used.
+    /// Use the store, the RabbitMQ and RocketMQ destinations, and the filter of this config file.
     #[arg(long, value_name = "FILE")]
     config: Option<std::path::PathBuf>,
-    /// MySQL, such as mysql://root:${PASSWORD}@127.0.0.1:3306/mysql; databases of the lab's own are created and dropped.
+    /// MySQL URL, such as mysql://root:${PASSWORD}@127.0.0.1:3306/mysql. The lab creates and drops its own
+    /// databases.
     #[arg(long, value_name = "URL")]
     mysql: Option<String>,
-    /// RabbitMQ, such as amqp://guest:guest@127.0.0.1:5672/.
+    /// RabbitMQ URL, such as amqp://guest:guest@127.0.0.1:5672/.
     #[arg(long, value_name = "URL")]
     rabbitmq: Option<String>,
-    /// Redis, such as redis://127.0.0.1:6379/: only keys under the lab's own prefix are touched.
+    /// Redis URL, such as redis://127.0.0.1:6379/. The lab touches only keys with its own prefix.
     #[arg(long, value_name = "URL")]
     redis: Option<String>,
-    /// A proxy of RocketMQ, such as rocketmq://127.0.0.1:8081: topics and groups of the lab's own are made and deleted.
+    /// RocketMQ proxy URL, such as rocketmq://127.0.0.1:8081. The lab creates and deletes its own topics and
+    /// groups.
     #[arg(long, value_name = "URL")]
     rocketmq: Option<String>,
-    /// The name servers of that RocketMQ, such as 127.0.0.1:9876.
+    /// RocketMQ name servers, such as 127.0.0.1:9876.
     #[arg(long, value_name = "HOST:PORT,...")]
     rocketmq_name_servers: Option<String>,
 }
 
-/// The servers of a run.
 #[derive(Clone, Default)]
 pub struct Servers {
-    /// MySQL.
     pub mysql: Option<Address>,
-    /// RabbitMQ.
     pub rabbitmq: Option<Address>,
     pub redis: Option<Address>,
-    /// RocketMQ.
     pub rocketmq: Option<Cluster>,
 }
 
 impl Servers {
-    /// Reads the config, and what the command line says over it. `asked`: scenarios on servers are asked for, and when
-    /// none is named those are taken that `cargo xtask services urls` tells of.
-    ///
-    /// # Errors
-    /// The config or a url cannot be used, or there is a MySQL without a broker or the other way round.
+    /// Reads the config file and applies the command line on top. If `asked` (a selected scenario needs
+    /// servers) and no server is named, uses the variables that `cargo xtask services urls` prints.
     pub fn of(arguments: &ServerArguments, asked: bool) -> anyhow::Result<Self> {
         let environment = Environment::of_process();
         let variable = |name: &str| environment.variables.get(name).cloned();
@@ -76,8 +69,8 @@ impl Servers {
             let Some(text) = given.clone().or_else(|| test_server(test_variable)) else { continue };
             if given.as_deref().is_some_and(writes_password) {
                 eprintln!(
-                    "note: everybody on this machine can read the password of {flag} in the list of processes: write \
-                     ${{PASSWORD}} in its place, in single quotes, and set that variable"
+                    "note: other users on this machine can see the password of {flag} in the process list: \
+                     replace it with ${{PASSWORD}}, put the URL in single quotes, and set that variable"
                 );
             }
             *address = Some(Address::plain(checked(flag, &text, schemes, variable)?));
@@ -85,23 +78,23 @@ impl Servers {
         let flag = "--rocketmq";
         if let Some(text) = rocketmq.clone().or_else(|| test_server("CONSIGN_TEST_ROCKETMQ_URL")) {
             let url = checked(flag, &text, &["rocketmq", "rocketmqs"], variable)?;
-            let options: Options = url.parse().map_err(|error| refused(flag, format!("{error}")))?;
+            let options: Options = url.parse().map_err(|error| usage_error(flag, format!("{error}")))?;
             let name_servers =
                 rocketmq_name_servers.clone().or_else(|| test_server("CONSIGN_TEST_ROCKETMQ_NAMESRV"));
             let name_servers = name_servers
-                .ok_or_else(|| refused("--rocketmq-name-servers", "is needed beside --rocketmq"))?;
+                .ok_or_else(|| usage_error("--rocketmq-name-servers", "is needed with --rocketmq"))?;
             servers.rocketmq = Some(Cluster::new(options, name_servers));
         }
-        servers.fit_together()
+        servers.validate()
     }
 
-    fn fit_together(self) -> anyhow::Result<Self> {
+    fn validate(self) -> anyhow::Result<Self> {
         let brokers = self.rabbitmq.is_some() || self.rocketmq.is_some();
         match (&self.mysql, brokers, &self.rabbitmq, &self.redis) {
-            (Some(_), false, ..) => Err(refused("--rabbitmq", "or --rocketmq is needed beside --mysql")),
-            (None, true, ..) => Err(refused("--mysql", "is needed beside --rabbitmq and --rocketmq")),
+            (Some(_), false, ..) => Err(usage_error("--rabbitmq", "or --rocketmq is needed with --mysql")),
+            (None, true, ..) => Err(usage_error("--mysql", "is needed with --rabbitmq or --rocketmq")),
             (None, false, _, Some(_)) | (Some(_), true, None, Some(_)) => {
-                Err(refused("--mysql", "and --rabbitmq are needed beside --redis"))
+                Err(usage_error("--mysql", "and --rabbitmq are needed with --redis"))
             }
             (Some(_), true, Some(_), _) | (Some(_), true, None, None) | (None, false, _, None) => Ok(self),
         }
@@ -109,19 +102,20 @@ impl Servers {
 
     fn of_config(config: &Config, file: &Path) -> anyhow::Result<Self> {
         let Database::MySql { url, .. } = &config.store.database else {
-            return Err(refused(
+            return Err(usage_error(
                 "--config",
-                format!("{} has a SQLite store: it needs no servers", file.display()),
+                format!(
+                    "{} has a SQLite store: omit --config to run the lab without servers",
+                    file.display()
+                ),
             ));
         };
         let mysql = Address::plain(url.expose());
-        let broker = |(_, destination): (&DestinationName, &DestinationConfig)| match destination {
+        let broker = |destination: &DestinationConfig| match destination {
             DestinationConfig::RabbitMq(broker) => Some(broker.clone()),
-            DestinationConfig::RocketMq(_) | DestinationConfig::Embedded(_) | DestinationConfig::Http(_) => {
-                None
-            }
+            _ => None,
         };
-        let rabbitmq = config.destinations.iter().find_map(broker).map(|broker| Address {
+        let rabbitmq = config.destinations.values().find_map(broker).map(|broker| Address {
             url: broker.url.expose(),
             ca: broker.tls.ca.clone(),
             client: broker.tls.client_cert.clone().zip(broker.tls.client_key.clone()),
@@ -131,21 +125,18 @@ impl Servers {
             ca: filter.tls_ca_file.clone(),
             client: None,
         });
-        let cluster = |(_, destination): (&DestinationName, &DestinationConfig)| match destination {
+        let cluster = |destination: &DestinationConfig| match destination {
             DestinationConfig::RocketMq(cluster) if !cluster.name_servers.is_empty() => Some(cluster.clone()),
-            DestinationConfig::RocketMq(_)
-            | DestinationConfig::RabbitMq(_)
-            | DestinationConfig::Embedded(_)
-            | DestinationConfig::Http(_) => None,
+            _ => None,
         };
-        let rocketmq = config.destinations.iter().find_map(cluster).map(|cluster| {
+        let rocketmq = config.destinations.values().find_map(cluster).map(|cluster| {
             let name_servers: Vec<String> = cluster.name_servers.iter().map(ToString::to_string).collect();
             anyhow::Ok(Cluster::new(parts::rocketmq::connect_options(&cluster)?, name_servers.join(";")))
         });
         Ok(Self { mysql: Some(mysql), rabbitmq, redis, rocketmq: rocketmq.transpose()? })
     }
 
-    /// What scenarios can run on.
+    /// Returns the backends that these servers support.
     pub fn backends(&self) -> Vec<Backend> {
         let both = self.mysql.is_some() && self.rabbitmq.is_some();
         let available = |backend: &Backend| match backend {
@@ -158,29 +149,29 @@ impl Servers {
     }
 }
 
-/// A url that has one of these schemes, with its variables filled in.
+/// Expands the variables in a URL and checks its scheme.
 fn checked(
     flag: &'static str,
     text: &str,
     schemes: &[&str],
     variable: impl Fn(&str) -> Option<String>,
 ) -> anyhow::Result<String> {
-    let url = ConnectionUrl::parse(text, variable).map_err(|invalid| refused(flag, invalid.to_string()))?;
+    let url =
+        ConnectionUrl::parse(text, variable).map_err(|invalid| usage_error(flag, invalid.to_string()))?;
     if !schemes.contains(&url.scheme.as_str()) {
-        return Err(refused(flag, format!("must begin with {}://", schemes.join(":// or "))));
+        return Err(usage_error(flag, format!("must begin with {}://", schemes.join(":// or "))));
     }
     Ok(url.expose())
 }
 
-/// The command line cannot be used.
+/// An invalid command line.
 #[derive(Debug, thiserror::Error)]
 #[error("{flag}: {problem}")]
-pub struct Refused {
+pub struct UsageError {
     flag: &'static str,
     problem: String,
 }
 
-/// A usage error about this flag.
-pub fn refused(flag: &'static str, problem: impl Into<String>) -> anyhow::Error {
-    Refused { flag, problem: problem.into() }.into()
+pub fn usage_error(flag: &'static str, problem: impl Into<String>) -> anyhow::Error {
+    UsageError { flag, problem: problem.into() }.into()
 }

@@ -1,37 +1,31 @@
-//! The order service, done with consign: an order and its event in one transaction.
+//! The order service with consign, which commits each order and its event in one transaction.
 
 use consign::outbox::{NewEvent, OutboxMapping};
 use consign_store::{mysql, sqlite};
 
 use super::database::{Database, Transaction};
-use super::life::{Life, Paid, insert_order};
-use super::record::{Actor, What};
+use super::process::{Paid, Process, insert_order};
+use super::record::{Action, Actor};
 
-/// Commits orders with their events.
-pub async fn take_orders(life: &Life, orders: impl IntoIterator<Item = i64>) -> anyhow::Result<()> {
+pub async fn take_orders(process: &Process, orders: impl IntoIterator<Item = i64>) -> anyhow::Result<()> {
     for order in orders {
-        let tx = open_order(life, Paid::order(order)).await?;
+        let tx = open_order(process, Paid::order(order)).await?;
         tx.commit().await?;
-        life.tell(Actor::Shop, What::EventCommitted, order);
+        process.record(Actor::Shop, Action::EventCommitted, order);
     }
     Ok(())
 }
 
-/// Writes an order and its event, and leaves the transaction open.
-pub async fn open_order(life: &Life, paid: Paid) -> anyhow::Result<Transaction> {
-    let mut tx = life.database.begin().await?;
+/// Inserts an order and its event, and leaves the transaction open.
+pub async fn open_order(process: &Process, paid: Paid) -> anyhow::Result<Transaction> {
+    let mut tx = process.database.begin().await?;
     insert_order(&mut tx, paid).await?;
-    append(life, &mut tx, paid).await?;
+    append_event(process, &mut tx, NewEvent::new("OrderPaid", paid.order_id, paid.body())).await?;
     Ok(tx)
 }
 
-/// Appends the event of a payment.
-pub async fn append(life: &Life, tx: &mut Transaction, paid: Paid) -> anyhow::Result<()> {
-    append_event(life, tx, NewEvent::new("OrderPaid", paid.order_id, paid.body())).await
-}
-
-pub async fn append_event(life: &Life, tx: &mut Transaction, event: NewEvent) -> anyhow::Result<()> {
-    match (&life.database, tx) {
+pub async fn append_event(process: &Process, tx: &mut Transaction, event: NewEvent) -> anyhow::Result<()> {
+    match (&process.database, tx) {
         (Database::Sqlite(store, _), Transaction::Sqlite(tx)) => {
             let outbox = sqlite::Outbox::new(store.clone(), OutboxMapping::default(), "shop");
             outbox.append(tx, event).await?;
@@ -41,7 +35,7 @@ pub async fn append_event(life: &Life, tx: &mut Transaction, event: NewEvent) ->
             outbox.append(tx, event).await?;
         }
         (Database::Sqlite(..), Transaction::MySql(_)) | (Database::MySql(_), Transaction::Sqlite(_)) => {
-            unreachable!("a transaction belongs to its database")
+            unreachable!("the transaction belongs to another kind of database")
         }
     }
     Ok(())

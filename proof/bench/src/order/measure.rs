@@ -1,16 +1,11 @@
-//! The rounds: competing and ordered in turn, then ordered relays that are killed.
+//! Alternates competing and ordered rounds, then optionally runs a round in which relays are killed.
 
 use std::collections::VecDeque;
-use std::num::NonZeroU16;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
-use consign_broker::rabbitmq::{RabbitMqSource, SourceOptions};
 use consign_config::Config;
-use consign_core::inbox::Failed;
-use consign_core::outcome::Proof;
-use consign_core::ports::Source;
 use consign_core::relay::{DeadHead, RelaySettings};
 use tokio::task::JoinHandle;
 
@@ -20,35 +15,28 @@ use super::Arguments;
 use super::audit::Audit;
 use super::scratch::{Kill, NAME, Scratch, TABLE};
 
-/// Rounds of each mode.
+/// Rounds per mode.
 const ROUNDS: u32 = 2;
-/// Relays that share the aggregates in the round with kills.
+/// Number of relays in the round with kills.
 const RELAYS: u32 = 3;
-/// How often one of them is killed.
 const KILLS: u32 = 4;
-/// How long a relay of the round with kills holds a partition without a word.
+/// Partition lease in the round with kills.
 pub const PARTITION_LEASE: Duration = Duration::from_secs(3);
-/// How long it holds a row.
+/// Row lease in the round with kills.
 pub const LEASE: Duration = Duration::from_secs(5);
-/// How often the table is looked at.
-const LOOK_EVERY: Duration = Duration::from_millis(20);
-/// Nothing in the bench takes longer.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// Time limit for draining the backlog.
 const DEADLINE: Duration = Duration::from_mins(10);
 
 #[derive(Debug, Default)]
 pub struct Figures {
     /// Events appended in all rounds of ordered mode.
     pub events: u64,
-    /// Events that overtook another one of their aggregate.
-    pub violations: u64,
-    /// Events that were never delivered.
-    pub lost: u64,
-    /// Copies.
-    pub repeats: u64,
-    /// Relay processes that were killed.
+    /// The audits of all ordered rounds, added up.
+    pub seen: Audit,
     pub relay_kills: u32,
-    /// How long each aggregate that a killed relay was at stood still: from just before the kill to the settle of the
-    /// first event that another relay published, in milliseconds.
+    /// For each aggregate of a killed relay, the milliseconds from just before the kill until another relay
+    /// marked one of its events SENT.
     pub takeover_ms: Vec<f64>,
     /// Events per second through one relay in ordered mode, per round.
     pub ordered_per_second: Vec<f64>,
@@ -79,10 +67,10 @@ pub async fn order(config: &Config, scratch: &Scratch, arguments: &Arguments) ->
         }
     }
     if arguments.kill {
-        eprintln!("bench: {events} events through {RELAYS} ordered relays, {KILLS} of them killed");
+        eprintln!("bench: {events} events through {RELAYS} ordered relays, with {KILLS} kills");
         scratch.fill(arguments.aggregates, events).await?;
         let consumer = Consumer::start(scratch);
-        let kills = killed(config, scratch, events).await?;
+        let kills = drain_with_kills(config, scratch, events).await?;
         figures.relay_kills = u32::try_from(kills.len())?;
         for kill in &kills {
             figures.takeover_ms.extend(scratch.takeover_ms(kill).await?);
@@ -96,15 +84,15 @@ pub async fn order(config: &Config, scratch: &Scratch, arguments: &Arguments) ->
 impl Figures {
     fn count(&mut self, events: u32, audit: &Audit) {
         self.events += u64::from(events);
-        self.violations += audit.violations;
-        self.repeats += audit.repeats;
-        self.lost += u64::from(events).saturating_sub(audit.events);
+        self.seen.violations += audit.violations;
+        self.seen.repeats += audit.repeats;
+        self.seen.events += audit.events.min(u64::from(events));
     }
 }
 
-/// Kills a relay each time another share of the events is SENT, and starts a new one in its place.
-async fn killed(config: &Config, scratch: &Scratch, events: u32) -> anyhow::Result<Vec<Kill>> {
-    let config = hasty(config);
+/// Kills and replaces a relay each time a further fraction of the events is SENT.
+async fn drain_with_kills(config: &Config, scratch: &Scratch, events: u32) -> anyhow::Result<Vec<Kill>> {
+    let config = with_short_leases(config);
     let mut relays = VecDeque::new();
     for number in 0..RELAYS {
         relays.push_back(start_named(&config, scratch, number)?);
@@ -114,10 +102,10 @@ async fn killed(config: &Config, scratch: &Scratch, events: u32) -> anyhow::Resu
     for number in 1..=KILLS {
         let share = u64::from(events) * u64::from(number) / u64::from(KILLS + 2);
         while scratch.sent().await? < share {
-            ensure!(started.elapsed() < DEADLINE, "{share} events were not sent within {DEADLINE:?}");
-            tokio::time::sleep(LOOK_EVERY).await;
+            ensure!(started.elapsed() < DEADLINE, "fewer than {share} events were sent within {DEADLINE:?}");
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
-        let (relay, victim) = relays.pop_front().context("there are relays")?;
+        let (relay, victim) = relays.pop_front().context("no relay is left to kill")?;
         kills.push(Kill { relay, at: scratch.now().await? });
         victim.kill().await?;
         relays.push_back(start_named(&config, scratch, RELAYS + number)?);
@@ -129,8 +117,7 @@ async fn killed(config: &Config, scratch: &Scratch, events: u32) -> anyhow::Resu
     Ok(kills)
 }
 
-/// A relay under a name of its own, by which its attempts are found in the log: neither another one of this bench nor one of an
-/// earlier bench has it.
+/// Starts a relay with a name that is unique across benchmark runs, so that its sent rows can be identified.
 fn start_named(config: &Config, scratch: &Scratch, number: u32) -> anyhow::Result<(String, RelayProcess)> {
     let name = format!("{NAME}-{}-{number}", std::process::id());
     let relay = format!(
@@ -140,8 +127,8 @@ fn start_named(config: &Config, scratch: &Scratch, number: u32) -> anyhow::Resul
     Ok((name, start(config, scratch, &relay)?))
 }
 
-/// A relay whose leases are short, so that nobody waits long for those of the killed.
-fn hasty(config: &Config) -> Config {
+/// Shortens the leases, so that the rows of a killed relay are taken over quickly.
+fn with_short_leases(config: &Config) -> Config {
     let mut config = config.clone();
     let settings = &mut config.relay.settings;
     settings.lease = LEASE;
@@ -153,26 +140,26 @@ fn hasty(config: &Config) -> Config {
 fn start(config: &Config, scratch: &Scratch, relay: &str) -> anyhow::Result<RelayProcess> {
     let mut config = config.clone();
     if relay.contains("ordered") {
-        // What an ordered relay has by itself; the bench writes every number of the configured one down.
+        // The generated config sets every limit explicitly, so apply ordered mode's default here.
         let ordered = RelaySettings::ordered(DeadHead::default());
         config.relay.settings.held_rows = config.relay.settings.held_rows.max(ordered.held_rows);
     }
-    let task = Task { table: TABLE, name: NAME, key: "order.{aggregate_id}", relay };
-    RelayProcess::start(&config, &scratch.site, task)
+    let task = Task { table: TABLE, key: "order.{aggregate_id}", relay };
+    RelayProcess::start(&config, &scratch.queue, task)
 }
 
 /// Waits until every event is SENT.
 async fn drained(scratch: &Scratch, relay: &mut RelayProcess) -> anyhow::Result<Duration> {
     let started = Instant::now();
-    while !scratch.drained().await? {
+    while !scratch.database.is_drained(TABLE).await? {
         ensure!(started.elapsed() < DEADLINE, "the backlog was not drained within {DEADLINE:?}");
         relay.check()?;
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     Ok(started.elapsed())
 }
 
-/// Reads the queue all the while, since a growing one would slow the broker down.
+/// Reads the queue continuously, because a growing queue would slow the broker down.
 struct Consumer {
     audit: Arc<Mutex<Audit>>,
     reading: JoinHandle<anyhow::Result<()>>,
@@ -187,13 +174,15 @@ struct Payload {
 impl Consumer {
     fn start(scratch: &Scratch) -> Self {
         let audit = Arc::new(Mutex::new(Audit::default()));
-        let prefetch = NonZeroU16::new(1000).expect("not zero");
-        let options = SourceOptions { connect: scratch.site.connect.clone(), queue: NAME.into(), prefetch };
-        let reading = tokio::spawn(read(options, Arc::clone(&audit)));
+        let shared = Arc::clone(&audit);
+        let reading =
+            tokio::spawn(scratch.queue.clone().read(1000, move |Payload { aggregate, version }| {
+                shared.lock().unwrap_or_else(PoisonError::into_inner).delivered(aggregate, version);
+            }));
         Self { audit, reading }
     }
 
-    /// Waits until `events` distinct events came, or for none to come any more, and ends.
+    /// Waits until `events` distinct events have arrived or deliveries stop, and returns the audit.
     async fn finish(self, events: u64) -> anyhow::Result<Audit> {
         const QUIET: Duration = Duration::from_secs(10);
         let lock = || self.audit.lock().unwrap_or_else(PoisonError::into_inner);
@@ -203,7 +192,7 @@ impl Consumer {
         };
         let (mut last, mut since) = (seen(), Instant::now());
         while lock().events < events && since.elapsed() < QUIET {
-            ensure!(!self.reading.is_finished(), "the consumer ended by itself");
+            ensure!(!self.reading.is_finished(), "the consumer stopped unexpectedly");
             tokio::time::sleep(Duration::from_millis(20)).await;
             let now = seen();
             if now != last {
@@ -214,17 +203,4 @@ impl Consumer {
         let audit = std::mem::take(&mut *lock());
         Ok(audit)
     }
-}
-
-async fn read(options: SourceOptions, audit: Arc<Mutex<Audit>>) -> anyhow::Result<()> {
-    let mut source = RabbitMqSource::new(options);
-    while let Some(delivery) = source.next().await {
-        let payload: Payload =
-            serde_json::from_slice(&delivery.message.body).context("a message is not the bench's own")?;
-        audit.lock().unwrap_or_else(PoisonError::into_inner).delivered(payload.aggregate, payload.version);
-        // The bench has no inbox: what it saw is counted, and that is all its effect.
-        let seen = Failed::refused(delivery, "seen");
-        seen.dead_lettered(&Proof::Appended { partition: 0, offset: 0 }).await.ok();
-    }
-    Ok(())
 }

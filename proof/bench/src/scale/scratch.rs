@@ -1,138 +1,54 @@
-//! The bench's own tables, filled inside the server.
-
-use std::time::{Duration, Instant};
+//! The temporary tables of `bench scale`. The server generates their rows.
 
 use anyhow::Context;
 use consign_config::Config;
-use consign_store::mapping::{Identifier, OutboxMapping};
-use consign_store::mysql::{Database, Outbox, PayloadColumn, Schema};
-use sqlx::{MySql, MySqlPool, Transaction};
+use sqlx::{MySql, Transaction};
 
-use crate::site;
+use crate::database::Database;
 
-/// Nothing but the rows that claims take.
+/// The baseline table, which holds only the rows to claim.
 pub const EMPTY: &str = "consign_bench_scale_empty";
-/// Many SENT rows as well.
+/// A table with many SENT rows.
 pub const SENT: &str = "consign_bench_scale_sent";
-/// Many NEW rows.
+/// A table with many NEW rows.
 pub const BACKLOG: &str = "consign_bench_scale_backlog";
-/// Many rows before those that claims take that are locked, and as many that are not due.
+/// A table with many locked rows ahead of the rows to claim, and as many that are not due yet.
 pub const LOCKED: &str = "consign_bench_scale_locked";
 
-/// Rows of one INSERT, and so of one transaction's undo.
-pub const CHUNK: u32 = 100_000;
-
-/// Rows to insert, all alike.
-#[derive(Clone, Copy, Debug)]
-pub struct Fill {
-    pub table: &'static str,
-    /// What their ids begin with.
-    pub prefix: &'static str,
-    /// Their status.
-    pub status: &'static str,
-    pub rows: u32,
-    /// When the first of them was written and due, in seconds from now; the others follow by a microsecond each.
-    pub due_seconds: i32,
-}
-
-/// What the bench made, to be removed again.
 pub struct Scratch {
-    database: Database,
+    pub database: Database,
 }
 
 impl Scratch {
-    /// Creates the tables; leftovers of an interrupted bench are replaced.
+    /// Creates the tables, replacing any left by an interrupted run.
     pub async fn create(config: &Config) -> anyhow::Result<Self> {
-        let database = site::open_database(config, config.store.connections, "bench scale").await?;
+        let database = Database::open(config, config.store.connections, "bench scale").await?;
         let scratch = Self { database };
         scratch.remove().await?;
-        for table in [EMPTY, SENT, BACKLOG, LOCKED] {
-            let schema = Schema::new(scratch.database.clone());
-            schema.with_outbox(mapping(table)?, PayloadColumn::Json).apply().await?;
-        }
+        scratch.database.create_outboxes(&[EMPTY, SENT, BACKLOG, LOCKED]).await?;
         Ok(scratch)
     }
 
     pub async fn remove(&self) -> anyhow::Result<()> {
-        for table in [EMPTY, SENT, BACKLOG, LOCKED] {
-            self.sql(format!("DROP TABLE IF EXISTS {table}")).await?;
-        }
-        Ok(())
+        self.database.drop_tables(&[EMPTY, SENT, BACKLOG, LOCKED]).await
     }
 
-    /// The store port on one of the tables, as a relay has it.
-    pub fn outbox(&self, table: &str) -> anyhow::Result<Outbox> {
-        Ok(Outbox::new(self.database.clone(), mapping(table)?, "bench"))
-    }
-
-    pub fn pool(&self) -> &MySqlPool {
-        self.database.pool()
-    }
-
-    /// Runs a statement of the bench's own; nothing in it is input.
-    pub async fn sql(&self, sql: String) -> anyhow::Result<()> {
-        sqlx::raw_sql(sqlx::AssertSqlSafe(sql)).execute(self.pool()).await?;
-        Ok(())
-    }
-
-    /// Inserts rows, and tells how long it will take.
-    pub async fn fill(&self, fill: Fill) -> anyhow::Result<()> {
-        const TELL_EVERY: Duration = Duration::from_secs(10);
-        let Fill { table, prefix, status, rows, due_seconds } = fill;
-        let (started, mut told) = (Instant::now(), Instant::now());
-        for first in (0..rows).step_by(CHUNK as usize) {
-            let count = CHUNK.min(rows - first);
-            self.sql(format!(
-                "INSERT INTO {table} (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
-                 WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
-                 SELECT CONCAT('{prefix}-', LPAD(number, 9, '0')), number, 'OrderPaid',
-                        JSON_OBJECT('orderId', number, 'userId', 7, 'amount', 100), '{status}',
-                        NOW(6) + INTERVAL {due_seconds} SECOND + INTERVAL number MICROSECOND,
-                        NOW(6) + INTERVAL {due_seconds} SECOND
-                 FROM (SELECT {first} + a.n + 10 * b.n + 100 * c.n + 1000 * d.n + 10000 * e.n AS number
-                       FROM ten a, ten b, ten c, ten d, ten e) AS numbers
-                 WHERE number < {first} + {count}
-                 ORDER BY number"
-            ))
-            .await?;
-            let filled = first + count;
-            if told.elapsed() >= TELL_EVERY && filled < rows {
-                let left = started.elapsed().mul_f64(f64::from(rows - filled) / f64::from(filled));
-                eprintln!(
-                    "bench: {filled} of {rows} {status} rows in {table}, about {} s left",
-                    left.as_secs()
-                );
-                told = Instant::now();
-            }
-        }
-        Ok(())
-    }
-
-    /// Fresh statistics, so that the figures do not depend on when the server last made some.
-    pub async fn analyze(&self, table: &str) -> anyhow::Result<()> {
-        self.sql(format!("ANALYZE TABLE {table}")).await
-    }
-
-    /// A transaction that holds all rows locked whose ids begin with `prefix`.
+    /// Returns an open transaction that locks all rows whose ids start with `prefix`.
     pub async fn hold(
         &self,
         table: &str,
         prefix: &str,
         rows: u32,
     ) -> anyhow::Result<Transaction<'static, MySql>> {
-        let mut holder = self.pool().begin().await?;
+        let mut holder = self.database.pool().begin().await?;
         let sql = format!(
             "SELECT COUNT(*) FROM (SELECT event_id FROM {table} WHERE event_id LIKE '{prefix}-%' FOR UPDATE) AS held"
         );
         let held: i64 = sqlx::query_scalar(sqlx::AssertSqlSafe(sql))
             .fetch_one(&mut *holder)
             .await
-            .context("the rows cannot be locked")?;
-        anyhow::ensure!(held == i64::from(rows), "{held} of {rows} rows were locked");
+            .context("cannot lock the rows")?;
+        anyhow::ensure!(held == i64::from(rows), "only {held} of {rows} rows were locked");
         Ok(holder)
     }
-}
-
-fn mapping(table: &str) -> anyhow::Result<OutboxMapping> {
-    Ok(OutboxMapping::new(Identifier::table(table)?))
 }

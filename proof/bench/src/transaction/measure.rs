@@ -1,4 +1,4 @@
-//! The rounds, in which both sides take turns, and the audit behind them.
+//! Runs both sides in alternating rounds, then audits the topic.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -9,97 +9,85 @@ use anyhow::Context;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::spans::Spans;
+use crate::durations::Durations;
 
 use super::Arguments;
 use super::audit::{Audit, Findings};
 use super::scratch::Scratch;
 use super::shop::{Shop, Side};
 use super::topic_reader::TopicReader;
+use crate::runner::Report;
 
-/// An even number, so that each side begins as often as the other.
+/// Even, so that each side goes first equally often.
 const ROUNDS: u32 = 4;
-/// Transactions of each side that are not counted: connections open and statements are prepared meanwhile.
+/// Unmeasured transactions per side, which open connections and prepare statements.
 const WARM_UP: u32 = 200;
-/// What comes later than this does not come. A broker as shipped asks for the end of a half message, should it have been
-/// lost, after 6 seconds at the earliest and every 30 seconds.
+/// Missing messages count as lost once nothing has arrived for this long. If a final commit is lost, a broker
+/// with default settings checks back after at least 6 seconds, and then every 30 seconds.
 const QUIET: Duration = Duration::from_secs(90);
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-#[derive(Debug)]
-pub struct Figures {
-    /// Transactions of each side that count.
-    pub transactions: u32,
-    /// Without messages.
-    pub local: Measured,
-    /// With messages.
-    pub producer: Measured,
-    /// What became of them.
-    pub findings: Findings,
-}
-
-/// One side.
-#[derive(Debug)]
-pub struct Measured {
+/// The measurements of one side.
+#[derive(Default)]
+struct Measured {
     /// Transactions per second, per round.
-    pub per_second: Vec<f64>,
-    /// From the wait for a connection, or from the half message on, until the transaction is over.
-    pub spans: Spans,
+    per_second: Vec<f64>,
+    /// Microseconds per transaction, including the half message and the wait for a connection.
+    durations: Vec<u64>,
 }
 
-pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::Result<Figures> {
+pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::Result<Report> {
     let mut reader = TopicReader::at_the_end(&scratch.admin, &scratch.topic).await?;
     let shop = Arc::new(Shop::open(scratch, arguments.connections).await?);
     for side in [Side::Local, Side::Producer] {
-        run(&shop, side, 0..WARM_UP, arguments.concurrency).await?;
+        run(&shop, side, 0..WARM_UP, arguments.concurrency, &mut Measured::default()).await?;
     }
     let per_round = arguments.transactions / ROUNDS;
-    let (mut local, mut producer) = (Vec::new(), Vec::new());
+    let (mut local, mut producer) = (Measured::default(), Measured::default());
     for round in 1..=ROUNDS {
-        eprintln!(
-            "bench: round {round} of {ROUNDS}: {per_round} transactions without messages and with them"
-        );
+        eprintln!("bench: round {round} of {ROUNDS}: {per_round} transactions with and without messages");
         let first = WARM_UP + (round - 1) * per_round;
         let orders = first..first + per_round;
-        // The second of two runs finds a machine that the first one has warmed: they take turns.
+        // Alternate the order, because the second run benefits from warm caches.
         let sides = [Side::Local, Side::Producer];
         for side in if round % 2 == 1 { sides } else { [sides[1], sides[0]] } {
-            let ran = run(&shop, side, orders.clone(), arguments.concurrency).await?;
-            match side {
-                Side::Local => local.push(ran),
-                Side::Producer => producer.push(ran),
-            }
+            let measured = match side {
+                Side::Local => &mut local,
+                Side::Producer => &mut producer,
+            };
+            run(&shop, side, orders.clone(), arguments.concurrency, measured).await?;
         }
     }
-    eprintln!("bench: what is in the topic");
+    eprintln!("bench: auditing the topic");
     let findings = audit(scratch, &mut reader).await?;
-    Arc::into_inner(shop).context("all transactions are over")?.close().await?;
-    Ok(Figures {
-        transactions: per_round * ROUNDS,
-        local: Measured::of(local),
-        producer: Measured::of(producer),
-        findings,
-    })
+    Arc::into_inner(shop).context("a transaction is still running")?.close().await?;
+    let (local_times, producer_times) = (Durations::of(local.durations), Durations::of(producer.durations));
+    Ok(Report::default()
+        .detail("connections", arguments.connections)
+        .figure("transactions", per_round * ROUNDS)
+        .figure("concurrency", arguments.concurrency)
+        .rate("local_per_second", &local.per_second)
+        .rate("producer_per_second", &producer.per_second)
+        .ratio("ratio_to_local", &producer.per_second, &local.per_second)
+        .figure("local_p50_ms", local_times.milliseconds(0.5))
+        .figure("local_p99_ms", local_times.milliseconds(0.99))
+        .figure("producer_p50_ms", producer_times.milliseconds(0.5))
+        .figure("producer_p99_ms", producer_times.milliseconds(0.99))
+        .figure("committed", findings.committed)
+        .figure("delivered", findings.delivered)
+        .figure("lost", findings.lost)
+        .figure("repeats", findings.repeats)
+        .figure("unfounded", findings.unfounded))
 }
 
-/// One side of one round.
-struct Ran {
-    per_second: f64,
-    /// In microseconds.
-    spans: Vec<u64>,
-}
-
-impl Measured {
-    fn of(rounds: Vec<Ran>) -> Self {
-        Self {
-            per_second: rounds.iter().map(|round| round.per_second).collect(),
-            spans: Spans::of(rounds.into_iter().flat_map(|round| round.spans)),
-        }
-    }
-}
-
-/// These orders, so many at a time.
-async fn run(shop: &Arc<Shop>, side: Side, orders: Range<u32>, concurrency: u32) -> anyhow::Result<Ran> {
+/// Commits the orders with `concurrency` transactions at a time.
+async fn run(
+    shop: &Arc<Shop>,
+    side: Side,
+    orders: Range<u32>,
+    concurrency: u32,
+    into: &mut Measured,
+) -> anyhow::Result<()> {
     let count = orders.len();
     let next = Arc::new(AtomicU32::new(orders.start));
     let started = Instant::now();
@@ -107,28 +95,29 @@ async fn run(shop: &Arc<Shop>, side: Side, orders: Range<u32>, concurrency: u32)
     for _ in 0..concurrency {
         let (shop, next, end) = (Arc::clone(shop), Arc::clone(&next), orders.end);
         workers.spawn(async move {
-            let mut spans = Vec::new();
+            let mut durations = Vec::new();
             loop {
                 let order = next.fetch_add(1, Ordering::SeqCst);
                 if order >= end {
-                    return anyhow::Ok(spans);
+                    return anyhow::Ok(durations);
                 }
                 let begun = Instant::now();
                 shop.sell(side, order).await?;
-                spans.push(u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX));
+                durations.push(u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX));
             }
         });
     }
-    let mut spans = Vec::with_capacity(count);
+
     while let Some(worker) = workers.join_next().await {
-        spans.extend(worker.context("a transaction of the bench broke an invariant")??);
+        into.durations.extend(worker.context("a transaction task panicked")??);
     }
     #[expect(clippy::cast_precision_loss, reason = "no bench has 2^52 transactions")]
     let per_second = count as f64 / started.elapsed().as_secs_f64();
-    Ok(Ran { per_second, spans })
+    into.per_second.push(per_second);
+    Ok(())
 }
 
-/// Reads the topic until every order is there, or for no more to come.
+/// Reads the topic until every order has its message or no more messages arrive.
 async fn audit(scratch: &Scratch, reader: &mut TopicReader) -> anyhow::Result<Findings> {
     let committed = scratch.announced().await?;
     let first_check = scratch.configured.as_ref().and_then(|transaction| transaction.first_check);
@@ -144,6 +133,6 @@ async fn audit(scratch: &Scratch, reader: &mut TopicReader) -> anyhow::Result<Fi
         if findings != last {
             (last, since) = (findings, Instant::now());
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

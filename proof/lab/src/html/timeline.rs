@@ -1,39 +1,31 @@
-//! A picture of what happened when on one side: a lane for each actor, time going down.
+//! Draws one side's timeline as SVG, with a column per actor and time running downwards.
 
 use std::fmt::Write;
 use std::time::Duration;
 
 use super::escaped;
-use crate::record::{Actor, Moment, What};
+use crate::record::{Action, Actor, TimedStep, Tone};
 use crate::text::Language;
 
 const ROW: usize = 22;
 const LANE: usize = 26;
 const TIME: usize = 64;
 const WIDTH: usize = 660;
-/// A picture with more rows shows the first and the last ones.
+/// A longer timeline shows only its first and last rows.
 const ROWS_MAX: usize = 44;
 const LAST_ROWS: usize = 16;
 
-/// Steps of one actor and one kind that follow each other.
+/// Consecutive steps with the same actor and action.
 #[derive(Debug, PartialEq, Eq)]
 struct Row {
     at: Duration,
     actor: Actor,
-    what: What,
+    action: Action,
     orders: Vec<i64>,
 }
 
-/// How a step looks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Tone {
-    Good,
-    Bad,
-    Plain,
-}
-
-pub fn picture(page: &mut String, title: &str, moments: &[Moment], language: Language) {
-    let rows = rows(moments);
+pub fn picture(page: &mut String, title: &str, timeline: &[TimedStep], language: Language) {
+    let rows = rows(timeline);
     let actors: Vec<Actor> =
         Actor::ALL.into_iter().filter(|actor| rows.iter().any(|row| row.actor == *actor)).collect();
     let left_out = rows.len().saturating_sub(ROWS_MAX);
@@ -82,13 +74,13 @@ pub fn picture(page: &mut String, title: &str, moments: &[Moment], language: Lan
 fn draw(page: &mut String, row: &Row, (x, text_x, y): (usize, usize, usize), language: Language) {
     let seconds = format!("{:.3} s", row.at.as_secs_f64());
     let _ = write!(page, "<text class=\"time\" x=\"0\" y=\"{}\">{seconds}</text>", y + 4);
-    let tone = tone(row.what);
+    let tone = row.action.tone();
     let class = match tone {
         Tone::Good => " good",
         Tone::Bad => " bad",
         Tone::Plain => "",
     };
-    if row.what == What::Died {
+    if row.action == Action::Crashed {
         let (left, right, above, below) = (x - 6, x + 6, y - 6, y + 6);
         let _ = write!(
             page,
@@ -103,22 +95,22 @@ fn draw(page: &mut String, row: &Row, (x, text_x, y): (usize, usize, usize), lan
         [order] => format!(" ({} {order})", words.order),
         several => format!(" ({} {})", words.orders, ranges(several)),
     };
-    let text = format!("{}: {}{orders}", language.actor(row.actor), language.what(row.what));
+    let text = format!("{}: {}{orders}", language.actor(row.actor), language.action(row.action));
     let class = if tone == Tone::Bad { " class=\"bad\"" } else { "" };
     let _ = writeln!(page, "<text{class} x=\"{text_x}\" y=\"{}\">{}</text>", y + 4, escaped(&text));
 }
 
-fn rows(moments: &[Moment]) -> Vec<Row> {
+fn rows(timeline: &[TimedStep]) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
-    for Moment { at, step } in moments {
+    for TimedStep { at, step } in timeline {
         match rows.last_mut() {
-            Some(last) if (last.actor, last.what) == (step.actor, step.what) => {
+            Some(last) if (last.actor, last.action) == (step.actor, step.action) => {
                 last.orders.extend(step.order);
             }
             _ => rows.push(Row {
                 at: *at,
                 actor: step.actor,
-                what: step.what,
+                action: step.action,
                 orders: step.order.into_iter().collect(),
             }),
         }
@@ -126,7 +118,7 @@ fn rows(moments: &[Moment]) -> Vec<Row> {
     rows
 }
 
-/// Numbers in the order they came, runs written as ranges: `1-3, 5, 5`.
+/// Formats numbers in their given order, with consecutive ones as ranges: `1-3, 5, 5`.
 fn ranges(numbers: &[i64]) -> String {
     let mut runs: Vec<(i64, i64)> = Vec::new();
     for number in numbers {
@@ -142,88 +134,21 @@ fn ranges(numbers: &[i64]) -> String {
     written.collect::<Vec<_>>().join(", ")
 }
 
-const fn tone(what: What) -> Tone {
-    match what {
-        What::Died
-        | What::NotYetCommitted
-        | What::SentBlindly
-        | What::ConfirmedUnroutable
-        | What::TopicMissing
-        | What::TimedOut
-        | What::Paused
-        | What::Failed
-        | What::StillBlocked
-        | What::LineDead
-        | What::LineCut
-        | What::GivenUp
-        | What::DatabaseAway
-        | What::StillAtWork
-        | What::NoQuestion
-        | What::MemoryLost
-        | What::NothingFound
-        | What::KeyForgotten => Tone::Bad,
-        What::OrderCommitted
-        | What::EventCommitted
-        | What::Confirmed
-        | What::Fenced
-        | What::EffectCommitted
-        | What::ConflictRecorded
-        | What::PutAside
-        | What::KeyFenced
-        | What::Found
-        | What::PurgeRefused
-        | What::Charged
-        | What::LeftToPeople
-        | What::RequestRefused => Tone::Good,
-        What::Started
-        | What::Unroutable
-        | What::Unknown
-        | What::Refused
-        | What::Selected
-        | What::Claimed
-        | What::MarkedSent
-        | What::MarkedNew
-        | What::Resumed
-        | What::Delivered
-        | What::NoMarkerSeen
-        | What::MarkerStored
-        | What::EffectOpen
-        | What::TakenForRepeat
-        | What::Stale
-        | What::Acknowledged
-        | What::Requeued
-        | What::LineRestored
-        | What::QueueBound
-        | What::TopicMade
-        | What::MarkersPurged
-        | What::HalfSent
-        | What::EndSent
-        | What::Asked
-        | What::AnsweredCommit
-        | What::AnsweredRollback
-        | What::LeftOpen
-        | What::DatabaseBack
-        | What::LocalRolledBack
-        | What::Replayed
-        | What::Declined
-        | What::Withheld => Tone::Plain,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::record::Step;
 
-    fn moment(what: What, order: i64) -> Moment {
-        Moment { at: Duration::ZERO, step: Step { actor: Actor::Shop, what, order: Some(order) } }
+    fn moment(action: Action, order: i64) -> TimedStep {
+        TimedStep { at: Duration::ZERO, step: Step { actor: Actor::Shop, action, order: Some(order) } }
     }
 
     #[test]
-    fn steps_of_a_kind_that_follow_each_other_are_one_row() {
-        let moments = [(What::Confirmed, 1), (What::Confirmed, 2), (What::Died, 2), (What::Confirmed, 3)];
+    fn consecutive_equal_steps_share_a_row() {
+        let timeline =
+            [(Action::Confirmed, 1), (Action::Confirmed, 2), (Action::Crashed, 2), (Action::Confirmed, 3)];
 
-        let rows = rows(&moments.map(|(what, order)| moment(what, order)));
+        let rows = rows(&timeline.map(|(action, order)| moment(action, order)));
 
         assert_eq!(
             rows.iter().map(|row| row.orders.clone()).collect::<Vec<_>>(),
@@ -232,18 +157,18 @@ mod tests {
     }
 
     #[test]
-    fn numbers_that_follow_each_other_are_a_range() {
+    fn consecutive_numbers_become_a_range() {
         assert_eq!(ranges(&[1, 2, 3, 5, 5, 7]), "1-3, 5, 5, 7");
     }
 
     #[test]
-    fn a_long_run_keeps_its_begin_and_its_end() {
-        let kinds = [What::Delivered, What::EffectCommitted];
-        let moments: Vec<Moment> =
+    fn a_long_timeline_keeps_its_first_and_last_rows() {
+        let kinds = [Action::Delivered, Action::EffectCommitted];
+        let timeline: Vec<TimedStep> =
             (0..200).map(|order| moment(kinds[usize::from(order % 2 == 1)], order)).collect();
         let mut page = String::new();
 
-        picture(&mut page, "a < b", &moments, Language::En);
+        picture(&mut page, "a < b", &timeline, Language::En);
 
         assert_eq!(page.matches("<circle").count(), ROWS_MAX);
         assert!(

@@ -1,38 +1,34 @@
-//! Five messages are handled side by side; the last one is finished first, and everything up to it is acknowledged.
+//! Five messages are handled concurrently. The last finishes first, and its ack also covers the other four.
 
-use crate::chain::{self, Consuming};
-use crate::life::{Life, Paid, award};
-use crate::record::{Actor, What};
+use crate::pipeline::{self, ConsumerSetup};
+use crate::process::Process;
+use crate::record::Actor;
 use crate::scenario::backlog;
+use crate::scenario::consumer::Consumer;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=5).await?;
-    let mailbox = life.mailbox().await?;
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=5).await?;
+    let consumer = Consumer::open(process, Actor::Consumer).await?;
     let mut batch = Vec::new();
     while batch.len() < 5 {
-        let Some(letter) = mailbox.next().await? else { break };
-        life.tell(Actor::Consumer, What::Delivered, Paid::read(&letter.body)?.order_id);
-        batch.push(letter);
+        let Some(delivery) = consumer.next().await? else { break };
+        batch.push(delivery);
     }
-    let Some(fastest) = batch.last() else { return Ok(()) };
-    let paid = Paid::read(&fastest.body)?;
-    let mut tx = life.database.begin().await?;
-    award(&mut tx, paid).await?;
-    tx.commit().await?;
-    life.tell(Actor::Consumer, What::EffectCommitted, paid.order_id);
-    // One acknowledgement for all up to this one: basic.ack with multiple, or a committed offset.
-    for letter in batch {
-        let order = Paid::read(&letter.body)?.order_id;
-        mailbox.ack(letter).await?;
-        life.tell(Actor::Consumer, What::Acknowledged, order);
+    let Some(&(_, paid)) = batch.last() else { return Ok(()) };
+
+    consumer.award(paid).await?;
+    // Simulates a cumulative ack: `basic.ack` with `multiple`, or a committed offset.
+    for (delivery, paid) in batch {
+        consumer.ack(delivery, paid).await?;
     }
-    // The others are still at work.
-    life.die(Actor::Consumer);
+    // The other four messages are still being handled.
+    process.crash(Actor::Consumer);
     Ok(())
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=5).await?;
-    let consuming = Consuming { batch: 5, inside: backlog::die_at(life, 5), ..Consuming::default() };
-    chain::run(life, vec![], vec![consuming]).await
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=5).await?;
+    let setup =
+        ConsumerSetup { batch: 5, before_commit: backlog::crash_at(process, 5), ..ConsumerSetup::default() };
+    pipeline::run(process, vec![], vec![setup]).await
 }

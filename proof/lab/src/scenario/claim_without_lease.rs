@@ -1,35 +1,29 @@
-//! Two relays read the same rows, and nothing keeps the one from what the other has.
+//! Two relays read and publish the same rows, because neither locks them.
 
 use tokio::sync::Barrier;
 
-use crate::chain::{self, Relaying};
-use crate::life::Life;
-use crate::record::{Actor, What};
-use crate::scenario::todo;
+use crate::pipeline::{self, RelaySetup};
+use crate::process::Process;
+use crate::record::{Action, Actor};
+use crate::scenario::naive_outbox;
 use crate::shop;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    todo::take_orders(life, 1..=5).await?;
-    // Both read before either has sent.
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    naive_outbox::take_orders(process, 1..=5).await?;
+    // Both relays read before either publishes.
     let together = Barrier::new(2);
-    tokio::try_join!(send(life, Actor::Relay, &together), send(life, Actor::OtherRelay, &together))?;
+    tokio::try_join!(send(process, Actor::Relay, &together), send(process, Actor::OtherRelay, &together))?;
     Ok(())
 }
 
-async fn send(life: &Life, actor: Actor, together: &Barrier) -> anyhow::Result<()> {
-    let mailbox = life.mailbox().await?;
-    let rows = todo::pending(life).await?;
-    life.tell(actor, What::Selected, None);
+async fn send(process: &Process, actor: Actor, together: &Barrier) -> anyhow::Result<()> {
+    let rows = naive_outbox::pending(process).await?;
+    process.record(actor, Action::Selected, None);
     together.wait().await;
-    for (order, body) in rows {
-        mailbox.send(&format!("message-{order}"), &body).await?;
-        life.tell(actor, What::Confirmed, order);
-        todo::mark(life, actor, order, "SENT").await?;
-    }
-    Ok(())
+    naive_outbox::send(process, actor, rows).await
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    let relays = [Actor::Relay, Actor::OtherRelay].map(|actor| Relaying { actor, ..Relaying::default() });
-    chain::run_beside(life, relays.into(), vec![], shop::take_orders(life, 1..=5)).await
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    let relays = [Actor::Relay, Actor::OtherRelay].map(|actor| RelaySetup { actor, ..RelaySetup::default() });
+    pipeline::run_with(process, relays.into(), vec![], shop::take_orders(process, 1..=5)).await
 }

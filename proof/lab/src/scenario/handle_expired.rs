@@ -1,61 +1,47 @@
-//! A handler takes longer than its message is invisible to others, and another consumer gets it meanwhile.
+//! A handler outlasts its message's invisible time, so a second consumer receives the same message.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
 
-use crate::chain::{self, Consuming};
-use crate::life::{Life, Paid, award};
-use crate::mailbox::{Letter, Mailbox};
-use crate::place::INVISIBLE;
-use crate::record::{Actor, What};
+use crate::pipeline::{self, ConsumerSetup};
+use crate::process::Process;
+use crate::record::{Action, Actor};
+use crate::sandbox::INVISIBLE;
 use crate::scenario::backlog;
+use crate::scenario::consumer::Consumer;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, [1]).await?;
-    let (slow, other) = (life.mailbox().await?, life.mailbox().await?);
-    let letter = take(life, Actor::Consumer, &slow).await?;
-    life.tell(Actor::Consumer, What::StillAtWork, 1);
-    let again = take(life, Actor::OtherConsumer, &other).await?;
-    handle(life, Actor::OtherConsumer, &other, again).await?;
-    handle(life, Actor::Consumer, &slow, letter).await
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, [1]).await?;
+    let slow = Consumer::open(process, Actor::Consumer).await?;
+    let other = Consumer::open(process, Actor::OtherConsumer).await?;
+    let (delivery, paid) = slow.next().await?.context("the message was not delivered")?;
+    process.record(Actor::Consumer, Action::StillAtWork, 1);
+    let (again, _) = other.next().await?.context("the message was not redelivered")?;
+    other.award(paid).await?;
+    other.ack(again, paid).await?;
+    slow.award(paid).await?;
+    slow.ack(delivery, paid).await
 }
 
-async fn take(life: &Life, actor: Actor, mailbox: &Mailbox) -> anyhow::Result<Letter> {
-    let letter = mailbox.next().await?.context("the message did not come")?;
-    life.tell(actor, What::Delivered, Paid::read(&letter.body)?.order_id);
-    Ok(letter)
-}
-
-async fn handle(life: &Life, actor: Actor, mailbox: &Mailbox, letter: Letter) -> anyhow::Result<()> {
-    let paid = Paid::read(&letter.body)?;
-    let mut tx = life.database.begin().await?;
-    award(&mut tx, paid).await?;
-    tx.commit().await?;
-    life.tell(actor, What::EffectCommitted, paid.order_id);
-    mailbox.ack(letter).await?;
-    life.tell(actor, What::Acknowledged, paid.order_id);
-    Ok(())
-}
-
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    /// Longer than the invisible time, and shorter than a unit of work may take.
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    /// Longer than the invisible time, but within the time limit of a transaction.
     const WORK: Duration = Duration::from_secs(INVISIBLE.as_secs() + 1);
-    backlog::fill(life, [1]).await?;
+    backlog::fill(process, [1]).await?;
     let consumer = |actor| {
-        let life = life.clone();
-        Consuming {
+        let process = process.clone();
+        ConsumerSetup {
             actor,
-            inside: Arc::new(move |paid| {
-                let life = life.clone();
+            before_commit: Arc::new(move |paid| {
+                let process = process.clone();
                 Box::pin(async move {
                     tokio::time::sleep(WORK).await;
-                    life.tell(actor, What::StillAtWork, paid.order_id);
+                    process.record(actor, Action::StillAtWork, paid.order_id);
                 })
             }),
-            ..Consuming::default()
+            ..ConsumerSetup::default()
         }
     };
-    chain::run(life, vec![], vec![consumer(Actor::Consumer), consumer(Actor::OtherConsumer)]).await
+    pipeline::run(process, vec![], vec![consumer(Actor::Consumer), consumer(Actor::OtherConsumer)]).await
 }

@@ -1,39 +1,15 @@
-//! The marker is stored by itself, before the transaction of the effect; the consumer dies in between.
+//! The consumer commits its deduplication marker separately and crashes before it applies the effect.
 
-use crate::chain::{self, Consuming};
-use crate::life::{Life, Paid, award};
-use crate::record::{Actor, What};
+use crate::process::Process;
+use crate::record::Actor;
 use crate::scenario::backlog;
+use crate::scenario::consumer::{Consumer, INSERT_MARKER};
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=5).await?;
-    let mailbox = life.mailbox().await?;
-    while let Some(letter) = mailbox.next().await? {
-        let paid = Paid::read(&letter.body)?;
-        life.tell(Actor::Consumer, What::Delivered, paid.order_id);
-        let sql = "INSERT INTO processed_message (message_id) VALUES (?)";
-        // The primary key refuses a repeat.
-        if life.database.execute(sql, &[letter.id.as_str().into()]).await.is_err() {
-            life.tell(Actor::Consumer, What::TakenForRepeat, paid.order_id);
-            mailbox.ack(letter).await?;
-            continue;
-        }
-        life.tell(Actor::Consumer, What::MarkerStored, paid.order_id);
-        if paid.order_id == 3 {
-            life.die(Actor::Consumer);
-        }
-        let mut tx = life.database.begin().await?;
-        award(&mut tx, paid).await?;
-        tx.commit().await?;
-        life.tell(Actor::Consumer, What::EffectCommitted, paid.order_id);
-        mailbox.ack(letter).await?;
-        life.tell(Actor::Consumer, What::Acknowledged, paid.order_id);
-    }
-    Ok(())
-}
+pub use super::ack_before_commit::consign;
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=5).await?;
-    let consuming = Consuming { inside: backlog::die_at(life, 3), ..Consuming::default() };
-    chain::run(life, vec![], vec![consuming]).await
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=5).await?;
+    let consumer = Consumer::open(process, Actor::Consumer).await?;
+    let insert = async |id: &str, _| Ok(process.database.execute(INSERT_MARKER, &[id.into()]).await.is_ok());
+    consumer.consume_marking_first(insert).await
 }

@@ -1,38 +1,33 @@
-//! Messages are sent to a topic that nobody has made yet. The error is in the answer, which is logged and forgotten.
+//! The publisher sends to a topic that does not exist yet, and only logs the error.
 
-use crate::chain::{self, Relaying};
-use crate::life::Life;
-use crate::line::PATIENCE;
-use crate::mailbox::Answer;
-use crate::record::{Actor, What};
-use crate::scenario::todo;
-use crate::{shop, site};
+use crate::link::TIMEOUT;
+use crate::pipeline::{self, RelaySetup};
+use crate::process::Process;
+use crate::queue::Answer;
+use crate::record::{Action, Actor};
+use crate::scenario::confirm_without_mandatory::bind;
+use crate::scenario::naive_outbox;
+use crate::shop;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    todo::take_orders(life, 1..=3).await?;
-    let mailbox = life.mailbox().await?;
-    for (order, body) in todo::pending(life).await? {
-        match mailbox.publish(&format!("message-{order}"), &body, PATIENCE * 10).await? {
-            Answer::NoQueue => life.tell(Actor::Relay, What::TopicMissing, order),
-            other => anyhow::bail!("a topic that does not exist answered {other:?}"),
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    naive_outbox::take_orders(process, 1..=3).await?;
+    let queue = process.queue().await?;
+    for (order, body) in naive_outbox::pending(process).await? {
+        match queue.publish(&format!("message-{order}"), &body, TIMEOUT * 10).await? {
+            Answer::NoQueue => process.record(Actor::Relay, Action::TopicMissing, order),
+            _ => anyhow::bail!("the broker did not report the missing topic"),
         }
-        // The send has returned, and that is taken for its success.
-        todo::mark(life, Actor::Relay, order, "SENT").await?;
+        // The flaw: any send that returns counts as a success.
+        naive_outbox::mark(process, Actor::Relay, order, "SENT").await?;
     }
-    make_topic(life).await
+    bind(process, Action::TopicMade).await
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    chain::run_beside(life, vec![Relaying::default()], vec![], async {
-        shop::take_orders(life, 1..=3).await?;
-        life.until("SELECT COUNT(*) = 3 FROM outbox_event WHERE last_error IS NOT NULL").await?;
-        make_topic(life).await
-    })
-    .await
-}
-
-async fn make_topic(life: &Life) -> anyhow::Result<()> {
-    site::bind(&life.place).await?;
-    life.tell(Actor::Operator, What::TopicMade, None);
-    Ok(())
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    let script = Box::pin(async {
+        shop::take_orders(process, 1..=3).await?;
+        process.until("SELECT COUNT(*) = 3 FROM outbox_event WHERE last_error IS NOT NULL").await?;
+        bind(process, Action::TopicMade).await
+    });
+    pipeline::run_with(process, vec![RelaySetup::default()], vec![], script).await
 }

@@ -1,4 +1,4 @@
-//! Markers are deleted while events that they stand for can still be published again.
+//! Deduplication markers are purged while their events can still be replayed.
 
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
@@ -6,84 +6,70 @@ use std::process::{ExitStatus, Stdio};
 use anyhow::ensure;
 use tokio::process::Command;
 
-use crate::chain::{self, Consuming};
 use crate::database::Database;
-use crate::life::{Life, Paid, award};
-use crate::mailbox::Mailbox;
-use crate::place::{Place, Store};
-use crate::record::{Actor, What};
+use crate::pipeline::{self, ConsumerSetup};
+use crate::process::{Paid, Process};
+use crate::record::{Action, Actor};
+use crate::sandbox::{Sandbox, Store};
 use crate::scenario::backlog;
+use crate::scenario::consumer::Consumer;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=3).await?;
-    let mailbox = life.mailbox().await?;
-    consume(life, &mailbox).await?;
-    // A nightly job keeps the table small.
-    life.database.execute("DELETE FROM processed_message", &[]).await?;
-    life.tell(Actor::Operator, What::MarkersPurged, None);
-    replay(life).await?;
-    consume(life, &mailbox).await
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=3).await?;
+    let consumer = Consumer::open(process, Actor::Consumer).await?;
+    consumer.consume_by_message_id().await?;
+    // A nightly job empties the marker table.
+    process.database.execute("DELETE FROM processed_message", &[]).await?;
+    process.record(Actor::Operator, Action::MarkersPurged, None);
+    replay(process).await?;
+    consumer.consume_by_message_id().await
 }
 
-async fn consume(life: &Life, mailbox: &Mailbox) -> anyhow::Result<()> {
-    while let Some(letter) = mailbox.next().await? {
-        let paid = Paid::read(&letter.body)?;
-        life.tell(Actor::Consumer, What::Delivered, paid.order_id);
-        let mut tx = life.database.begin().await?;
-        let sql = "INSERT INTO processed_message (message_id) VALUES (?)";
-        if tx.execute(sql, &[letter.id.as_str().into()]).await.is_ok() {
-            award(&mut tx, paid).await?;
-            tx.commit().await?;
-            life.tell(Actor::Consumer, What::EffectCommitted, paid.order_id);
-        }
-        mailbox.ack(letter).await?;
-        life.tell(Actor::Consumer, What::Acknowledged, paid.order_id);
-    }
-    Ok(())
-}
-
-/// Last night's events are published again, under their old ids.
-async fn replay(life: &Life) -> anyhow::Result<()> {
-    let mailbox = life.mailbox().await?;
+/// Republishes the events with their original ids.
+async fn replay(process: &Process) -> anyhow::Result<()> {
+    let queue = process.queue().await?;
     for order in 1..=3 {
-        mailbox.send(&format!("message-{order}"), &Paid::order(order).body()).await?;
-        life.tell(Actor::Operator, What::Replayed, order);
+        queue.send(&format!("message-{order}"), &Paid::order(order).body()).await?;
+        process.record(Actor::Operator, Action::Replayed, order);
     }
     Ok(())
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=3).await?;
-    chain::run(life, vec![], vec![Consuming::default()]).await?;
-    age_markers(life).await?;
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=3).await?;
+    pipeline::run(process, vec![], vec![ConsumerSetup::default()]).await?;
+    age_markers(process).await?;
     let folder = tempfile::tempdir()?;
     let config = folder.path().join("consign.toml");
-    std::fs::write(&config, config_text(&life.place))?;
-    let refused = purge(&life.place, &config, "1d").await?;
-    ensure!(refused.code() == Some(2), "a purge before the horizon was not refused: {refused}");
-    life.tell(Actor::Operator, What::PurgeRefused, None);
-    let purged = purge(&life.place, &config, "30d").await?;
-    ensure!(purged.success(), "a purge beyond the horizon failed: {purged}");
-    life.tell(Actor::Operator, What::MarkersPurged, None);
-    replay(life).await?;
-    chain::run(life, vec![], vec![Consuming::default()]).await
+    std::fs::write(&config, config_text(&process.sandbox))?;
+    let rejected = purge(&process.sandbox, &config, "1d").await?;
+    ensure!(
+        rejected.code() == Some(2),
+        "a purge of markers within the replay horizon was not rejected: {rejected}"
+    );
+    process.record(Actor::Operator, Action::PurgeRefused, None);
+    let purged = purge(&process.sandbox, &config, "30d").await?;
+    ensure!(purged.success(), "a purge of markers older than the replay horizon failed: {purged}");
+    process.record(Actor::Operator, Action::MarkersPurged, None);
+    replay(process).await?;
+    pipeline::run(process, vec![], vec![ConsumerSetup::default()]).await
 }
 
-/// The markers are two days old.
-async fn age_markers(life: &Life) -> anyhow::Result<()> {
-    let sql = match &life.database {
+/// Makes all markers two days old.
+async fn age_markers(process: &Process) -> anyhow::Result<()> {
+    let sql = match &process.database {
         Database::Sqlite(..) => {
             "UPDATE consumed_operation SET applied_at = strftime('%Y-%m-%d %H:%M:%f000', 'now', '-2 days')"
         }
         Database::MySql(_) => "UPDATE consumed_operation SET applied_at = NOW(6) - INTERVAL 2 DAY",
     };
-    life.database.execute(sql, &[]).await.map(drop)
+    process.database.execute(sql, &[]).await.map(drop)
 }
 
 const STORE_URL: &str = "CONSIGN_LAB_STORE_URL";
 
-async fn purge(place: &Place, config: &Path, older_than: &str) -> anyhow::Result<ExitStatus> {
-    let url = match &place.store {
+async fn purge(sandbox: &Sandbox, config: &Path, older_than: &str) -> anyhow::Result<ExitStatus> {
+    let url = match &sandbox.store {
         Store::File(path) => format!("sqlite:{}", path.display()),
         Store::Server(address) => address.url.clone(),
     };
@@ -98,9 +84,9 @@ async fn purge(place: &Place, config: &Path, older_than: &str) -> anyhow::Result
     Ok(status.await?)
 }
 
-/// The consumer as declared in a config. Where its queue is does not matter to a purge.
-fn config_text(place: &Place) -> String {
-    let url = match &place.store {
+/// Returns a config that declares the consumer. A purge never opens the queue, so its path is a dummy.
+fn config_text(sandbox: &Sandbox) -> String {
+    let url = match &sandbox.store {
         Store::File(path) => toml::Value::String(format!("sqlite:{}", path.display())),
         Store::Server(_) => toml::Value::String(format!("${{{STORE_URL}}}")),
     };

@@ -1,38 +1,33 @@
-//! A consumer acknowledges its messages at the end of a batch of ten, and dies three times just before it.
+//! A consumer acknowledges after each batch of ten messages, and crashes three times just before the ack.
 
-use crate::chain::{self, Consuming, Deaths};
-use crate::life::{Life, Paid, award};
-use crate::record::{Actor, What};
+use crate::pipeline::{self, ConsumerSetup, Crashes};
+use crate::process::Process;
+use crate::record::Actor;
 use crate::scenario::backlog;
+use crate::scenario::consumer::Consumer;
 
 const BATCH: usize = 10;
-const DEATHS: u32 = 3;
+const CRASHES: u32 = 3;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=10).await?;
-    let mailbox = life.mailbox().await?;
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=10).await?;
+    let consumer = Consumer::open(process, Actor::Consumer).await?;
     let mut batch = Vec::new();
     while batch.len() < BATCH {
-        let Some(letter) = mailbox.next().await? else { break };
-        let paid = Paid::read(&letter.body)?;
-        life.tell(Actor::Consumer, What::Delivered, paid.order_id);
-        let mut tx = life.database.begin().await?;
-        award(&mut tx, paid).await?;
-        tx.commit().await?;
-        life.tell(Actor::Consumer, What::EffectCommitted, paid.order_id);
-        batch.push(letter);
+        let Some((delivery, paid)) = consumer.next().await? else { break };
+        consumer.award(paid).await?;
+        batch.push((delivery, paid));
     }
-    life.die_often(Actor::Consumer, DEATHS);
-    for letter in batch {
-        let order = Paid::read(&letter.body)?.order_id;
-        mailbox.ack(letter).await?;
-        life.tell(Actor::Consumer, What::Acknowledged, order);
+    process.crash_in_runs(Actor::Consumer, CRASHES);
+    for (delivery, paid) in batch {
+        consumer.ack(delivery, paid).await?;
     }
     Ok(())
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=10).await?;
-    let deaths = Deaths::before_ack(1, DEATHS);
-    chain::run(life, vec![], vec![Consuming { batch: BATCH, deaths, ..Consuming::default() }]).await
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=10).await?;
+    let crashes = Crashes::before_ack(1, CRASHES);
+    pipeline::run(process, vec![], vec![ConsumerSetup { batch: BATCH, crashes, ..ConsumerSetup::default() }])
+        .await
 }

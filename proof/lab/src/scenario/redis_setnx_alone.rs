@@ -1,56 +1,33 @@
-//! `SET key NX` in Redis is the only memory of what was done; the consumer dies behind it, and later Redis forgets.
+//! Redis `SET NX` is the only deduplication. The consumer crashes after setting a key, and later Redis is
+//! flushed.
 
-use crate::chain::{self, Consuming};
-use crate::life::{Life, Paid, award};
-use crate::mailbox::Mailbox;
-use crate::memory::Memory;
-use crate::record::{Actor, What};
+use crate::cache::Cache;
+use crate::pipeline::{self, ConsumerSetup};
+use crate::process::{Paid, Process};
+use crate::record::{Action, Actor};
 use crate::scenario::backlog;
+use crate::scenario::consumer::Consumer;
 
-pub async fn naive(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=5).await?;
-    let (mailbox, mut memory) = (life.mailbox().await?, Memory::open(&life.place).await?);
-    consume(life, &mailbox, &mut memory).await?;
-    forget_and_repeat(life, &mut memory).await?;
-    consume(life, &mailbox, &mut memory).await
+pub async fn naive(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=5).await?;
+    let (consumer, mut cache) =
+        (Consumer::open(process, Actor::Consumer).await?, Cache::open(&process.sandbox).await?);
+    consumer.consume_marking_first(async |_, paid| cache.set_if_absent(&paid.key()).await).await?;
+    flush_and_republish(process, &mut cache).await?;
+    consumer.consume_marking_first(async |_, paid| cache.set_if_absent(&paid.key()).await).await
 }
 
-async fn consume(life: &Life, mailbox: &Mailbox, memory: &mut Memory) -> anyhow::Result<()> {
-    while let Some(letter) = mailbox.next().await? {
-        let paid = Paid::read(&letter.body)?;
-        life.tell(Actor::Consumer, What::Delivered, paid.order_id);
-        if !memory.set_if_absent(&paid.key()).await? {
-            life.tell(Actor::Consumer, What::TakenForRepeat, paid.order_id);
-            mailbox.ack(letter).await?;
-            continue;
-        }
-        life.tell(Actor::Consumer, What::MarkerStored, paid.order_id);
-        if paid.order_id == 3 {
-            life.die(Actor::Consumer);
-        }
-        let mut tx = life.database.begin().await?;
-        award(&mut tx, paid).await?;
-        tx.commit().await?;
-        life.tell(Actor::Consumer, What::EffectCommitted, paid.order_id);
-        mailbox.ack(letter).await?;
-        life.tell(Actor::Consumer, What::Acknowledged, paid.order_id);
-    }
-    Ok(())
+pub async fn consign(process: &Process) -> anyhow::Result<()> {
+    backlog::fill(process, 1..=5).await?;
+    let setup = ConsumerSetup { before_commit: backlog::crash_at(process, 3), ..ConsumerSetup::default() };
+    pipeline::run(process, vec![], vec![setup]).await?;
+    flush_and_republish(process, &mut Cache::open(&process.sandbox).await?).await?;
+    pipeline::run(process, vec![], vec![ConsumerSetup::default()]).await
 }
 
-pub async fn consign(life: &Life) -> anyhow::Result<()> {
-    backlog::fill(life, 1..=5).await?;
-    let consuming = Consuming { inside: backlog::die_at(life, 3), ..Consuming::default() };
-    chain::run(life, vec![], vec![consuming]).await?;
-    forget_and_repeat(life, &mut Memory::open(&life.place).await?).await?;
-    chain::run(life, vec![], vec![Consuming::default()]).await
-}
-
-/// Redis is flushed, and the relay publishes the first message once more.
-async fn forget_and_repeat(life: &Life, memory: &mut Memory) -> anyhow::Result<()> {
-    memory.forget().await?;
-    life.tell(Actor::Operator, What::MemoryLost, None);
-    life.mailbox().await?.send("message-1", &Paid::order(1).body()).await?;
-    life.tell(Actor::Relay, What::Confirmed, 1);
-    Ok(())
+/// Flushes Redis and republishes the first message.
+async fn flush_and_republish(process: &Process, cache: &mut Cache) -> anyhow::Result<()> {
+    cache.flush().await?;
+    process.record(Actor::Operator, Action::CacheFlushed, None);
+    backlog::publish(process, Actor::Relay, "message-1", Paid::order(1)).await
 }

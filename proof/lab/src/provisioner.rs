@@ -1,4 +1,4 @@
-//! Makes and removes the places that sides run in.
+//! Creates and removes the sandbox of each side.
 
 mod topic;
 
@@ -21,12 +21,12 @@ use sqlx::mysql::MySqlConnection;
 use sqlx::{AssertSqlSafe, Connection as _};
 
 use super::database::Database;
-use super::mailbox::ROUTE;
-use super::place::{Address, Backend, Broker, Cluster, Messages, Place, Store};
-use super::scenario::Window;
+use super::queue::ROUTE;
+use super::sandbox::{Address, Backend, Broker, Cluster, Messages, Sandbox, Store};
+use super::scenario::Scenario;
 use super::servers::Servers;
 
-/// The business tables. Effects have no unique key: a doubled one must be able to show.
+/// The business tables. `points_entry` has no unique key, so that duplicate effects are visible.
 const BUSINESS: &str = "
 CREATE TABLE purchase_order (id BIGINT PRIMARY KEY, user_id BIGINT NOT NULL, amount BIGINT NOT NULL,
                              version BIGINT NOT NULL, status VARCHAR(16) NOT NULL);
@@ -39,27 +39,23 @@ CREATE TABLE arrived_message (message_id VARCHAR(64) NOT NULL, order_id BIGINT N
 CREATE TABLE acknowledged_message (message_id VARCHAR(64) NOT NULL);
 INSERT INTO points_account (user_id, points) VALUES (7, 0);";
 
-/// What all places of a run have in common.
-pub struct Site {
+pub struct Provisioner {
     servers: Servers,
     folder: tempfile::TempDir,
     name: String,
-    places: AtomicU32,
-    /// What was made on servers and not removed yet.
-    standing: Mutex<Vec<Place>>,
+    created: AtomicU32,
+    /// Sandboxes on servers that have not been removed yet.
+    remaining: Mutex<Vec<Sandbox>>,
 }
 
-/// Whether the queue of a place is bound, or its topic made, from the beginning.
+/// Whether a sandbox starts with its queue binding or topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bindings {
-    /// It is.
     Present,
-    /// Somebody forgot it.
     Missing,
 }
 
-impl Site {
-    /// A site for one run.
+impl Provisioner {
     pub fn new(servers: Servers) -> anyhow::Result<Self> {
         let folder = tempfile::Builder::new().prefix("consign-lab-").tempdir()?;
         let own =
@@ -68,12 +64,12 @@ impl Site {
             servers,
             folder,
             name: format!("consign_lab_{own}"),
-            places: AtomicU32::new(0),
-            standing: Mutex::default(),
+            created: AtomicU32::new(0),
+            remaining: Mutex::default(),
         })
     }
 
-    /// Fails, saying which, when a server that is needed cannot be reached.
+    /// Checks that every server that these backends need is reachable.
     pub async fn reach(&self, backends: &[Backend]) -> anyhow::Result<()> {
         if backends.iter().any(|backend| backend.needs_servers()) {
             self.mysql().await?.close().await?;
@@ -90,39 +86,44 @@ impl Site {
             let asking = cluster.admin()?;
             asking.masters().await.with_context(|| {
                 format!(
-                    "cannot reach RocketMQ by {}: check --rocketmq-name-servers and --rocketmq",
+                    "cannot reach RocketMQ at {}: check --rocketmq-name-servers and --rocketmq",
                     cluster.name_servers()
                 )
             })?;
         }
         if backends.contains(&Backend::Redis) {
             let address = needed(self.servers.redis.as_ref(), "Redis")?;
-            super::memory::connect(address).await.context("cannot reach Redis: check --redis")?;
+            super::cache::connect(address).await.context("cannot reach Redis: check --redis")?;
         }
         Ok(())
     }
 
     fn cluster(&self) -> anyhow::Result<&Cluster> {
-        self.servers.rocketmq.as_ref().context("there is no RocketMQ url")
+        self.servers.rocketmq.as_ref().context("no RocketMQ URL was given: pass --rocketmq")
     }
 
     async fn mysql(&self) -> anyhow::Result<MySqlConnection> {
         let address = needed(self.servers.mysql.as_ref(), "MySQL")?;
         let url = mysql_url(address)?;
         let options: sqlx::mysql::MySqlConnectOptions =
-            url.expose().parse().map_err(|_| anyhow!("the MySQL url cannot be used: check --mysql"))?;
+            url.expose().parse().map_err(|_| anyhow!("the MySQL URL is invalid: check --mysql"))?;
         MySqlConnection::connect_with(&options).await.with_context(|| {
             format!("cannot reach MySQL at {}:{}: check --mysql", url.host, url.port.unwrap_or(3306))
         })
     }
 
-    /// A fresh place.
-    pub async fn create(&self, backend: Backend, id: Window) -> anyhow::Result<Place> {
+    async fn execute(&self, sql: String) -> anyhow::Result<()> {
+        let mut connection = self.mysql().await?;
+        sqlx::raw_sql(AssertSqlSafe(sql)).execute(&mut connection).await?;
+        Ok(connection.close().await?)
+    }
+
+    pub async fn create(&self, backend: Backend, id: Scenario) -> anyhow::Result<Sandbox> {
         let (bindings, messages) = (id.bindings(), id.messages());
-        let number = self.places.fetch_add(1, Ordering::Relaxed);
+        let number = self.created.fetch_add(1, Ordering::Relaxed);
         let name = format!("{}_{number}", self.name);
-        let place = match backend {
-            Backend::Embedded | Backend::Effects => Place {
+        let sandbox = match backend {
+            Backend::Embedded | Backend::Effects => Sandbox {
                 store: Store::File(self.folder.path().join(format!("{name}.db"))),
                 broker: Broker::File(self.folder.path().join(format!("{name}-queue.db"))),
                 redis: None,
@@ -133,26 +134,21 @@ impl Site {
                 self.on_servers(backend, name, messages)?
             }
         };
-        if let Store::Server(_) = &place.store {
-            self.standing.lock().unwrap_or_else(PoisonError::into_inner).push(place.clone());
-            let mut connection = self.mysql().await?;
-            sqlx::raw_sql(AssertSqlSafe(format!("CREATE DATABASE {}", place.name)))
-                .execute(&mut connection)
-                .await
-                .context(
-                    "cannot create a database of the lab's own: the lab's MySQL user needs CREATE and DROP",
-                )?;
-            connection.close().await?;
+        if let Store::Server(_) = &sandbox.store {
+            self.remaining.lock().unwrap_or_else(PoisonError::into_inner).push(sandbox.clone());
+            let denied =
+                "cannot create a temporary database: the MySQL user needs the CREATE and DROP privileges";
+            self.execute(format!("CREATE DATABASE {}", sandbox.name)).await.context(denied)?;
         }
-        self.furnish(&place, bindings).await?;
-        Ok(place)
+        self.create_tables_and_queue(&sandbox, bindings).await?;
+        Ok(sandbox)
     }
 
-    fn on_servers(&self, backend: Backend, name: String, messages: Messages) -> anyhow::Result<Place> {
+    fn on_servers(&self, backend: Backend, name: String, messages: Messages) -> anyhow::Result<Sandbox> {
         let address = needed(self.servers.mysql.as_ref(), "MySQL")?;
         let mut url = mysql_url(address)?;
         url.path = Some(name.clone());
-        Ok(Place {
+        Ok(Sandbox {
             store: Store::Server(Address { url: url.expose(), ..address.clone() }),
             broker: match backend {
                 Backend::RocketMq => Broker::RocketMq(self.cluster()?.clone()),
@@ -166,20 +162,20 @@ impl Site {
         })
     }
 
-    /// Removes what a run that was interrupted or failed has left on servers.
+    /// Removes the sandboxes that an interrupted or failed run left on servers.
     pub async fn clear(&self) -> anyhow::Result<()> {
-        let standing = std::mem::take(&mut *self.standing.lock().unwrap_or_else(PoisonError::into_inner));
-        for place in &standing {
-            self.remove(place).await.with_context(|| format!("cannot remove {}", place.name))?;
+        let remaining = std::mem::take(&mut *self.remaining.lock().unwrap_or_else(PoisonError::into_inner));
+        for sandbox in &remaining {
+            self.remove(sandbox).await.with_context(|| format!("cannot remove {}", sandbox.name))?;
         }
         Ok(())
     }
 
-    async fn furnish(&self, place: &Place, bindings: Bindings) -> anyhow::Result<()> {
-        let database = Database::open(&place.store).await?;
+    async fn create_tables_and_queue(&self, sandbox: &Sandbox, bindings: Bindings) -> anyhow::Result<()> {
+        let database = Database::open(&sandbox.store).await?;
         database.script(BUSINESS).await?;
         let columns = ["user_id", "amount"].map(|name| ComparisonColumn {
-            name: Identifier::column(name).expect("a constant name"),
+            name: Identifier::column(name).expect("the column name is valid"),
             kind: ValueType::Integer,
         });
         let (outbox, markers) = (OutboxMapping::default(), MarkerMapping::default());
@@ -203,51 +199,48 @@ impl Site {
             }
         }
         database.close().await;
-        match &place.broker {
+        match &sandbox.broker {
             Broker::File(path) => {
-                embedded::Queue::open(path).await?.declare(&place.name, &[]).await?;
+                embedded::Queue::open(path).await?.declare(&sandbox.name, &[]).await?;
             }
-            Broker::RabbitMq(_) => topology(&place.name, Bindings::Missing).apply(&place.rabbitmq()?).await?,
-            // A topic has its queues from the beginning: there is nothing to make without them.
+            Broker::RabbitMq(_) => {
+                topology(&sandbox.name, Bindings::Missing).apply(&sandbox.rabbitmq()?).await?;
+            }
+            // A topic has no separate bindings, so `bind` creates all of it.
             Broker::RocketMq(_) => {}
         }
         if bindings == Bindings::Present {
-            bind(place).await?;
+            bind(sandbox).await?;
         }
         Ok(())
     }
 
-    /// Removes a place and everything in it.
-    pub async fn remove(&self, place: &Place) -> anyhow::Result<()> {
-        if let Store::Server(_) = &place.store {
-            let mut connection = self.mysql().await?;
-            sqlx::raw_sql(AssertSqlSafe(format!("DROP DATABASE IF EXISTS {}", place.name)))
-                .execute(&mut connection)
-                .await?;
-            connection.close().await?;
+    pub async fn remove(&self, sandbox: &Sandbox) -> anyhow::Result<()> {
+        if let Store::Server(_) = &sandbox.store {
+            self.execute(format!("DROP DATABASE IF EXISTS {}", sandbox.name)).await?;
         }
-        if let Broker::RabbitMq(_) = &place.broker {
-            let connection = Connection::open(&place.rabbitmq()?).await?;
+        if let Broker::RabbitMq(_) = &sandbox.broker {
+            let connection = Connection::open(&sandbox.rabbitmq()?).await?;
             let channel = connection.open_channel().await?;
-            channel.queue_delete(&place.name, false, false).await?;
-            channel.exchange_delete(&place.name, false).await?;
+            channel.queue_delete(&sandbox.name, false, false).await?;
+            channel.exchange_delete(&sandbox.name, false).await?;
             connection.close(Duration::from_secs(5)).await;
         }
-        if let Broker::RocketMq(cluster) = &place.broker {
-            topic::remove(place, cluster).await?;
+        if let Broker::RocketMq(cluster) = &sandbox.broker {
+            topic::remove(sandbox, cluster).await?;
         }
-        let mut standing = self.standing.lock().unwrap_or_else(PoisonError::into_inner);
-        standing.retain(|other| other.name != place.name);
+        let mut remaining = self.remaining.lock().unwrap_or_else(PoisonError::into_inner);
+        remaining.retain(|other| other.name != sandbox.name);
         Ok(())
     }
 }
 
-/// Binds a place's queue, or makes its topic, as an operator does it.
-pub async fn bind(place: &Place) -> anyhow::Result<()> {
-    match &place.broker {
-        Broker::File(path) => embedded::Queue::open(path).await?.declare(&place.name, &[ROUTE]).await?,
-        Broker::RabbitMq(_) => topology(&place.name, Bindings::Present).apply(&place.rabbitmq()?).await?,
-        Broker::RocketMq(cluster) => topic::make(place, cluster).await?,
+/// Binds the sandbox's queue or creates its topic, as an operator would.
+pub async fn bind(sandbox: &Sandbox) -> anyhow::Result<()> {
+    match &sandbox.broker {
+        Broker::File(path) => embedded::Queue::open(path).await?.declare(&sandbox.name, &[ROUTE]).await?,
+        Broker::RabbitMq(_) => topology(&sandbox.name, Bindings::Present).apply(&sandbox.rabbitmq()?).await?,
+        Broker::RocketMq(cluster) => topic::make(sandbox, cluster).await?,
     }
     Ok(())
 }
@@ -260,8 +253,8 @@ fn topology(name: &str, bindings: Bindings) -> Topology {
     Topology { exchanges: vec![Exchange::durable(name, ExchangeKind::Topic)], queues: vec![queue] }
 }
 
-fn needed<'a>(address: Option<&'a Address>, what: &str) -> anyhow::Result<&'a Address> {
-    address.with_context(|| format!("there is no {what} url"))
+fn needed<'a>(address: Option<&'a Address>, action: &str) -> anyhow::Result<&'a Address> {
+    address.with_context(|| format!("no {action} URL was given"))
 }
 
 fn mysql_url(address: &Address) -> anyhow::Result<ConnectionUrl> {

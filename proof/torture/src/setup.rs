@@ -1,4 +1,4 @@
-//! Setting up the servers that the faults of a round need.
+//! Starts the servers that a round's faults need.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,41 +8,41 @@ use anyhow::{Context, Result};
 use consign_testkit::process::output;
 use tempfile::TempDir;
 
-use crate::fault::Place;
+use crate::fault::Setup;
 use crate::servers::{CLUSTER, MYSQL, RABBITMQ, Servers};
 use crate::stage::Scenery;
 
-/// A place that is ready, until [`Ready::leave`].
+/// A running server setup. Call [`Ready::leave`] to stop it.
 pub struct Ready {
     pub scenery: Scenery,
-    /// Whose servers to put back.
-    servers: Vec<Arc<Servers>>,
+
     disk: Option<SmallDisk>,
 }
 
-/// Why there is no such place here.
+/// The reason why this machine does not support a setup.
 #[derive(Debug)]
 pub struct Impossible(pub String);
 
 impl Ready {
-    /// Brings its servers up; or tells why this machine cannot have the place.
-    pub async fn prepare(place: Place, runner: &Path) -> Result<Result<Self, Impossible>> {
+    /// Starts the servers, or returns why this machine does not support the setup.
+    pub async fn prepare(place: Setup, runner: &Path) -> Result<Result<Self, Impossible>> {
         let raise =
             async |names: &[&'static str]| Servers::raise(runner.to_owned(), names).await.map(Arc::new);
         let nodes = [RABBITMQ, RABBITMQ];
         let (scenery, disk) = match place {
-            Place::Usual => {
+            Setup::Usual => {
                 let servers = raise(&[MYSQL, RABBITMQ]).await?;
                 (Scenery { store: Arc::clone(&servers), broker: servers, nodes, disk: None }, None)
             }
-            Place::Cluster => {
+            Setup::Cluster => {
                 let names: Vec<&'static str> = [MYSQL].into_iter().chain(CLUSTER).collect();
                 let servers = raise(&names).await?;
-                // A leader that is killed takes the connections to one node with it, not both.
+                // Connect to two different nodes, so that killing the leader cannot break both sets of
+                // connections.
                 let nodes = [CLUSTER[1], CLUSTER[2]];
                 (Scenery { store: Arc::clone(&servers), broker: servers, nodes, disk: None }, None)
             }
-            Place::SmallDisk => {
+            Setup::SmallDisk => {
                 let small = match SmallDisk::mount() {
                     Ok(disk) => disk,
                     Err(error) => return Ok(Err(Impossible(format!("{error:#}")))),
@@ -54,24 +54,22 @@ impl Ready {
                 (Scenery { store, broker, nodes, disk }, Some(small))
             }
         };
-        let mut servers = vec![Arc::clone(&scenery.store)];
-        if !Arc::ptr_eq(&scenery.store, &scenery.broker) {
-            servers.push(Arc::clone(&scenery.broker));
-        }
-        Ok(Ok(Self { scenery, servers, disk }))
+
+        Ok(Ok(Self { scenery, disk }))
     }
 
-    /// Ends the servers that were started for it.
+    /// Stops the servers that `prepare` started.
     pub async fn leave(self) -> Result<()> {
-        for servers in &self.servers {
-            servers.put_back().await?;
+        self.scenery.store.put_back().await?;
+        if !Arc::ptr_eq(&self.scenery.store, &self.scenery.broker) {
+            self.scenery.broker.put_back().await?;
         }
         drop(self.disk);
         Ok(())
     }
 }
 
-/// A file system in memory that a database fits on, and not much more.
+/// A tmpfs that is barely large enough for a database.
 struct SmallDisk {
     folder: TempDir,
 }
@@ -88,7 +86,7 @@ impl SmallDisk {
             "consign-torture",
             &path,
         ]))
-        .context("a small file system cannot be mounted, which needs root")?;
+        .context("cannot mount a tmpfs for the disk-full fault (this needs root)")?;
         Ok(Self { folder })
     }
 
@@ -99,7 +97,7 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // Lazily: the server has ended, and the kernel may not have let go of its last file.
+        // Unmount lazily: the server has exited, but the kernel may still hold one of its files.
         if let Err(error) = output(Command::new("umount").arg("--lazy").arg(self.path())) {
             eprintln!("torture: {error:#}");
         }

@@ -1,4 +1,4 @@
-//! The queue as hand-written code uses it: put a message in, take the next one out, acknowledge it or give it back.
+//! A minimal queue client for the naive code: publish, receive, acknowledge and requeue.
 
 mod topic;
 
@@ -11,23 +11,21 @@ use sqlx::sqlite::{SqliteConnectOptions, SqlitePoolOptions};
 use tokio::time::Instant;
 
 use super::database::Database;
-use super::place::{Broker, DELIVERY_LEASE, Place, redirect};
+use super::sandbox::{Broker, DELIVERY_LEASE, Sandbox, redirect};
 
 pub use topic::{Topic, acknowledged, reader};
 
 /// The route key of every message.
 pub const ROUTE: &str = "OrderPaid";
-/// A queue that stays empty for so long is taken to be empty: a broker shows nobody the messages that a consumer died
-/// with until it has noticed the death.
+/// How long a queue must stay empty. A broker redelivers messages only after it notices the consumer's crash.
 const QUIET: Duration = Duration::from_millis(600);
-const LOOK_EVERY: Duration = Duration::from_millis(15);
-const ANSWER: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(15);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 const BUSY: Duration = Duration::from_millis(700);
-/// A message that does not come within this time is taken for one that nobody gets any more.
-const PATIENCE: Duration = Duration::from_mins(1);
+/// Time limit for the next message to arrive.
+const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// One side's queue.
-pub struct Mailbox {
+pub struct QueueClient {
     name: String,
     kind: Kind,
 }
@@ -38,9 +36,8 @@ enum Kind {
     RocketMq(Box<Topic>),
 }
 
-/// A message that was taken out and not settled.
-pub struct Letter {
-    /// The message id.
+/// A received message that is not yet acknowledged or requeued.
+pub struct Delivery {
     pub id: String,
     pub body: Vec<u8>,
     handle: Handle,
@@ -52,29 +49,33 @@ enum Handle {
     Receipt(consign_rocketmq::Handle),
 }
 
-/// What the broker said to a message.
+/// The broker's reply to a publish.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// It is in a queue.
+    /// The message is in a queue.
     Taken,
-    /// There is no queue for it.
+    /// No queue is bound for the message, or its topic does not exist.
     NoQueue,
-    /// No answer came, or none that helps.
+    /// The broker did not reply, or its reply was inconclusive.
     None,
 }
 
-impl Mailbox {
-    /// Opens the queue; `through` is a way to the broker other than the straight one.
-    pub async fn open(place: &Place, database: &Database, through: Option<u16>) -> anyhow::Result<Self> {
-        let kind = match &place.broker {
+impl QueueClient {
+    /// Opens the queue. `proxy_port` is an optional local proxy port.
+    pub async fn open(
+        sandbox: &Sandbox,
+        database: &Database,
+        proxy_port: Option<u16>,
+    ) -> anyhow::Result<Self> {
+        let kind = match &sandbox.broker {
             Broker::File(path) => {
-                // A file that others write to for longer is a broker that does not answer.
+                // A file that stays locked for longer than this counts as an unresponsive broker.
                 let options = SqliteConnectOptions::new().filename(path).busy_timeout(BUSY);
                 Kind::File(SqlitePoolOptions::new().max_connections(3).connect_with(options).await?)
             }
             Broker::RabbitMq(_) => {
-                let mut options = place.rabbitmq()?;
-                if let Some(port) = through {
+                let mut options = sandbox.rabbitmq()?;
+                if let Some(port) = proxy_port {
                     redirect(&mut options, port);
                 }
                 let connection = Connection::open(&options).await.context("cannot connect to RabbitMQ")?;
@@ -82,12 +83,14 @@ impl Mailbox {
                 let publisher = connection.open_publisher().await?;
                 Kind::RabbitMq { channel, publisher, _connection: connection }
             }
-            Broker::RocketMq(_) => Kind::RocketMq(Box::new(Topic::open(place, database, through).await?)),
+            Broker::RocketMq(_) => {
+                Kind::RocketMq(Box::new(Topic::open(sandbox, database, proxy_port).await?))
+            }
         };
-        Ok(Self { name: place.name.clone(), kind })
+        Ok(Self { name: sandbox.name.clone(), kind })
     }
 
-    /// Publishes a message and waits for what the broker says, no longer than `within`.
+    /// Publishes a message and waits up to `within` for the broker's reply.
     pub async fn publish(&self, id: &str, body: &str, within: Duration) -> anyhow::Result<Answer> {
         match &self.kind {
             Kind::File(file) => {
@@ -112,7 +115,7 @@ impl Mailbox {
                 match publisher.publish(publication, Instant::now() + within).await {
                     Verdict::Acked { .. } => Ok(Answer::Taken),
                     Verdict::Returned { .. } => Ok(Answer::NoQueue),
-                    Verdict::NotSent { reason } => bail!("not sent: {reason}"),
+                    Verdict::NotSent { reason } => bail!("cannot send the message: {reason}"),
                     Verdict::Nacked
                     | Verdict::TimedOut { .. }
                     | Verdict::ChannelClosed { .. }
@@ -123,27 +126,28 @@ impl Mailbox {
         }
     }
 
-    /// Publishes a message that must be taken.
+    /// Publishes a message and fails unless the broker accepts it.
     pub async fn send(&self, id: &str, body: &str) -> anyhow::Result<()> {
-        match self.publish(id, body, ANSWER).await? {
+        match self.publish(id, body, REPLY_TIMEOUT).await? {
             Answer::Taken => Ok(()),
-            other => bail!("a message was not taken: {other:?}"),
+            Answer::NoQueue => bail!("cannot publish message {id}: no queue is bound for it"),
+            Answer::None => bail!("the broker did not confirm message {id}"),
         }
     }
 
-    /// Hands a message over and does not wait for anything.
+    /// Publishes a message without waiting for a reply.
     pub fn send_blindly(&self, id: &str, body: &str) {
         match &self.kind {
             Kind::File(file) => {
                 let (file, name, id, body) =
                     (file.clone(), self.name.clone(), id.to_owned(), body.to_owned());
                 tokio::spawn(async move {
-                    let mailbox = Self { name, kind: Kind::File(file) };
-                    let _ = mailbox.publish(&id, &body, ANSWER).await;
+                    let queue = Self { name, kind: Kind::File(file) };
+                    let _ = queue.publish(&id, &body, REPLY_TIMEOUT).await;
                 });
             }
             Kind::RabbitMq { publisher, .. } => {
-                drop(publisher.publish(self.publication(id, body), Instant::now() + ANSWER));
+                drop(publisher.publish(self.publication(id, body), Instant::now() + REPLY_TIMEOUT));
             }
             Kind::RocketMq(topic) => topic.send_blindly(topic.message(id, body)),
         }
@@ -160,8 +164,8 @@ impl Mailbox {
         }
     }
 
-    /// The next message, if one is there.
-    pub async fn receive(&self) -> anyhow::Result<Option<Letter>> {
+    /// Returns the next message, if one is available now.
+    pub async fn receive(&self) -> anyhow::Result<Option<Delivery>> {
         match &self.kind {
             Kind::File(file) => {
                 let found: Option<(i64, String, Vec<u8>)> = sqlx::query_as(
@@ -178,15 +182,15 @@ impl Mailbox {
                 .bind(&self.name)
                 .fetch_optional(file)
                 .await?;
-                Ok(found.map(|(row, id, body)| Letter { id, body, handle: Handle::Row(row) }))
+                Ok(found.map(|(row, id, body)| Delivery { id, body, handle: Handle::Row(row) }))
             }
             Kind::RabbitMq { channel, .. } => {
                 let Some(delivery) = channel.get(&self.name).await? else { return Ok(None) };
                 let id = delivery.properties.ok().and_then(|properties| properties.message_id);
                 let handle = Handle::Delivery(delivery.handle);
-                Ok(Some(Letter { id: id.unwrap_or_default(), body: delivery.body.to_vec(), handle }))
+                Ok(Some(Delivery { id: id.unwrap_or_default(), body: delivery.body.to_vec(), handle }))
             }
-            Kind::RocketMq(topic) => Ok(topic.receive(1).await?.pop().map(|received| Letter {
+            Kind::RocketMq(topic) => Ok(topic.receive(1).await?.pop().map(|received| Delivery {
                 id: received.message_id,
                 body: received.body.to_vec(),
                 handle: Handle::Receipt(received.handle),
@@ -194,39 +198,35 @@ impl Mailbox {
         }
     }
 
-    /// The next message; `None` once the queue is and stays empty.
-    pub async fn next(&self) -> anyhow::Result<Option<Letter>> {
+    /// Waits for the next message. Returns `None` once the queue stays empty.
+    pub async fn next(&self) -> anyhow::Result<Option<Delivery>> {
         let mut empty_since: Option<Instant> = None;
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
-            // A long poll on a topic that has nothing more takes its time.
+            // Skip the long poll if the topic has nothing left.
             let nothing_there = matches!(self.kind, Kind::RocketMq(_)) && self.left().await? == 0;
-            if !nothing_there && let Some(letter) = self.receive().await? {
-                return Ok(Some(letter));
+            if !nothing_there && let Some(delivery) = self.receive().await? {
+                return Ok(Some(delivery));
             }
-            let quiet = match self.left().await? {
-                // Everything is leased to somebody, who may be dead.
-                1.. => None,
-                0 => Some(*empty_since.get_or_insert_with(Instant::now)),
-            };
-            empty_since = quiet;
-            let patience = if matches!(self.kind, Kind::File(_)) { Duration::ZERO } else { QUIET };
-            if quiet.is_some_and(|since| since.elapsed() >= patience) {
+            // Remaining messages are leased to a consumer that may have crashed.
+            empty_since = (self.left().await? == 0).then(|| empty_since.unwrap_or_else(Instant::now));
+            let quiet_time = if matches!(self.kind, Kind::File(_)) { Duration::ZERO } else { QUIET };
+            if empty_since.is_some_and(|since| since.elapsed() >= quiet_time) {
                 return Ok(None);
             }
-            tokio::time::sleep(self.look_every()).await;
+            tokio::time::sleep(self.poll_interval()).await;
         }
         Ok(None)
     }
 
-    const fn look_every(&self) -> Duration {
+    const fn poll_interval(&self) -> Duration {
         match self.kind {
-            Kind::File(_) | Kind::RabbitMq { .. } => LOOK_EVERY,
-            Kind::RocketMq(_) => topic::LOOK_EVERY,
+            Kind::File(_) | Kind::RabbitMq { .. } => POLL_INTERVAL,
+            Kind::RocketMq(_) => topic::POLL_INTERVAL,
         }
     }
 
-    /// How many messages are in the queue; RabbitMQ does not count those that were handed out.
+    /// Returns the queue depth. On RabbitMQ this excludes unacknowledged deliveries.
     pub async fn left(&self) -> anyhow::Result<u64> {
         match &self.kind {
             Kind::File(file) => {
@@ -244,17 +244,17 @@ impl Mailbox {
         }
     }
 
-    /// The topic, where the queue is one of RocketMQ's.
+    /// Returns the RocketMQ topic, or an error on other brokers.
     pub fn topic(self) -> anyhow::Result<Topic> {
         match self.kind {
             Kind::RocketMq(topic) => Ok(*topic),
-            Kind::File(_) | Kind::RabbitMq { .. } => bail!("this side has no RocketMQ"),
+            Kind::File(_) | Kind::RabbitMq { .. } => bail!("this scenario is not running on RocketMQ"),
         }
     }
 
-    /// Acknowledges; returns when the broker knows.
-    pub async fn ack(&self, letter: Letter) -> anyhow::Result<()> {
-        match (&self.kind, letter.handle) {
+    /// Acknowledges a message and waits until the broker has processed the ack.
+    pub async fn ack(&self, delivery: Delivery) -> anyhow::Result<()> {
+        match (&self.kind, delivery.handle) {
             (Kind::File(file), Handle::Row(row)) => {
                 let sql = "DELETE FROM consign_queue_message WHERE id = ?";
                 sqlx::query(sql).bind(row).execute(file).await?;
@@ -263,17 +263,17 @@ impl Mailbox {
                 handle.ack()?;
                 self.left().await?;
             }
-            (Kind::RocketMq(topic), Handle::Receipt(handle)) => topic.ack(&letter.id, handle).await?,
+            (Kind::RocketMq(topic), Handle::Receipt(handle)) => topic.ack(&delivery.id, handle).await?,
             (Kind::File(_) | Kind::RabbitMq { .. } | Kind::RocketMq(_), _) => {
-                unreachable!("a letter is settled where it came from")
+                unreachable!("the delivery came from another kind of broker")
             }
         }
         Ok(())
     }
 
-    /// Gives a message back to the head of the queue.
-    pub async fn requeue(&self, letter: Letter) -> anyhow::Result<()> {
-        match (&self.kind, letter.handle) {
+    /// Returns a message to the head of the queue.
+    pub async fn requeue(&self, delivery: Delivery) -> anyhow::Result<()> {
+        match (&self.kind, delivery.handle) {
             (Kind::File(file), Handle::Row(row)) => {
                 let sql =
                     "UPDATE consign_queue_message SET locked_until = NULL, lease_token = NULL WHERE id = ?";
@@ -285,7 +285,7 @@ impl Mailbox {
             }
             (Kind::RocketMq(topic), Handle::Receipt(handle)) => topic.requeue(handle).await?,
             (Kind::File(_) | Kind::RabbitMq { .. } | Kind::RocketMq(_), _) => {
-                unreachable!("a letter is settled where it came from")
+                unreachable!("the delivery came from another kind of broker")
             }
         }
         Ok(())
