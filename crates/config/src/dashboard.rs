@@ -133,7 +133,7 @@ fn is_made_of(text: &str, punctuation: &str) -> bool {
 fn proxy(checker: &mut Checker<'_>, RawProxy { from, user, groups, operators }: RawProxy) -> ProxyConfig {
     const FIX: &str = "list the proxy's addresses, such as from = [\"10.0.0.7\", \"10.1.0.0/24\"]";
     if from.is_empty() {
-        checker.reject("required key is missing: {FIX}", format!("is missing: {FIX}"));
+        checker.reject("dashboard.proxy.from", format!("required key is missing: {FIX}"));
     }
     for text in from.iter().filter(|text| network(text).is_none()) {
         checker.reject(

@@ -106,7 +106,7 @@ fn unsafe_access_rules_and_invalid_checks_are_rejected() {
     for (keys, expected) in [
         ("url = \"ops.example.com\"".into(), "dashboard.url: invalid URL"),
         ("url = \"https://a/b;Domain=c\"".into(), "dashboard.url: invalid URL"),
-        ("proxy = {}".into(), "required key is missing: {FIX}: is missing"),
+        ("proxy = {}".into(), "consign.toml:4: dashboard.proxy.from: required key is missing: list"),
         ("proxy = { from = [\"0.0.0.0/0\"] }".into(), "matches every address"),
         ("payloads = \"operator\"".into(), "did you mean \"operators\""),
         ("[database.erp]".into(), "database.erp: the section is empty"),

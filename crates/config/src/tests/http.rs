@@ -32,7 +32,7 @@ fn settings_that_could_duplicate_or_lose_a_call_are_rejected() {
         ),
     ] {
         let found = error_messages(&example().replacen(right, wrong, 1));
-        assert!(found.iter().any(|expected| expected.contains(expected)), "{expected}: {found:?}");
+        assert!(found.iter().any(|error| error.contains(expected)), "{expected}: {found:?}");
     }
     let circle =
         example().replace("\"RefundDone\"", "\"SmsRequested\"").replace("\"SmsSent\"", "\"RefundRequested\"");
