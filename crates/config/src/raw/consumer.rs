@@ -10,79 +10,69 @@ use serde::{Deserialize, Serialize};
 
 use super::{milliseconds, whole};
 
-#[derive(Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawConsumer {
-    pub name: Option<String>,
-    pub source: Option<String>,
-    pub queue: Option<String>,
-    pub group: Option<String>,
-    pub events: Vec<String>,
-    pub prefetch: u64,
-    pub held_bytes: u64,
-    pub message_bytes_max: Option<u64>,
-    pub workers: u64,
-    pub batch: u64,
-    pub batch_linger_milliseconds: u64,
-    pub schema: Option<String>,
-    pub key: Option<String>,
-    pub compare: Option<RawCompare>,
-    pub fingerprint: Option<Vec<String>>,
-    pub compare_version: u64,
-    pub compare_history: Vec<RawHistory>,
-    pub guard: Option<RawGuard>,
-    pub attempts_max: u64,
-    pub retry_delay_seconds: u64,
-    pub on_conflict: String,
-    pub dead_letter: Option<RawDeadLetter>,
-    pub bind: BTreeMap<String, RawBinding>,
-    pub statement: Vec<RawStatement>,
-    pub statements: Option<String>,
-}
+sections! {
+    pub struct RawConsumer {
+        pub name: Option<String>,
+        pub source: Option<String>,
+        pub queue: Option<String>,
+        pub group: Option<String>,
+        pub events: Vec<String>,
+        pub prefetch: u64 = Subscription::PREFETCH.get().into(),
+        pub held_bytes: u64 = whole(Subscription::HELD_BYTES),
+        pub message_bytes_max: Option<u64>,
+        pub workers: u64 = whole(ConsumerSettings::default().workers),
+        pub batch: u64 = whole(ConsumerSettings::default().batch),
+        pub batch_linger_milliseconds: u64 = milliseconds(ConsumerSettings::default().linger),
+        pub schema: Option<String>,
+        pub key: Option<String>,
+        pub compare: Option<RawCompare>,
+        pub fingerprint: Option<Vec<String>>,
+        pub compare_version: u64 = 1,
+        pub compare_history: Vec<RawHistory>,
+        pub guard: Option<RawGuard>,
+        pub attempts_max: u64 = ConsumerSettings::default().attempts_max.into(),
+        pub retry_delay_seconds: u64 = ConsumerSettings::default().retry_delay.as_secs(),
+        pub on_conflict: String = "record_and_ack".into(),
+        pub dead_letter: Option<RawDeadLetter>,
+        pub bind: BTreeMap<String, RawBinding>,
+        pub statement: Vec<RawStatement>,
+        pub statements: Option<String>,
+    }
 
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawHistory {
-    pub version: Option<u64>,
-    pub compare: Option<RawCompare>,
-    pub fingerprint: Option<Vec<String>>,
-}
+    pub struct RawHistory {
+        pub version: Option<u64>,
+        pub compare: Option<RawCompare>,
+        pub fingerprint: Option<Vec<String>>,
+    }
 
-#[derive(Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawGuard {
-    pub rule: Option<String>,
-    pub aggregate: Option<String>,
-    pub version: Option<String>,
-    pub first: i64,
-    pub gap_seconds: u64,
-    pub state: Option<String>,
-    pub allowed: Vec<String>,
-}
+    pub struct RawGuard {
+        pub rule: Option<String>,
+        pub aggregate: Option<String>,
+        pub version: Option<String>,
+        pub first: i64 = 1,
+        pub gap_seconds: u64 = ConsumerSettings::default().gap_wait.as_secs(),
+        pub state: Option<String>,
+        pub allowed: Vec<String>,
+    }
 
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawDeadLetter {
-    pub destination: Option<String>,
-    pub key: Option<String>,
-}
+    pub struct RawDeadLetter {
+        pub destination: Option<String>,
+        pub key: Option<String>,
+    }
 
-#[derive(Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawBinding {
-    pub pointer: Option<String>,
-    pub header: Option<String>,
-    #[serde(rename = "type")]
-    pub kind: Option<String>,
-    pub required: bool,
-    pub skip: Vec<String>,
-}
+    pub struct RawBinding {
+        pub pointer: Option<String>,
+        pub header: Option<String>,
+        #[serde(rename = "type")]
+        pub kind: Option<String>,
+        pub required: bool = true,
+        pub skip: Vec<String>,
+    }
 
-#[derive(Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawStatement {
-    pub sql: Option<String>,
-    pub expect_rows: RawRows,
+    pub struct RawStatement {
+        pub sql: Option<String>,
+        pub expect_rows: RawRows = RawRows("1".into()),
+    }
 }
 
 /// `compare`: a list of binding names, or a table that maps inbox columns to bindings.
@@ -96,66 +86,6 @@ pub enum RawCompare {
 /// `expect_rows`: a number, `">=n"` or `"any"`.
 #[derive(Serialize)]
 pub struct RawRows(pub String);
-
-impl Default for RawConsumer {
-    /// Uses the library's defaults, so that they are defined in one place.
-    fn default() -> Self {
-        let settings = ConsumerSettings::default();
-        Self {
-            name: None,
-            source: None,
-            queue: None,
-            group: None,
-            events: Vec::new(),
-            prefetch: Subscription::PREFETCH.get().into(),
-            held_bytes: whole(Subscription::HELD_BYTES),
-            message_bytes_max: None,
-            workers: whole(settings.workers),
-            batch: whole(settings.batch),
-            batch_linger_milliseconds: milliseconds(settings.linger),
-            schema: None,
-            key: None,
-            compare: None,
-            fingerprint: None,
-            compare_version: 1,
-            compare_history: Vec::new(),
-            guard: None,
-            attempts_max: settings.attempts_max.into(),
-            retry_delay_seconds: settings.retry_delay.as_secs(),
-            on_conflict: "record_and_ack".into(),
-            dead_letter: None,
-            bind: BTreeMap::new(),
-            statement: Vec::new(),
-            statements: None,
-        }
-    }
-}
-
-impl Default for RawGuard {
-    fn default() -> Self {
-        Self {
-            rule: None,
-            aggregate: None,
-            version: None,
-            first: 1,
-            gap_seconds: ConsumerSettings::default().gap_wait.as_secs(),
-            state: None,
-            allowed: Vec::new(),
-        }
-    }
-}
-
-impl Default for RawBinding {
-    fn default() -> Self {
-        Self { pointer: None, header: None, kind: None, required: true, skip: Vec::new() }
-    }
-}
-
-impl Default for RawStatement {
-    fn default() -> Self {
-        Self { sql: None, expect_rows: RawRows("1".into()) }
-    }
-}
 
 impl<'de> Deserialize<'de> for RawCompare {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

@@ -3,91 +3,68 @@
 use std::collections::BTreeMap;
 
 use consign::once::OnceSettings;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::Word;
 
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawHttp {
-    pub url: Option<String>,
-    pub auth: Option<String>,
-    pub auth_file: Option<String>,
-    pub auth_header: Option<String>,
-    pub headers: BTreeMap<String, String>,
-    pub second_copy: Option<String>,
-    pub key_hours: Option<f64>,
-    pub key_header: Option<String>,
-    pub key_quoted: bool,
-    pub encode: Option<String>,
-    pub deadline_seconds: Option<u64>,
-    pub concurrency: Option<u64>,
-    pub answer_bytes: Option<u64>,
-    pub signing_files: Vec<String>,
-    pub allow_networks: Vec<String>,
-    pub tls_ca_file: Option<String>,
-    pub tls_client_cert_file: Option<String>,
-    pub tls_client_key_file: Option<String>,
-    pub answer: Vec<RawAnswer>,
-    pub lookup: Option<RawLookup>,
-}
+sections! {
+    pub struct RawHttp {
+        pub url: Option<String>,
+        pub auth: Option<String>,
+        pub auth_file: Option<String>,
+        pub auth_header: Option<String>,
+        pub headers: BTreeMap<String, String>,
+        pub second_copy: Option<String>,
+        pub key_hours: Option<f64>,
+        pub key_header: Option<String>,
+        pub key_quoted: bool,
+        pub encode: Option<String>,
+        pub deadline_seconds: Option<u64>,
+        pub concurrency: Option<u64>,
+        pub answer_bytes: Option<u64>,
+        pub signing_files: Vec<String>,
+        pub allow_networks: Vec<String>,
+        pub tls_ca_file: Option<String>,
+        pub tls_client_cert_file: Option<String>,
+        pub tls_client_key_file: Option<String>,
+        pub answer: Vec<RawAnswer>,
+        pub lookup: Option<RawLookup>,
+    }
 
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawAnswer {
-    pub status: Vec<Word>,
-    pub when: Option<RawWhen>,
-    pub outcome: Option<String>,
-    pub event: Option<String>,
-    pub reference: Option<String>,
-}
+    pub struct RawAnswer {
+        pub status: Vec<Word>,
+        pub when: Option<RawWhen>,
+        pub outcome: Option<String>,
+        pub event: Option<String>,
+        pub reference: Option<String>,
+    }
 
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawWhen {
-    pub pointer: Option<String>,
-    pub is: Vec<Value>,
-}
+    pub struct RawWhen {
+        pub pointer: Option<String>,
+        pub is: Vec<Value>,
+    }
 
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawLookup {
-    pub url: Option<String>,
-    pub found: Option<RawFound>,
-    pub absent: Option<RawAbsent>,
-    pub settled_seconds: Option<u64>,
-}
+    pub struct RawLookup {
+        pub url: Option<String>,
+        pub found: Option<RawFound>,
+        pub absent: Option<RawAbsent>,
+        pub settled_seconds: Option<u64>,
+    }
 
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawFound {
-    pub status: Vec<Word>,
-    pub equals: BTreeMap<String, Value>,
-    pub pointer: Option<String>,
-    pub event: Option<String>,
-}
+    pub struct RawFound {
+        pub status: Vec<Word>,
+        pub equals: BTreeMap<String, Value>,
+        pub pointer: Option<String>,
+        pub event: Option<String>,
+    }
 
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawAbsent {
-    pub status: Vec<Word>,
-    pub equals: BTreeMap<String, Value>,
-}
+    pub struct RawAbsent {
+        pub status: Vec<Word>,
+        pub equals: BTreeMap<String, Value>,
+    }
 
-#[derive(Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawApi {
-    pub answer_hours: u64,
-    pub token_days: u64,
-}
-
-impl Default for RawApi {
-    fn default() -> Self {
-        let settings = OnceSettings::default();
-        Self {
-            answer_hours: settings.answers_kept.as_secs() / 3600,
-            token_days: settings.markers_kept.as_secs() / 86_400,
-        }
+    pub struct RawApi {
+        pub answer_hours: u64 = OnceSettings::default().answers_kept.as_secs() / 3600,
+        pub token_days: u64 = OnceSettings::default().markers_kept.as_secs() / 86_400,
     }
 }

@@ -2,62 +2,40 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+sections! {
+    pub struct RawDatabase {
+        pub config: Option<String>,
+        pub url: Option<String>,
+        pub password_file: Option<String>,
+        pub time_zone: Option<String>,
+    }
 
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawDatabase {
-    pub config: Option<String>,
-    pub url: Option<String>,
-    pub password_file: Option<String>,
-    pub time_zone: Option<String>,
-}
+    pub struct RawReconcile {
+        pub every_minutes: Option<u64>,
+        pub grace_seconds: u64 = 900,
+        pub rows_per_second: u64 = 10_000,
+        pub work_folder: Option<String>,
+        pub fed_by_others: Vec<String>,
+        pub since: BTreeMap<String, String>,
+        pub check: Vec<RawCheck>,
+    }
 
-#[derive(Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawReconcile {
-    pub every_minutes: Option<u64>,
-    pub grace_seconds: u64,
-    pub rows_per_second: u64,
-    pub work_folder: Option<String>,
-    pub fed_by_others: Vec<String>,
-    pub since: BTreeMap<String, String>,
-    pub check: Vec<RawCheck>,
-}
+    pub struct RawCheck {
+        pub name: Option<String>,
+        pub left: Option<RawSide>,
+        pub right: Option<RawSide>,
+        pub repair: Option<String>,
+    }
 
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawCheck {
-    pub name: Option<String>,
-    pub left: Option<RawSide>,
-    pub right: Option<RawSide>,
-    pub repair: Option<String>,
-}
-
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct RawSide {
-    pub table: Option<String>,
-    pub events: Option<String>,
-    pub database: Option<String>,
-    #[serde(rename = "where")]
-    pub condition: Option<String>,
-    pub at: Option<String>,
-    pub key: Option<String>,
-    pub value: Option<String>,
-    pub sum: Option<String>,
-}
-
-impl Default for RawReconcile {
-    fn default() -> Self {
-        Self {
-            every_minutes: None,
-            grace_seconds: 900,
-            rows_per_second: 10_000,
-            work_folder: None,
-            fed_by_others: Vec::new(),
-            since: BTreeMap::new(),
-            check: Vec::new(),
-        }
+    pub struct RawSide {
+        pub table: Option<String>,
+        pub events: Option<String>,
+        pub database: Option<String>,
+        #[serde(rename = "where")]
+        pub condition: Option<String>,
+        pub at: Option<String>,
+        pub key: Option<String>,
+        pub value: Option<String>,
+        pub sum: Option<String>,
     }
 }
