@@ -358,32 +358,23 @@ pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, look: &Answer<Queue
         1 => "1 consumer is connected".to_owned(),
         consumers => format!("{consumers} consumers are connected"),
     };
-    let is_there = match look {
-        Err(failure) => {
-            lines.unknown(here, failure.reason, &failure.text);
-            false
-        }
-        Ok(QueueInfo::Unknown(why)) => {
-            lines.unknown(here, Reason::NotQueryable, why);
-            false
-        }
+    match look {
+        Err(failure) => lines.unknown(here, failure.reason, &failure.text),
+        Ok(QueueInfo::Unknown(why)) => lines.unknown(here, Reason::NotQueryable, why),
         Ok(QueueInfo::Stored { queue, offset, is_passed }) => {
             let group = if *is_passed { "has passed it" } else { "has not reached it yet" };
             let text = format!(
                 "the message is in the topic's queue {queue} at offset {offset}, and the group {group}"
             );
             lines.fact(here, Evidence::Proved, None, text);
-            !is_passed
         }
         Ok(QueueInfo::Hidden) => {
             let text =
                 "the queue does not exist, or is not visible to this user; see `consign topology check`";
             lines.fact(here, Evidence::Missing, None, text);
-            false
         }
         Ok(QueueInfo::Depth { messages: 0, consumers: 0 }) => {
             lines.fact(here, Evidence::Missing, None, "the queue is empty, and no consumer is connected");
-            false
         }
         Ok(QueueInfo::Depth { messages: 0, consumers }) => {
             let text = format!(
@@ -391,7 +382,6 @@ pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, look: &Answer<Queue
                 readers(*consumers)
             );
             lines.fact(here, Evidence::Inferred, None, text);
-            false
         }
         Ok(QueueInfo::Depth { messages, consumers }) => {
             let text = format!(
@@ -399,12 +389,10 @@ pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, look: &Answer<Queue
                 readers(*consumers)
             );
             lines.fact(here, Evidence::Inferred, None, text);
-            false
         }
         Ok(QueueInfo::Searched(Look { copies: 1.., deliveries, .. })) => {
             let text = format!("the message is in the queue; deliveries so far: {deliveries}");
             lines.fact(here, Evidence::Proved, None, text);
-            true
         }
         Ok(QueueInfo::Searched(Look { messages, more: true, .. })) => {
             let text = format!(
@@ -412,14 +400,16 @@ pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, look: &Answer<Queue
                  searched"
             );
             lines.fact(here, Evidence::Inferred, None, text);
-            false
         }
         Ok(QueueInfo::Searched(Look { messages, .. })) => {
             let text = format!("the message is not in the queue, which holds {messages}");
             lines.fact(here, Evidence::Missing, None, text);
-            false
         }
-    };
+    }
+    let is_there = matches!(
+        look,
+        Ok(QueueInfo::Stored { is_passed: false, .. } | QueueInfo::Searched(Look { copies: 1.., .. }))
+    );
     if to.dead_letters_leave && !is_there {
         let why = "the consumer's dead letters go to a queue, which cannot be searched for a single message";
         lines.gap(format!("whether {} dead-lettered the message", to.name), Reason::DeadLetterQueue, why);
