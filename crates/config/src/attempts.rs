@@ -6,8 +6,7 @@ use consign_store::retention::AttemptLog;
 
 use super::checker::Checker;
 use super::raw::RawRelay;
-
-const DAYS_MAX: u64 = 36_500;
+use super::store::{DAYS_MAX, days};
 
 /// Settings for the log of publish attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,7 +24,7 @@ pub fn attempts(checker: &mut Checker<'_>, raw: &RawRelay) -> AttemptConfig {
         ("failures", AttemptLog::Failures),
         ("off", AttemptLog::Off),
     ];
-    let days: u64 = checker.within("relay.attempt_days", raw.attempt_days, 1..=DAYS_MAX);
+    let retention = days(checker.within("relay.attempt_days", raw.attempt_days, 1..=DAYS_MAX));
     // Exclusive mode exists to save database writes, so by default it logs no successes, even if the event's
     // own row cannot record them.
     let failures_only = raw.mode == "exclusive" && !checker.has("relay.attempt_log");
@@ -33,6 +32,6 @@ pub fn attempts(checker: &mut Checker<'_>, raw: &RawRelay) -> AttemptConfig {
         log: checker
             .choice("relay.attempt_log", if failures_only { "failures" } else { &raw.attempt_log }, &words)
             .unwrap_or_default(),
-        retention: Duration::from_hours(days * 24),
+        retention,
     }
 }

@@ -76,6 +76,20 @@ impl<'a> Checker<'a> {
         self.problems.push(Problem { place, key: key.to_owned(), text: text.to_string() });
     }
 
+    /// Returns the value of `result`, or records its error.
+    pub fn valid<T>(&mut self, key: &str, result: Result<T, impl Display>) -> Option<T> {
+        result.map_err(|problem| self.reject(key, problem)).ok()
+    }
+
+    /// Records an error for each of the section's `keys` that is set.
+    pub fn forbid(&mut self, section: &str, keys: &[&str], text: &str) {
+        for key in keys.iter().map(|key| format!("{section}.{key}")) {
+            if self.has(&key) {
+                self.reject(&key, text);
+            }
+        }
+    }
+
     /// Records a problem that must not prevent startup, because earlier releases accepted such configs. It
     /// appears in `doctor` and in the startup log. The finding's subject must be a config key.
     pub fn add_finding(&mut self, mut finding: Finding) {
@@ -104,29 +118,32 @@ impl<'a> Checker<'a> {
 
     /// Requires a non-blank string. `example` is shown in the error.
     pub fn required(&mut self, key: &str, value: Option<String>, example: &str) -> Option<String> {
-        match value {
-            Some(text) if !text.trim().is_empty() => Some(text),
-            Some(_) => {
-                self.reject(key, format!("must not be empty: write {example}"));
-                None
-            }
-            None => {
-                self.reject(key, format!("required key is missing: write {example}"));
-                None
-            }
-        }
+        let problem = match value {
+            Some(text) if !text.trim().is_empty() => return Some(text),
+            Some(_) => "must not be empty",
+            None => "required key is missing",
+        };
+        self.reject(key, format!("{problem}: write {example}"));
+        None
     }
 
     /// Validates a user-chosen name. A double underscore is the separator in environment overrides.
-    pub fn name(&mut self, key: &str, name: &str, length: usize) {
+    pub fn name(&mut self, key: &str, name: &str) {
+        const LENGTH_MAX: usize = 64;
         let valid =
             |character: char| character.is_ascii_alphanumeric() || matches!(character, '-' | '_' | '.');
-        if name.is_empty() || name.len() > length || !name.chars().all(valid) || name.contains("__") {
+        if name.is_empty() || name.len() > LENGTH_MAX || !name.chars().all(valid) || name.contains("__") {
             let rule = format!(
-                "use 1 to {length} letters, digits, hyphens, dots and underscores, with no double underscore"
+                "use 1 to {LENGTH_MAX} letters, digits, hyphens, dots and underscores, with no double \
+                 underscore"
             );
             self.reject(key, format!("{name:?} is not a valid name: {rule}"));
         }
+    }
+
+    /// Requires a `name` key, and validates it like [`Self::name`].
+    pub fn required_name(&mut self, key: &str, name: Option<String>, example: &str) -> Option<String> {
+        self.required(key, name, &format!("name = {example:?}")).inspect(|name| self.name(key, name))
     }
 
     pub fn within<N>(&mut self, key: &str, number: u64, range: RangeInclusive<N>) -> N
@@ -246,13 +263,7 @@ impl<'a> Checker<'a> {
         let variables = &self.environment.variables;
         let unset = || (self.owner == Owner::OtherService).then(|| "unset".to_owned());
         let parsed = ConnectionUrl::parse(text, |name| variables.get(name).cloned().or_else(unset));
-        let mut url = match parsed {
-            Ok(url) => url,
-            Err(problem) => {
-                self.reject(key, problem);
-                return None;
-            }
-        };
+        let mut url = self.valid(key, parsed)?;
         if !schemes.contains(&url.scheme.as_str()) {
             self.reject(
                 key,

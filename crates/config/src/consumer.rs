@@ -114,11 +114,7 @@ fn consumer(
     mut raw: RawConsumer,
     context: &Context<'_>,
 ) -> Option<ConsumerConfig> {
-    let name_key = format!("{key}.name");
-    let name = checker.required(&name_key, raw.name.take(), "name = \"points-award\"");
-    if let Some(name) = &name {
-        checker.name(&name_key, name, 64);
-    }
+    let name = checker.required_name(&format!("{key}.name"), raw.name.take(), "points-award");
     let events = std::mem::take(&mut raw.events);
     let source = source::source(checker, key, &mut raw, context);
     let dead_letter = raw.dead_letter.take().and_then(|raw| dead_letter(checker, key, raw, context));
@@ -193,14 +189,8 @@ fn consumer(
 
 fn schema(checker: &mut Checker<'_>, key: &str, file: Option<String>) -> Option<Arc<PayloadSchema>> {
     let path = checker.file(key, file, text::Limit::SCHEMA).filter(|path| path.is_file())?;
-    let shown = path.display();
-    match text::read(&path, text::Limit::SCHEMA).and_then(|text| PayloadSchema::parse(&text)) {
-        Ok(schema) => Some(Arc::new(schema)),
-        Err(problem) => {
-            checker.reject(key, format!("{shown} {problem}"));
-            None
-        }
-    }
+    let schema = text::read(&path, text::Limit::SCHEMA).and_then(|text| PayloadSchema::parse(&text));
+    checker.valid(key, schema.map_err(|problem| format!("{} {problem}", path.display()))).map(Arc::new)
 }
 
 /// Validates the batch size. A batch larger than `prefetch` could never fill, so the default is capped at it.

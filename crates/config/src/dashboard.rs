@@ -83,15 +83,9 @@ pub fn dashboard(checker: &mut Checker<'_>, raw: Option<RawDashboard>) -> Option
     let is_open = token.is_empty() && proxy.is_none();
     let tokens = token.into_iter().enumerate().filter_map(|(index, raw)| self::token(checker, index, raw));
     let tokens = tokens.collect();
-    let url = url.and_then(|url| {
-        let read = public_url(&url);
-        if read.is_none() {
-            let text = "invalid URL: write a scheme, a host and a plain path, such as \
-                 https://ops.example.com/consign/";
-            checker.reject("dashboard.url", text);
-        }
-        read
-    });
+    let invalid =
+        "invalid URL: write a scheme, a host and a plain path, such as https://ops.example.com/consign/";
+    let url = url.and_then(|url| checker.valid("dashboard.url", public_url(&url).ok_or(invalid)));
     let proxy = proxy.map(|raw| self::proxy(checker, raw));
     let readers =
         [("viewers", Some(Permission::Viewer)), ("operators", Some(Permission::Operator)), ("nobody", None)];
@@ -170,10 +164,7 @@ const fn bits(address: IpAddr) -> u128 {
 
 fn token(checker: &mut Checker<'_>, index: usize, raw: RawToken) -> Option<Token> {
     let key = |key: &str| format!("dashboard.token[{index}].{key}");
-    let name = checker.required(&key("name"), raw.name, "name = \"prometheus\"");
-    if let Some(name) = &name {
-        checker.name(&key("name"), name, 64);
-    }
+    let name = checker.required_name(&key("name"), raw.name, "prometheus");
     let roles = [("viewer", Permission::Viewer), ("operator", Permission::Operator)];
     let role = checker.required(&key("role"), raw.role, "role = \"viewer\"");
     let permission = role.and_then(|role| checker.choice(&key("role"), &role, &roles));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use consign::effects::Options;
+use consign::effects::{Options, TlsOptions};
 use consign_core::relay::RelaySettings;
 use consign_core::route::DestinationName;
 
@@ -48,6 +48,13 @@ pub struct TlsFiles {
     pub client_key: Option<PathBuf>,
 }
 
+impl TlsFiles {
+    pub(crate) fn options(&self) -> TlsOptions {
+        let Self { ca, client_cert, client_key } = self.clone();
+        TlsOptions { ca_file: ca, client_cert, client_key, server_name: None }
+    }
+}
+
 impl DestinationConfig {
     /// Returns the provider options if this is an HTTP destination.
     pub fn provider(&self) -> Option<&Options> {
@@ -76,7 +83,7 @@ pub fn destinations(
     let mut destinations = BTreeMap::new();
     for (name, raw) in raw {
         let key = format!("destination.{name}");
-        checker.name(&key, &name, 64);
+        checker.name(&key, &name);
         let destination = match raw.broker {
             Some(RawBroker::RabbitMq(raw)) => rabbitmq::rabbitmq(checker, &key, *raw),
             Some(RawBroker::RocketMq(raw)) => rocketmq::rocketmq(checker, &key, *raw),

@@ -218,32 +218,15 @@ impl Config {
     }
 
     /// Reports all errors to `checker`. Returns `None` if an invalid section has no stand-in value.
-    fn check(checker: &mut Checker<'_>, raw: Raw) -> Option<Self> {
+    fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Self> {
         let written = Written::of(&raw);
-        let Raw {
-            store,
-            outbox,
-            inbox,
-            relay,
-            retry,
-            mut destination,
-            route,
-            consumer,
-            transaction,
-            filter,
-            api,
-            dashboard,
-            database,
-            reconcile,
-            setup,
-        } = raw;
-        let store = store::store(checker, store);
-        let outboxes = outbox::outboxes(checker, outbox, store.as_ref());
-        let inbox = store::inbox(checker, inbox);
+        let store = store::store(checker, raw.store);
+        let outboxes = outbox::outboxes(checker, raw.outbox, store.as_ref());
+        let inbox = store::inbox(checker, raw.inbox);
         horizon::check_sent_retention(checker, &outboxes, &inbox);
-        let attempts = attempts::attempts(checker, &relay);
-        let retry = retry::policy(checker, retry);
-        let relay = relay::relay(checker, relay, retry);
+        let attempts = attempts::attempts(checker, &raw.relay);
+        let retry = retry::policy(checker, raw.retry);
+        let relay = relay::relay(checker, raw.relay, retry);
         if relay.exclusive
             && store.as_ref().is_some_and(|store| matches!(store.database, Database::Sqlite { .. }))
         {
@@ -252,18 +235,18 @@ impl Config {
                 "\"exclusive\" requires MySQL or MariaDB: use \"competing\" with SQLite",
             );
         }
-        let of_destinations = retry::of_destinations(checker, &mut destination, retry);
-        let owned_names: Vec<String> = destination.keys().cloned().collect();
+        let of_destinations = retry::of_destinations(checker, &mut raw.destination, retry);
+        let owned_names: Vec<String> = raw.destination.keys().cloned().collect();
         let names: Vec<&str> = owned_names.iter().map(String::as_str).collect();
-        let destinations = destination::destinations(checker, destination, &relay.settings);
-        let transaction = transaction::transaction(checker, transaction, &destinations, &names);
-        let targets = targets(&route, &consumer);
+        let destinations = destination::destinations(checker, raw.destination, &relay.settings);
+        let transaction = transaction::transaction(checker, raw.transaction, &destinations, &names);
+        let targets = targets(&raw.route, &raw.consumer);
         destination::check_relay(checker, &destinations, relay.settings.order, &targets);
         let policies = route::Policies { relay: retry, destinations: of_destinations };
-        let routes = route::routes(checker, route, &names, &policies);
+        let routes = route::routes(checker, raw.route, &names, &policies);
         let routes = destination::http::check_routes(checker, &destinations, &targets, &routes);
         let context = consumer::Context { destinations: &destinations, names: &names, inbox: &inbox };
-        let consumers = consumer::consumers(checker, consumer, &context);
+        let consumers = consumer::consumers(checker, raw.consumer, &context);
         let of_rules =
             routes.rules().iter().filter_map(|rule| Some((&rule.destination, rule.retry.as_ref()?)));
         // HTTP calls are not deduplicated by consumers, so their retries do not extend the horizon.
@@ -275,14 +258,14 @@ impl Config {
             .filter_map(|(name, policy)| is_broker(name).then_some(policy));
         let horizon = Horizon::of(&relay.settings, others, transaction.as_ref(), &inbox, &consumers);
         horizon::check_retention(checker, &inbox, horizon);
-        let filter = filter::filter(checker, filter, horizon);
-        let dashboard = dashboard::dashboard(checker, dashboard);
-        let neighbours = other_service::other_services(checker, database, store.as_ref());
-        let reconcile = reconcile::reconcile(checker, reconcile, (&outboxes, &consumers, &neighbours));
-        let api = api.map(|raw| api::api(checker, &raw));
+        let filter = filter::filter(checker, raw.filter, horizon);
+        let dashboard = dashboard::dashboard(checker, raw.dashboard);
+        let neighbours = other_service::other_services(checker, raw.database, store.as_ref());
+        let reconcile = reconcile::reconcile(checker, raw.reconcile, (&outboxes, &consumers, &neighbours));
+        let api = raw.api.map(|raw| api::api(checker, &raw));
         let setup = SetupConfig {
-            on_start: setup.on_start,
-            sql_file: checker.file("setup.sql_file", setup.sql_file, text::Limit::SQL),
+            on_start: raw.setup.on_start,
+            sql_file: checker.file("setup.sql_file", raw.setup.sql_file, text::Limit::SQL),
         };
         Some(Self {
             store: store?,

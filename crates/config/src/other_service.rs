@@ -41,7 +41,7 @@ pub fn other_services(
     let tls = home.map_or(Tls::AsUrl, |home| home.tls.clone());
     let services = raw.into_iter().map(|(name, RawDatabase { config, url, password_file, time_zone })| {
         let section = format!("database.{name}");
-        checker.name(&section, &name, 64);
+        checker.name(&section, &name);
         if config.is_none() && url.is_none() {
             checker.reject(
                 &section,
@@ -49,15 +49,9 @@ pub fn other_services(
             );
         }
         if url.as_ref().is_none_or(|url| url.starts_with("sqlite:")) {
-            for key in ["password_file", "time_zone"].map(|key| format!("{section}.{key}")) {
-                if checker.has(&key) {
-                    checker.reject(
-                        &key,
-                        "applies only to a MySQL or MariaDB url in the same section: add the url or remove \
-                         this key",
-                    );
-                }
-            }
+            let text =
+                "applies only to a MySQL or MariaDB url in the same section: add the url or remove this key";
+            checker.forbid(&section, &["password_file", "time_zone"], text);
         }
         let database = url.and_then(|url| match url.strip_prefix("sqlite:") {
             Some(path) => store::sqlite_file(checker, &format!("{section}.url"), path),

@@ -87,7 +87,7 @@ pub fn outboxes(
         .collect();
     for (index, outbox) in outboxes.iter().enumerate() {
         let key = format!("outbox[{index}]");
-        checker.name(&format!("{key}.name"), &outbox.name, 64);
+        checker.name(&format!("{key}.name"), &outbox.name);
         checker.identifier(&format!("{key}.table"), &outbox.table, Named::Table);
         columns(checker, &key, &outbox.columns, &OUTBOX_COLUMNS);
         let same = |other: &OutboxConfig| {
@@ -111,34 +111,20 @@ pub fn outboxes(
 }
 
 fn outbox(checker: &mut Checker<'_>, key: &str, raw: RawOutbox, store: Option<&StoreConfig>) -> OutboxConfig {
-    let RawOutbox {
-        name,
-        url,
-        password_file,
-        table,
-        columns,
-        statuses,
-        id_prefix,
-        id_bytes,
-        on_sent,
-        payload_bytes_max,
-        retention_days,
-    } = raw;
-    let ids = ids(checker, key, id_prefix, &id_bytes);
+    let ids = ids(checker, key, raw.id_prefix, &raw.id_bytes);
     let words = [("keep", OnSent::Keep), ("delete", OnSent::Delete)];
-    let on_sent = checker.choice(&format!("{key}.on_sent"), &on_sent, &words).unwrap_or_default();
+    let on_sent = checker.choice(&format!("{key}.on_sent"), &raw.on_sent, &words).unwrap_or_default();
     let retention_days =
-        retention_days.map(|days| checker.within(&format!("{key}.retention_days"), days, 0..=DAYS_MAX));
-    let payload_bytes_max = payload_bytes_max
+        raw.retention_days.map(|days| checker.within(&format!("{key}.retention_days"), days, 0..=DAYS_MAX));
+    let payload_bytes_max = raw
+        .payload_bytes_max
         .map(|bytes| checker.within(&format!("{key}.payload_bytes_max"), bytes, PAYLOAD_LIMIT_MIN..=1 << 30));
-    let database = database(checker, key, url, password_file, store);
-    let statuses = status_words(checker, key, &statuses);
     OutboxConfig {
-        name,
-        database,
-        table,
-        columns,
-        statuses,
+        name: raw.name,
+        database: database(checker, key, raw.url, raw.password_file, store),
+        table: raw.table,
+        columns: raw.columns,
+        statuses: status_words(checker, key, &raw.statuses),
         ids,
         on_sent,
         payload_bytes_max,

@@ -147,10 +147,7 @@ fn check(
     context: Context<'_>,
 ) -> Option<DeclaredCheck> {
     let key = |key: &str| format!("{section}.{key}");
-    let name = checker.required(&key("name"), raw.name, "name = \"paid-orders\"");
-    if let Some(name) = &name {
-        checker.name(&key("name"), name, 64);
-    }
+    let name = checker.required_name(&key("name"), raw.name, "paid-orders");
     let left = side(checker, &key("left"), raw.left.unwrap_or_default(), context);
     let right = side(checker, &key("right"), raw.right.unwrap_or_default(), context);
     let check = DeclaredCheck { name: name?, left: left?, right: right?, repair: raw.repair };
@@ -234,8 +231,7 @@ fn side(checker: &mut Checker<'_>, section: &str, raw: RawSide, context: Context
     let measured = if raw.sum.is_some() { "sum" } else { "value" };
     let measure = raw.sum.map(Measure::Sum).or(raw.value.map(Measure::Value)).unwrap_or(Measure::Presence);
     let template = checker.required(&key("key"), raw.key, "key = \"{id}\"")?;
-    let template =
-        KeyTemplate::parse(&template).map_err(|invalid| checker.reject(&key("key"), invalid)).ok()?;
+    let template = checker.valid(&key("key"), KeyTemplate::parse(&template))?;
     for (name, field) in
         template.names().map(|field| ("key", field)).chain(measure.field().map(|field| (measured, field)))
     {

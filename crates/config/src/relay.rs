@@ -39,7 +39,7 @@ enum Mode {
 }
 
 pub fn relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) -> RelayConfig {
-    checker.name("relay.name", &raw.name, 64);
+    checker.name("relay.name", &raw.name);
     let order = order(checker, &raw);
     let defaults = match order {
         Order::Competing => RelaySettings::default(),
@@ -106,7 +106,7 @@ fn wakeup(checker: &mut Checker<'_>, text: Option<&str>) -> Option<Address> {
         Ok(Address::Unix(path)) => Address::unix(checker.path(&path.to_string_lossy())),
         other => other,
     };
-    address.map_err(|problem| checker.reject("relay.wakeup", problem)).ok()
+    checker.valid("relay.wakeup", address)
 }
 
 fn order(checker: &mut Checker<'_>, raw: &RawRelay) -> Order {

@@ -81,21 +81,13 @@ pub fn store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<StoreCo
     let connections = checker.within("store.connections", raw.connections, 1..=1000);
     let url = checker.required("store.url", raw.url.take(), EXAMPLE)?;
     if let Some(path) = url.strip_prefix("sqlite:") {
-        return Some(StoreConfig { database: sqlite(checker, path)?, tls: Tls::AsUrl, connections });
+        checker.forbid("store", &SERVER_KEYS, "does not apply to sqlite: remove it");
+        let database = sqlite_file(checker, "store.url", path)?;
+        return Some(StoreConfig { database, tls: Tls::AsUrl, connections });
     }
     let tls = mysql::tls(checker, &mut raw);
     let database = mysql(checker, "store", &url, raw.password_file, raw.time_zone, &tls)?;
     Some(StoreConfig { database, tls, connections })
-}
-
-fn sqlite(checker: &mut Checker<'_>, path: &str) -> Option<Database> {
-    for key in SERVER_KEYS {
-        let key = format!("store.{key}");
-        if checker.has(&key) {
-            checker.reject(&key, "does not apply to sqlite: remove it");
-        }
-    }
-    sqlite_file(checker, "store.url", path)
 }
 
 /// Resolves the path of a `sqlite:` URL.
@@ -121,10 +113,10 @@ pub fn mysql(
     if let Some(zone) = &time_zone
         && !is_time_zone(zone)
     {
-        checker.reject(
-&format!("{section}.time_zone"),
-            format!("{zone:?} is not a time zone: write an offset such as \"+09:00\", or a name such as \"Asia/Tokyo\""),
+        let text = format!(
+            "{zone:?} is not a time zone: write an offset such as \"+09:00\", or a name such as \"Asia/Tokyo\""
         );
+        checker.reject(&format!("{section}.time_zone"), text);
     }
     let url = mysql_url(checker, section, url, password_file, tls)?;
     Some(Database::MySql { url, time_zone })

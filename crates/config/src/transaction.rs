@@ -71,13 +71,7 @@ pub fn transaction(
         checker.reject("transaction.send_again_hours", text);
     }
     let store = checker.required("transaction.store", raw.store, "store = \"orders-db\"");
-    let store = store.and_then(|name| match StoreName::new(name) {
-        Ok(name) => Some(name),
-        Err(problem) => {
-            checker.reject("transaction.store", problem);
-            None
-        }
-    });
+    let store = store.and_then(|name| checker.valid("transaction.store", StoreName::new(name)));
     let destination =
         checker.required("transaction.destination", raw.destination, "destination = \"NAME\"")?;
     let fix = format!("add [destination.{destination}]");

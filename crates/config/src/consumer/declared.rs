@@ -58,13 +58,8 @@ pub fn template(
     text: Option<String>,
     example: &str,
 ) -> Option<KeyTemplate> {
-    match KeyTemplate::parse(&checker.required(key, text, example)?) {
-        Ok(template) => Some(template),
-        Err(problem) => {
-            checker.reject(key, problem);
-            None
-        }
-    }
+    let text = checker.required(key, text, example)?;
+    checker.valid(key, KeyTemplate::parse(&text))
 }
 
 type History = (u32, Vec<EarlierDeclared>);
@@ -178,11 +173,8 @@ fn bindings(checker: &mut Checker<'_>, key: &str, raw: BTreeMap<String, RawBindi
         };
         let (Some(value_type), Some(source)) = (value_type, source) else { continue };
         let binding = Binding { source, value_type, required: raw.required };
-        match binding.check(&name) {
-            Ok(()) => {
-                bindings.insert(name, binding);
-            }
-            Err(problem) => checker.reject(&key, problem),
+        if checker.valid(&key, binding.check(&name)).is_some() {
+            bindings.insert(name, binding);
         }
     }
     if bindings.len() < count { None } else { Bindings::new(bindings).ok() }
@@ -272,19 +264,12 @@ fn statements(
     let mut statements = Vec::new();
     for (index, raw) in raw.into_iter().enumerate() {
         let key = format!("{key}.statement[{index}]");
-        let rows = match raw.expect_rows.0.parse() {
-            Ok(rows) => rows,
-            Err(problem) => {
-                checker.reject(&format!("{key}.expect_rows"), problem);
-                continue;
-            }
+        let Some(rows) = checker.valid(&format!("{key}.expect_rows"), raw.expect_rows.0.parse()) else {
+            continue;
         };
         let sql_key = format!("{key}.sql");
         let Some(sql) = checker.required(&sql_key, raw.sql, "sql = \"UPDATE …\"") else { continue };
-        match Statement::parse(&sql, bindings.known_names(), rows) {
-            Ok(statement) => statements.push(statement),
-            Err(problem) => checker.reject(&sql_key, problem),
-        }
+        statements.extend(checker.valid(&sql_key, Statement::parse(&sql, bindings.known_names(), rows)));
     }
     statements
 }

@@ -46,12 +46,7 @@ pub fn guard(
         Rule::Sequential => &["state", "allowed"],
         Rule::Transition => &["version", "first", "gap_seconds"],
     };
-    for part in inapplicable {
-        let key = format!("{key}.{part}");
-        if checker.has(&key) {
-            checker.reject(&key, format!("does not apply to rule {word}: remove it"));
-        }
-    }
+    checker.forbid(key, inapplicable, &format!("does not apply to rule {word}: remove it"));
     let version = raw.version.map_or(VersionSource::Header, VersionSource::Binding);
     let (rule, wait) = match rule {
         Rule::ApplyIfNewer => (DeclaredRule::ApplyIfNewer(version), None),
@@ -78,11 +73,6 @@ fn transition(
             format!("state {long:?} is longer than {STATE_CHARACTERS_MAX} characters: use a shorter name");
         checker.reject(&allowed_key, text);
     }
-    match Transitions::parse(allowed.iter().map(String::as_str)) {
-        Ok(allowed) => Some(DeclaredRule::Transition { state: state?, allowed: Arc::new(allowed) }),
-        Err(problem) => {
-            checker.reject(&allowed_key, problem);
-            None
-        }
-    }
+    let allowed = checker.valid(&allowed_key, Transitions::parse(allowed.iter().map(String::as_str)))?;
+    Some(DeclaredRule::Transition { state: state?, allowed: Arc::new(allowed) })
 }

@@ -4,9 +4,7 @@ mod answers;
 
 use std::time::Duration;
 
-use consign::effects::{
-    Credentials, Encoding, HeaderName, HeaderValue, Network, Options, SecondCopy, TlsOptions, Url,
-};
+use consign::effects::{Credentials, Encoding, HeaderName, HeaderValue, Network, Options, SecondCopy, Url};
 use consign_core::relay::RelaySettings;
 
 use super::{TlsFiles, check_client, tls_files};
@@ -50,9 +48,7 @@ pub fn http(
         options.answer_bytes = checker.within(&key("answer_bytes"), bytes, 0..=64 << 10);
     }
     for network in &raw.allow_networks {
-        options
-            .allowed
-            .extend(network.parse::<Network>().map_err(|why| checker.reject(&key("allow_networks"), why)));
+        options.allowed.extend(checker.valid(&key("allow_networks"), network.parse::<Network>()));
     }
     for (index, rule) in raw.answer.into_iter().enumerate() {
         options.answers.push(answers::rule(checker, &key(&format!("answer[{index}]")), rule));
@@ -74,12 +70,7 @@ pub fn http(
             );
         }
     }
-    options.tls = TlsOptions {
-        ca_file: tls.ca,
-        client_cert: tls.client_cert,
-        client_key: tls.client_key,
-        server_name: None,
-    };
+    options.tls = tls.options();
     Some(options)
 }
 

@@ -170,7 +170,8 @@ pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Optio
     let url = url(checker, key, raw.url, raw.password_file)?;
     check_tls(checker, key, &url, "rocketmqs", &tls);
     if name_servers.is_empty() {
-        check_without_name_servers(checker, key);
+        let text = "has no effect without name_servers: add name_servers or remove this key";
+        checker.forbid(key, &["remoting_endpoints", "remoting_tls"], text);
     }
     let has_name_servers = !name_servers.is_empty();
     let secure_administration =
@@ -190,14 +191,6 @@ pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Optio
         topics,
         groups,
     })))
-}
-
-fn check_without_name_servers(checker: &mut Checker<'_>, key: &str) {
-    for key in ["remoting_endpoints", "remoting_tls"].map(|name| format!("{key}.{name}")) {
-        if checker.has(&key) {
-            checker.reject(&key, "has no effect without name_servers: add name_servers or remove this key");
-        }
-    }
 }
 
 /// Returns whether the remoting protocol uses TLS. It is off by default for compatibility, which is reported

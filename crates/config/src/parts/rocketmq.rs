@@ -12,7 +12,7 @@ use consign_broker::rocketmq::{
 use consign_core::finding::{Finding, Severity};
 use consign_core::relay::Order;
 use consign_core::route::DestinationName;
-use consign_rocketmq::{Credentials, Options, TlsOptions};
+use consign_rocketmq::{Credentials, Options};
 
 use crate::destination::TIMEOUT_MAX;
 use crate::{Config, ConsumerConfig, GroupConfig, RocketMqConfig, TransactionConfig};
@@ -21,7 +21,7 @@ use crate::{Config, ConsumerConfig, GroupConfig, RocketMqConfig, TransactionConf
 pub fn connect_options(config: &RocketMqConfig) -> anyhow::Result<Options> {
     let mut options = Options { addresses: config.proxies.clone(), ..Options::default() };
     options.credentials = credentials(config);
-    options.tls = (config.url.scheme == "rocketmqs").then(|| tls(config));
+    options.tls = (config.url.scheme == "rocketmqs").then(|| config.tls.options());
     for (key, value) in &config.url.query {
         let seconds = || {
             let seconds: u16 = value.parse().with_context(|| format!("{key} is not a number of seconds"))?;
@@ -36,15 +36,6 @@ pub fn connect_options(config: &RocketMqConfig) -> anyhow::Result<Options> {
         }
     }
     Ok(options)
-}
-
-fn tls(config: &RocketMqConfig) -> TlsOptions {
-    TlsOptions {
-        ca_file: config.tls.ca.clone(),
-        client_cert: config.tls.client_cert.clone(),
-        client_key: config.tls.client_key.clone(),
-        server_name: None,
-    }
 }
 
 fn credentials(config: &RocketMqConfig) -> Option<Credentials> {
@@ -151,7 +142,7 @@ pub fn admin(config: &RocketMqConfig) -> anyhow::Result<Option<Admin>> {
     let mut options = AdminOptions::new(&addresses.join(";"))?;
     options.proxies = config.remoting_proxies.iter().map(ToString::to_string).collect();
     options.credentials = credentials(config);
-    options.tls = config.secure_administration.then(|| tls(config));
+    options.tls = config.secure_administration.then(|| config.tls.options());
     Ok(Some(Admin::new(options)))
 }
 

@@ -1,6 +1,6 @@
 //! Client options for a RabbitMQ destination, and the checks that need no connection to the broker.
 
-use consign_broker::rabbitmq::{CONNECTION_TIMEOUT_MAX, ConnectOptions, TlsOptions};
+use consign_broker::rabbitmq::{CONNECTION_TIMEOUT_MAX, ConnectOptions};
 use consign_core::finding::Finding;
 use consign_core::route::DestinationName;
 
@@ -15,16 +15,9 @@ pub fn connect_options(url: &ConnectionUrl, tls: &TlsFiles) -> anyhow::Result<Co
         user: url.user.clone().unwrap_or_else(|| "guest".into()),
         password: url.password.as_ref().map_or("guest".into(), |secret| secret.expose().into()),
         virtual_host: url.path.clone().unwrap_or_else(|| "/".into()),
+        tls: encrypted.then(|| tls.options()),
         ..ConnectOptions::default()
     };
-    if encrypted {
-        options.tls = Some(TlsOptions {
-            ca_file: tls.ca.clone(),
-            client_cert: tls.client_cert.clone(),
-            client_key: tls.client_key.clone(),
-            server_name: None,
-        });
-    }
     for (key, value) in &url.query {
         // Errors must not quote the query: it may be the rest of a password with an unescaped `?`.
         anyhow::ensure!(
