@@ -74,15 +74,38 @@ fn read(text: &str) -> Result<Config, ConfigError> {
 }
 
 fn error_messages(text: &str) -> Vec<String> {
-    match read(text) {
+    messages(read(text))
+}
+
+fn messages(result: Result<Config, ConfigError>) -> Vec<String> {
+    match result {
         Ok(_) => Vec::new(),
         Err(error) => error.problems.iter().map(ToString::to_string).collect(),
     }
 }
 
+/// Asserts that `expected`, which starts with its line number, is among the errors of the config.
+#[track_caller]
+fn assert_reports(text: &str, expected: &str) {
+    let found = error_messages(text);
+    assert!(found.contains(&format!("consign.toml:{expected}")), "{expected}\n{found:#?}");
+}
+
+fn replaced(text: &str, from: &str, to: &str) -> String {
+    assert!(text.contains(from), "{from:?} is not in the config");
+    text.replacen(from, to, 1)
+}
+
 fn changed(from: &str, to: &str) -> String {
-    assert!(WHOLE.contains(from), "{from:?} is not in the config");
-    WHOLE.replacen(from, to, 1)
+    replaced(WHOLE, from, to)
+}
+
+/// Returns the RabbitMQ destination named `points`.
+fn points_broker(config: &Config) -> &RabbitMqConfig {
+    match &config.destinations[&DestinationName::new("points")] {
+        DestinationConfig::RabbitMq(broker) => broker,
+        other => panic!("not RabbitMQ: {other:?}"),
+    }
 }
 
 #[test]
@@ -108,7 +131,7 @@ fn every_section_is_loaded() {
     assert_eq!(url.expose(), "mysql://app:s3cr3t%40@db.example:3306/points");
     assert_eq!(time_zone.as_deref(), Some("+09:00"));
     let points = DestinationName::new("points");
-    let DestinationConfig::RabbitMq(broker) = &config.destinations[&points] else { panic!("not RabbitMQ") };
+    let broker = points_broker(&config);
     assert_eq!(broker.exchange().map(|exchange| exchange.kind.as_str()), Some("topic"));
     assert_eq!(broker.topology.queues[0].kind.as_str(), "quorum");
     assert_eq!(config.routes.destinations(), std::slice::from_ref(&points));

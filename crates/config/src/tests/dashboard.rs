@@ -9,10 +9,7 @@ fn problems(dashboard: &str) -> Vec<String> {
     std::fs::write(folder.path().join("short.token"), "0123456789abcde\n").unwrap();
     std::fs::write(folder.path().join("spaced.token"), "0123456789 abcdef\n").unwrap();
     let text = format!("{LEAST}[dashboard]\n{dashboard}\n");
-    match Config::read("consign.toml", &text, folder.path(), &Environment::default()) {
-        Ok(_) => Vec::new(),
-        Err(error) => error.problems.iter().map(ToString::to_string).collect(),
-    }
+    messages(Config::read("consign.toml", &text, folder.path(), &Environment::default()))
 }
 
 #[test]

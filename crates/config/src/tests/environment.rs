@@ -36,9 +36,7 @@ fn every_kind_of_value_can_be_overridden() {
     assert_eq!(config.relay.settings.batch_rows, 20);
     assert_eq!(config.outboxes[0].table, "events");
     assert_eq!(config.outboxes[0].columns["event_id"], "id");
-    let DestinationConfig::RabbitMq(broker) = &config.destinations[&DestinationName::new("points")] else {
-        panic!("not RabbitMQ")
-    };
+    let broker = points_broker(&config);
     assert_eq!(broker.url.expose(), "amqp://other");
     let bindings = broker.topology.queues[0].bindings.iter().map(|binding| binding.key.as_str());
     assert_eq!(bindings.collect::<Vec<_>>(), ["A", "B"]);
@@ -48,54 +46,38 @@ fn every_kind_of_value_can_be_overridden() {
 #[test]
 fn errors_in_overrides_name_the_variable() {
     for (variable, value, expected) in [
-        (
-            "CONSIGN__RELAY__BATCH_ROW",
-            "5",
-            "variable CONSIGN__RELAY__BATCH_ROW: relay.batch_row: unknown key, did you mean \"batch_rows\"?",
-        ),
+        ("CONSIGN__RELAY__BATCH_ROW", "5", "relay.batch_row: unknown key, did you mean \"batch_rows\"?"),
         (
             "CONSIGN__RELAY__BATCH_ROWS",
             "many",
-            "variable CONSIGN__RELAY__BATCH_ROWS: relay.batch_rows: wrong type: string \"many\", expected a whole \
-             number from 0 up",
+            "relay.batch_rows: wrong type: string \"many\", expected a whole number from 0 up",
         ),
         (
             "CONSIGN__STORE",
             "mysql://app:s3cr3t@db/points",
-            "variable CONSIGN__STORE: store: wrong type: a string, expected a table such as { key = \
-             \"value\" }",
+            "store: wrong type: a string, expected a table such as { key = \"value\" }",
         ),
-        (
-            "CONSIGN__RELAY__BATCH_ROWS",
-            "0",
-            "variable CONSIGN__RELAY__BATCH_ROWS: relay.batch_rows: 0 is out of range: use 1 to 10000",
-        ),
+        ("CONSIGN__RELAY__BATCH_ROWS", "0", "relay.batch_rows: 0 is out of range: use 1 to 10000"),
         (
             "CONSIGN__CONSUMER__POINTS__WORKERS",
             "1",
-            "variable CONSIGN__CONSUMER__POINTS__WORKERS: no list entry is named POINTS: use an entry's \
-             name or its index, counted from 0",
+            "no list entry is named POINTS: use an entry's name or its index, counted from 0",
         ),
         (
             "CONSIGN__ROUTE__5__KEY",
             "x",
-            "variable CONSIGN__ROUTE__5__KEY: index 5 is out of range: use 0 to 1, where the last \
-             index adds an entry",
+            "index 5 is out of range: use 0 to 1, where the last index adds an entry",
         ),
-        (
-            "CONSIGN__STORE____URL",
-            "x",
-            "variable CONSIGN__STORE____URL: the variable name has an empty segment: write \
-             CONSIGN__SECTION__KEY",
-        ),
+        ("CONSIGN__STORE____URL", "x", "the variable name has an empty segment: write CONSIGN__SECTION__KEY"),
         (
             "CONSIGN__STORE__URL__HOST",
             "x",
-            "variable CONSIGN__STORE__URL__HOST: cannot set HOST, because its parent is not a table: \
-             shorten the variable name",
+            "cannot set HOST, because its parent is not a table: shorten the variable name",
         ),
     ] {
-        assert_eq!(read_with(WHOLE, &[(variable, value)]).unwrap_err().to_string(), expected);
+        let error = read_with(WHOLE, &[(variable, value)]).unwrap_err();
+
+        assert_eq!(error.to_string(), format!("variable {variable}: {expected}"));
     }
 }
 

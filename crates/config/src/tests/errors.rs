@@ -286,9 +286,7 @@ fn invalid_destinations_are_rejected() {
              consume from a quorum queue",
         ),
     ] {
-        let found = error_messages(&changed(from, to));
-
-        assert!(found.contains(&format!("consign.toml:{expected}")), "{expected}\n{found:#?}");
+        assert_reports(&changed(from, to), expected);
     }
     let embedded = format!(
         "{LEAST}[destination.x]\ntype = \"embedded\"\nurl = \"amqp://mq\"\nqueue = [{{ name = \"a\", bindings = [\"*x\"] }}, {{ name = \"a\" }}]\n"

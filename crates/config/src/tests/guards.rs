@@ -90,82 +90,84 @@ fn invalid_guards_are_rejected() {
         (
             AGGREGATE.to_owned(),
             "33: consumer[0].guard.rule: required key is missing: write rule = \"apply_if_newer\", \
-             \"sequential\" or \"transition\"".to_owned(),
+             \"sequential\" or \"transition\"",
         ),
         (
             format!("{AGGREGATE}\nrule = \"newer\""),
             "35: consumer[0].guard.rule: unknown value \"newer\": use one of apply_if_newer, sequential, \
-             transition".into(),
+             transition",
         ),
         (
             "rule = \"sequential\"".into(),
             "33: consumer[0].guard.aggregate: required key is missing: write aggregate = \
-             \"order:{order_id}\"".into(),
+             \"order:{order_id}\"",
         ),
         (
             newer.replace("{order_id}", "{ordr_id}"),
-            "35: consumer[0].guard.aggregate: \"order:{ordr_id}\" uses unknown name \"ordr_id\": did you mean \"order_id\"?".into(),
+            "35: consumer[0].guard.aggregate: \"order:{ordr_id}\" uses unknown name \"ordr_id\": did you mean \"order_id\"?",
         ),
         (
             newer.replace("{order_id}", "{maybe}"),
-            "35: consumer[0].guard.aggregate: \"order:{maybe}\" uses \"maybe\", which is optional: a key needs it in every message, remove required = false".into(),
+            "35: consumer[0].guard.aggregate: \"order:{maybe}\" uses \"maybe\", which is optional: a key needs it in every message, remove required = false",
         ),
         (
             newer.replace("{order_id}", "{order_id"),
-            "35: consumer[0].guard.aggregate: \"order:{order_id\" has an unpaired brace: write placeholders as {name}".into(),
+            "35: consumer[0].guard.aggregate: \"order:{order_id\" has an unpaired brace: write placeholders as {name}",
         ),
         (
             format!("{newer}\nversion = \"vresion\""),
-            "36: consumer[0].guard.version: \"vresion\" is not bound: did you mean \"version\"?".into(),
+            "36: consumer[0].guard.version: \"vresion\" is not bound: did you mean \"version\"?",
         ),
         (
             format!("{newer}\nversion = \"state\""),
-            "36: consumer[0].guard.version: \"state\" has type a string, and the guard needs an integer: bind another field".into(),
+            "36: consumer[0].guard.version: \"state\" has type a string, and the guard needs an integer: bind another field",
         ),
         (
             format!("{newer}\nversion = \"maybe\""),
-            "36: consumer[0].guard.version: \"maybe\" may be absent, and a guard needs it in every message: bind a payload field without required = false".into(),
+            "36: consumer[0].guard.version: \"maybe\" may be absent, and a guard needs it in every message: bind a payload field without required = false",
         ),
         (
             format!("{newer}\nfirst = 1"),
-            "36: consumer[0].guard.first: does not apply to rule apply_if_newer: remove it".into(),
+            "36: consumer[0].guard.first: does not apply to rule apply_if_newer: remove it",
         ),
         (
             format!("{newer}\ngap_seconds = 10"),
-            "36: consumer[0].guard.gap_seconds: does not apply to rule apply_if_newer: remove it".into(),
+            "36: consumer[0].guard.gap_seconds: does not apply to rule apply_if_newer: remove it",
         ),
         (
             format!("{sequential}\nallowed = []"),
-            "36: consumer[0].guard.allowed: does not apply to rule sequential: remove it".into(),
+            "36: consumer[0].guard.allowed: does not apply to rule sequential: remove it",
         ),
         (
             format!("{sequential}\ngap_seconds = 0"),
-            "36: consumer[0].guard.gap_seconds: 0 is out of range: use 1 to 604800".into(),
+            "36: consumer[0].guard.gap_seconds: 0 is out of range: use 1 to 604800",
         ),
         (
             format!("{transition}\nallowed = [\"->NEW\"]\nversion = \"version\""),
-            "38: consumer[0].guard.version: does not apply to rule transition: remove it".into(),
+            "38: consumer[0].guard.version: does not apply to rule transition: remove it",
         ),
         (
             transition.clone(),
-            "33: consumer[0].guard.allowed: no transition defines an initial state: add \"->FIRST\"".into(),
+            "33: consumer[0].guard.allowed: no transition defines an initial state: add \"->FIRST\"",
         ),
         (
             format!("{transition}\nallowed = [\"->NEW\", \"NEW=>PAID\"]"),
-            "37: consumer[0].guard.allowed: \"NEW=>PAID\" is not a transition: write \"FROM->TO\", or \"->TO\" for the first state".into(),
+            "37: consumer[0].guard.allowed: \"NEW=>PAID\" is not a transition: write \"FROM->TO\", or \"->TO\" for the first state",
         ),
         (
             format!("{transition}\nallowed = [\"->{long}\"]"),
-            format!("37: consumer[0].guard.allowed: state \"{long}\" is longer than 64 characters: use a \
-                 shorter name"),
+            &format!(
+                "37: consumer[0].guard.allowed: state \"{long}\" is longer than 64 characters: use a \
+                 shorter name"
+            ),
         ),
         (
             format!("{transition}\nallowed = [\"->NEW\"]").replace("\"state\"", "\"version\""),
-            "36: consumer[0].guard.state: \"version\" has type an integer, and the guard needs a string: bind another field".into(),
+            "36: consumer[0].guard.state: \"version\" has type an integer, and the guard needs a string: bind another field",
         ),
         (
             format!("{newer}\ngap_second = 1"),
-            "36: consumer[0].guard.gap_second: unknown key, did you mean \"gap_seconds\"?".into(),
+            "36: consumer[0].guard.gap_second: unknown key, did you mean \"gap_seconds\"?",
         ),
     ] {
         assert_eq!(error_messages(&bound(&guard)), [format!("consign.toml:{expected}")], "{guard}");

@@ -7,10 +7,7 @@ use super::*;
 fn topology(keys: &str) -> Topology {
     let text =
         format!("{LEAST}[destination.points]\ntype = \"rabbitmq\"\nurl = \"amqp://mq.example\"\n{keys}");
-    match read(&text).unwrap().destinations.remove(&DestinationName::new("points")) {
-        Some(DestinationConfig::RabbitMq(broker)) => broker.topology,
-        other => panic!("not RabbitMQ: {other:?}"),
-    }
+    points_broker(&read(&text).unwrap()).topology.clone()
 }
 
 /// docs/guides/ordering.md: one queue per key, one consumer per queue.
@@ -110,57 +107,49 @@ mod declarations {
     fn unsupported_queue_settings_are_rejected_with_a_fix() {
         const URL: &str = "url = \"amqp://mq.example\"\nexchange = { name = \"x\" }\n";
         let cases = [
-            ("{ name = \"q\", max_length = 9 }", "max_length", "overflow = \"reject-publish\""),
+            ("max_length = 9", "max_length", "overflow = \"reject-publish\""),
+            ("arguments = { \"x-max-length\" = 9 }", "max_length", "overflow = \"drop-head\""),
             (
-                "{ name = \"q\", arguments = { \"x-max-length\" = 9 } }",
-                "max_length",
-                "overflow = \"drop-head\"",
-            ),
-            (
-                "{ name = \"q\", max_length = 9, overflow = \"reject-publish-dlx\" }",
+                "max_length = 9, overflow = \"reject-publish-dlx\"",
                 "overflow",
                 "write overflow = \"reject-publish\"",
             ),
             (
-                "{ name = \"q\", arguments = { \"x-max-priority\" = 9 } }",
+                "arguments = { \"x-max-priority\" = 9 }",
                 "arguments",
                 "x-max-priority does not apply to a quorum queue",
             ),
             (
-                "{ name = \"q\", type = \"stream\", arguments = { \"x-message-ttl\" = 9 } }",
+                "type = \"stream\", arguments = { \"x-message-ttl\" = 9 }",
                 "arguments",
                 "does not apply to a stream queue",
             ),
             (
-                "{ name = \"q\", type = \"classic\", arguments = { \"x-max-prioirty\" = 9 } }",
+                "type = \"classic\", arguments = { \"x-max-prioirty\" = 9 }",
                 "arguments",
                 "did you mean \"x-max-priority\"?",
             ),
             (
-                "{ name = \"q\", type = \"classic\", arguments = { \"x-max-priority\" = \"9\" } }",
+                "type = \"classic\", arguments = { \"x-max-priority\" = \"9\" }",
                 "arguments",
                 "a whole number without quotes",
             ),
             (
-                "{ name = \"q\", delivery_limit = 9, arguments = { \"x-delivery-limit\" = 8 } }",
+                "delivery_limit = 9, arguments = { \"x-delivery-limit\" = 8 }",
                 "arguments",
                 "both x-delivery-limit and delivery_limit are set",
             ),
-            ("{ name = \"q\", arguments = { since = 2026-01-01 } }", "arguments", "since is a date"),
+            ("arguments = { since = 2026-01-01 }", "arguments", "since is a date"),
+            ("bindings = [{ arguments = { a = 1 } }]", "bindings[0]", "a topic exchange routes by key,"),
+            ("bindings = [{ exchange = \"h\" }]", "bindings[0]", "add key, or arguments"),
             (
-                "{ name = \"q\", bindings = [{ arguments = { a = 1 } }] }",
-                "bindings[0]",
-                "a topic exchange routes by key,",
-            ),
-            ("{ name = \"q\", bindings = [{ exchange = \"h\" }] }", "bindings[0]", "add key, or arguments"),
-            (
-                "{ name = \"q\", bindings = [{ exchange = \"h\", key = \"a\", arguments = { a = 1 } }] }",
+                "bindings = [{ exchange = \"h\", key = \"a\", arguments = { a = 1 } }]",
                 "bindings[0]",
                 "both key and arguments are set",
             ),
         ];
-        for (queue, key, text) in cases {
-            let problems = rejections(&format!("{URL}queue = [{queue}]\n"));
+        for (settings, key, text) in cases {
+            let problems = rejections(&format!("{URL}queue = [{{ name = \"q\", {settings} }}]\n"));
 
             assert_eq!(problems.len(), 1, "{problems:?}");
             assert!(problems[0].starts_with(&format!("destination.points.queue[0].{key}: ")), "{problems:?}");
@@ -176,11 +165,8 @@ mod declarations {
                 "{LEAST}[destination.points]\ntype = \"rabbitmq\"\nurl = \"amqp://mq.example{query}\"\n"
             );
             let config = read(&text).unwrap();
-            let (name, DestinationConfig::RabbitMq(broker)) = config.destinations.iter().next().unwrap()
-            else {
-                panic!("not RabbitMQ")
-            };
-            errors(name, broker).into_iter().map(|finding| finding.fix).collect::<Vec<_>>()
+            let findings = errors(&DestinationName::new("points"), points_broker(&config));
+            findings.into_iter().map(|finding| finding.fix).collect::<Vec<_>>()
         };
 
         assert!(found("?connection_timeout=10000")[0].starts_with("write connection_timeout=10,"));

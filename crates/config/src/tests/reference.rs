@@ -2,16 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use serde::Serialize;
 use serde_json::Value;
 
-use super::super::raw::{
-    RawAnswer, RawApi, RawBinding, RawBindingTable, RawCheck, RawConsumer, RawDashboard, RawDatabase,
-    RawDeadLetter, RawDestination, RawEmbedded, RawExchange, RawFilter, RawGroup, RawGuard, RawHistory,
-    RawHttp, RawInbox, RawLookup, RawOutbox, RawProxy, RawQueue, RawRabbitMq, RawReconcile, RawRelay,
-    RawRetry, RawRetryPart, RawRocketMq, RawRoute, RawSetup, RawSide, RawStatement, RawStore, RawToken,
-    RawTopic, RawTransaction,
-};
-use super::super::shape::defaults;
+use crate::raw;
+use crate::shape::defaults;
 
 type Keys = BTreeMap<String, String>;
 
@@ -22,54 +17,48 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
 
     let documented = tables(page);
 
-    let mut destination = shown(defaults::<RawDestination>());
-    destination.extend(shown(defaults::<RawRabbitMq>()));
-    destination.extend(shown(defaults::<RawRocketMq>()));
-    destination.extend(shown(defaults::<RawEmbedded>()));
+    let mut destination = shown::<raw::RawDestination>();
+    destination.extend(shown::<raw::RawRabbitMq>());
+    destination.extend(shown::<raw::RawRocketMq>());
+    destination.extend(shown::<raw::RawEmbedded>());
     let keys = |section: &str| documented.get(section).cloned().unwrap_or_default();
     for (section, expected) in [
-        ("[store]", shown(defaults::<RawStore>())),
-        ("[[outbox]]", optional("url", shown(defaults::<RawOutbox>()))),
-        ("[inbox]", shown(defaults::<RawInbox>())),
-        ("[relay]", shown(defaults::<RawRelay>())),
-        ("[retry]", shown(defaults::<RawRetry>())),
+        ("[store]", shown::<raw::RawStore>()),
+        ("[[outbox]]", optional("url", shown::<raw::RawOutbox>())),
+        ("[inbox]", shown::<raw::RawInbox>()),
+        ("[relay]", shown::<raw::RawRelay>()),
+        ("[retry]", shown::<raw::RawRetry>()),
         ("[destination.NAME]", destination),
-        ("[destination.NAME.retry]", shown(defaults::<RawRetryPart>())),
-        ("exchange", shown(defaults::<RawExchange>())),
-        ("[[destination.NAME.queue]]", shown(defaults::<RawQueue>())),
-        ("bindings", shown(defaults::<RawBindingTable>())),
-        ("[[destination.NAME.topic]]", shown(defaults::<RawTopic>())),
-        ("[[destination.NAME.group]]", required("topic", shown(defaults::<RawGroup>()))),
-        ("type = \"http\"", required("second_copy", shown(defaults::<RawHttp>()))),
-        (
-            "[[destination.NAME.answer]]",
-            required("status", required("outcome", shown(defaults::<RawAnswer>()))),
-        ),
+        ("[destination.NAME.retry]", shown::<raw::RawRetryPart>()),
+        ("exchange", shown::<raw::RawExchange>()),
+        ("[[destination.NAME.queue]]", shown::<raw::RawQueue>()),
+        ("bindings", shown::<raw::RawBindingTable>()),
+        ("[[destination.NAME.topic]]", shown::<raw::RawTopic>()),
+        ("[[destination.NAME.group]]", required(&["topic"], shown::<raw::RawGroup>())),
+        ("type = \"http\"", required(&["second_copy"], shown::<raw::RawHttp>())),
+        ("[[destination.NAME.answer]]", required(&["status", "outcome"], shown::<raw::RawAnswer>())),
         (
             "[destination.NAME.lookup]",
-            required(
-                "found",
-                required("absent", required("settled_seconds", shown(defaults::<RawLookup>()))),
-            ),
+            required(&["found", "absent", "settled_seconds"], shown::<raw::RawLookup>()),
         ),
-        ("[api]", shown(defaults::<RawApi>())),
-        ("[[route]]", shown(defaults::<RawRoute>())),
-        ("[[consumer]]", shown(defaults::<RawConsumer>())),
-        ("[[consumer.compare_history]]", required("version", shown(defaults::<RawHistory>()))),
-        ("[consumer.guard]", shown(defaults::<RawGuard>())),
-        ("dead_letter", shown(defaults::<RawDeadLetter>())),
-        ("bind.NAME", shown(defaults::<RawBinding>())),
-        ("[[consumer.statement]]", shown(defaults::<RawStatement>())),
-        ("[transaction]", required("store", shown(defaults::<RawTransaction>()))),
-        ("[filter]", shown(defaults::<RawFilter>())),
-        ("[dashboard]", optional("url", shown(defaults::<RawDashboard>()))),
-        ("proxy", required("from", shown(defaults::<RawProxy>()))),
-        ("[database.NAME]", optional("url", shown(defaults::<RawDatabase>()))),
-        ("[reconcile]", shown(defaults::<RawReconcile>())),
-        ("[[reconcile.check]]", required("left", required("right", shown(defaults::<RawCheck>())))),
-        ("left", shown(defaults::<RawSide>())),
-        ("token", required("file", required("role", shown(defaults::<RawToken>())))),
-        ("[setup]", shown(defaults::<RawSetup>())),
+        ("[api]", shown::<raw::RawApi>()),
+        ("[[route]]", shown::<raw::RawRoute>()),
+        ("[[consumer]]", shown::<raw::RawConsumer>()),
+        ("[[consumer.compare_history]]", required(&["version"], shown::<raw::RawHistory>())),
+        ("[consumer.guard]", shown::<raw::RawGuard>()),
+        ("dead_letter", shown::<raw::RawDeadLetter>()),
+        ("bind.NAME", shown::<raw::RawBinding>()),
+        ("[[consumer.statement]]", shown::<raw::RawStatement>()),
+        ("[transaction]", required(&["store"], shown::<raw::RawTransaction>())),
+        ("[filter]", shown::<raw::RawFilter>()),
+        ("[dashboard]", optional("url", shown::<raw::RawDashboard>())),
+        ("proxy", required(&["from"], shown::<raw::RawProxy>())),
+        ("[database.NAME]", optional("url", shown::<raw::RawDatabase>())),
+        ("[reconcile]", shown::<raw::RawReconcile>()),
+        ("[[reconcile.check]]", required(&["left", "right"], shown::<raw::RawCheck>())),
+        ("left", shown::<raw::RawSide>()),
+        ("token", required(&["file", "role"], shown::<raw::RawToken>())),
+        ("[setup]", shown::<raw::RawSetup>()),
     ] {
         assert_eq!(keys(section), expected, "section {section}");
     }
@@ -96,13 +85,13 @@ fn tables(page: &str) -> BTreeMap<&str, Keys> {
 
 /// Formats defaults as on the page. The raw structs do not show which keys are required, so `default_text`
 /// lists them.
-fn shown(defaults: Vec<(String, Value)>) -> Keys {
-    defaults.into_iter().map(|(key, value)| (key.clone(), default_text(&key, &value))).collect()
+fn shown<T: Default + Serialize>() -> Keys {
+    defaults::<T>().into_iter().map(|(key, value)| (key.clone(), default_text(&key, &value))).collect()
 }
 
-/// Marks a key as required in this section only.
-fn required(key: &str, mut keys: Keys) -> Keys {
-    keys.insert(key.to_owned(), "required".to_owned());
+/// Marks keys as required in this section only.
+fn required(names: &[&str], mut keys: Keys) -> Keys {
+    keys.extend(names.iter().map(|name| ((*name).to_owned(), "required".to_owned())));
     keys
 }
 

@@ -43,10 +43,8 @@ bind.order_id = { pointer = "/orderId", type = "integer" }
 #[test]
 fn an_ordered_relay_over_messages_without_order_is_reported() {
     let reported = |written: &str| {
-        let config = read(written).unwrap();
-        let (name, destination) = config.destinations.first_key_value().unwrap();
-        let DestinationConfig::RocketMq(cluster) = destination else { panic!("{name}") };
-        crate::parts::rocketmq::order_lost(&config, name, cluster).map(|finding| finding.code)
+        let (config, name) = (read(written).unwrap(), DestinationName::new("points"));
+        crate::parts::rocketmq::order_lost(&config, &name, &cluster(written)).map(|finding| finding.code)
     };
     let ordered = format!("{CLUSTER}\n[relay]\nmode = \"ordered\"\n");
     let fifo = ordered
@@ -59,8 +57,7 @@ fn an_ordered_relay_over_messages_without_order_is_reported() {
 }
 
 fn altered(from: &str, to: &str) -> String {
-    assert!(CLUSTER.contains(from), "{from:?} is not in the config");
-    CLUSTER.replacen(from, to, 1)
+    replaced(CLUSTER, from, to)
 }
 
 fn cluster(text: &str) -> RocketMqConfig {
@@ -190,9 +187,7 @@ fn incompatible_message_types_are_rejected() {
              topic's type to fifo, or remove this key",
         ),
     ] {
-        let found = error_messages(&altered(from, to));
-
-        assert!(found.contains(&format!("consign.toml:{expected}")), "{expected}\n{found:#?}");
+        assert_reports(&altered(from, to), expected);
     }
 }
 
@@ -264,9 +259,7 @@ fn a_group_that_redelivers_too_early_is_rejected() {
              broker dead-letters a message after delivery 4; lower attempts_max or raise the group's retries",
         ),
     ] {
-        let found = error_messages(&altered(from, to));
-
-        assert!(found.contains(&format!("consign.toml:{expected}")), "{expected}\n{found:#?}");
+        assert_reports(&altered(from, to), expected);
     }
     assert!(read(&altered("tags =", "invisible_seconds = 16\ntags =")).is_ok());
     assert!(
@@ -390,11 +383,8 @@ fn keys_of_another_broker_type_are_rejected() {
         ]
     );
     let group = changed("queue = \"points-award\"", "group = \"points-award\"");
-    assert!(
-        error_messages(&group).contains(
-            &"consign.toml:21: consumer[0].group: applies to a source of type rocketmq only: write queue = \"NAME\"".to_owned()
-        ),
-        "{:?}",
-        error_messages(&group)
+    assert_reports(
+        &group,
+        "21: consumer[0].group: applies to a source of type rocketmq only: write queue = \"NAME\"",
     );
 }

@@ -19,8 +19,7 @@ longest_local_seconds = 30
 "#;
 
 fn altered(from: &str, to: &str) -> String {
-    assert!(ANSWERING.contains(from), "{from:?} is not in the config");
-    ANSWERING.replacen(from, to, 1)
+    replaced(ANSWERING, from, to)
 }
 
 #[test]
@@ -134,9 +133,7 @@ fn invalid_transaction_sections_are_rejected() {
             "13: transaction.longest_seconds: unknown key, did you mean \"longest_local_seconds\"?",
         ),
     ] {
-        let found = error_messages(&altered(from, to));
-
-        assert!(found.contains(&format!("consign.toml:{expected}")), "{expected}\n{found:#?}");
+        assert_reports(&altered(from, to), expected);
     }
     let rabbit =
         format!("{WHOLE}\n[transaction]\ndestination = \"points\"\ntopics = [\"x\"]\nstore = \"a\"\n");
@@ -154,11 +151,7 @@ mod resending {
     #[test]
     fn missing_name_servers_are_reported() {
         let config = read(ANSWERING).unwrap();
-        let asked = ANSWERING.replacen(
-            "url = \"rocketmq://mq.example\"",
-            "url = \"rocketmq://mq.example\"\nname_servers = [\"ns.example\"]",
-            1,
-        );
+        let asked = altered("mq.example\"", "mq.example\"\nname_servers = [\"ns.example\"]");
 
         assert_eq!(config.findings[0].code, "transactions-unwatched");
         assert!(read(&asked).unwrap().findings.is_empty());

@@ -7,15 +7,12 @@ const SECOND_GROUP: &str = "[[destination.points.group]]\nname = \"points\"\ntop
                             [[destination.points.topic]]\nname = \"award_points\"\n\n[[route]]";
 
 fn altered_all(changes: &[(&str, &str)]) -> String {
-    changes.iter().fold(CLUSTER.to_owned(), |text, (from, to)| {
-        assert!(text.contains(from), "{from:?} is not in the config");
-        text.replacen(from, to, 1)
-    })
+    changes.iter().fold(CLUSTER.to_owned(), |text, (from, to)| replaced(&text, from, to))
 }
 
 #[test]
 fn settings_that_lose_or_misdeliver_messages_are_rejected() {
-    for (changes, expected, fix) in [
+    for (changes, expected, (fix_from, fix_to)) in [
         // `KeyBuilder.buildPopRetryTopicV1`: %RETRY%points_award_points is the retry topic of both.
         (
             &[
@@ -60,9 +57,7 @@ fn settings_that_lose_or_misdeliver_messages_are_rejected() {
         let found = error_messages(&written);
 
         assert!(found.iter().any(|found| found.ends_with(expected)), "{expected}\n{found:#?}");
-        let (from, to) = fix;
-        assert!(written.contains(from), "{from:?} is not in the config");
-        assert_eq!(error_messages(&written.replacen(from, to, 1)), Vec::<String>::new(), "{expected}");
+        assert_eq!(error_messages(&replaced(&written, fix_from, fix_to)), Vec::<String>::new(), "{expected}");
     }
 }
 
@@ -75,7 +70,7 @@ fn non_fatal_problems_are_reported_until_fixed() {
     let again = "[destination.again]\ntype = \"rocketmq\"\nurl = \"rocketmq://mq-2.example:8082\"\n\
                  topic = [{ name = \"points\", type = \"transaction\" }]\n\n[[route]]";
     let to_later = "statements = \"none\"\ndead_letter = { destination = \"later\", key = \"dead\" }";
-    for (changes, code, fix) in [
+    for (changes, code, (fix_from, fix_to)) in [
         // Admin commands and the access key travel in plain text despite rocketmqs://.
         (
             &[("rocketmq://", "rocketmqs://")][..],
@@ -127,9 +122,7 @@ fn non_fatal_problems_are_reported_until_fixed() {
         };
 
         assert_eq!(codes(&written), [code]);
-        let (from, to) = fix;
-        assert!(written.contains(from), "{from:?} is not in the config");
-        assert_eq!(codes(&written.replacen(from, to, 1)), Vec::<&str>::new(), "{code}");
+        assert_eq!(codes(&replaced(&written, fix_from, fix_to)), Vec::<&str>::new(), "{code}");
     }
     assert!(read(CLUSTER).unwrap().findings.is_empty());
 }
