@@ -252,6 +252,13 @@ impl<'a> Checker<'a> {
         Some(path)
     }
 
+    /// Returns the path of a `sqlite:` URL that is written out or given as `${NAME}`, or `None` for other URLs.
+    pub fn sqlite_path(&self, url: &str) -> Option<String> {
+        let name = url.trim().strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
+        let url = name.and_then(|name| self.environment.variables.get(name)).map_or(url, String::as_str);
+        url.strip_prefix("sqlite:").map(str::to_owned)
+    }
+
     /// Parses a connection URL and adds the password from its password file, if one is set.
     pub fn url(
         &mut self,

@@ -48,13 +48,13 @@ pub fn other_services(
                 "the section is empty: write config = \"../other/consign.toml\", a url, or both",
             );
         }
-        if url.as_ref().is_none_or(|url| url.starts_with("sqlite:")) {
+        if url.as_ref().is_none_or(|url| checker.sqlite_path(url).is_some()) {
             let text =
                 "applies only to a MySQL or MariaDB url in the same section: add the url or remove this key";
             checker.forbid(&section, &["password_file", "time_zone"], text);
         }
-        let database = url.and_then(|url| match url.strip_prefix("sqlite:") {
-            Some(path) => store::sqlite_file(checker, &format!("{section}.url"), path),
+        let database = url.and_then(|url| match checker.sqlite_path(&url) {
+            Some(path) => store::sqlite_file(checker, &format!("{section}.url"), &path),
             None => store::mysql(checker, &section, &url, password_file, time_zone, &tls),
         });
         let store = database.map(|database| StoreConfig { database, tls: tls.clone(), connections: 2 });

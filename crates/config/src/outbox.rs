@@ -199,8 +199,8 @@ fn database(
         return None;
     };
     let home = &store?.database;
-    let database = match (home, url.strip_prefix("sqlite:")) {
-        (Database::Sqlite { .. }, Some(path)) => sqlite_file(checker, &format!("{key}.url"), path)?,
+    let database = match (home, checker.sqlite_path(&url)) {
+        (Database::Sqlite { .. }, Some(path)) => sqlite_file(checker, &format!("{key}.url"), &path)?,
         (Database::MySql { time_zone, .. }, None) => {
             let url = mysql_url(checker, key, &url, password_file, &store?.tls)?;
             Database::MySql { url, time_zone: time_zone.clone() }

@@ -80,9 +80,9 @@ pub fn store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<StoreCo
     };
     let connections = checker.within("store.connections", raw.connections, 1..=1000);
     let url = checker.required("store.url", raw.url.take(), EXAMPLE)?;
-    if let Some(path) = url.strip_prefix("sqlite:") {
+    if let Some(path) = checker.sqlite_path(&url) {
         checker.forbid("store", &SERVER_KEYS, "does not apply to sqlite: remove it");
-        let database = sqlite_file(checker, "store.url", path)?;
+        let database = sqlite_file(checker, "store.url", &path)?;
         return Some(StoreConfig { database, tls: Tls::AsUrl, connections });
     }
     let tls = mysql::tls(checker, &mut raw);

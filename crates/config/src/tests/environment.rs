@@ -108,6 +108,27 @@ fn urls_take_parts_from_the_environment_as_they_are() {
 }
 
 #[test]
+fn a_sqlite_url_in_a_variable_works_like_one_that_is_written_out() {
+    let variables = [("STORE", "sqlite:a.db"), ("OUTBOX", "sqlite:b.db"), ("ERP", "sqlite:c.db")];
+    let text = "[store]\nurl = '${STORE}'\n[[outbox]]\nurl = '${OUTBOX}'\n[database.erp]\nurl = '${ERP}'\n";
+    let file = |name| Database::Sqlite { path: Path::new("/etc/consign").join(name) };
+
+    let config = read_with(text, &variables).unwrap();
+
+    assert_eq!(config.store.database, file("a.db"));
+    assert_eq!(config.outboxes[0].database, Some(file("b.db")));
+    assert_eq!(config.neighbours["erp"].store.as_ref().unwrap().database, file("c.db"));
+    for (from, to, expected) in [
+        ("[store]", "[store]\ntls = 'off'", "store.tls: does not apply to sqlite"),
+        ("erp]", "erp]\ntime_zone = 'UTC'", "database.erp.time_zone: applies only to a MySQL"),
+        ("${STORE}", "mysql://db/a", "outbox[0].url: must use the same database engine"),
+    ] {
+        let found = messages(read_with(&replaced(text, from, to), &variables));
+        assert!(matches!(&found[..], [only] if only.contains(expected)), "{expected}: {found:?}");
+    }
+}
+
+#[test]
 fn password_files_are_read_from_the_config_s_folder_without_mark_and_line_break() {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("password"), "\u{feff}s3 cr3t\n").unwrap();
