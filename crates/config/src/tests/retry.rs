@@ -116,7 +116,7 @@ fn wake_ups_come_from_this_machine_only() {
             "\"udp:localhost:7171\" is not a valid wake-up address: write unix:/path.sock",
         ),
         ("/run/wakeup.sock", "\"/run/wakeup.sock\" is not a valid wake-up address: write unix:/path.sock"),
-        ("unix:", "the path \"\" has 0 bytes"),
+        ("unix:", "socket path \"\" has 0 bytes"),
     ] {
         let found = error_messages(&format!("{LEAST}[relay]\nwakeup = \"{text}\"\n"));
         assert_eq!(found.len(), 1, "{text}: {found:?}");
