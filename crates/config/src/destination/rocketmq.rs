@@ -236,13 +236,17 @@ fn url(
 ) -> Option<ConnectionUrl> {
     let url_key = format!("{key}.url");
     let url = checker.required(&url_key, url, "url = \"rocketmq://access-key@host:8081\"")?;
+    let several = "the URL lists several proxies: keep the first and move the others to endpoints";
+    // `Checker::url` would report a list only as an invalid host.
+    if consign_socket::url::parse(&url).is_ok_and(|parts| parts.addresses.len() > 1) {
+        checker.reject(&url_key, several);
+        return None;
+    }
     let password_key = format!("{key}.password_file");
     let url = checker.url(&url_key, &url, &["rocketmq", "rocketmqs"], (&password_key, password_file))?;
+    // A variable in the host may also hold a list.
     if url.host.contains(',') {
-        checker.reject(
-            &url_key,
-            "the URL lists several proxies: keep the first and move the others to endpoints",
-        );
+        checker.reject(&url_key, several);
     }
     if url.path.is_some() {
         checker.reject(&url_key, "a RocketMQ URL cannot have a path: remove the path");
