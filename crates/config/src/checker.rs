@@ -252,7 +252,7 @@ impl<'a> Checker<'a> {
         Some(path)
     }
 
-    /// Returns the path of a `sqlite:` URL that is written out or given as `${NAME}`, or `None` for other URLs.
+    /// Returns the path of a `sqlite:` URL, written out or given as `${NAME}`, or `None` for other URLs.
     pub fn sqlite_path(&self, url: &str) -> Option<String> {
         let name = url.trim().strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
         let url = name.and_then(|name| self.environment.variables.get(name)).map_or(url, String::as_str);
