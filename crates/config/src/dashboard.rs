@@ -83,15 +83,9 @@ pub fn dashboard(checker: &mut Checker<'_>, raw: Option<RawDashboard>) -> Option
     let is_open = token.is_empty() && proxy.is_none();
     let tokens = token.into_iter().enumerate().filter_map(|(index, raw)| self::token(checker, index, raw));
     let tokens = tokens.collect();
-    let url = url.and_then(|url| {
-        let read = public_url(&url);
-        if read.is_none() {
-            let text = "invalid URL: write a scheme, a host and a plain path, such as \
-                 https://ops.example.com/consign/";
-            checker.reject("dashboard.url", text);
-        }
-        read
-    });
+    let invalid =
+        "invalid URL: write a scheme, a host and a plain path, such as https://ops.example.com/consign/";
+    let url = url.and_then(|url| checker.valid("dashboard.url", public_url(&url).ok_or(invalid)));
     let proxy = proxy.map(|raw| self::proxy(checker, raw));
     let readers =
         [("viewers", Some(Permission::Viewer)), ("operators", Some(Permission::Operator)), ("nobody", None)];
@@ -133,7 +127,7 @@ fn is_made_of(text: &str, punctuation: &str) -> bool {
 fn proxy(checker: &mut Checker<'_>, RawProxy { from, user, groups, operators }: RawProxy) -> ProxyConfig {
     const FIX: &str = "list the proxy's addresses, such as from = [\"10.0.0.7\", \"10.1.0.0/24\"]";
     if from.is_empty() {
-        checker.reject("required key is missing: {FIX}", format!("is missing: {FIX}"));
+        checker.reject("dashboard.proxy.from", format!("required key is missing: {FIX}"));
     }
     for text in from.iter().filter(|text| network(text).is_none()) {
         checker.reject(
@@ -170,10 +164,7 @@ const fn bits(address: IpAddr) -> u128 {
 
 fn token(checker: &mut Checker<'_>, index: usize, raw: RawToken) -> Option<Token> {
     let key = |key: &str| format!("dashboard.token[{index}].{key}");
-    let name = checker.required(&key("name"), raw.name, "name = \"prometheus\"");
-    if let Some(name) = &name {
-        checker.name(&key("name"), name, 64);
-    }
+    let name = checker.required_name(&key("name"), raw.name, "prometheus");
     let roles = [("viewer", Permission::Viewer), ("operator", Permission::Operator)];
     let role = checker.required(&key("role"), raw.role, "role = \"viewer\"");
     let permission = role.and_then(|role| checker.choice(&key("role"), &role, &roles));

@@ -41,26 +41,20 @@ pub fn other_services(
     let tls = home.map_or(Tls::AsUrl, |home| home.tls.clone());
     let services = raw.into_iter().map(|(name, RawDatabase { config, url, password_file, time_zone })| {
         let section = format!("database.{name}");
-        checker.name(&section, &name, 64);
+        checker.name(&section, &name);
         if config.is_none() && url.is_none() {
             checker.reject(
                 &section,
                 "the section is empty: write config = \"../other/consign.toml\", a url, or both",
             );
         }
-        if url.as_ref().is_none_or(|url| url.starts_with("sqlite:")) {
-            for key in ["password_file", "time_zone"].map(|key| format!("{section}.{key}")) {
-                if checker.has(&key) {
-                    checker.reject(
-                        &key,
-                        "applies only to a MySQL or MariaDB url in the same section: add the url or remove \
-                         this key",
-                    );
-                }
-            }
+        if url.as_ref().is_none_or(|url| checker.sqlite_path(url).is_some()) {
+            let text =
+                "applies only to a MySQL or MariaDB url in the same section: add the url or remove this key";
+            checker.forbid(&section, &["password_file", "time_zone"], text);
         }
-        let database = url.and_then(|url| match url.strip_prefix("sqlite:") {
-            Some(path) => store::sqlite_file(checker, &format!("{section}.url"), path),
+        let database = url.and_then(|url| match checker.sqlite_path(&url) {
+            Some(path) => store::sqlite_file(checker, &format!("{section}.url"), &path),
             None => store::mysql(checker, &section, &url, password_file, time_zone, &tls),
         });
         let store = database.map(|database| StoreConfig { database, tls: tls.clone(), connections: 2 });

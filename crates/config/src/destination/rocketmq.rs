@@ -170,7 +170,8 @@ pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Optio
     let url = url(checker, key, raw.url, raw.password_file)?;
     check_tls(checker, key, &url, "rocketmqs", &tls);
     if name_servers.is_empty() {
-        check_without_name_servers(checker, key);
+        let text = "has no effect without name_servers: add name_servers or remove this key";
+        checker.forbid(key, &["remoting_endpoints", "remoting_tls"], text);
     }
     let has_name_servers = !name_servers.is_empty();
     let secure_administration =
@@ -190,14 +191,6 @@ pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Optio
         topics,
         groups,
     })))
-}
-
-fn check_without_name_servers(checker: &mut Checker<'_>, key: &str) {
-    for key in ["remoting_endpoints", "remoting_tls"].map(|name| format!("{key}.{name}")) {
-        if checker.has(&key) {
-            checker.reject(&key, "has no effect without name_servers: add name_servers or remove this key");
-        }
-    }
 }
 
 /// Returns whether the remoting protocol uses TLS. It is off by default for compatibility, which is reported
@@ -243,13 +236,17 @@ fn url(
 ) -> Option<ConnectionUrl> {
     let url_key = format!("{key}.url");
     let url = checker.required(&url_key, url, "url = \"rocketmq://access-key@host:8081\"")?;
+    let several = "the URL lists several proxies: keep the first and move the others to endpoints";
+    // `Checker::url` would report a list only as an invalid host.
+    if consign_socket::url::parse(&url).is_ok_and(|parts| parts.addresses.len() > 1) {
+        checker.reject(&url_key, several);
+        return None;
+    }
     let password_key = format!("{key}.password_file");
     let url = checker.url(&url_key, &url, &["rocketmq", "rocketmqs"], (&password_key, password_file))?;
+    // A variable in the host may also hold a list.
     if url.host.contains(',') {
-        checker.reject(
-            &url_key,
-            "the URL lists several proxies: keep the first and move the others to endpoints",
-        );
+        checker.reject(&url_key, several);
     }
     if url.path.is_some() {
         checker.reject(&url_key, "a RocketMQ URL cannot have a path: remove the path");

@@ -9,10 +9,7 @@ fn problems(dashboard: &str) -> Vec<String> {
     std::fs::write(folder.path().join("short.token"), "0123456789abcde\n").unwrap();
     std::fs::write(folder.path().join("spaced.token"), "0123456789 abcdef\n").unwrap();
     let text = format!("{LEAST}[dashboard]\n{dashboard}\n");
-    match Config::read("consign.toml", &text, folder.path(), &Environment::default()) {
-        Ok(_) => Vec::new(),
-        Err(error) => error.problems.iter().map(ToString::to_string).collect(),
-    }
+    messages(Config::read("consign.toml", &text, folder.path(), &Environment::default()))
 }
 
 #[test]
@@ -106,7 +103,7 @@ fn unsafe_access_rules_and_invalid_checks_are_rejected() {
     for (keys, expected) in [
         ("url = \"ops.example.com\"".into(), "dashboard.url: invalid URL"),
         ("url = \"https://a/b;Domain=c\"".into(), "dashboard.url: invalid URL"),
-        ("proxy = {}".into(), "required key is missing: {FIX}: is missing"),
+        ("proxy = {}".into(), "consign.toml:4: dashboard.proxy.from: required key is missing: list"),
         ("proxy = { from = [\"0.0.0.0/0\"] }".into(), "matches every address"),
         ("payloads = \"operator\"".into(), "did you mean \"operators\""),
         ("[database.erp]".into(), "database.erp: the section is empty"),
