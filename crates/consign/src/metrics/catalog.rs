@@ -27,9 +27,9 @@ catalog! {
     QUEUE_CONSUMERS = "consign_queue_consumers" "Consumers connected to the queue, across all processes.";
     DISCREPANCIES = "consign_reconcile_discrepancies" "Discrepancies found by the last complete run of a reconciliation check.";
     RECONCILED = "consign_reconcile_finished_timestamp_seconds" "Unix time at which the last complete run of a reconciliation check ended; 0 before the first.";
-    RECONCILE_INTERVAL = "Configured interval between runs of a reconciliation check." "How often the check is to run.";
+    RECONCILE_INTERVAL = "consign_reconcile_interval_seconds" "Configured interval between runs of a reconciliation check.";
     CLAIMS = "consign_claims_total" "Successful queries that claim due events for publishing, including those that found none.";
-    CLAIM_DURATION = "Time taken to claim a batch of due events from the outbox." "How long claims took.";
+    CLAIM_DURATION = "consign_claim_duration_seconds" "Time taken to claim a batch of due events from the outbox.";
     SETTLES = "consign_settles_total" "Publish results recorded in the outbox, by result.";
     SETTLE_DURATION = "consign_settle_duration_seconds" "Time taken to record a batch of publish results in the outbox.";
     PUBLISHES = "consign_publishes_total" "Publish attempts, by outcome.";
