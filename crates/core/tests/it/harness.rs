@@ -5,6 +5,7 @@
 
 use std::collections::VecDeque;
 use std::num::NonZeroU64;
+use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,6 +14,7 @@ use consign_core::lease::{Claim, ClaimRequest, Publish, PublishId};
 use consign_core::outcome::{ChannelId, DeliveryTag, Outcome, Proof, UnknownReason};
 use consign_core::ports::{Claimed, PublishMode, Readiness, StoreError};
 use consign_core::relay::{Command, Input, Relay, RelaySettings, Report};
+use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
@@ -20,7 +22,7 @@ use consign_core::time::Monotonic;
 
 use crate::draw::Seeded;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Row {
     id: String,
     destination: String,
@@ -32,16 +34,7 @@ pub struct Row {
 }
 
 pub fn row(id: impl Into<String>, destination: &str) -> Row {
-    let destination = destination.into();
-    Row {
-        id: id.into(),
-        destination,
-        attempt: 1,
-        age: Duration::ZERO,
-        payload_bytes: 0,
-        suspect: false,
-        aggregate: None,
-    }
+    Row { id: id.into(), destination: destination.into(), attempt: 1, ..Row::default() }
 }
 
 pub fn rows(prefix: &str, count: usize, destination: &str) -> Vec<Row> {
@@ -110,6 +103,14 @@ pub fn confirmed() -> Outcome {
     Outcome::Confirmed(Proof::PublisherConfirm { channel, tag: DeliveryTag(NonZeroU64::MIN) })
 }
 
+pub fn unroutable() -> Outcome {
+    Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() }
+}
+
+pub fn rejected(reason: &str) -> Outcome {
+    Outcome::Rejected { reason: reason.into() }
+}
+
 pub fn refused() -> Outcome {
     Outcome::Refused { reason: "nack".into(), retry_after: None }
 }
@@ -124,6 +125,16 @@ pub fn channel_closed() -> Outcome {
 
 pub fn connection_lost() -> Outcome {
     Outcome::Unknown(UnknownReason::ConnectionLost("reset by peer".into()))
+}
+
+pub fn down() -> StoreError {
+    StoreError::Unavailable("down".into())
+}
+
+/// Returns the delay of a released row. Panics on any other transition.
+pub fn release_delay(to: &Transition) -> Duration {
+    let Transition::Release { delay, .. } = to else { panic!("expected a release: {to:?}") };
+    *delay
 }
 
 pub fn seconds(seconds: u64) -> Duration {
@@ -213,6 +224,21 @@ impl Harness {
         Self::new(RelaySettings::default(), &["a"])
     }
 
+    /// A relay with default settings that has `count` events in flight: `e0`, `e1` and so on.
+    pub fn publishing(count: usize) -> Self {
+        let mut harness = Self::with_defaults();
+        harness.claimed(rows("e", count, "a"));
+        harness
+    }
+
+    pub fn with_window(window: usize) -> Self {
+        Self::new(RelaySettings { window, ..RelaySettings::default() }, &["a"])
+    }
+
+    pub fn with_retry(retry: RetryPolicy) -> Self {
+        Self::new(RelaySettings { retry, ..RelaySettings::default() }, &["a"])
+    }
+
     pub fn feed(&mut self, input: Input) {
         self.relay.handle(self.now, input);
         self.collect();
@@ -296,16 +322,33 @@ impl Harness {
         self.feed(Input::Claimed(Claimed { claims, more, ..Claimed::default() }));
     }
 
-    /// Returns the pending claim, and advances the clock until there is one.
-    pub fn claim_request(&mut self) -> ClaimRequest {
+    /// Fires timers until `reached` holds, and returns the time that passed.
+    fn pass_until(&mut self, reached: fn(&Self) -> bool) -> Duration {
         const TIMERS_MAX: usize = 100;
+        let began = self.now;
         for _ in 0..TIMERS_MAX {
-            if let Some(request) = self.claims.pop_front() {
-                return request;
+            if reached(self) {
+                return self.now.since(began);
             }
             self.pass_to_timer();
         }
-        panic!("the engine issued no claim")
+        panic!("the engine did not issue the expected command")
+    }
+
+    /// Advances the clock until a claim is pending, and returns the time that passed.
+    pub fn wait_for_claim(&mut self) -> Duration {
+        self.pass_until(|harness| !harness.claims.is_empty())
+    }
+
+    /// Advances the clock until a settle is pending, and returns the time that passed.
+    pub fn wait_for_settle(&mut self) -> Duration {
+        self.pass_until(|harness| !harness.settles.is_empty())
+    }
+
+    /// Waits for a claim and removes it from the pending claims.
+    pub fn claim_request(&mut self) -> ClaimRequest {
+        self.wait_for_claim();
+        self.claims.pop_front().expect("a claim is pending")
     }
 
     pub fn claim_failed(&mut self, error: StoreError) {
@@ -326,12 +369,36 @@ impl Harness {
         self.feed(Input::Outcome(entry.id, outcome));
     }
 
-    /// Completes the publish on the shared channel, even if the event is also in flight in quarantine.
-    pub fn complete_on_window(&mut self, event: &str, outcome: Outcome) {
-        let on_window = |entry: &InFlight| entry.event() == event && entry.mode == PublishMode::Window;
-        let position = self.in_flight.iter().position(on_window).expect("the event is in flight");
-        let entry = self.in_flight.remove(position);
-        self.feed(Input::Outcome(entry.id, outcome));
+    /// Completes the events `{prefix}{number}` in order.
+    pub fn complete_all(&mut self, prefix: &str, numbers: Range<usize>, outcome: &Outcome) {
+        for number in numbers {
+            self.complete(&format!("{prefix}{number}"), outcome.clone());
+        }
+    }
+
+    /// Closes the shared channel while the first `count` of the events `e0`, `e1`, ... are in flight on it.
+    pub fn close_channel(&mut self, count: usize) {
+        for event in (0..count).map(|number| format!("e{number}")) {
+            assert_eq!(self.mode(&event), PublishMode::Window, "{event}");
+            self.complete(&event, channel_closed());
+        }
+    }
+
+    /// Fails five rows in a row, which opens the breaker of `a`.
+    pub fn open_breaker(&mut self, outcome: &Outcome) {
+        self.claimed(rows("fail", 5, "a"));
+        self.complete_all("fail", 0..5, outcome);
+        self.settle_all();
+        assert_eq!(self.breakers_opened(), 1, "{:?}", self.reports);
+        self.reports.clear();
+        // Answer the claim that was issued before the breaker opened.
+        if !self.claims.is_empty() {
+            self.claimed([]);
+        }
+    }
+
+    pub fn breakers_opened(&self) -> usize {
+        self.reports.iter().filter(|report| matches!(report, Report::CircuitOpened(..))).count()
     }
 
     pub fn take_in_flight(&mut self, event: &str) -> InFlight {
@@ -391,17 +458,21 @@ impl Harness {
     /// Fails the row once and lets another event succeed, so that its next failure is attributed to the row.
     pub fn suspected(&mut self, row: Row) -> Row {
         let row = Row { attempt: row.attempt.max(2), ..row };
-        let rejected = Outcome::Rejected { reason: "not yet".into() };
-        let to = self.publish_one(row.clone(), rejected);
+        let to = self.publish_one(row.clone(), rejected("not yet"));
         assert!(matches!(to, Transition::Retry { .. }), "{to:?}");
         self.others_succeed(&row.destination);
         row
     }
 
-    pub fn publish_one(&mut self, row: Row, outcome: Outcome) -> Transition {
+    /// Claims the row and completes its publish, without settling it.
+    pub fn publish(&mut self, row: Row, outcome: Outcome) {
         let id = row.id.clone();
         self.claimed([row]);
         self.complete(&id, outcome);
+    }
+
+    pub fn publish_one(&mut self, row: Row, outcome: Outcome) -> Transition {
+        self.publish(row, outcome);
         self.settle_one()
     }
 }

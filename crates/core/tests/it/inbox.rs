@@ -17,6 +17,7 @@ use consign_core::outcome::Proof;
 use consign_core::ports::StoreError;
 use consign_core::value::Value;
 
+use crate::harness::down;
 use memory::{Award, Fault, Handle, Memory, Step, run, run_both};
 
 fn operation(key: &str, amount: i128) -> Operation {
@@ -108,13 +109,12 @@ fn other_content_under_the_same_key_is_a_conflict_recorded_before_its_ack() {
 
 #[test]
 fn a_conflict_that_cannot_be_recorded_is_not_acknowledged() {
-    let down = StoreError::Unavailable("down".into());
-    let memory = Memory::failing([Fault::Fails(Step::RecordConflict, down.clone())]);
+    let memory = Memory::failing([Fault::Fails(Step::RecordConflict, down())]);
     run(applied(&memory, &operation("order:1:paid", 100)));
 
     let error = failure(&memory, &operation("order:1:paid", 101), Award(Ok(())));
 
-    assert_eq!(error, ProcessError::Store(down));
+    assert_eq!(error, ProcessError::Store(down()));
     assert!(memory.conflicts().is_empty());
 }
 
@@ -171,7 +171,7 @@ fn a_contended_transaction_is_retried_from_the_start() {
 
         assert_eq!(processed, Processed::Applied, "{step:?}");
         assert_eq!(memory.effects().len(), 1);
-        assert_eq!(memory.steps().iter().filter(|one| **one == Step::Begin).count(), 5);
+        assert_eq!(memory.count(&Step::Begin), 5);
     }
 }
 
@@ -182,7 +182,7 @@ fn a_transaction_that_stays_contended_fails() {
     let error = failure(&memory, &operation("k", 1), Award(Ok(())));
 
     assert_eq!(error, ProcessError::Store(contended()));
-    assert_eq!(memory.steps().iter().filter(|one| **one == Step::Begin).count(), 5);
+    assert_eq!(memory.count(&Step::Begin), 5);
     assert_eq!(memory.open_transactions(), 0);
 }
 
@@ -198,34 +198,25 @@ fn a_delivery_whose_rival_rolled_back_before_the_marker_was_read_is_applied() {
 }
 
 #[test]
-fn a_commit_without_an_answer_is_not_acknowledged_and_its_redelivery_is_a_duplicate() {
-    let memory = Memory::failing([Fault::CommitAnswerLost]);
+fn an_unanswered_commit_is_not_acknowledged_and_its_redelivery_leaves_one_effect() {
+    let cases = [(Fault::CommitAnswerLost, Processed::Duplicate), (Fault::CommitLost, Processed::Applied)];
+    for (fault, redelivery) in cases {
+        let memory = Memory::failing([fault.clone()]);
 
-    let error = failure(&memory, &operation("k", 1), Award(Ok(())));
-    assert!(matches!(error, ProcessError::CommitUnknown(_)), "{error:?}");
-    assert!(!memory.steps().contains(&Step::Ack));
+        let error = failure(&memory, &operation("k", 1), Award(Ok(())));
+        assert!(matches!(error, ProcessError::CommitUnknown(_)), "{fault:?}: {error:?}");
+        assert!(!memory.steps().contains(&Step::Ack), "{fault:?}");
 
-    assert_eq!(run(applied(&memory, &operation("k", 1))), Processed::Duplicate);
-    assert_eq!(memory.effects().len(), 1);
-}
-
-#[test]
-fn the_redelivery_after_a_commit_that_was_lost_altogether_is_applied() {
-    let memory = Memory::failing([Fault::CommitLost]);
-
-    let error = failure(&memory, &operation("k", 1), Award(Ok(())));
-    assert!(matches!(error, ProcessError::CommitUnknown(_)), "{error:?}");
-
-    assert_eq!(run(applied(&memory, &operation("k", 1))), Processed::Applied);
-    assert_eq!(memory.effects().len(), 1);
+        assert_eq!(run(applied(&memory, &operation("k", 1))), redelivery, "{fault:?}");
+        assert_eq!(memory.effects().len(), 1, "{fault:?}");
+    }
 }
 
 #[test]
 fn a_failed_begin_is_a_store_failure() {
-    let down = StoreError::Unavailable("down".into());
-    let memory = Memory::failing([Fault::Fails(Step::Begin, down.clone())]);
+    let memory = Memory::failing([Fault::Fails(Step::Begin, down())]);
 
-    assert_eq!(failure(&memory, &operation("k", 1), Award(Ok(()))), ProcessError::Store(down));
+    assert_eq!(failure(&memory, &operation("k", 1), Award(Ok(()))), ProcessError::Store(down()));
 }
 
 /// A key that is too long fails on every delivery, so it must count as an attempt and end as a dead letter.
@@ -304,13 +295,12 @@ fn a_dead_letter_leaves_the_broker_only_after_its_record_is_committed() {
 
 #[test]
 fn a_dead_delivery_that_cannot_be_recorded_keeps_its_receipt() {
-    let down = StoreError::Unavailable("down".into());
-    let memory = Memory::failing([Fault::Fails(Step::RecordDead, down.clone())]);
+    let memory = Memory::failing([Fault::Fails(Step::RecordDead, down())]);
 
     run(async {
         let failed = Failed::refused(delivery(&memory), "not JSON");
         let (failed, error) = failed.record_dead(&memory, "points-award", None).await.unwrap_err();
-        assert_eq!(error, down);
+        assert_eq!(error, down());
         failed.retry(std::time::Duration::ZERO).await.unwrap();
     });
 

@@ -15,14 +15,11 @@ use consign_core::transaction::message::{TransactionKey, TransactionMessage};
 use consign_core::transaction::repair::{Repaired, look, repair};
 use consign_core::transaction::{End, InvalidSpans, Spans, UnknownReason, Verdict};
 
+use crate::harness::down;
 use crate::inbox::memory::run;
 use memory::{Broker, Fault, Markers};
 
 const SECOND: i64 = 1_000_000;
-
-fn spans() -> Spans {
-    Spans::default()
-}
 
 fn question(begun_seconds: i64) -> Question {
     Question {
@@ -38,11 +35,7 @@ fn store_at(seconds: i64) -> Markers {
 }
 
 fn answer(store: &Markers, question: &Question) -> Verdict {
-    run(check(store, question, &spans()))
-}
-
-fn unavailable() -> StoreError {
-    StoreError::Unavailable("down".into())
+    run(check(store, question, &Spans::default()))
 }
 
 #[test]
@@ -61,11 +54,9 @@ fn a_committed_marker_is_answered_with_commit_and_a_rollback_marker_with_rollbac
 #[test]
 fn an_absent_marker_is_unknown_while_the_transaction_may_run_and_is_fenced_afterwards() {
     let question = question(100);
-    for (seconds, reason) in
-        [(0, UnknownReason::Young), (100, UnknownReason::Young), (159, UnknownReason::Young)]
-    {
+    for seconds in [0, 100, 159] {
         let store = store_at(seconds);
-        assert_eq!(answer(&store, &question), Verdict::Unknown(reason), "at {seconds}");
+        assert_eq!(answer(&store, &question), Verdict::Unknown(UnknownReason::Young), "at {seconds}");
         assert_eq!(store.marker(&question.key), None, "at {seconds}");
     }
 
@@ -89,7 +80,7 @@ fn an_absent_marker_is_unknown_while_the_transaction_may_run_and_is_fenced_after
 #[test]
 fn a_transaction_older_than_the_horizon_is_never_fenced() {
     let question = question(0);
-    let horizon = i64::try_from(spans().horizon().as_secs()).unwrap();
+    let horizon = i64::try_from(Spans::default().horizon().as_secs()).unwrap();
 
     let store = store_at(horizon);
     assert_eq!(answer(&store, &question), Verdict::Unknown(UnknownReason::Forgotten));
@@ -150,7 +141,7 @@ fn a_message_without_a_date_is_answered_from_a_marker_alone() {
 fn an_error_of_the_store_is_unknown_at_every_step() {
     let question = question(0);
     for error in [
-        unavailable(),
+        down(),
         StoreError::Contended("a local transaction holds the key".into()),
         StoreError::CommitUnknown("no answer".into()),
         StoreError::Schema("no table".into()),
@@ -200,8 +191,8 @@ fn a_local_transaction_that_was_fenced_or_met_an_error_gets_no_mark() {
     let error = prepared().marked(Ok(Mark::Taken)).expect_err("fenced");
     assert!(matches!(error, MarkError::Fenced { .. }));
 
-    let error = prepared().marked(Err(unavailable())).expect_err("not marked");
-    assert_eq!(error, MarkError::Store(unavailable()));
+    let error = prepared().marked(Err(down())).expect_err("not marked");
+    assert_eq!(error, MarkError::Store(down()));
 }
 
 #[test]
@@ -243,7 +234,7 @@ fn each_unknown_verdict_has_a_description() {
         (UnknownReason::Young, "the local transaction may still be running"),
         (UnknownReason::Forgotten, "the transaction is so old that its marker may have been purged"),
         (UnknownReason::Contested, "the marker's key is in use by a transaction that has not committed"),
-        (UnknownReason::Store(unavailable()), "the store is unavailable: down"),
+        (UnknownReason::Store(down()), "the store is unavailable: down"),
     ] {
         assert_eq!(reason.to_string(), text);
     }

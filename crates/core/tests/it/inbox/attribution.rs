@@ -1,14 +1,12 @@
 //! A systemic failure opens the circuit breaker, and only an isolated failure leads to a dead letter.
 
-use consign_core::consumer::AnyReceipt;
-use consign_core::consumer::Batch;
-use consign_core::delivery::{Delivery, Message};
-use consign_core::inbox::{HandlerError, Unit};
+use consign_core::delivery::Message;
+use consign_core::inbox::HandlerError;
 use consign_core::ports::StoreError;
 
-use super::memory::{Award, Memory, run};
+use super::memory::{Award, Memory};
 use super::worker::{Consumer, STAYING, delivered};
-use super::{delivery, operation, refused};
+use super::{operation, refused};
 use crate::harness::seconds;
 
 const MANY: u32 = 30;
@@ -44,14 +42,8 @@ fn a_systemic_failure_of_any_kind_dead_letters_nothing() {
 fn an_open_circuit_probes_one_delivery_at_a_time_until_one_succeeds() {
     let consumer = Consumer::new(Memory::default());
     fail_many(&consumer, refused);
-    let batch = || {
-        let unit = |key: u32| {
-            let delivery = AnyReceipt::from_broker(delivery(&consumer.memory));
-            Unit { delivery, operation: operation(&format!("later {key}"), 1), handler: Award(Ok(())) }
-        };
-        let units = (0..8).map(unit).collect();
-        run(consumer.worker.process(Batch { lane: 0, units, look_first: false, overdue: false })).totals
-    };
+    let later = |key: u32| (operation(&format!("later {key}"), 1), Award(Ok(())));
+    let batch = || consumer.deliver_all((0..8).map(later));
 
     let at_once = batch();
     consumer.pass(seconds(1));
@@ -112,15 +104,9 @@ fn an_unparkable_delivery_stays_in_memory_during_a_systemic_failure() {
 #[test]
 fn a_schema_that_one_delivery_needs_stops_no_other_of_its_batch() {
     let consumer = Consumer::new(Memory::default());
-    let unit = |key: u32| {
-        let Delivery { message, receipt } = delivery(&consumer.memory);
-        let delivery = AnyReceipt::from_broker(Delivery { message, receipt });
-        let handler = if key == 3 { missing_column() } else { Award(Ok(())) };
-        Unit { delivery, operation: operation(&key.to_string(), 1), handler }
-    };
+    let handler = |key| if key == 3 { missing_column() } else { Award(Ok(())) };
 
-    let units = (0..8).map(unit).collect();
-    let report = run(consumer.worker.process(Batch { lane: 0, units, look_first: false, overdue: false }));
+    let totals = consumer.deliver_all((0..8_u32).map(|key| (operation(&key.to_string(), 1), handler(key))));
 
-    assert_eq!((report.totals.applied, report.totals.parked), (7, 1));
+    assert_eq!((totals.applied, totals.parked), (7, 1));
 }

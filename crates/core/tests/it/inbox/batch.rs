@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use consign_core::delivery::{Delivery, Message};
 use consign_core::guard::{Guard, Step as GuardStep, Transitions};
 use consign_core::inbox::{HandlerError, Inbox, ProcessError, Processed, Unit};
 use consign_core::operation::Operation;
@@ -11,17 +10,21 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 use super::memory::{Award, Fault, Handle, Memory, Step, run};
-use super::{contended, operation, refused};
+use super::{contended, delivery, operation, refused};
 
 type Results = Vec<Result<Processed, ProcessError>>;
 
 fn unit(memory: &Memory, operation: Operation, award: Award) -> Unit<Handle, Award> {
-    let delivery = Delivery { message: Message::default(), receipt: memory.receipt() };
-    Unit { delivery, operation, handler: award }
+    Unit { delivery: delivery(memory), operation, handler: award }
 }
 
 fn applies(memory: &Memory, key: &str, amount: i128) -> Unit<Handle, Award> {
     unit(memory, operation(key, amount), Award(Ok(())))
+}
+
+/// Returns `count` operations with the keys `k0`, `k1` and so on.
+fn numbered(memory: &Memory, count: usize) -> Vec<Unit<Handle, Award>> {
+    (0..count).map(|number| applies(memory, &format!("k{number}"), 1)).collect()
 }
 
 fn process_all(memory: &Memory, units: Vec<Unit<Handle, Award>>, look_first: bool) -> Results {
@@ -31,20 +34,15 @@ fn process_all(memory: &Memory, units: Vec<Unit<Handle, Award>>, look_first: boo
         .collect()
 }
 
-fn times(memory: &Memory, step: &Step) -> usize {
-    memory.steps().iter().filter(|one| *one == step).count()
-}
-
 #[test]
 fn new_operations_share_one_transaction() {
     let memory = Memory::default();
-    let units = (0..50).map(|number| applies(&memory, &format!("k{number}"), 1)).collect();
 
-    let results = process_all(&memory, units, false);
+    let results = process_all(&memory, numbered(&memory, 50), false);
 
     assert_eq!(results, vec![Ok(Processed::Applied); 50]);
-    assert_eq!((times(&memory, &Step::Begin), times(&memory, &Step::Commit)), (1, 1));
-    assert_eq!(times(&memory, &Step::ReadMarker), 0, "markers are not read first by default");
+    assert_eq!((memory.count(&Step::Begin), memory.count(&Step::Commit)), (1, 1));
+    assert_eq!(memory.count(&Step::ReadMarker), 0, "markers are not read first by default");
     assert_eq!(memory.effects().len(), 50);
 }
 
@@ -63,13 +61,12 @@ fn markers_are_taken_in_the_order_of_their_keys_and_changes_made_in_the_order_of
 fn a_duplicate_in_a_batch_costs_one_read_and_one_more_transaction() {
     let memory = Memory::default();
     process_all(&memory, vec![applies(&memory, "k3", 1)], false);
-    let units = (0..8).map(|number| applies(&memory, &format!("k{number}"), 1)).collect();
 
-    let results = process_all(&memory, units, false);
+    let results = process_all(&memory, numbered(&memory, 8), false);
 
     let duplicates = results.iter().filter(|result| **result == Ok(Processed::Duplicate)).count();
     assert_eq!((duplicates, results[3].clone()), (1, Ok(Processed::Duplicate)));
-    assert_eq!(times(&memory, &Step::Begin), 3);
+    assert_eq!(memory.count(&Step::Begin), 3);
     assert_eq!(memory.effects().len(), 8);
 }
 
@@ -77,12 +74,11 @@ fn a_duplicate_in_a_batch_costs_one_read_and_one_more_transaction() {
 fn reading_markers_first_avoids_the_rollback_for_a_duplicate() {
     let memory = Memory::default();
     process_all(&memory, vec![applies(&memory, "k3", 1)], false);
-    let units = (0..8).map(|number| applies(&memory, &format!("k{number}"), 1)).collect();
 
-    let results = process_all(&memory, units, true);
+    let results = process_all(&memory, numbered(&memory, 8), true);
 
     assert_eq!(results[3], Ok(Processed::Duplicate));
-    assert_eq!((times(&memory, &Step::Begin), times(&memory, &Step::Rollback)), (2, 0));
+    assert_eq!((memory.count(&Step::Begin), memory.count(&Step::Rollback)), (2, 0));
 }
 
 #[test]
@@ -106,7 +102,7 @@ fn a_duplicate_within_a_batch_costs_no_transaction() {
 
     assert_eq!(results[0], Ok(Processed::Applied));
     assert_eq!(results[1..], vec![Ok(Processed::Duplicate); 3]);
-    assert_eq!((times(&memory, &Step::Begin), times(&memory, &Step::ReadMarker)), (1, 3));
+    assert_eq!((memory.count(&Step::Begin), memory.count(&Step::ReadMarker)), (1, 3));
 }
 
 #[test]
@@ -114,11 +110,8 @@ fn splitting_a_batch_resets_its_contention_retries() {
     let fails = |step: &Step| Fault::Fails(step.clone(), contended());
     let while_whole = [(); 4].map(|()| fails(&Step::Apply));
     let memory = Memory::failing(while_whole.into_iter().chain([fails(&Step::Commit)]));
-    let units = vec![
-        applies(&memory, "k0", 1),
-        applies(&memory, "k1", 1),
-        unit(&memory, operation("k2", 1), refused()),
-    ];
+    let mut units = numbered(&memory, 3);
+    units[2].handler = refused();
 
     let results = process_all(&memory, units, false);
 
@@ -130,21 +123,14 @@ fn splitting_a_batch_resets_its_contention_retries() {
 #[test]
 fn a_failing_operation_stands_alone_and_its_neighbours_are_applied() {
     let memory = Memory::default();
-    let units = (0..9)
-        .map(|number| {
-            let award = if number == 4 { refused() } else { Award(Ok(())) };
-            unit(&memory, operation(&format!("k{number}"), 1), award)
-        })
-        .collect();
+    let mut units = numbered(&memory, 9);
+    units[4].handler = refused();
 
     let results = process_all(&memory, units, false);
 
-    for (number, result) in results.iter().enumerate() {
-        match number {
-            4 => assert_eq!(*result, Err(ProcessError::Handler("0 rows matched, not 1".into()))),
-            _ => assert_eq!(*result, Ok(Processed::Applied), "{number}"),
-        }
-    }
+    let mut expected = vec![Ok(Processed::Applied); 9];
+    expected[4] = Err(ProcessError::Handler("0 rows matched, not 1".into()));
+    assert_eq!(results, expected);
     assert_eq!((memory.effects().len(), memory.markers()), (8, 8));
     assert_eq!(memory.open_transactions(), 0);
 }
@@ -153,9 +139,8 @@ fn a_failing_operation_stands_alone_and_its_neighbours_are_applied() {
 #[test]
 fn an_error_without_a_row_is_located_by_bisection() {
     let memory = Memory::refusing_key("k5", StoreError::Data("business_key is too long".into()));
-    let units = (0..8).map(|number| applies(&memory, &format!("k{number}"), 1)).collect();
 
-    let results = process_all(&memory, units, false);
+    let results = process_all(&memory, numbered(&memory, 8), false);
 
     assert_eq!(results[5], Err(ProcessError::Handler("business_key is too long".into())));
     assert_eq!(results.iter().filter(|result| **result == Ok(Processed::Applied)).count(), 7);
@@ -167,9 +152,8 @@ fn an_error_without_a_row_is_located_by_bisection() {
 fn a_mismatch_is_isolated_and_stays_a_store_error() {
     let mismatch = StoreError::Mismatch("2 rows changed, not 1".into());
     let memory = Memory::refusing_key("k5", mismatch.clone());
-    let units = (0..8).map(|number| applies(&memory, &format!("k{number}"), 1)).collect();
 
-    let results = process_all(&memory, units, false);
+    let results = process_all(&memory, numbered(&memory, 8), false);
 
     assert_eq!(results[..5], vec![Ok(Processed::Applied); 5]);
     assert_eq!(results[5], Err(ProcessError::Store(mismatch)));
@@ -179,12 +163,11 @@ fn a_mismatch_is_isolated_and_stays_a_store_error() {
 #[test]
 fn a_contended_batch_is_run_again_as_a_whole() {
     let memory = Memory::failing([Fault::Fails(Step::Apply, contended())]);
-    let units = (0..5).map(|number| applies(&memory, &format!("k{number}"), 1)).collect();
 
-    let results = process_all(&memory, units, false);
+    let results = process_all(&memory, numbered(&memory, 5), false);
 
     assert_eq!(results, vec![Ok(Processed::Applied); 5]);
-    assert_eq!(times(&memory, &Step::Begin), 2);
+    assert_eq!(memory.count(&Step::Begin), 2);
     assert_eq!(memory.effects().len(), 5);
 }
 
@@ -193,14 +176,13 @@ fn a_contended_batch_is_run_again_as_a_whole() {
 fn an_unknown_commit_affects_the_whole_transaction() {
     for fault in [Fault::CommitAnswerLost, Fault::CommitLost] {
         let memory = Memory::failing([fault]);
-        let batch = || (0..3).map(|number| applies(&memory, &format!("k{number}"), 1)).collect();
 
-        let first = process_all(&memory, batch(), false);
+        let first = process_all(&memory, numbered(&memory, 3), false);
         assert!(
             first.iter().all(|result| matches!(result, Err(ProcessError::CommitUnknown(_)))),
             "{first:?}"
         );
-        let second = process_all(&memory, batch(), false);
+        let second = process_all(&memory, numbered(&memory, 3), false);
 
         assert!(second.iter().all(Result::is_ok), "{second:?}");
         assert_eq!((memory.effects().len(), memory.markers()), (3, 3));
@@ -217,12 +199,12 @@ fn an_unavailable_store_fails_the_remaining_operations() {
 
     assert!(matches!(results[0], Err(ProcessError::CommitUnknown(_))), "{results:?}");
     assert!(matches!(results[1], Err(ProcessError::Store(StoreError::Unavailable(_)))), "{results:?}");
-    assert_eq!(times(&memory, &Step::Begin), 1);
+    assert_eq!(memory.count(&Step::Begin), 1);
 }
 
-fn versioned(key: &str, aggregate: &str, step: GuardStep) -> Operation {
+fn versioned(memory: &Memory, key: &str, aggregate: &str, step: GuardStep) -> Unit<Handle, Award> {
     let guard = Some(Guard { aggregate: aggregate.into(), step });
-    Operation { guard, ..operation(key, 1) }
+    unit(memory, Operation { guard, ..operation(key, 1) }, Award(Ok(())))
 }
 
 fn sequential(version: i64) -> GuardStep {
@@ -233,15 +215,13 @@ fn sequential(version: i64) -> GuardStep {
 fn steps_of_one_aggregate_follow_each_other_inside_a_batch() {
     let memory = Memory::default();
     let units = (1..=4)
-        .map(|version| {
-            unit(&memory, versioned(&format!("k{version}"), "order:1", sequential(version)), Award(Ok(())))
-        })
+        .map(|version| versioned(&memory, &format!("k{version}"), "order:1", sequential(version)))
         .collect();
 
     let results = process_all(&memory, units, false);
 
     assert_eq!(results, vec![Ok(Processed::Applied); 4]);
-    assert_eq!(times(&memory, &Step::Begin), 1);
+    assert_eq!(memory.count(&Step::Begin), 1);
     assert_eq!(memory.version("order:1"), Some(4));
 }
 
@@ -249,11 +229,8 @@ fn steps_of_one_aggregate_follow_each_other_inside_a_batch() {
 fn a_step_after_a_missing_one_is_a_gap_and_its_neighbours_are_applied() {
     let memory = Memory::default();
     let steps = [("k1", "order:1", 1), ("k3", "order:1", 3), ("k9", "order:2", 1)];
-    let units = steps
-        .map(|(key, aggregate, version)| {
-            unit(&memory, versioned(key, aggregate, sequential(version)), Award(Ok(())))
-        })
-        .into();
+    let units =
+        steps.map(|(key, aggregate, version)| versioned(&memory, key, aggregate, sequential(version))).into();
 
     let results = process_all(&memory, units, false);
 
@@ -267,7 +244,7 @@ fn an_old_version_is_stale_and_leaves_no_marker() {
     let memory = Memory::default();
     let newer = |version| GuardStep::ApplyIfNewer { version };
     let units = [("k2", 2), ("k1", 1)]
-        .map(|(key, version)| unit(&memory, versioned(key, "order:1", newer(version)), Award(Ok(()))))
+        .map(|(key, version)| versioned(&memory, key, "order:1", newer(version)))
         .into();
 
     let results = process_all(&memory, units, false);
@@ -280,8 +257,8 @@ fn an_old_version_is_stale_and_leaves_no_marker() {
 fn a_failed_step_does_not_advance_its_aggregate() {
     let memory = Memory::default();
     let units = vec![
-        unit(&memory, versioned("k1", "order:1", sequential(1)), refused()),
-        unit(&memory, versioned("k2", "order:1", sequential(2)), Award(Ok(()))),
+        Unit { handler: refused(), ..versioned(&memory, "k1", "order:1", sequential(1)) },
+        versioned(&memory, "k2", "order:1", sequential(2)),
     ];
 
     let results = process_all(&memory, units, false);
@@ -297,8 +274,7 @@ fn a_forbidden_change_of_state_is_rejected_with_both_states() {
     let allowed = Arc::new(Transitions::parse(["->NEW", "NEW->PAID"]).unwrap());
     let step = GuardStep::Transition { to: "PAID".into(), allowed };
 
-    let results =
-        process_all(&memory, vec![unit(&memory, versioned("k", "order:1", step), Award(Ok(())))], false);
+    let results = process_all(&memory, vec![versioned(&memory, "k", "order:1", step)], false);
 
     let reason = r#"order:1 cannot go from nothing to "PAID""#;
     assert_eq!(results, [Err(ProcessError::Handler(reason.into()))]);

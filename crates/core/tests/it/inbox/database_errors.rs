@@ -1,13 +1,13 @@
 //! Errors that look like an outage or a schema error: the other deliveries show whether one message causes them.
 
-use consign_core::consumer::{AnyReceipt, Batch, ConsumerTotals};
+use consign_core::consumer::ConsumerTotals;
 use consign_core::delivery::Message;
-use consign_core::inbox::{HandlerError, Unit};
+use consign_core::inbox::HandlerError;
 use consign_core::ports::StoreError;
 
-use super::memory::{Award, Fault, Memory, Step, run};
+use super::memory::{Award, Fault, Memory, Step};
+use super::operation;
 use super::worker::{Consumer, STAYING, delivered, unavailable_store};
-use super::{delivery, operation};
 use crate::harness::seconds;
 
 const ERRORS: [fn(String) -> StoreError; 3] =
@@ -19,13 +19,8 @@ fn failing(error: fn(String) -> StoreError) -> Award {
 
 /// Processes one batch, in which only the key `bad` fails.
 fn batch(consumer: &Consumer, keys: &[&str], error: fn(String) -> StoreError) -> ConsumerTotals {
-    let unit = |&key: &&str| Unit {
-        delivery: AnyReceipt::from_broker(delivery(&consumer.memory)),
-        operation: operation(key, 1),
-        handler: if key == "bad" { failing(error) } else { Award(Ok(())) },
-    };
-    let units = keys.iter().map(unit).collect();
-    run(consumer.worker.process(Batch { lane: 0, units, look_first: false, overdue: false })).totals
+    let handler = |key| if key == "bad" { failing(error) } else { Award(Ok(())) };
+    consumer.deliver_all(keys.iter().map(|&key| (operation(key, 1), handler(key))))
 }
 
 /// Fails the key `bad` on its last attempt, and returns the parked and dead counts.

@@ -12,7 +12,8 @@ use consign_core::guard::Progress;
 use consign_core::inbox::{Handler, HandlerError};
 use consign_core::operation::{Comparison, Operation, StoredMarker};
 use consign_core::ports::{
-    Advance, CommitError, DeadDelivery, InboxStore, InboxTransaction, Mark, StoreError,
+    Advance, CommitError, DeadDelivery, InboxStore, InboxTransaction, Mark, ParkDelivery, ParkedDelivery,
+    Parking, StoreError,
 };
 use consign_core::value::Value;
 
@@ -168,10 +169,6 @@ impl Memory {
         self.state().parked.clone()
     }
 
-    pub fn note_parked(&self, parked: String) {
-        self.state().parked.push(parked);
-    }
-
     /// Returns the delay of each delivery that was returned to the broker.
     pub fn retries(&self) -> Vec<Duration> {
         self.state().retries.clone()
@@ -181,10 +178,12 @@ impl Memory {
         self.state().steps.clone()
     }
 
+    pub fn count(&self, step: &Step) -> usize {
+        self.state().steps.iter().filter(|one| *one == step).count()
+    }
+
     pub fn open_transactions(&self) -> usize {
-        let state = self.state();
-        let count = |step: Step| state.steps.iter().filter(|one| **one == step).count();
-        count(Step::Begin) - count(Step::Commit) - count(Step::Rollback)
+        self.count(&Step::Begin) - self.count(&Step::Commit) - self.count(&Step::Rollback)
     }
 
     pub fn step(&self, step: Step) -> Result<(), StoreError> {
@@ -344,6 +343,24 @@ impl InboxStore for Memory {
         let key = dead.business_key.unwrap_or("no key");
         self.state().dead.push(format!("{} {key}: {}", dead.consumer, dead.reason));
         Ok(())
+    }
+}
+
+impl Parking for Memory {
+    async fn park(&self, delivery: &ParkDelivery<'_>) -> Result<(), StoreError> {
+        self.step(Step::Park)?;
+        let ParkDelivery { reason, detail, attempts, step, delay, .. } = delivery;
+        let entry = format!("{reason:?} {step:?} after {attempts} attempts for {delay:?}: {detail}");
+        self.state().parked.push(entry);
+        Ok(())
+    }
+
+    async fn due(&self, _: &str, _: u32, _: Duration) -> Result<Vec<ParkedDelivery>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    async fn unpark(&self, _: i64, _: &str) -> Result<bool, StoreError> {
+        self.step(Step::Unpark).map(|()| true)
     }
 }
 

@@ -7,7 +7,7 @@ use consign_core::ports::StoreError;
 use super::memory::{Award, Fault, Memory, Step, run};
 use super::worker::{Consumer, STAYING, delivered, unavailable_store};
 use super::{contended, delivery, operation, refused};
-use crate::harness::timed_out;
+use crate::harness::{timed_out, unroutable};
 
 fn redelivered(delivery_count: u32) -> Message {
     Message { delivery_count, redelivered: true, ..Message::default() }
@@ -81,12 +81,11 @@ fn fetching_stops_while_parking_fails_too() {
 #[test]
 fn a_dead_letter_that_is_never_taken_is_recorded_with_both_reasons() {
     let rejected = || Outcome::Rejected { reason: "too many headers".into() };
-    let unroutable = || Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() };
+
     for (answer, why) in [(rejected as fn() -> Outcome, "too many headers"), (unroutable, "NO_ROUTE")] {
         let consumer = Consumer::with_dead_letters(Memory::default(), answer);
-        consumer.mark_as_poison();
 
-        let report = consumer.deliver_message(delivered(3), operation("k", 1), refused(), false);
+        let report = consumer.fail_as_poison(delivered(3));
 
         assert_eq!((report.totals.dead, report.totals.parked), (1, 0));
         let reason = format!(
@@ -113,9 +112,8 @@ fn an_undecodable_delivery_falls_back_to_the_dead_letter_table() {
 #[test]
 fn a_dead_letter_without_a_proof_waits_for_another_try() {
     let consumer = Consumer::with_dead_letters(Memory::default(), timed_out);
-    consumer.mark_as_poison();
 
-    let report = consumer.deliver_message(delivered(3), operation("k", 1), refused(), false);
+    let report = consumer.fail_as_poison(delivered(3));
 
     assert_eq!((report.totals.dead, report.totals.parked), (0, 1));
     assert_eq!(consumer.memory.parked()[1..], ["Retry None after 3 attempts for 8s: 0 rows matched, not 1"]);
@@ -124,9 +122,8 @@ fn a_dead_letter_without_a_proof_waits_for_another_try() {
 #[test]
 fn a_dead_delivery_that_cannot_be_recorded_waits_for_another_try() {
     let consumer = Consumer::new(Memory::failing([Fault::Fails(Step::RecordDead, contended())]));
-    consumer.mark_as_poison();
 
-    let report = consumer.deliver_message(delivered(3), operation("k", 1), refused(), false);
+    let report = consumer.fail_as_poison(delivered(3));
 
     assert_eq!((report.totals.dead, report.totals.parked), (0, 1));
 }

@@ -19,7 +19,7 @@ use consign_core::ports::{Destination, PublishMode, Readiness, StoreError};
 use consign_core::route::{DestinationName, Route};
 use consign_core::time::Monotonic;
 
-use super::memory::{Award, Fault, Memory, Step, run};
+use super::memory::{Award, Fault, Handle, Memory, Step, run};
 use super::{delivery, operation, refused};
 use crate::harness::{confirmed, seconds};
 
@@ -39,15 +39,19 @@ impl Destination for RecordingDestination {
     }
 }
 
+pub const START: Monotonic = Monotonic::new(Duration::from_secs(1000));
+
 /// Surroundings that log every call, and signal shutdown after `pauses_max` sleeps.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Process {
     log: Arc<Mutex<Vec<String>>>,
     pauses: Arc<Mutex<Vec<Duration>>>,
     pub pauses_max: usize,
     pub pauses_take_time: bool,
+    /// Time that passes on every read of the clock.
+    pub pace: Duration,
     fraction: f64,
-    pub passed: Arc<Mutex<Duration>>,
+    passed: Arc<Mutex<Duration>>,
 }
 
 impl Process {
@@ -65,7 +69,9 @@ impl Surroundings for Process {
     }
 
     fn now(&self) -> Monotonic {
-        Monotonic::new(seconds(1000)).plus(*self.passed.lock().unwrap())
+        let mut passed = self.passed.lock().unwrap();
+        *passed += self.pace;
+        START.plus(*passed)
     }
 
     fn fraction(&self) -> f64 {
@@ -153,14 +159,7 @@ impl Consumer {
     }
 
     fn over(memory: Memory, dead_letters: DeadLetters<RecordingDestination>, hint: Hint) -> Self {
-        let process = Process {
-            log: Arc::default(),
-            pauses: Arc::default(),
-            pauses_max: usize::MAX,
-            pauses_take_time: false,
-            fraction: 1.0,
-            passed: Arc::default(),
-        };
+        let process = Process { pauses_max: usize::MAX, fraction: 1.0, ..Process::default() };
         let kept = match &dead_letters {
             DeadLetters::Destination(shelf, _) => Arc::clone(&shelf.kept),
             DeadLetters::Table => Arc::default(),
@@ -193,14 +192,29 @@ impl Consumer {
         receipt.refusals = message.delivery_count.checked_sub(1).filter(|_| !message.redelivered);
         receipt.stays = message.source == STAYING;
         let delivery = AnyReceipt::from_broker(Delivery { message, receipt });
-        let units = vec![Unit { delivery, operation, handler }];
+        self.process_batch(vec![Unit { delivery, operation, handler }], overdue)
+    }
+
+    /// Delivers the operations in one batch.
+    pub fn deliver_all(&self, work: impl Iterator<Item = (Operation, Award)>) -> ConsumerTotals {
+        let next = || AnyReceipt::from_broker(delivery(&self.memory));
+        let units = work.map(|(operation, handler)| Unit { delivery: next(), operation, handler });
+        self.process_batch(units.collect(), false).totals
+    }
+
+    pub fn process_batch(
+        &self,
+        units: Vec<Unit<AnyReceipt<Handle, Memory>, Award>>,
+        overdue: bool,
+    ) -> Report {
         run(self.worker.process(Batch { lane: 0, units, look_first: false, overdue }))
     }
 
-    /// Fails the key `k` and then applies another key, so that further failures of `k` are attributed to it.
-    pub fn mark_as_poison(&self) {
+    /// Fails the key `k`, applies another key so that `k` is a poison message, and fails `k` again in `message`.
+    pub fn fail_as_poison(&self, message: Message) -> Report {
         self.deliver(operation("k", 1), refused());
         self.deliver(operation("neighbour", 1), Award(Ok(())));
+        self.deliver_message(message, operation("k", 1), refused(), false)
     }
 
     pub fn pass(&self, span: Duration) {
@@ -213,6 +227,10 @@ impl Consumer {
 
     pub fn pauses(&self) -> Vec<Duration> {
         self.process.pauses.lock().unwrap().clone()
+    }
+
+    pub fn halted(&self) -> bool {
+        self.log().iter().any(|line| line.starts_with("halt"))
     }
 
     fn end(&self) -> Option<Step> {
@@ -336,9 +354,8 @@ fn a_failed_delivery_is_parked_for_longer_with_every_attempt() {
 #[test]
 fn a_delivery_that_fails_its_last_attempt_is_dead_lettered() {
     let consumer = Consumer::new(Memory::default());
-    consumer.mark_as_poison();
 
-    let report = consumer.deliver_message(delivered(3), operation("k", 1), refused(), false);
+    let report = consumer.fail_as_poison(delivered(3));
 
     assert_eq!((report.totals.dead, report.totals.parked), (1, 0));
     assert_eq!(consumer.memory.dead(), ["points-award k: 0 rows matched, not 1"]);
@@ -409,8 +426,8 @@ fn unacknowledged_deliveries_return_to_the_broker_at_shutdown() {
 
 #[test]
 fn without_a_parking_table_failures_are_counted_in_memory() {
-    let missing = || Fault::Fails(Step::Park, StoreError::Schema("no table".into()));
-    let consumer = Consumer::new(Memory::failing([missing(), missing(), missing()]));
+    let missing = Fault::Fails(Step::Park, StoreError::Schema("no table".into()));
+    let consumer = Consumer::new(Memory::failing(vec![missing; 3]));
 
     for _ in 0..2 {
         let report = consumer.deliver(operation("k", 1), refused());
@@ -424,8 +441,8 @@ fn without_a_parking_table_failures_are_counted_in_memory() {
 
 #[test]
 fn a_delivery_that_is_applied_in_the_end_starts_counting_anew() {
-    let missing = || Fault::Fails(Step::Park, StoreError::Schema("no table".into()));
-    let consumer = Consumer::new(Memory::failing([missing(), missing(), missing()]));
+    let missing = Fault::Fails(Step::Park, StoreError::Schema("no table".into()));
+    let consumer = Consumer::new(Memory::failing(vec![missing; 3]));
     consumer.deliver(operation("k", 1), refused());
     consumer.deliver(operation("k", 1), refused());
     consumer.deliver(operation("k", 1), Award(Ok(())));
@@ -439,11 +456,10 @@ fn a_delivery_that_is_applied_in_the_end_starts_counting_anew() {
 #[test]
 fn a_dead_letter_says_why_it_is_dead_and_where_it_came_from() {
     let consumer = Consumer::with_dead_letters(Memory::default(), confirmed);
-    consumer.mark_as_poison();
     let headers = vec![("trace".into(), "t1".into())];
     let message = Message { headers, source: "orders".into(), body: "{}".into(), ..delivered(3) };
 
-    let report = consumer.deliver_message(message, operation("k", 1), refused(), false);
+    let report = consumer.fail_as_poison(message);
 
     assert_eq!(report.totals.dead, 1);
     let kept = consumer.kept.lock().unwrap();
@@ -515,42 +531,22 @@ fn a_hint_is_checked_against_the_marker_before_it_is_believed() {
 
 #[test]
 fn totals_add_up_field_by_field() {
-    let mut sum = ConsumerTotals {
-        applied: 3,
-        duplicates: 4,
-        conflicts: 5,
-        stale: 6,
-        parked: 7,
-        retried: 8,
-        dead: 9,
-        receipts_lost: 10,
-        batches: 11,
+    let times = |factor: u64| ConsumerTotals {
+        applied: 3 * factor,
+        duplicates: 4 * factor,
+        conflicts: 5 * factor,
+        stale: 6 * factor,
+        parked: 7 * factor,
+        retried: 8 * factor,
+        dead: 9 * factor,
+        receipts_lost: 10 * factor,
+        batches: 11 * factor,
     };
+    let mut sum = times(1);
 
-    sum += ConsumerTotals {
-        applied: 100,
-        duplicates: 200,
-        conflicts: 300,
-        stale: 400,
-        parked: 500,
-        retried: 600,
-        dead: 700,
-        receipts_lost: 800,
-        batches: 900,
-    };
+    sum += times(100);
 
-    let together = ConsumerTotals {
-        applied: 103,
-        duplicates: 204,
-        conflicts: 305,
-        stale: 406,
-        parked: 507,
-        retried: 608,
-        dead: 709,
-        receipts_lost: 810,
-        batches: 911,
-    };
-    assert_eq!(sum, together);
+    assert_eq!(sum, times(101));
 }
 
 fn lost_at(step: Step) -> Consumer {
@@ -577,16 +573,14 @@ fn a_parked_delivery_whose_channel_is_gone_is_parked_all_the_same() {
 
 #[test]
 fn a_failed_return_or_dead_letter_move_counts_as_a_lost_receipt() {
-    let mut stopped = Consumer::new(Memory::failing([
-        unavailable_store(),
-        Fault::Fails(Step::Retry, StoreError::Unavailable("channel closed".into())),
-    ]));
+    let closed = Fault::Fails(Step::Retry, StoreError::Unavailable("channel closed".into()));
+    let mut stopped = Consumer::new(Memory::failing([unavailable_store(), closed]));
     stopped.worker.surroundings.pauses_max = 0;
 
     let retried = stopped.deliver(operation("k", 1), Award(Ok(())));
     let consumer = lost_at(Step::PutAside);
-    consumer.mark_as_poison();
-    let dead = consumer.deliver_message(delivered(3), operation("k", 1), refused(), false);
+
+    let dead = consumer.fail_as_poison(delivered(3));
 
     assert_eq!((retried.totals.retried, retried.totals.receipts_lost), (0, 1));
     assert_eq!((dead.totals.dead, dead.totals.receipts_lost), (0, 1));

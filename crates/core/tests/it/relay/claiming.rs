@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use consign_core::ports::{Claimed, StoreError};
-use consign_core::relay::{Input, RelaySettings, Report};
+use consign_core::relay::{Input, Relay, RelaySettings, Report};
+use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_core::settle::{Settled, Transition};
 
-use crate::harness::{Harness, confirmed, millis, row, rows, seconds};
+use crate::harness::{Harness, confirmed, down, millis, release_delay, row, rows, seconds};
 
 fn small() -> RelaySettings {
     RelaySettings { batch_rows: 4, window: 2, held_rows: 0, ..RelaySettings::default() }
@@ -98,11 +99,8 @@ fn idle_polling_slows_down_from_5_milliseconds_to_1_second() {
 
     for _ in 0..12 {
         harness.claimed([]);
-        let asked = harness.now;
-        harness.claim_request();
-        pauses.push(harness.now.since(asked));
-        harness.claims.clear();
-        harness.feed(Input::Claimed(Claimed::default()));
+        pauses.push(harness.wait_for_claim());
+        harness.claimed([]);
     }
 
     assert!(pauses[0] <= millis(10), "{pauses:?}");
@@ -116,9 +114,7 @@ fn a_row_makes_polling_quick_again() {
 
     harness.claimed([row("e", "a")]);
 
-    let asked = harness.now;
-    harness.claim_request();
-    assert_eq!(harness.now.since(asked), millis(5));
+    assert_eq!(harness.wait_for_claim(), millis(5));
 }
 
 #[test]
@@ -131,9 +127,7 @@ fn a_wake_up_claims_at_once_and_makes_polling_quick_again() {
 
     assert_eq!(harness.claims.len(), 1);
     harness.claimed([]);
-    let asked = harness.now;
-    harness.claim_request();
-    assert_eq!(harness.now.since(asked), millis(10));
+    assert_eq!(harness.wait_for_claim(), millis(10));
 }
 
 fn idle() -> Harness {
@@ -141,8 +135,7 @@ fn idle() -> Harness {
     for _ in 0..12 {
         harness.claimed([]);
     }
-    let request = harness.claim_request();
-    harness.claims.push_back(request);
+    harness.wait_for_claim();
     harness
 }
 
@@ -215,11 +208,8 @@ fn a_failed_claim_owns_nothing_and_is_repeated_after_a_growing_pause() {
     let mut pauses = Vec::new();
 
     for _ in 0..10 {
-        harness.claim_failed(StoreError::Unavailable("down".into()));
-        let failed = harness.now;
-        let request = harness.claim_request();
-        harness.claims.push_back(request);
-        pauses.push(harness.now.since(failed));
+        harness.claim_failed(down());
+        pauses.push(harness.wait_for_claim());
     }
 
     assert!(pauses[0] <= millis(100), "{pauses:?}");
@@ -245,7 +235,7 @@ fn a_claim_whose_commit_got_no_answer_owns_nothing() {
 #[test]
 fn a_wake_up_does_not_hurry_a_failing_store() {
     let mut harness = Harness::with_defaults();
-    harness.claim_failed(StoreError::Unavailable("down".into()));
+    harness.claim_failed(down());
 
     harness.feed(Input::Wakeup);
 
@@ -284,18 +274,12 @@ fn a_young_event_without_a_route_is_soon_offered_to_other_relays() {
     let ages = [0, 7, 8, 40, 130];
     harness.claimed(ages.map(|age| row(format!("lost-{age}"), "nowhere").age(seconds(age))));
 
-    let delays = harness.settle_all().into_iter().map(|(_, to)| match to {
-        Transition::Release { delay, .. } => delay.as_secs(),
-        other => panic!("expected a release: {other:?}"),
-    });
+    let delays = harness.settle_all().into_iter().map(|(_, to)| release_delay(&to).as_secs());
     assert_eq!(delays.collect::<Vec<_>>(), [1, 1, 2, 8, 30]);
 }
 
 #[test]
 fn a_rule_that_leads_to_an_unconfigured_destination_is_reported_too() {
-    use consign_core::relay::Relay;
-    use consign_core::route::{DestinationName, RouteTable, Rule, Template};
-
     let rule = Rule {
         event_type: "*".into(),
         destination: DestinationName::new("gone"),
@@ -323,14 +307,7 @@ fn events_without_a_route_are_reported_once_and_staggered() {
 
     harness.claimed(rows("lost", 1_100, "nowhere"));
 
-    let delays: Vec<Duration> = harness
-        .settle_all()
-        .into_iter()
-        .map(|(id, to)| match to {
-            Transition::Release { delay, .. } => delay,
-            other => panic!("{id} was not released: {other:?}"),
-        })
-        .collect();
+    let delays: Vec<Duration> = harness.settle_all().iter().map(|(_, to)| release_delay(to)).collect();
     assert_eq!((delays.iter().min(), delays.iter().max()), (Some(&seconds(1)), Some(&millis(1_500))));
     assert!(matches!(&harness.reports[..], [Report::NoRoute(..)]), "{:?}", harness.reports);
 }
@@ -354,8 +331,7 @@ fn a_malformed_row_goes_dead_and_its_neighbours_flow() {
 #[test]
 fn nothing_is_claimed_while_settles_fail() {
     let mut harness = Harness::with_defaults();
-    harness.claimed([row("e", "a")]);
-    harness.complete("e", confirmed());
+    harness.publish(row("e", "a"), confirmed());
     harness.claim_request();
     harness.settle_failed(StoreError::Unavailable("read-only".into()));
     harness.feed(Input::Claimed(Claimed::default()));
@@ -363,9 +339,7 @@ fn nothing_is_claimed_while_settles_fail() {
     harness.feed(Input::Wakeup);
     assert!(harness.claims.is_empty());
 
-    while harness.settles.is_empty() {
-        harness.pass_to_timer();
-    }
+    harness.wait_for_settle();
     harness.settled(Settled::Applied);
     harness.pass(Duration::from_secs(1));
     assert_eq!(harness.claims.len(), 1);

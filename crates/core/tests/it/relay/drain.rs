@@ -1,16 +1,28 @@
 //! Graceful shutdown of the relay engine.
 
-use consign_core::ports::{Claimed, StoreError};
+use consign_core::ports::Claimed;
 use consign_core::relay::{Input, RelaySettings};
 use consign_core::settle::Transition;
 
-use crate::harness::{Harness, channel_closed, confirmed, row, rows, seconds};
+use crate::harness::{Harness, Row, channel_closed, confirmed, down, row, rows, seconds};
 
 /// A relay with no pending claim or sweep.
 fn resting(settings: RelaySettings) -> Harness {
     let mut harness = Harness::new(settings, &["a"]);
     harness.swept(0);
     harness
+}
+
+/// A relay that has claimed `rows` and then begun to drain.
+fn draining(settings: RelaySettings, rows: impl IntoIterator<Item = Row>) -> Harness {
+    let mut harness = resting(settings);
+    harness.claimed(rows);
+    harness.feed(Input::Drain);
+    harness
+}
+
+fn deadline(drain_seconds: u64) -> RelaySettings {
+    RelaySettings { drain: seconds(drain_seconds), ..RelaySettings::default() }
 }
 
 fn released(settled: &[(String, Transition)]) -> Vec<&str> {
@@ -23,10 +35,7 @@ fn released(settled: &[(String, Transition)]) -> Vec<&str> {
 
 #[test]
 fn an_idle_relay_stops_at_once() {
-    let mut harness = resting(RelaySettings::default());
-    harness.claimed([]);
-
-    harness.feed(Input::Drain);
+    let harness = draining(RelaySettings::default(), []);
 
     assert_eq!(harness.stops, 1);
     assert_eq!(harness.relay.next_timer(), None);
@@ -34,11 +43,7 @@ fn an_idle_relay_stops_at_once() {
 
 #[test]
 fn a_drain_releases_queued_rows_and_stops_when_all_publishes_are_settled() {
-    let settings = RelaySettings { window: 1, ..RelaySettings::default() };
-    let mut harness = resting(settings);
-    harness.claimed(rows("e", 3, "a"));
-
-    harness.feed(Input::Drain);
+    let mut harness = draining(RelaySettings { window: 1, ..RelaySettings::default() }, rows("e", 3, "a"));
     assert_eq!(released(&harness.settle_all()), ["e1", "e2"]);
     assert_eq!((harness.stops, harness.in_flight_ids()), (0, vec!["e0"]));
 
@@ -89,9 +94,7 @@ fn a_drain_waits_for_an_open_sweep() {
 
 #[test]
 fn what_is_in_flight_at_the_deadline_is_abandoned_and_given_back() {
-    let mut harness = resting(RelaySettings { drain: seconds(3), ..RelaySettings::default() });
-    harness.claimed(rows("e", 2, "a"));
-    harness.feed(Input::Drain);
+    let mut harness = draining(deadline(3), rows("e", 2, "a"));
 
     harness.pass(seconds(2));
     assert!(harness.settles.is_empty());
@@ -104,9 +107,7 @@ fn what_is_in_flight_at_the_deadline_is_abandoned_and_given_back() {
 
 #[test]
 fn an_outcome_after_the_deadline_settles_nothing() {
-    let mut harness = resting(RelaySettings { drain: seconds(3), ..RelaySettings::default() });
-    harness.claimed([row("e", "a")]);
-    harness.feed(Input::Drain);
+    let mut harness = draining(deadline(3), [row("e", "a")]);
     harness.pass(seconds(3));
 
     harness.complete("e", confirmed());
@@ -117,12 +118,9 @@ fn an_outcome_after_the_deadline_settles_nothing() {
 
 #[test]
 fn a_channel_that_closes_during_the_drain_quarantines_nothing() {
-    let mut harness = resting(RelaySettings::default());
-    harness.claimed(rows("e", 2, "a"));
-    harness.feed(Input::Drain);
+    let mut harness = draining(RelaySettings::default(), rows("e", 2, "a"));
 
-    harness.complete("e0", channel_closed());
-    harness.complete("e1", channel_closed());
+    harness.complete_all("e", 0..2, &channel_closed());
 
     assert!(harness.in_flight.is_empty());
     let settled = harness.settle_all();
@@ -135,9 +133,7 @@ fn suspects_and_twice_swept_rows_are_released_by_a_drain() {
     let mut harness = resting(RelaySettings::default());
     harness.claimed_of_more(rows("e", 3, "a"));
     harness.claimed([row("killer", "a").swept_twice()]);
-    for number in 0..3 {
-        harness.complete_on_window(&format!("e{number}"), channel_closed());
-    }
+    harness.close_channel(3);
     assert_eq!(harness.in_flight_ids(), ["e0"]);
 
     harness.feed(Input::Drain);
@@ -150,12 +146,10 @@ fn suspects_and_twice_swept_rows_are_released_by_a_drain() {
 
 #[test]
 fn a_drain_against_a_failing_store_gives_up_after_a_last_try_at_the_deadline() {
-    let mut harness = resting(RelaySettings { drain: seconds(6), ..RelaySettings::default() });
-    harness.claimed([row("e", "a")]);
-    harness.feed(Input::Drain);
+    let mut harness = draining(deadline(6), [row("e", "a")]);
     let began = harness.now;
     harness.complete("e", confirmed());
-    let down = || StoreError::Unavailable("down".into());
+
     harness.settle_failed(down());
     while harness.now < began.plus(seconds(6)) {
         assert_eq!(harness.stops, 0);
@@ -176,17 +170,13 @@ fn a_drain_against_a_failing_store_gives_up_after_a_last_try_at_the_deadline() {
 /// A release that was never attempted must not be dropped together with an older failed settle.
 #[test]
 fn a_settle_that_fails_past_the_deadline_takes_no_other_with_it() {
-    let settings = RelaySettings { drain: seconds(3), ..RelaySettings::default() };
-    let linger = settings.settle_linger;
-    let mut harness = resting(settings);
-    harness.claimed(rows("e", 2, "a"));
-    harness.feed(Input::Drain);
+    let mut harness = draining(deadline(3), rows("e", 2, "a"));
     harness.complete("e0", confirmed());
-    harness.pass(linger);
+    harness.pass(RelaySettings::default().settle_linger);
     assert_eq!(harness.settling().len(), 1);
 
     harness.pass(seconds(3));
-    harness.settle_failed(StoreError::Unavailable("down".into()));
+    harness.settle_failed(down());
 
     assert_eq!(harness.stops, 0);
     assert_eq!(released(&harness.settle_all()), ["e1"]);
@@ -195,9 +185,7 @@ fn a_settle_that_fails_past_the_deadline_takes_no_other_with_it() {
 
 #[test]
 fn a_second_drain_and_everything_after_the_stop_are_ignored() {
-    let mut harness = resting(RelaySettings::default());
-    harness.claimed([]);
-    harness.feed(Input::Drain);
+    let mut harness = draining(RelaySettings::default(), []);
     assert_eq!(harness.stops, 1);
 
     harness.feed(Input::Drain);
@@ -211,9 +199,7 @@ fn a_second_drain_and_everything_after_the_stop_are_ignored() {
 
 #[test]
 fn a_second_drain_does_not_lengthen_the_first() {
-    let mut harness = resting(RelaySettings { drain: seconds(3), ..RelaySettings::default() });
-    harness.claimed([row("e", "a")]);
-    harness.feed(Input::Drain);
+    let mut harness = draining(deadline(3), [row("e", "a")]);
     harness.pass(seconds(2));
     harness.feed(Input::Drain);
 

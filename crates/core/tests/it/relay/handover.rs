@@ -52,13 +52,16 @@ fn a_relay_offers_the_requested_routes_that_it_has_while_it_is_healthy() {
 }
 
 #[test]
-fn a_request_that_no_relay_answers_stops_no_relay() {
-    let mut harness = relay();
+fn an_expired_or_implausibly_long_offer_stops_no_relay() {
+    let expired = vec![entry("~wanted: event type new", 30, 500), entry("~offered: event type new", 30, 0)];
+    let too_long = vec![entry("~offered: event type new", 0, 3_600)];
+    for (case, entries) in [("an unanswered request", expired), ("a database clock set back", too_long)] {
+        let mut harness = relay();
 
-    harness
-        .exchange(vec![entry("~wanted: event type new", 30, 500), entry("~offered: event type new", 30, 0)]);
+        harness.exchange(entries);
 
-    assert_eq!(harness.relay.standing_by_for(), None);
+        assert_eq!(harness.relay.standing_by_for(), None, "{case}");
+    }
 }
 
 #[test]
@@ -73,15 +76,6 @@ fn a_relay_claims_nothing_until_the_offer_of_a_route_that_it_lacks_expires() {
 
     harness.pass(millis(1));
     assert_eq!((harness.relay.standing_by_for(), harness.claims.len()), (None, 1));
-}
-
-#[test]
-fn an_offer_from_before_the_database_clock_was_set_back_stops_no_relay() {
-    let mut harness = relay();
-
-    harness.exchange(vec![entry("~offered: event type new", 0, 3_600)]);
-
-    assert_eq!(harness.relay.standing_by_for(), None);
 }
 
 #[test]

@@ -1,16 +1,22 @@
 //! Ordered mode publishes the events of one aggregate in sequence, and different aggregates concurrently.
 
-use consign_core::outcome::Outcome;
 use consign_core::ports::StoreError;
 use consign_core::relay::{DeadHead, Input, Order, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::settle::{Settled, Transition};
 
-use crate::harness::{Harness, Row, confirmed, refused, row, seconds};
+use crate::harness::{Harness, Row, confirmed, down, refused, rejected, row, seconds, unroutable};
 
 fn ordered(dead: DeadHead) -> Harness {
     let settings = RelaySettings { order: Order::PerAggregate { dead }, ..RelaySettings::default() };
     Harness::new(settings, &["a"])
+}
+
+/// A relay in ordered mode that has claimed `rows`.
+fn claimed_in_order(rows: impl IntoIterator<Item = Row>) -> Harness {
+    let mut harness = ordered(DeadHead::Block);
+    harness.claimed(rows);
+    harness
 }
 
 fn order(aggregate: &str, step: u32) -> Row {
@@ -30,8 +36,7 @@ fn delay(transition: &Transition) -> std::time::Duration {
 
 #[test]
 fn the_next_event_is_published_only_after_the_previous_one_is_settled() {
-    let mut harness = ordered(DeadHead::Block);
-    harness.claimed([order("x", 1), order("x", 2), order("x", 3)]);
+    let mut harness = claimed_in_order([order("x", 1), order("x", 2), order("x", 3)]);
     assert_eq!(harness.in_flight_ids(), ["x1"]);
 
     harness.complete("x1", confirmed());
@@ -51,18 +56,15 @@ fn the_next_event_is_published_only_after_the_previous_one_is_settled() {
 
 #[test]
 fn different_aggregates_are_published_concurrently() {
-    let mut harness = ordered(DeadHead::Block);
-
-    harness.claimed([order("x", 1), order("x", 2), order("y", 1), order("y", 2), order("z", 1)]);
+    let harness =
+        claimed_in_order([order("x", 1), order("x", 2), order("y", 1), order("y", 2), order("z", 1)]);
 
     assert_eq!(harness.in_flight_ids(), ["x1", "y1", "z1"]);
 }
 
 #[test]
 fn events_without_an_aggregate_have_no_order() {
-    let mut harness = ordered(DeadHead::Block);
-
-    harness.claimed([row("p", "a"), row("q", "a")]);
+    let harness = claimed_in_order([row("p", "a"), row("q", "a")]);
 
     assert_eq!(harness.in_flight_ids(), ["p", "q"]);
 }
@@ -78,8 +80,7 @@ fn competing_mode_does_not_wait_for_earlier_events() {
 
 #[test]
 fn followers_go_back_with_the_event_before_them_and_for_as_long() {
-    let mut harness = ordered(DeadHead::Block);
-    harness.claimed([order("x", 1), order("x", 2), order("x", 3), order("y", 1)]);
+    let mut harness = claimed_in_order([order("x", 1), order("x", 2), order("x", 3), order("y", 1)]);
 
     harness.complete("x1", refused());
     let settled = harness.settle_all();
@@ -120,7 +121,7 @@ fn a_dead_event_blocks_its_aggregate() {
     let bad = harness.suspected(order("x", 1));
     harness.claimed([bad, order("x", 2), order("y", 1)]);
 
-    harness.complete("x1", Outcome::Rejected { reason: "too large".into() });
+    harness.complete("x1", rejected("too large"));
     let settled = harness.settle_all();
 
     assert_eq!(ids(&settled), ["x1", "x2"]);
@@ -135,7 +136,7 @@ fn a_dead_event_is_skipped_once_it_is_dead_in_the_store_too() {
     let bad = harness.suspected(order("x", 1));
     harness.claimed([bad, order("x", 2)]);
 
-    harness.complete("x1", Outcome::Rejected { reason: "too large".into() });
+    harness.complete("x1", rejected("too large"));
     assert!(harness.in_flight_ids().is_empty());
     let settled = harness.settle_all();
 
@@ -145,8 +146,7 @@ fn a_dead_event_is_skipped_once_it_is_dead_in_the_store_too() {
 
 #[test]
 fn the_followers_of_a_fenced_event_are_not_published() {
-    let mut harness = ordered(DeadHead::Block);
-    harness.claimed([order("x", 1), order("x", 2)]);
+    let mut harness = claimed_in_order([order("x", 1), order("x", 2)]);
     harness.complete("x1", confirmed());
 
     harness.settled(Settled::Fenced);
@@ -159,8 +159,7 @@ fn the_followers_of_a_fenced_event_are_not_published() {
 
 #[test]
 fn an_unanswered_settle_is_retried_before_the_next_event() {
-    let mut harness = ordered(DeadHead::Block);
-    harness.claimed([order("x", 1), order("x", 2)]);
+    let mut harness = claimed_in_order([order("x", 1), order("x", 2)]);
     harness.complete("x1", confirmed());
 
     harness.settle_failed(StoreError::CommitUnknown("reset".into()));
@@ -177,8 +176,7 @@ fn a_late_result_of_an_earlier_claim_does_not_advance_the_chain() {
     for late in [Settled::AlreadyApplied, Settled::Fenced] {
         let mut harness = ordered(DeadHead::Block);
         let bad = harness.suspected(order("x", 1));
-        harness.claimed([bad]);
-        harness.complete("x1", Outcome::Rejected { reason: "too large".into() });
+        harness.publish(bad, rejected("too large"));
         assert_eq!(ids(&harness.settling()), ["x1"]);
 
         harness.claimed([order("x", 1), order("x", 2)]);
@@ -194,8 +192,7 @@ fn a_late_result_of_an_earlier_claim_does_not_advance_the_chain() {
 
 #[test]
 fn an_event_that_the_store_never_takes_for_sent_goes_back_with_those_behind_it() {
-    let mut harness = ordered(DeadHead::Block);
-    harness.claimed([order("x", 1), order("x", 2)]);
+    let mut harness = claimed_in_order([order("x", 1), order("x", 2)]);
     harness.complete("x1", confirmed());
 
     harness.settle_failed(StoreError::Data("bad value".into()));
@@ -209,9 +206,7 @@ fn an_event_that_the_store_never_takes_for_sent_goes_back_with_those_behind_it()
 
 #[test]
 fn a_chain_without_a_route_goes_back_whole() {
-    let mut harness = ordered(DeadHead::Block);
-
-    harness.claimed([row("x1", "nowhere").of("x"), order("x", 2)]);
+    let mut harness = claimed_in_order([row("x1", "nowhere").of("x"), order("x", 2)]);
 
     assert!(harness.in_flight_ids().is_empty());
     let settled = harness.settle_all();
@@ -221,8 +216,7 @@ fn a_chain_without_a_route_goes_back_whole() {
 
 #[test]
 fn a_drain_releases_followers_and_waits_for_in_flight_events() {
-    let mut harness = ordered(DeadHead::Block);
-    harness.claimed([order("x", 1), order("x", 2), order("x", 3)]);
+    let mut harness = claimed_in_order([order("x", 1), order("x", 2), order("x", 3)]);
     harness.claim_request();
 
     harness.feed(Input::Drain);
@@ -249,15 +243,14 @@ fn followers_are_dropped_when_the_store_is_unavailable_at_the_drain_deadline() {
     harness.pass(RelaySettings::default().drain);
     assert_eq!((harness.relay.held(), harness.stops), (2, 0), "its settle has no answer yet");
 
-    harness.settle_failed(StoreError::Unavailable("down".into()));
+    harness.settle_failed(down());
 
     assert_eq!((harness.relay.held(), harness.stops), (0, 1));
 }
 
 #[test]
 fn followers_that_waited_too_long_are_not_published_on_a_lease_that_is_nearly_over() {
-    let mut harness = ordered(DeadHead::Block);
-    harness.claimed([order("x", 1), order("x", 2), order("x", 3)]);
+    let mut harness = claimed_in_order([order("x", 1), order("x", 2), order("x", 3)]);
     harness.complete("x1", confirmed());
     harness.pass(seconds(26));
 
@@ -270,8 +263,7 @@ fn followers_that_waited_too_long_are_not_published_on_a_lease_that_is_nearly_ov
 /// The event's lease expires and the same relay claims it again, while the older publish is still in flight.
 #[test]
 fn an_event_claimed_again_waits_for_its_own_older_attempt() {
-    let mut harness = ordered(DeadHead::Block);
-    harness.claimed([order("x", 1)]);
+    let mut harness = claimed_in_order([order("x", 1)]);
     harness.claimed([order("x", 1)]);
     assert_eq!(harness.in_flight_ids(), ["x1"]);
 
@@ -292,7 +284,7 @@ fn a_count_of_attempts_ends_in_dead_only_for_the_event_at_fault() {
     let bad = harness.suspected(order("x", 1));
     harness.claimed([bad, order("x", 2)]);
 
-    harness.complete("x1", Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() });
+    harness.complete("x1", unroutable());
     let settled = harness.settle_all();
 
     assert!(matches!(settled[0].1, Transition::Dead { .. }), "{settled:?}");

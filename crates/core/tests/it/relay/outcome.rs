@@ -3,27 +3,20 @@
 use std::time::Duration;
 
 use consign_core::outcome::{Outcome, UnknownReason};
-use consign_core::relay::{RelaySettings, Report};
+use consign_core::relay::Report;
 use consign_core::retry::{RetryPolicy, UnroutablePolicy};
 use consign_core::settle::Transition;
 
 use crate::harness::{
-    Harness, channel_closed, confirmed, connection_lost, refused, row, rows, seconds, timed_out,
+    Harness, channel_closed, confirmed, connection_lost, millis, refused, rejected, row, seconds, timed_out,
+    unroutable,
 };
-
-fn unroutable() -> Outcome {
-    Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() }
-}
-
-fn rejected() -> Outcome {
-    Outcome::Rejected { reason: "message larger than 16 MiB".into() }
-}
 
 #[test]
 fn only_confirmed_leads_to_sent() {
     let others = [
         unroutable(),
-        rejected(),
+        rejected("message larger than 16 MiB"),
         refused(),
         timed_out(),
         connection_lost(),
@@ -32,8 +25,7 @@ fn only_confirmed_leads_to_sent() {
     ];
     for outcome in others {
         let mut harness = Harness::with_defaults();
-        harness.claimed([row("e", "a")]);
-        harness.complete("e", outcome.clone());
+        harness.publish(row("e", "a"), outcome.clone());
         // Messages from a closed channel are retried once, alone.
         if !harness.in_flight.is_empty() {
             harness.complete("e", outcome.clone());
@@ -54,7 +46,7 @@ fn a_message_that_is_rejected_again_while_others_are_sent_is_dead_and_reported()
     let mut harness = Harness::with_defaults();
     let poison = harness.suspected(row("poison", "a"));
 
-    let to = harness.publish_one(poison, rejected());
+    let to = harness.publish_one(poison, rejected("message larger than 16 MiB"));
 
     assert_eq!(to, Transition::Dead { reason: "message larger than 16 MiB".into() });
     assert!(matches!(&harness.reports[..], [Report::Dead(id, _)] if id.as_str() == "poison"));
@@ -63,10 +55,9 @@ fn a_message_that_is_rejected_again_while_others_are_sent_is_dead_and_reported()
 
 #[test]
 fn a_rejected_message_does_not_affect_other_messages() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed(rows("e", 3, "a"));
+    let mut harness = Harness::publishing(3);
 
-    harness.complete("e1", rejected());
+    harness.complete("e1", rejected("message larger than 16 MiB"));
     harness.complete("e0", confirmed());
     harness.complete("e2", confirmed());
 
@@ -84,31 +75,18 @@ fn refused_gives_the_attempt_back() {
     assert!(matches!(to, Transition::Release { .. }), "{to:?}");
 }
 
-/// Without a delay, the row would be due again before the destination has recovered.
-#[test]
-fn a_refused_row_waits_longer_with_every_attempt() {
-    let retry = RetryPolicy { jitter: 0.0, ..RetryPolicy::default() };
-    for (attempt, delay) in [(1, 1_100), (2, 2_100), (4, 8_100)] {
-        let mut harness = Harness::new(RelaySettings { retry, ..RelaySettings::default() }, &["a"]);
-
-        let to = harness.publish_one(row("e", "a").attempt(attempt), refused());
-
-        let delay = Duration::from_millis(delay);
-        assert_eq!(to, Transition::Release { delay, why: "nack".into() }, "attempt {attempt}");
-    }
-}
-
 /// One full queue does not open the breaker while other queues work, so its rows must back off on their own.
 #[test]
-fn a_refused_row_waits_at_most_as_long_again_as_it_has_waited() {
+fn a_refused_row_waits_longer_with_its_attempts_and_its_age() {
     let retry = RetryPolicy { jitter: 0.0, ..RetryPolicy::default() };
-    for (age, delay) in [(0, 1_100), (40, 40_100), (3_600, 300_100)] {
-        let mut harness = Harness::new(RelaySettings { retry, ..RelaySettings::default() }, &["a"]);
+    let cases = [(1, 0, 1_100), (2, 0, 2_100), (4, 0, 8_100), (1, 40, 40_100), (1, 3_600, 300_100)];
+    for (attempt, age, delay) in cases {
+        let row = row("e", "a").attempt(attempt).age(seconds(age));
 
-        let to = harness.publish_one(row("e", "a").age(seconds(age)), refused());
+        let to = Harness::with_retry(retry).publish_one(row, refused());
 
-        let delay = Duration::from_millis(delay);
-        assert_eq!(to, Transition::Release { delay, why: "nack".into() }, "after {age} s");
+        let expected = Transition::Release { delay: millis(delay), why: "nack".into() };
+        assert_eq!(to, expected, "attempt {attempt} after {age} s");
     }
 }
 
@@ -116,7 +94,7 @@ fn a_refused_row_waits_at_most_as_long_again_as_it_has_waited() {
 #[test]
 fn the_delay_ignores_the_row_age_while_the_destination_is_unavailable() {
     let retry = RetryPolicy { jitter: 0.0, ..RetryPolicy::default() };
-    let mut harness = Harness::new(RelaySettings { retry, ..RelaySettings::default() }, &["a"]);
+    let mut harness = Harness::with_retry(retry);
     harness.claimed([row("e", "a").age(seconds(3_600))]);
     harness.unavailable("a");
 
@@ -128,11 +106,9 @@ fn the_delay_ignores_the_row_age_while_the_destination_is_unavailable() {
 
 #[test]
 fn an_unroutable_type_is_reported_once_a_minute() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed(rows("e", 3, "a"));
+    let mut harness = Harness::publishing(3);
 
-    harness.complete("e0", unroutable());
-    harness.complete("e1", unroutable());
+    harness.complete_all("e", 0..2, &unroutable());
     assert_eq!(harness.reports.len(), 1, "{:?}", harness.reports);
     harness.settle_all();
     harness.pass(seconds(61));
@@ -145,20 +121,12 @@ fn an_unroutable_type_is_reported_once_a_minute() {
 
 #[test]
 fn rows_are_counted_by_their_result() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed(rows("e", 10, "a"));
-    let outcomes = [
-        (0..1, confirmed as fn() -> Outcome),
-        (1..3, unroutable as fn() -> Outcome),
-        (3..6, refused as fn() -> Outcome),
-        (6..10, rejected as fn() -> Outcome),
-    ];
+    let mut harness = Harness::publishing(10);
 
-    for (numbers, outcome) in outcomes {
-        for number in numbers {
-            harness.complete(&format!("e{number}"), outcome());
-        }
-    }
+    harness.complete("e0", confirmed());
+    harness.complete_all("e", 1..3, &unroutable());
+    harness.complete_all("e", 3..6, &refused());
+    harness.complete_all("e", 6..10, &rejected("too large"));
     harness.settle_all();
 
     let totals = harness.relay.totals();
@@ -168,23 +136,14 @@ fn rows_are_counted_by_their_result() {
 }
 
 #[test]
-fn a_refused_row_waits_as_long_as_the_destination_asks() {
-    let asked = Outcome::Refused { reason: "503".into(), retry_after: Some(seconds(90)) };
-    let mut harness = Harness::with_defaults();
+fn a_refused_row_waits_for_retry_after_up_to_an_hour() {
+    for (asked, delay) in [(seconds(90), seconds(90)), (Duration::from_hours(100_000), seconds(3_600))] {
+        let outcome = Outcome::Refused { reason: "503".into(), retry_after: Some(asked) };
 
-    let to = harness.publish_one(row("e", "a"), asked);
+        let to = Harness::with_defaults().publish_one(row("e", "a"), outcome);
 
-    assert_eq!(to, Transition::Release { delay: seconds(90), why: "503".into() });
-}
-
-#[test]
-fn a_destination_cannot_ask_for_more_than_an_hour() {
-    let asked = Outcome::Refused { reason: "503".into(), retry_after: Some(Duration::from_hours(100_000)) };
-    let mut harness = Harness::with_defaults();
-
-    let to = harness.publish_one(row("e", "a"), asked);
-
-    assert_eq!(to, Transition::Release { delay: Duration::from_hours(1), why: "503".into() });
+        assert_eq!(to, Transition::Release { delay, why: "503".into() }, "Retry-After {asked:?}");
+    }
 }
 
 #[test]
@@ -202,8 +161,7 @@ fn unroutable_is_retried_counted_and_reported_loudly() {
 #[test]
 fn the_policy_may_say_that_unroutable_is_dead() {
     let retry = RetryPolicy { unroutable: UnroutablePolicy::Dead, ..RetryPolicy::default() };
-    let settings = RelaySettings { retry, ..RelaySettings::default() };
-    let mut harness = Harness::new(settings, &["a"]);
+    let mut harness = Harness::with_retry(retry);
     let bad = harness.suspected(row("e", "a"));
 
     let to = harness.publish_one(bad, unroutable());

@@ -4,7 +4,7 @@ use consign_core::ports::PublishMode;
 use consign_core::relay::RelaySettings;
 use consign_core::settle::{Settled, Transition};
 
-use crate::harness::{Harness, confirmed, refused, row, rows, seconds, timed_out};
+use crate::harness::{Harness, confirmed, refused, row, seconds, timed_out};
 
 #[test]
 fn a_twice_swept_row_is_published_alone_in_quarantine() {
@@ -92,19 +92,12 @@ fn a_twice_swept_row_for_an_unavailable_destination_is_given_back() {
 #[test]
 fn a_twice_swept_row_can_be_the_probe_of_an_open_breaker() {
     let mut harness = Harness::with_defaults();
-    harness.claimed(rows("fail", 5, "a"));
-    for number in 0..5 {
-        harness.complete(&format!("fail{number}"), refused());
-    }
-    harness.settle_all();
-    harness.claimed([]);
+    harness.open_breaker(&refused());
 
     harness.claimed([row("killer", "a").swept_twice()]);
     assert_eq!(harness.in_flight_ids(), ["killer"]);
     harness.complete("killer", refused());
     harness.settle_all();
 
-    let failed = harness.now;
-    harness.claim_request();
-    assert!(harness.now.since(failed) >= seconds(1), "the failed probe opened the breaker again");
+    assert!(harness.wait_for_claim() >= seconds(1), "the failed probe opened the breaker again");
 }

@@ -1,10 +1,10 @@
 //! When publishes start, and how the lease limits their deadlines.
 
-use consign_core::ports::{Claimed, PublishMode, StoreError};
+use consign_core::ports::{Claimed, PublishMode};
 use consign_core::relay::{Input, RelaySettings};
 use consign_core::settle::Transition;
 
-use crate::harness::{Harness, confirmed, millis, row, rows, seconds};
+use crate::harness::{Harness, confirmed, down, event, millis, refused, row, rows, seconds, timed_out};
 
 #[test]
 fn a_claimed_row_is_published_at_once_with_the_whole_deadline() {
@@ -61,8 +61,7 @@ fn every_deadline_ends_before_the_lease_less_the_margin() {
 /// A relay that resumes after SIGSTOP finds that its leases have expired.
 #[test]
 fn rows_that_waited_through_a_pause_longer_than_their_lease_are_not_published() {
-    let settings = RelaySettings { window: 1, ..RelaySettings::default() };
-    let mut harness = Harness::new(settings, &["a"]);
+    let mut harness = Harness::with_window(1);
     harness.claimed(rows("e", 3, "a"));
     assert_eq!(harness.in_flight_ids(), ["e0"]);
 
@@ -102,7 +101,7 @@ fn the_window_bounds_the_bytes_in_flight_per_destination() {
 
 #[test]
 fn a_row_that_exactly_fills_the_window_is_published() {
-    let weight = crate::harness::event("e0", "a", 5_000).weight();
+    let weight = event("e0", "a", 5_000).weight();
     for (window_bytes, in_flight_ids) in [(2 * weight, 2), (2 * weight - 1, 1)] {
         let mut harness = Harness::new(RelaySettings { window_bytes, ..RelaySettings::default() }, &["a"]);
 
@@ -114,8 +113,7 @@ fn a_row_that_exactly_fills_the_window_is_published() {
 
 #[test]
 fn rows_of_one_destination_are_published_in_claim_order() {
-    let settings = RelaySettings { window: 1, ..RelaySettings::default() };
-    let mut harness = Harness::new(settings, &["a"]);
+    let mut harness = Harness::with_window(1);
     harness.claimed(rows("e", 4, "a"));
     let mut order = Vec::new();
 
@@ -133,7 +131,7 @@ fn a_late_outcome_of_an_old_publish_settles_nothing() {
     let mut harness = Harness::with_defaults();
     harness.claimed([row("e", "a")]);
     let old = harness.take_in_flight("e");
-    harness.feed(Input::Outcome(old.id, crate::harness::timed_out()));
+    harness.feed(Input::Outcome(old.id, timed_out()));
     harness.settle_all();
     harness.claimed([row("e", "a").attempt(2)]);
     assert_ne!(harness.in_flight[0].id, old.id);
@@ -147,12 +145,11 @@ fn a_late_outcome_of_an_old_publish_settles_nothing() {
 
 #[test]
 fn a_failing_store_does_not_keep_claimed_rows_from_being_published() {
-    let settings = RelaySettings { window: 1, ..RelaySettings::default() };
-    let mut harness = Harness::new(settings, &["a"]);
+    let mut harness = Harness::with_window(1);
     harness.claimed(rows("e", 2, "a"));
     harness.complete("e0", confirmed());
     harness.pass(millis(5));
-    harness.settle_failed(StoreError::Unavailable("down".into()));
+    harness.settle_failed(down());
 
     assert_eq!(harness.in_flight_ids(), ["e1"]);
 }
@@ -172,11 +169,10 @@ fn held_rows_are_counted_until_they_are_settled() {
 
 #[test]
 fn totals_count_what_happened() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed(rows("e", 3, "a"));
+    let mut harness = Harness::publishing(3);
     harness.complete("e0", confirmed());
-    harness.complete("e1", crate::harness::refused());
-    harness.complete("e2", crate::harness::timed_out());
+    harness.complete("e1", refused());
+    harness.complete("e2", timed_out());
     harness.settle_all();
 
     let totals = harness.relay.totals();

@@ -2,17 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use consign_core::outcome::Outcome;
 use consign_core::relay::{Input, RelaySettings};
 use consign_core::retry::{RetryPolicy, UnroutablePolicy};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_core::settle::Transition;
 
-use crate::harness::{Harness, confirmed, routes, row, rows, seconds};
-
-fn unroutable() -> Outcome {
-    Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() }
-}
+use crate::harness::{Harness, confirmed, release_delay, routes, row, rows, seconds, unroutable};
 
 fn dead_at_once() -> RetryPolicy {
     RetryPolicy { unroutable: UnroutablePolicy::Dead, ..RetryPolicy::default() }
@@ -29,7 +24,7 @@ fn table(rules: Vec<Rule>) -> RouteTable {
 
 #[test]
 fn a_new_window_holds_from_the_next_publish_on() {
-    let mut harness = Harness::new(RelaySettings { window: 1, ..RelaySettings::default() }, &["a"]);
+    let mut harness = Harness::with_window(1);
     harness.claimed(rows("e", 3, "a"));
     assert_eq!(harness.in_flight.len(), 1);
 
@@ -88,7 +83,7 @@ fn a_sweep_uses_the_most_lenient_retry_policy() {
 #[test]
 fn an_event_beyond_max_age_is_dead_lettered_at_its_next_counted_failure() {
     let retry = RetryPolicy { max_age: Some(seconds(60)), ..RetryPolicy::default() };
-    let mut harness = Harness::new(RelaySettings { retry, ..RelaySettings::default() }, &["a"]);
+    let mut harness = Harness::with_retry(retry);
     let [young, spared, old] = [("young", 59), ("spared", 61), ("old", 61)]
         .map(|(id, age)| harness.suspected(row(id, "a").age(seconds(age))));
 
@@ -115,8 +110,7 @@ fn rows_released_for_an_unavailable_destination_are_staggered() {
     for round in 0..40 {
         harness.claimed_of_more(rows(&format!("{round}-"), 500, "a"));
         for (_, to) in harness.settle_all() {
-            let Transition::Release { delay, .. } = to else { panic!("{to:?}") };
-            let at = harness.now.plus(delay).since_origin();
+            let at = harness.now.plus(release_delay(&to)).since_origin();
             *due.entry(at.as_millis() / 1_000).or_default() += 1;
         }
     }
@@ -126,10 +120,7 @@ fn rows_released_for_an_unavailable_destination_are_staggered() {
     harness.accepting("a");
     harness.unavailable("a");
     harness.claimed_of_more(rows("late-", 1, "a"));
-    let delay = match harness.settle_one() {
-        Transition::Release { delay, .. } => delay,
-        other => panic!("{other:?}"),
-    };
+    let delay = release_delay(&harness.settle_one());
     assert!(delay <= seconds(5), "a new outage restarts the schedule: {delay:?}");
 }
 

@@ -3,18 +3,13 @@
 use std::time::Duration;
 
 use consign_core::event::EventId;
-use consign_core::outcome::Outcome;
 use consign_core::ports::{Claimed, StoreError};
 use consign_core::relay::{Input, Report};
 use consign_core::settle::{Settled, Transition};
 
-use crate::harness::{Harness, confirmed, row, rows};
+use crate::harness::{Harness, confirmed, rejected, row, rows};
 
 const MINUTE: Duration = Duration::from_mins(1);
-
-fn rejected() -> Outcome {
-    Outcome::Rejected { reason: "too large".into() }
-}
 
 /// Settles all rows against a status column that accepts only `words`, and returns the accepted transitions.
 fn settle_by(harness: &mut Harness, words: &[&str]) -> Vec<(String, Transition)> {
@@ -44,8 +39,7 @@ fn named(harness: &Harness) -> Vec<&str> {
 #[test]
 fn an_event_that_cannot_be_marked_sent_comes_again_a_minute_later_and_the_claims_go_on() {
     let mut harness = Harness::with_defaults();
-    harness.claimed([row("e", "a")]);
-    harness.complete("e", confirmed());
+    harness.publish(row("e", "a"), confirmed());
 
     let settled = settle_by(&mut harness, &["NEW", "SENDING"]);
 
@@ -63,7 +57,7 @@ fn an_event_that_cannot_go_dead_comes_again_a_minute_later_and_its_neighbours_ar
     let bad = harness.suspected(row("e1", "a"));
     harness.claimed([row("e0", "a"), bad, row("e2", "a")]);
     harness.complete("e0", confirmed());
-    harness.complete("e1", rejected());
+    harness.complete("e1", rejected("too large"));
     harness.complete("e2", confirmed());
 
     let settled = settle_by(&mut harness, &["NEW", "SENT"]);
@@ -89,8 +83,7 @@ fn a_row_that_was_never_published_and_cannot_go_dead_gets_its_attempt_back() {
 fn an_event_that_cannot_be_marked_sent_is_dead_lettered_after_its_last_attempt() {
     let mut harness = Harness::with_defaults();
     let exhausted = || row("e", "a").attempt(20).age(Duration::from_hours(1));
-    harness.claimed([exhausted()]);
-    harness.complete("e", confirmed());
+    harness.publish(exhausted(), confirmed());
     let settled = settle_by(&mut harness, &["NEW", "DEAD"]);
     assert!(
         matches!(&settled[..], [(_, Transition::Retry { .. })]),
@@ -99,8 +92,7 @@ fn an_event_that_cannot_be_marked_sent_is_dead_lettered_after_its_last_attempt()
     harness.claimed([]);
     harness.others_succeed("a");
 
-    harness.claimed([exhausted()]);
-    harness.complete("e", confirmed());
+    harness.publish(exhausted(), confirmed());
     let settled = settle_by(&mut harness, &["NEW", "DEAD"]);
 
     let [(_, Transition::Dead { reason })] = &settled[..] else { panic!("{settled:?}") };
@@ -116,8 +108,7 @@ fn nothing_is_dead_lettered_while_the_store_rejects_every_sent_status() {
     harness.others_succeed("a");
     for attempt in [1, 20] {
         harness.claimed(["e0", "e1"].map(|id| row(id, "a").attempt(attempt).age(Duration::from_hours(1))));
-        harness.complete("e0", confirmed());
-        harness.complete("e1", confirmed());
+        harness.complete_all("e", 0..2, &confirmed());
 
         let settled = settle_by(&mut harness, &["NEW", "DEAD"]);
 
@@ -132,10 +123,9 @@ fn nothing_is_dead_lettered_while_the_store_rejects_every_sent_status() {
 
 #[test]
 fn an_event_that_takes_no_status_at_all_is_left_to_its_lease_and_the_claims_go_on() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed(rows("e", 2, "a"));
+    let mut harness = Harness::publishing(2);
     harness.complete("e0", confirmed());
-    harness.complete("e1", rejected());
+    harness.complete("e1", rejected("too large"));
 
     let settled = settle_by(&mut harness, &[]);
 
@@ -150,9 +140,7 @@ fn thousands_of_rejected_rows_are_staggered_and_a_hundred_are_reported() {
     let mut last = Duration::ZERO;
     for batch in 0..10 {
         harness.claimed(rows(&format!("e{batch}-"), 200, "a"));
-        for number in 0..200 {
-            harness.complete(&format!("e{batch}-{number}"), confirmed());
-        }
+        harness.complete_all(&format!("e{batch}-"), 0..200, &confirmed());
         for (_, to) in settle_by(&mut harness, &["NEW"]) {
             let Transition::Retry { delay, .. } = to else { panic!("{to:?}") };
             last = last.max(delay);

@@ -11,23 +11,15 @@ use consign_core::retry::{RetryPolicy, UnroutablePolicy};
 use consign_core::settle::Transition;
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 
-use crate::harness::{Harness, Row, confirmed, millis, routes, row, rows, seconds};
+use crate::harness::{Harness, Row, confirmed, millis, rejected, routes, row, rows, seconds, unroutable};
 
 const ROUTE: &str = "a a {event_type}";
 const HOUR: Duration = Duration::from_hours(1);
 
-fn unroutable() -> Outcome {
-    Outcome::Unroutable { code: 312, text: "NO_ROUTE".into() }
-}
-
-fn rejected() -> Outcome {
-    Outcome::Rejected { reason: "no permission".into() }
-}
-
 /// A relay that dead-letters unroutable events as early as possible.
 fn strict() -> Harness {
     let retry = RetryPolicy { unroutable: UnroutablePolicy::Dead, ..RetryPolicy::default() };
-    Harness::new(RelaySettings { retry, ..RelaySettings::default() }, &["a"])
+    Harness::with_retry(retry)
 }
 
 /// A relay that shares systemic failures with other relays.
@@ -36,6 +28,13 @@ fn sharing() -> Harness {
     harness.pass(seconds(61));
     // Discard the pending claim, whose lease would have expired.
     harness.claimed([]);
+    harness
+}
+
+/// A sharing relay whose first exchange found no failures.
+fn synchronized() -> Harness {
+    let mut harness = sharing();
+    harness.exchange(vec![]);
     harness
 }
 
@@ -48,10 +47,10 @@ fn paused(harness: &Harness) -> usize {
     harness.reports.iter().filter(|report| matches!(report, Report::Paused(..))).count()
 }
 
-fn fail(harness: &mut Harness, rows: Vec<Row>, outcome: fn() -> Outcome) -> Vec<(String, Transition)> {
+fn fail(harness: &mut Harness, rows: Vec<Row>, outcome: &Outcome) -> Vec<(String, Transition)> {
     harness.claimed(rows);
     while let Some(event) = harness.in_flight_ids().first().map(|event| (*event).to_owned()) {
-        harness.complete(&event, outcome());
+        harness.complete(&event, outcome.clone());
     }
     harness.settle_all()
 }
@@ -71,7 +70,7 @@ fn probe(harness: &mut Harness, id: &str) {
 
 #[test]
 fn nothing_is_dead_lettered_while_nothing_succeeds() {
-    for outcome in [unroutable as fn() -> Outcome, rejected as fn() -> Outcome] {
+    for outcome in &[unroutable(), rejected("no permission")] {
         let mut harness = strict();
         let mut published = 0;
 
@@ -91,13 +90,13 @@ fn nothing_is_dead_lettered_while_nothing_succeeds() {
 #[test]
 fn an_event_is_dead_lettered_when_it_fails_again_after_another_succeeded() {
     let mut harness = strict();
-    let first = harness.publish_one(row("bad", "a"), rejected());
-    let again = harness.publish_one(row("bad", "a").attempt(2), rejected());
+    let first = harness.publish_one(row("bad", "a"), rejected("no permission"));
+    let again = harness.publish_one(row("bad", "a").attempt(2), rejected("no permission"));
     assert!(matches!((&first, &again), (Transition::Retry { .. }, Transition::Retry { .. })), "{again:?}");
     assert!(matches!(&harness.reports[..], [Report::Accused(id, ..)] if id.as_str() == "bad"));
 
     harness.others_succeed("a");
-    let last = harness.publish_one(row("bad", "a").attempt(3), rejected());
+    let last = harness.publish_one(row("bad", "a").attempt(3), rejected("no permission"));
 
     assert_eq!(last, Transition::Dead { reason: "no permission".into() });
 }
@@ -105,10 +104,10 @@ fn an_event_is_dead_lettered_when_it_fails_again_after_another_succeeded() {
 #[test]
 fn a_success_of_another_type_is_not_evidence() {
     let mut harness = Harness::new(RelaySettings::default(), &["a", "b"]);
-    harness.publish_one(row("bad", "a"), rejected());
+    harness.publish_one(row("bad", "a"), rejected("no permission"));
 
     harness.others_succeed("b");
-    let to = harness.publish_one(row("bad", "a").attempt(2), rejected());
+    let to = harness.publish_one(row("bad", "a").attempt(2), rejected("no permission"));
 
     assert!(matches!(to, Transition::Retry { .. }), "{to:?}");
 }
@@ -130,10 +129,10 @@ fn a_success_before_the_first_failure_is_not_evidence() {
 #[test]
 fn a_requeued_event_starts_without_failures() {
     let mut harness = strict();
-    harness.publish_one(row("bad", "a"), rejected());
+    harness.publish_one(row("bad", "a"), rejected("no permission"));
     harness.others_succeed("a");
 
-    let to = harness.publish_one(row("bad", "a"), rejected());
+    let to = harness.publish_one(row("bad", "a"), rejected("no permission"));
 
     assert!(matches!(to, Transition::Retry { .. }), "{to:?}");
 }
@@ -143,7 +142,7 @@ fn failures_of_one_aggregate_do_not_open_the_circuit() {
     let mut harness = strict();
     let stuck = rows("e", 20, "a").into_iter().map(|row| row.of("customer")).collect();
 
-    fail(&mut harness, stuck, unroutable);
+    fail(&mut harness, stuck, &unroutable());
     harness.others_succeed("a");
 
     assert_eq!(paused(&harness), 0);
@@ -152,7 +151,7 @@ fn failures_of_one_aggregate_do_not_open_the_circuit() {
 #[test]
 fn one_event_probes_an_open_route_and_its_success_closes_the_circuit() {
     let mut harness = strict();
-    fail(&mut harness, rows("e", 10, "a"), unroutable);
+    fail(&mut harness, rows("e", 10, "a"), &unroutable());
 
     probe(&mut harness, "first");
     harness.claimed(rows("late", 3, "a"));
@@ -169,7 +168,7 @@ fn one_event_probes_an_open_route_and_its_success_closes_the_circuit() {
 #[test]
 fn an_open_route_does_not_block_other_event_types() {
     let mut harness = Harness::new(RelaySettings::default(), &["a", "b"]);
-    fail(&mut harness, rows("e", 10, "a"), unroutable);
+    fail(&mut harness, rows("e", 10, "a"), &unroutable());
 
     harness.claimed([row("held", "a"), row("free", "b")]);
 
@@ -179,7 +178,7 @@ fn an_open_route_does_not_block_other_event_types() {
 #[test]
 fn reconfiguring_closes_route_circuits() {
     let mut harness = strict();
-    fail(&mut harness, rows("e", 10, "a"), unroutable);
+    fail(&mut harness, rows("e", 10, "a"), &unroutable());
 
     harness.feed(Input::Reconfigure(Box::default(), routes(&["a"])));
     harness.claimed(rows("e", 10, "a"));
@@ -189,9 +188,8 @@ fn reconfiguring_closes_route_circuits() {
 
 #[test]
 fn an_open_circuit_is_shared_and_only_one_relay_probes() {
-    let mut harness = sharing();
-    harness.exchange(vec![]);
-    fail(&mut harness, rows("e", 10, "a"), unroutable);
+    let mut harness = synchronized();
+    fail(&mut harness, rows("e", 10, "a"), &unroutable());
     let notes = harness.exchange(vec![failure(Some(seconds(1)), false)]);
     assert!(
         matches!(&notes[..], [SystemicFailureNote::Failed { scope, pause: Some(_), .. }] if scope == ROUTE),
@@ -228,23 +226,21 @@ fn a_new_relay_follows_the_shared_circuit_state() {
 
 #[test]
 fn a_success_at_another_relay_is_evidence() {
-    let mut harness = sharing();
-    harness.exchange(vec![]);
-    harness.publish_one(row("bad", "a"), rejected());
+    let mut harness = synchronized();
+    harness.publish_one(row("bad", "a"), rejected("no permission"));
     let notes = harness.exchange(vec![failure(None, false)]);
     assert!(matches!(&notes[..], [SystemicFailureNote::Failed { pause: None, .. }]), "{notes:?}");
     harness.pass(seconds(10));
 
     harness.exchange(vec![SystemicFailure { succeeded: Some(millis(500)), ..failure(None, false) }]);
-    let to = harness.publish_one(row("bad", "a").attempt(2), rejected());
+    let to = harness.publish_one(row("bad", "a").attempt(2), rejected("no permission"));
 
     assert!(matches!(to, Transition::Dead { .. }), "{to:?}");
 }
 
 #[test]
 fn a_relay_shares_its_successes_on_a_failing_route() {
-    let mut harness = sharing();
-    harness.exchange(vec![]);
+    let mut harness = synchronized();
     harness.others_succeed("a");
 
     harness.exchange(vec![SystemicFailure { since: seconds(6), ..failure(None, false) }]);
@@ -257,15 +253,8 @@ fn a_relay_shares_its_successes_on_a_failing_route() {
 }
 
 fn failure(paused: Option<Duration>, probe: bool) -> SystemicFailure {
-    let since = Duration::from_secs(5);
-    SystemicFailure {
-        scope: ROUTE.into(),
-        since,
-        paused,
-        reason: "312 NO_ROUTE".into(),
-        succeeded: None,
-        probe,
-    }
+    let reason = "312 NO_ROUTE".into();
+    SystemicFailure { scope: ROUTE.into(), since: seconds(5), paused, reason, succeeded: None, probe }
 }
 
 /// This happens when `headers` is mapped to a column of the wrong type.
@@ -292,9 +281,8 @@ fn a_table_that_cannot_be_read_loses_a_few_rows_at_most() {
 /// Exchanges with other relays must not keep postponing the probe.
 #[test]
 fn a_route_is_probed_even_if_all_its_events_have_failed() {
-    let mut harness = sharing();
-    harness.exchange(vec![]);
-    fail(&mut harness, rows("e", 10, "a"), unroutable);
+    let mut harness = synchronized();
+    fail(&mut harness, rows("e", 10, "a"), &unroutable());
 
     for _ in 0..10 {
         let notes = harness.exchange(vec![failure(Some(Duration::ZERO), false)]);
@@ -311,7 +299,7 @@ fn a_route_is_probed_even_if_all_its_events_have_failed() {
 #[test]
 fn events_take_turns_as_the_probe() {
     let mut harness = strict();
-    fail(&mut harness, rows("e", 10, "a"), unroutable);
+    fail(&mut harness, rows("e", 10, "a"), &unroutable());
 
     let mut tried = BTreeSet::new();
     for _ in 0..10 {
@@ -330,9 +318,8 @@ fn events_take_turns_as_the_probe() {
 
 #[test]
 fn a_relay_keeps_its_probe_permission_until_an_event_is_due() {
-    let mut harness = sharing();
-    harness.exchange(vec![]);
-    fail(&mut harness, rows("e", 10, "a"), unroutable);
+    let mut harness = synchronized();
+    fail(&mut harness, rows("e", 10, "a"), &unroutable());
     harness.exchange(vec![failure(Some(Duration::ZERO), true)]);
 
     harness.exchange(vec![failure(Some(Duration::ZERO), false)]);
@@ -345,10 +332,9 @@ fn a_relay_keeps_its_probe_permission_until_an_event_is_due() {
 /// An open circuit is dated by an event whose first failure may precede the last success.
 #[test]
 fn a_route_is_probed_even_if_its_failure_predates_the_last_success() {
-    let mut harness = sharing();
-    harness.exchange(vec![]);
+    let mut harness = synchronized();
     harness.others_succeed("a");
-    fail(&mut harness, rows("e", 10, "a"), unroutable);
+    fail(&mut harness, rows("e", 10, "a"), &unroutable());
 
     harness.exchange(vec![SystemicFailure { since: HOUR, ..failure(Some(Duration::ZERO), true) }]);
     harness.claimed([row("new", "a")]);
@@ -363,7 +349,7 @@ fn a_shared_success_keeps_its_original_time() {
     while harness.shares.is_empty() {
         harness.pass_to_timer();
     }
-    harness.publish_one(row("bad", "a"), rejected());
+    harness.publish_one(row("bad", "a"), rejected("no permission"));
     harness.pass(seconds(5));
 
     harness.exchange(vec![]);
@@ -378,14 +364,13 @@ fn a_shared_success_keeps_its_original_time() {
 /// Poison messages must not open the circuit of a route on which another relay succeeds in between.
 #[test]
 fn a_success_at_another_relay_resets_the_run_of_failures() {
-    let mut harness = sharing();
-    harness.exchange(vec![]);
-    fail(&mut harness, rows("before", 4, "a"), unroutable);
+    let mut harness = synchronized();
+    fail(&mut harness, rows("before", 4, "a"), &unroutable());
     harness.exchange(vec![failure(None, false)]);
     harness.pass(seconds(5));
 
     harness.exchange(vec![SystemicFailure { succeeded: Some(seconds(1)), ..failure(None, false) }]);
-    fail(&mut harness, rows("after", 4, "a"), unroutable);
+    fail(&mut harness, rows("after", 4, "a"), &unroutable());
 
     assert_eq!(paused(&harness), 0);
 }
@@ -393,9 +378,8 @@ fn a_success_at_another_relay_resets_the_run_of_failures() {
 /// A relay that has not yet seen the success that closed its circuit must not reopen it for all relays.
 #[test]
 fn an_open_circuit_keeps_its_start_time() {
-    let mut harness = sharing();
-    harness.exchange(vec![]);
-    fail(&mut harness, rows("e", 10, "a"), unroutable);
+    let mut harness = synchronized();
+    fail(&mut harness, rows("e", 10, "a"), &unroutable());
     harness.exchange(vec![failure(Some(Duration::ZERO), false)]);
     harness.pass(seconds(5));
     harness.exchange(vec![failure(Some(Duration::ZERO), true)]);

@@ -1,24 +1,18 @@
 //! How publish results are batched, written and retried.
 
-use consign_core::outcome::Outcome;
 use consign_core::ports::StoreError;
 use consign_core::relay::{RelaySettings, Report};
 use consign_core::settle::{Settled, Transition};
 
-use crate::harness::{Harness, confirmed, millis, row, rows, seconds};
+use crate::harness::{Harness, confirmed, down, millis, rejected, row, rows, seconds};
 
 fn batches_of(batch_rows: u32) -> RelaySettings {
     RelaySettings { batch_rows, ..RelaySettings::default() }
 }
 
-fn rejected(reason: &str) -> Outcome {
-    Outcome::Rejected { reason: reason.into() }
-}
-
 #[test]
 fn settlements_are_collected_for_the_linger_time() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed(rows("e", 3, "a"));
+    let mut harness = Harness::publishing(3);
     harness.complete("e0", confirmed());
     harness.pass(millis(2));
     harness.complete("e1", confirmed());
@@ -71,13 +65,9 @@ fn one_batch_is_open_at_a_time_and_the_next_follows_at_once() {
 #[test]
 fn every_settlement_carries_the_token_of_its_own_claim() {
     let mut harness = Harness::with_defaults();
-    let first = harness.claim_request();
-    let tokens = vec![first.token().to_hex()];
-    harness.claims.push_back(first);
+    let first = harness.claims[0].token().to_hex();
     harness.claimed_of_more([row("first", "a")]);
-    let second = harness.claim_request();
-    let tokens = [tokens, vec![second.token().to_hex()]].concat();
-    harness.claims.push_back(second);
+    let second = harness.claims[0].token().to_hex();
     harness.claimed([row("second", "a")]);
 
     harness.complete("first", confirmed());
@@ -89,24 +79,20 @@ fn every_settlement_carries_the_token_of_its_own_claim() {
         settled.extend(batch.settlements.iter().map(|one| one.token().to_hex()));
         harness.settled(Settled::Applied);
     }
-    assert_eq!(settled, tokens);
+    assert_eq!(settled, [first, second]);
 }
 
 #[test]
 fn a_settle_that_failed_is_repeated_whole_and_later_settlements_wait_behind_it() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed(rows("e", 3, "a"));
-    harness.complete("e0", confirmed());
-    harness.complete("e1", confirmed());
+    let mut harness = Harness::publishing(3);
+    harness.complete_all("e", 0..2, &confirmed());
     harness.pass(millis(5));
-    harness.settle_failed(StoreError::Unavailable("down".into()));
+    harness.settle_failed(down());
     harness.complete("e2", confirmed());
     assert!(harness.settles.is_empty());
     assert_eq!(harness.relay.held(), 3);
 
-    while harness.settles.is_empty() {
-        harness.pass_to_timer();
-    }
+    harness.wait_for_settle();
 
     let ids: Vec<String> = harness.settling().into_iter().map(|(id, _)| id).collect();
     assert_eq!(ids, ["e0", "e1"]);
@@ -119,8 +105,7 @@ fn a_settle_that_failed_is_repeated_whole_and_later_settlements_wait_behind_it()
 #[test]
 fn a_failed_settle_changed_nothing_and_is_no_repeat() {
     let mut harness = Harness::with_defaults();
-    harness.claimed([row("e", "a")]);
-    harness.complete("e", confirmed());
+    harness.publish(row("e", "a"), confirmed());
     assert!(!harness.settles[0].repeat);
 
     harness.settle_failed(StoreError::Contended("deadlock".into()));
@@ -132,18 +117,13 @@ fn a_failed_settle_changed_nothing_and_is_no_repeat() {
 #[test]
 fn a_settle_whose_commit_got_no_answer_is_repeated_as_a_repeat() {
     let mut harness = Harness::with_defaults();
-    harness.claimed([row("e", "a")]);
-    harness.complete("e", confirmed());
+    harness.publish(row("e", "a"), confirmed());
     harness.settle_failed(StoreError::CommitUnknown("connection lost".into()));
-    while harness.settles.is_empty() {
-        harness.pass_to_timer();
-    }
+    harness.wait_for_settle();
     assert!(harness.settles[0].repeat);
 
     harness.settle_failed(StoreError::Unavailable("still down".into()));
-    while harness.settles.is_empty() {
-        harness.pass_to_timer();
-    }
+    harness.wait_for_settle();
     assert!(harness.settles[0].repeat);
 
     harness.settled(Settled::AlreadyApplied);
@@ -160,18 +140,12 @@ fn failing_settles_back_off_without_losing_a_row() {
     let mut pauses = Vec::new();
 
     for _ in 0..10 {
-        let before = harness.now;
-        while harness.settles.is_empty() {
-            harness.pass_to_timer();
-        }
-        pauses.push(harness.now.since(before));
-        harness.settle_failed(StoreError::Unavailable("down".into()));
+        pauses.push(harness.wait_for_settle());
+        harness.settle_failed(down());
     }
 
     assert!(pauses[9] >= millis(2500) && pauses[9] <= seconds(5), "{pauses:?}");
-    while harness.settles.is_empty() {
-        harness.pass_to_timer();
-    }
+    harness.wait_for_settle();
     harness.settle_all();
     assert_eq!((harness.relay.totals().sent, harness.relay.totals().dead), (2, 1));
 }
@@ -182,14 +156,12 @@ fn claims_that_succeed_do_not_hurry_a_settle_that_fails() {
     harness.claimed_of_more([row("e", "a")]);
     harness.complete("e", confirmed());
     for _ in 0..6 {
-        harness.settle_failed(StoreError::Unavailable("down".into()));
-        while harness.settles.is_empty() {
-            harness.pass_to_timer();
-        }
+        harness.settle_failed(down());
+        harness.wait_for_settle();
     }
 
     harness.claimed([]);
-    harness.settle_failed(StoreError::Unavailable("down".into()));
+    harness.settle_failed(down());
 
     harness.pass(seconds(1));
     assert!(harness.settles.is_empty(), "the settle backoff is unchanged");
@@ -198,8 +170,7 @@ fn claims_that_succeed_do_not_hurry_a_settle_that_fails() {
 #[test]
 fn fenced_rows_are_counted_and_reported_and_never_forced() {
     let mut harness = Harness::with_defaults();
-    harness.claimed([row("e", "a")]);
-    harness.complete("e", confirmed());
+    harness.publish(row("e", "a"), confirmed());
 
     harness.settled(Settled::Fenced);
 
@@ -245,8 +216,7 @@ fn a_rejected_value_is_narrowed_down_to_its_row_which_is_settled_with_a_plain_re
 fn a_row_that_is_rejected_without_its_reason_too_is_left_to_the_sweep() {
     const TURNS_MAX: usize = 20;
     for outcome in [confirmed(), rejected("too large")] {
-        let mut harness = Harness::with_defaults();
-        harness.claimed(rows("e", 3, "a"));
+        let mut harness = Harness::publishing(3);
         harness.complete("e0", confirmed());
         harness.complete("e1", outcome);
         harness.complete("e2", confirmed());
@@ -272,15 +242,12 @@ fn a_row_that_is_rejected_without_its_reason_too_is_left_to_the_sweep() {
 
 #[test]
 fn a_repeated_batch_that_is_narrowed_down_stays_a_repeat() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed(rows("e", 2, "a"));
+    let mut harness = Harness::publishing(2);
     harness.complete("e0", confirmed());
     harness.complete("e1", rejected("a \0 byte"));
     harness.pass(millis(5));
     harness.settle_failed(StoreError::CommitUnknown("connection lost".into()));
-    while harness.settles.is_empty() {
-        harness.pass_to_timer();
-    }
+    harness.wait_for_settle();
 
     harness.settle_failed(StoreError::Data("invalid byte sequence 0x00".into()));
 

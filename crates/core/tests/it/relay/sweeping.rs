@@ -4,7 +4,7 @@ use consign_core::ports::StoreError;
 use consign_core::relay::{Input, RelaySettings, Report};
 use consign_core::settle::{SweepRequest, Swept};
 
-use crate::harness::{Harness, millis, seconds};
+use crate::harness::{Harness, down, millis, seconds};
 
 fn failed(harness: &mut Harness, error: StoreError) {
     harness.sweeps.pop_front().expect("a sweep is open");
@@ -53,29 +53,21 @@ fn swept_rows_that_are_due_at_once_are_claimed_at_once() {
 
 #[test]
 fn a_full_sweep_is_followed_by_another_at_once() {
-    let mut harness = Harness::with_defaults();
+    for swept in [Swept { returned: 500, dead: 0 }, Swept { returned: 499, dead: 1 }] {
+        let mut harness = Harness::with_defaults();
+        harness.sweeps.pop_front().expect("a sweep is open");
 
-    harness.swept(500);
+        harness.feed(Input::Swept(swept));
 
-    assert_eq!(harness.sweeps.len(), 1);
-}
-
-#[test]
-fn dead_rows_fill_a_sweep_too() {
-    let mut harness = Harness::with_defaults();
-    harness.sweeps.clear();
-
-    harness.feed(Input::Swept(Swept { returned: 499, dead: 1 }));
-
-    assert_eq!(harness.sweeps.len(), 1);
-    assert_eq!(harness.relay.totals().swept, 500);
+        assert_eq!((harness.sweeps.len(), harness.relay.totals().swept), (1, 500), "{swept:?}");
+    }
 }
 
 #[test]
 fn a_failed_sweep_is_reported_and_another_follows() {
     let mut harness = Harness::with_defaults();
 
-    failed(&mut harness, StoreError::Unavailable("down".into()));
+    failed(&mut harness, down());
 
     assert!(matches!(harness.reports.as_slice(), [Report::Store("sweep", _)]));
     harness.pass(millis(1_999));
@@ -90,8 +82,8 @@ fn a_failing_sweep_does_not_slow_down_claims() {
     for _ in 0..10 {
         failed(&mut harness, StoreError::Contended("locked".into()));
         while harness.sweeps.is_empty() {
-            if harness.claims.pop_front().is_some() {
-                harness.feed(Input::Claimed(consign_core::ports::Claimed::default()));
+            if !harness.claims.is_empty() {
+                harness.claimed([]);
             }
             harness.pass_to_timer();
         }

@@ -8,7 +8,7 @@ use consign_core::relay::{RelaySettings, Report};
 use consign_core::settle::Transition;
 
 use crate::harness::{
-    Harness, Row, channel_closed, confirmed, connection_lost, row, rows, seconds, timed_out,
+    Harness, channel_closed, confirmed, connection_lost, rejected, row, rows, seconds, timed_out,
 };
 
 fn counted(to: &Transition) -> bool {
@@ -21,8 +21,7 @@ fn counted(to: &Transition) -> bool {
 
 #[test]
 fn a_timeout_counts_when_the_destination_answered_others_meanwhile() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed(rows("e", 2, "a"));
+    let mut harness = Harness::publishing(2);
     harness.pass(seconds(1));
     harness.complete("e0", confirmed());
     harness.settle_all();
@@ -34,11 +33,9 @@ fn a_timeout_counts_when_the_destination_answered_others_meanwhile() {
 
 #[test]
 fn concurrent_timeouts_do_not_count_while_the_destination_is_silent() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed(rows("e", 2, "a"));
+    let mut harness = Harness::publishing(2);
 
-    harness.complete("e0", timed_out());
-    harness.complete("e1", timed_out());
+    harness.complete_all("e", 0..2, &timed_out());
 
     let settled = harness.settle_all();
     assert!(settled.iter().all(|(_, to)| !counted(to)), "{settled:?}");
@@ -47,9 +44,7 @@ fn concurrent_timeouts_do_not_count_while_the_destination_is_silent() {
 #[test]
 fn an_answer_from_before_the_publish_is_no_sign_of_health() {
     let mut harness = Harness::with_defaults();
-    harness.claimed(rows("before", 1, "a"));
-    harness.complete("before0", confirmed());
-    harness.settle_all();
+    harness.publish_one(row("before", "a"), confirmed());
     harness.claimed(rows("e", 2, "a"));
 
     harness.complete("e0", timed_out());
@@ -124,12 +119,9 @@ fn an_hour_without_confirms_dead_letters_no_row() {
 
 #[test]
 fn messages_on_a_closed_channel_are_retried_one_at_a_time() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed(rows("e", 4, "a"));
+    let mut harness = Harness::publishing(4);
 
-    for number in 0..4 {
-        harness.complete_on_window(&format!("e{number}"), channel_closed());
-    }
+    harness.close_channel(4);
 
     let mut tried = Vec::new();
     while let Some(entry) = harness.in_flight.first() {
@@ -148,14 +140,11 @@ fn messages_on_a_closed_channel_are_retried_one_at_a_time() {
 fn only_the_message_that_closed_the_channel_is_dead_lettered() {
     let mut harness = Harness::with_defaults();
     let poison = harness.suspected(row("e2", "a"));
-    let innocent = |number: &str| row(number, "a");
-    harness.claimed([innocent("e0"), innocent("e1"), poison, innocent("e3")]);
-    for number in 0..4 {
-        harness.complete_on_window(&format!("e{number}"), channel_closed());
-    }
+    harness.claimed([row("e0", "a"), row("e1", "a"), poison, row("e3", "a")]);
+    harness.close_channel(4);
 
     for number in 0..4 {
-        let poison = Outcome::Rejected { reason: "406 too large".into() };
+        let poison = rejected("406 too large");
         harness.complete(&format!("e{number}"), if number == 2 { poison } else { confirmed() });
     }
 
@@ -170,8 +159,7 @@ fn only_the_message_that_closed_the_channel_is_dead_lettered() {
 #[test]
 fn a_message_that_closes_its_own_channel_is_counted() {
     let mut harness = Harness::with_defaults();
-    harness.claimed([row("e", "a")]);
-    harness.complete("e", channel_closed());
+    harness.publish(row("e", "a"), channel_closed());
     assert_eq!(harness.mode("e"), PublishMode::Quarantine);
 
     harness.complete("e", channel_closed());
@@ -182,17 +170,12 @@ fn a_message_that_closes_its_own_channel_is_counted() {
 /// The closed channel is caused by the message, so it must not block other messages.
 #[test]
 fn messages_that_close_their_own_channels_do_not_open_the_breaker() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed(rows("e", 8, "a"));
-    for number in 0..8 {
-        harness.complete_on_window(&format!("e{number}"), channel_closed());
-    }
+    let mut harness = Harness::publishing(8);
+    harness.close_channel(8);
 
-    for number in 0..8 {
-        harness.complete(&format!("e{number}"), channel_closed());
-    }
+    harness.complete_all("e", 0..8, &channel_closed());
 
-    assert!(!harness.reports.iter().any(|one| matches!(one, Report::CircuitOpened(..))));
+    assert_eq!(harness.breakers_opened(), 0);
     assert_eq!(harness.settle_all().len(), 8);
 }
 
@@ -200,8 +183,7 @@ fn messages_that_close_their_own_channels_do_not_open_the_breaker() {
 fn other_destinations_are_claimed_for_during_a_quarantine() {
     let mut harness = Harness::new(RelaySettings::default(), &["a", "b"]);
     harness.claimed_of_more(rows("e", 2, "a"));
-    harness.complete_on_window("e0", channel_closed());
-    harness.complete_on_window("e1", channel_closed());
+    harness.close_channel(2);
 
     harness.claimed_of_more([row("free", "b")]);
 
@@ -212,12 +194,10 @@ fn other_destinations_are_claimed_for_during_a_quarantine() {
 /// Some messages make the broker close the whole connection (AMQP hard errors), so suspects go alone.
 #[test]
 fn the_window_of_a_destination_is_held_while_its_suspects_are_tried() {
-    let settings = RelaySettings { window: 2, ..RelaySettings::default() };
-    let mut harness = Harness::new(settings, &["a"]);
+    let mut harness = Harness::with_window(2);
     harness.claimed_of_more(rows("e", 4, "a"));
     harness.claimed_of_more([]);
-    harness.complete_on_window("e0", channel_closed());
-    harness.complete_on_window("e1", channel_closed());
+    harness.close_channel(2);
 
     assert_eq!(harness.in_flight_ids(), ["e0"]);
     harness.complete("e0", confirmed());
@@ -233,11 +213,8 @@ fn the_window_of_a_destination_is_held_while_its_suspects_are_tried() {
 
 #[test]
 fn suspects_respect_a_destination_that_became_unavailable() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed(rows("e", 3, "a"));
-    for number in 0..3 {
-        harness.complete_on_window(&format!("e{number}"), channel_closed());
-    }
+    let mut harness = Harness::publishing(3);
+    harness.close_channel(3);
     assert_eq!(harness.in_flight_ids(), ["e0"]);
 
     harness.unavailable("a");
@@ -255,9 +232,7 @@ fn suspects_keep_their_lease_and_are_not_published_beyond_it() {
     let asked = harness.now;
     harness.claimed(rows("e", 3, "a"));
     harness.pass(seconds(14));
-    for number in 0..3 {
-        harness.complete_on_window(&format!("e{number}"), channel_closed());
-    }
+    harness.close_channel(3);
     assert_eq!(harness.in_flight[0].publish.deadline, asked.plus(seconds(25)));
 
     harness.pass(seconds(11));
@@ -272,12 +247,7 @@ fn suspects_keep_their_lease_and_are_not_published_beyond_it() {
 /// Opens the breaker and closes the probe's channel, so that the probe is retried alone.
 fn quarantined_probe() -> Harness {
     let mut harness = Harness::with_defaults();
-    harness.claimed(rows("fail", 5, "a"));
-    for number in 0..5 {
-        harness.complete(&format!("fail{number}"), timed_out());
-    }
-    harness.settle_all();
-    harness.claimed([]);
+    harness.open_breaker(&timed_out());
     harness.claimed([row("probe", "a")]);
     assert_eq!(harness.mode("probe"), PublishMode::Window);
     harness.complete("probe", channel_closed());
@@ -303,20 +273,16 @@ fn a_quarantined_probe_reopens_the_breaker_when_it_fails() {
     harness.complete("probe", timed_out());
     harness.settle_all();
 
-    let failed = harness.now;
+    assert!(harness.wait_for_claim() >= seconds(1), "the backoff grew");
     assert_eq!(harness.claim_request().limit, 1);
-    assert!(harness.now.since(failed) >= seconds(1), "the backoff grew");
 }
 
 #[test]
 fn an_abandoned_publish_does_not_count_as_a_failure() {
     let mut harness = Harness::with_defaults();
 
-    let to = harness.publish_one(old(row("e", "a")), Outcome::Unknown(UnknownReason::Abandoned));
+    let old = row("e", "a").attempt(99).age(Duration::from_hours(99));
+    let to = harness.publish_one(old, Outcome::Unknown(UnknownReason::Abandoned));
 
     assert!(!counted(&to));
-}
-
-fn old(row: Row) -> Row {
-    row.attempt(99).age(Duration::from_hours(99))
 }
