@@ -121,6 +121,18 @@ pub trait OrderedFixture: Send + Sync + Sized + 'static {
     fn expire_lease(&self, id: &str) -> impl Future<Output = ()> + Send;
 }
 
+/// Creates a schema that contains `rows`, and a store for it.
+pub(crate) async fn with_rows<F: OrderedFixture>(
+    kind: F::Kind,
+    dead: DeadHead,
+    rows: &[OrderedRow],
+) -> (F, F::Store) {
+    let fixture = F::fresh(kind).await;
+    let store = fixture.store(dead).await;
+    fixture.append(rows).await;
+    (fixture, store)
+}
+
 /// Marks all claimed rows SENT.
 pub(crate) async fn send_all<S: OutboxStore>(store: &S, claimed: Claimed) {
     settle(store, claimed.claims.into_iter().map(sent).collect()).await;

@@ -219,6 +219,13 @@ pub trait StoreFixture: Send + Sync + Sized + 'static {
     fn open_transactions(&self) -> impl Future<Output = u32> + Send;
 }
 
+/// Creates a schema that contains `rows`.
+pub(crate) async fn with_rows<F: StoreFixture>(kind: F::Kind, rows: impl IntoIterator<Item = NewRow>) -> F {
+    let fixture = F::fresh(kind).await;
+    insert_all(&fixture, rows).await;
+    fixture
+}
+
 pub(crate) async fn insert_all<F: StoreFixture>(fixture: &F, rows: impl IntoIterator<Item = NewRow>) {
     for row in rows {
         let id = row.id.clone();

@@ -5,7 +5,9 @@ use std::time::Duration;
 use consign_core::ports::Source;
 
 use super::BrokerFixture;
-use super::traffic::{TIMEOUT, accept, assert_confirmed, drain, event, next, publish, retry};
+use super::traffic::{
+    TIMEOUT, accept, acknowledge, assert_confirmed, drain, event, next, publish, retry, take,
+};
 use crate::waiting::{drop_after, eventually, within};
 
 async fn with_messages<F: BrokerFixture>(kind: F::Kind, ids: &[&str]) -> F {
@@ -20,8 +22,7 @@ pub async fn an_ack_removes_the_message<F: BrokerFixture>(kind: F::Kind) {
     let fixture = with_messages::<F>(kind, &["event"]).await;
     let mut source = fixture.source().await;
 
-    let delivery = next(&mut source).await;
-    accept(delivery).await.expect("the receipt is valid");
+    take(&mut source).await;
 
     assert!(drain(source).await.is_empty());
     eventually(TIMEOUT, || async { fixture.ready().await == 0 }).await;
@@ -38,12 +39,11 @@ pub async fn a_retry_delivers_the_message_again<F: BrokerFixture>(kind: F::Kind)
 
     retry(first, Duration::from_millis(10)).await.expect("the receipt is valid");
 
-    let second = next(&mut source).await;
-    assert_eq!((second.message.id.as_deref(), &second.message.body), (Some("event"), &body));
+    let second = take(&mut source).await;
+    assert_eq!((second.id.as_deref(), &second.body), (Some("event"), &body));
     let counted = fixture.capabilities().delivery_count;
-    assert!(second.message.redelivered || second.message.delivery_count > 1, "{:?}", second.message);
-    assert_eq!(second.message.delivery_count, if counted { 2 } else { 1 });
-    accept(second).await.expect("the receipt is valid");
+    assert!(second.redelivered || second.delivery_count > 1, "{second:?}");
+    assert_eq!(second.delivery_count, if counted { 2 } else { 1 });
     assert!(drain(source).await.is_empty());
 }
 
@@ -58,8 +58,7 @@ pub async fn a_retried_message_does_not_hold_up_the_others<F: BrokerFixture>(kin
         if delivery.message.id.as_deref() == Some("poison") {
             retry(delivery, Duration::from_millis(50)).await.expect("the receipt is valid");
         } else {
-            accepted.push(delivery.message.id.clone().expect("published with an id"));
-            accept(delivery).await.expect("the receipt is valid");
+            accepted.push(acknowledge(delivery).await.id.expect("published with an id"));
         }
     }
 
@@ -67,9 +66,7 @@ pub async fn a_retried_message_does_not_hold_up_the_others<F: BrokerFixture>(kin
         accepted.sort();
     }
     assert_eq!(accepted, ["a", "b"]);
-    let poison = next(&mut source).await;
-    assert_eq!(poison.message.id.as_deref(), Some("poison"));
-    accept(poison).await.expect("the receipt is valid");
+    assert_eq!(take(&mut source).await.id.as_deref(), Some("poison"));
 }
 
 pub async fn a_dropped_source_requeues_its_unacknowledged_messages<F: BrokerFixture>(kind: F::Kind) {
@@ -84,13 +81,12 @@ pub async fn a_dropped_source_requeues_its_unacknowledged_messages<F: BrokerFixt
     let mut source = fixture.source().await;
     let mut seen = Vec::new();
     for _ in 0..2 {
-        let delivery = next(&mut source).await;
-        if delivery.message.id == id {
-            let flagged = delivery.message.redelivered || delivery.message.delivery_count > 1;
-            assert!(flagged, "the message must be flagged as a redelivery: {:?}", delivery.message);
+        let message = take(&mut source).await;
+        if message.id == id {
+            let flagged = message.redelivered || message.delivery_count > 1;
+            assert!(flagged, "the message must be flagged as a redelivery: {message:?}");
         }
-        seen.push(delivery.message.id.clone());
-        accept(delivery).await.expect("the receipt is valid");
+        seen.push(message.id);
     }
     seen.sort();
     assert_eq!(seen, [Some("a".to_owned()), Some("b".to_owned())]);
@@ -100,36 +96,23 @@ pub async fn a_dropped_source_requeues_its_unacknowledged_messages<F: BrokerFixt
 pub async fn two_sources_share_one_queue<F: BrokerFixture>(kind: F::Kind) {
     const MESSAGES: usize = 40;
     let ids: Vec<String> = (0..MESSAGES).map(|number| format!("event-{number:02}")).collect();
-    let (mut one, mut two);
     let fixture = F::fresh(kind).await;
-    (one, two) = (fixture.source().await, fixture.source().await);
+    let (mut one, mut two) = (fixture.source().await, fixture.source().await);
     for id in &ids {
         assert_confirmed(&publish(&fixture, event(id.as_str(), "{}")).await);
     }
 
     let mut seen = Vec::new();
     while seen.len() < MESSAGES {
-        let id = within(TIMEOUT, async {
-            tokio::select! {
-                delivery = one.next() => accept_some(delivery).await,
-                delivery = two.next() => accept_some(delivery).await,
-            }
-        })
-        .await;
-        seen.push(id);
+        let delivery = tokio::select! {
+            delivery = next(&mut one) => delivery,
+            delivery = next(&mut two) => delivery,
+        };
+        seen.push(within(TIMEOUT, acknowledge(delivery)).await.id.expect("published with an id"));
     }
 
     seen.sort();
     assert_eq!(seen, ids);
-}
-
-async fn accept_some<R: consign_core::delivery::Receipt>(
-    delivery: Option<consign_core::delivery::Delivery<R>>,
-) -> String {
-    let delivery = delivery.expect("the source was not stopped");
-    let id = delivery.message.id.clone().expect("published with an id");
-    accept(delivery).await.expect("the receipt is valid");
-    id
 }
 
 /// After `stop`, `next` returns `None`, and deliveries received earlier can still be acknowledged.
@@ -172,8 +155,7 @@ pub async fn a_source_waits_for_messages_to_come<F: BrokerFixture>(kind: F::Kind
     let (delivery, outcome) = tokio::join!(next(&mut source), publish(&fixture, event("event", "{}")));
 
     assert_confirmed(&outcome);
-    assert_eq!(delivery.message.id.as_deref(), Some("event"));
-    accept(delivery).await.expect("the receipt is valid");
+    assert_eq!(acknowledge(delivery).await.id.as_deref(), Some("event"));
 }
 
 /// `next` must be cancel-safe, so that it can be used in `select!` (`tokio-rs/tokio#5947`).
@@ -187,7 +169,7 @@ pub async fn a_dropped_next_loses_no_message<F: BrokerFixture>(kind: F::Kind) {
 
     let mut seen = Vec::new();
     while seen.len() < 6 {
-        seen.push(accept_some(Some(next(&mut source).await)).await);
+        seen.push(take(&mut source).await.id.expect("published with an id"));
         seen.sort();
         seen.dedup();
     }

@@ -11,8 +11,8 @@ use consign_core::ports::{Destination, Readiness};
 
 use super::BrokerFixture;
 use super::traffic::{
-    TIMEOUT, accept, assert_confirmed, assert_unconfirmed, event, next, publish, publish_by,
-    publish_until_confirmed, ready,
+    TIMEOUT, accept, acknowledge, assert_confirmed, assert_unconfirmed, event, next, publish, publish_by,
+    publish_until_confirmed, ready, take,
 };
 use crate::proxy::{Cut, Direction, Flow, Proxy};
 use crate::waiting::{eventually, within};
@@ -48,24 +48,21 @@ pub async fn a_confirmed_message_survives_a_restart<F: BrokerFixture>(kind: F::K
     fixture.restart().await;
 
     let mut source = fixture.source().await;
-    let delivery = next(&mut source).await;
-    assert_eq!(delivery.message.id.as_deref(), Some("durable"));
-    assert_eq!(&delivery.message.body[..], br#"{"kept":true}"#);
-    accept(delivery).await.expect("the receipt is valid");
+    let message = take(&mut source).await;
+    assert_eq!(message.id.as_deref(), Some("durable"));
+    assert_eq!(&message.body[..], br#"{"kept":true}"#);
 }
 
 pub async fn a_destination_and_a_source_recover_after_a_restart<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let mut source = fixture.source().await;
     assert_confirmed(&publish(&fixture, event("before", "{}")).await);
-    accept(next(&mut source).await).await.expect("the receipt is valid");
+    take(&mut source).await;
 
     fixture.restart().await;
 
     publish_until_confirmed(&fixture, event("after", "{}")).await;
-    let delivery = next(&mut source).await;
-    assert_eq!(delivery.message.id.as_deref(), Some("after"));
-    accept(delivery).await.expect("the receipt is valid");
+    assert_eq!(take(&mut source).await.id.as_deref(), Some("after"));
 }
 
 /// A publish to an unresponsive broker must end by its deadline, and not as confirmed.
@@ -213,9 +210,8 @@ pub async fn a_receipt_from_a_lost_connection_acknowledges_no_other_message<F: B
     proxy.cut(Cut::Reset);
     if fixture.capabilities().receipts_outlive_connections {
         accept(stale).await.expect("the receipt outlives the connection");
-        let other = next(&mut source).await;
-        assert_ne!(other.message.id, id, "an acknowledged message must not be redelivered");
-        accept(other).await.expect("the receipt is valid");
+        let other = take(&mut source).await;
+        assert_ne!(other.id, id, "an acknowledged message must not be redelivered");
         eventually(TIMEOUT, || async { fixture.ready().await == 0 }).await;
         return;
     }
@@ -227,12 +223,9 @@ pub async fn a_receipt_from_a_lost_connection_acknowledges_no_other_message<F: B
     }
     assert!(accept(stale).await.is_err(), "a receipt from a lost connection must fail");
 
-    let mut seen = vec![again.message.id.clone()];
-    accept(again).await.expect("the receipt is valid");
+    let mut seen = vec![acknowledge(again).await.id];
     while !seen.contains(&id) {
-        let delivery = next(&mut source).await;
-        seen.push(delivery.message.id.clone());
-        accept(delivery).await.expect("the receipt is valid");
+        seen.push(take(&mut source).await.id);
     }
     eventually(TIMEOUT, || async { fixture.ready().await == 0 }).await;
 }

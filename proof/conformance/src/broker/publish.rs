@@ -6,12 +6,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use consign_core::event::Event;
 use consign_core::outcome::Outcome;
-use consign_core::ports::PublishMode;
+use consign_core::ports::PublishMode::{Quarantine, Window};
 use tokio::task::JoinSet;
 
 use super::traffic::{
-    PUBLISH_WAIT, TIMEOUT, accept, assert_confirmed, assert_unconfirmed, drain, event, next, publish,
-    publish_by, publish_on, ready,
+    PUBLISH_WAIT, TIMEOUT, assert_confirmed, assert_unconfirmed, drain, event, next, publish, publish_by,
+    publish_on, ready, take,
 };
 use super::{BrokerFixture, NULL_PAYLOAD_HEADER};
 use crate::waiting::{drop_after, eventually};
@@ -24,27 +24,21 @@ pub async fn a_publish_is_confirmed_and_delivered_once_unchanged<F: BrokerFixtur
     assert_confirmed(&publish(&fixture, sent.clone()).await);
 
     let mut source = fixture.source().await;
-    let delivery = next(&mut source).await;
-    let message = &delivery.message;
+    let message = take(&mut source).await;
     assert_eq!(message.id.as_deref(), Some("event-1"));
     assert_eq!(message.message_type.as_deref(), Some("OrderPaid"));
     assert_eq!(Some(&message.body), sent.payload.as_ref());
     assert!(message.headers.contains(&sent.headers[0]), "{:?}", message.headers);
     assert!(!message.redelivered && message.undecodable.is_none());
     assert_eq!(message.delivery_count, 1);
-    accept(delivery).await.expect("the receipt is valid");
     assert!(drain(source).await.is_empty(), "the message must be delivered only once");
 }
 
 pub async fn both_publish_modes_confirm<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
 
-    for (id, lane) in [
-        ("window", PublishMode::Window),
-        ("quarantine", PublishMode::Quarantine),
-        ("again", PublishMode::Quarantine),
-    ] {
-        let outcome = publish_on(&fixture, lane, event(id, "{}"), fixture.bound_route(), PUBLISH_WAIT).await;
+    for (id, mode) in [("window", Window), ("quarantine", Quarantine), ("again", Quarantine)] {
+        let outcome = publish_on(&fixture, mode, event(id, "{}"), fixture.bound_route(), PUBLISH_WAIT).await;
         assert_confirmed(&outcome);
     }
 
@@ -55,9 +49,9 @@ pub async fn both_publish_modes_confirm<F: BrokerFixture>(kind: F::Kind) {
 pub async fn a_message_without_a_route_is_unroutable<F: BrokerFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
 
-    for lane in [PublishMode::Window, PublishMode::Quarantine] {
+    for mode in [Window, Quarantine] {
         let outcome =
-            publish_on(&fixture, lane, event("lost", "{}"), fixture.unbound_route(), PUBLISH_WAIT).await;
+            publish_on(&fixture, mode, event("lost", "{}"), fixture.unbound_route(), PUBLISH_WAIT).await;
 
         if fixture.capabilities().mandatory_return {
             assert!(matches!(outcome, Outcome::Unroutable { .. }), "{outcome:?}");
@@ -88,15 +82,15 @@ async fn publish_all<F: BrokerFixture>(
     events: Vec<(Event, consign_core::route::Route)>,
 ) -> (F, Vec<(String, Outcome)>) {
     let fixture = std::sync::Arc::new(fixture);
-    let mut flights = JoinSet::new();
+    let mut publishes = JoinSet::new();
     for (event, route) in events {
         let fixture = std::sync::Arc::clone(&fixture);
-        flights.spawn(async move {
+        publishes.spawn(async move {
             let id = event.id.as_str().to_owned();
             (id, publish_by(&*fixture, event, route, PUBLISH_WAIT).await)
         });
     }
-    let outcomes = flights.join_all().await;
+    let outcomes = publishes.join_all().await;
     let fixture = std::sync::Arc::into_inner(fixture).expect("all publish tasks have finished");
     (fixture, outcomes)
 }
@@ -139,9 +133,7 @@ pub async fn many_publishes_at_once_are_each_confirmed<F: BrokerFixture>(kind: F
     let mut source = fixture.source().await;
     let mut seen = BTreeSet::new();
     for _ in 0..MESSAGES {
-        let delivery = next(&mut source).await;
-        seen.insert(delivery.message.id.clone());
-        accept(delivery).await.expect("the receipt is valid");
+        seen.insert(take(&mut source).await.id);
     }
     assert_eq!(seen.len(), MESSAGES);
 }
@@ -150,10 +142,7 @@ async fn delivered_body<F: BrokerFixture>(kind: F::Kind, body: Bytes) -> Bytes {
     let fixture = F::fresh(kind).await;
     assert_confirmed(&publish(&fixture, event("body", body)).await);
     let mut source = fixture.source().await;
-    let delivery = next(&mut source).await;
-    let body = delivery.message.body.clone();
-    accept(delivery).await.expect("the receipt is valid");
-    body
+    take(&mut source).await.body
 }
 
 /// The body spans many protocol frames.
@@ -185,12 +174,10 @@ pub async fn empty_and_null_payloads_stay_distinct<F: BrokerFixture>(kind: F::Ki
 
     let mut source = fixture.source().await;
     for _ in 0..2 {
-        let delivery = next(&mut source).await;
-        let message = &delivery.message;
+        let message = take(&mut source).await;
         let marked = message.headers.iter().any(|(name, value)| name == NULL_PAYLOAD_HEADER && value == "1");
         assert!(message.body.is_empty());
         assert_eq!(marked, message.id.as_deref() == Some("null"), "{message:?}");
-        accept(delivery).await.expect("the receipt is valid");
     }
 }
 

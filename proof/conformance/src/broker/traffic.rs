@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use consign_core::delivery::{Delivery, Message, ReceiptLost};
+use consign_core::delivery::{Delivery, Message, Receipt, ReceiptLost};
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::guard::Progress;
 use consign_core::inbox::{Failed, Handler, HandlerError, Inbox, Processed};
@@ -61,14 +61,14 @@ pub(crate) async fn publish_by<F: BrokerFixture>(
 /// Publishes in the given publish mode.
 pub(crate) async fn publish_on<F: BrokerFixture>(
     fixture: &F,
-    lane: PublishMode,
+    mode: PublishMode,
     event: Event,
     route: Route,
     wait: Duration,
 ) -> Outcome {
     let publish = Publish { event: Arc::new(event), route, deadline: fixture.now().plus(wait) };
     // The publish must end by its deadline. The extra time only allows for a slow machine.
-    within(wait + Duration::from_secs(5), fixture.destination().publish(lane, publish)).await
+    within(wait + Duration::from_secs(5), fixture.destination().publish(mode, publish)).await
 }
 
 /// Publishes to the fixture's queue.
@@ -115,10 +115,20 @@ pub(crate) async fn next<S: Source>(source: &mut S) -> Delivery<S::Receipt> {
     within(TIMEOUT, source.next()).await.expect("the source was not stopped")
 }
 
+/// Waits for the next delivery, acknowledges it and returns its message.
+pub(crate) async fn take<S: Source>(source: &mut S) -> Message {
+    acknowledge(next(source).await).await
+}
+
+/// Acknowledges a delivery whose receipt must be valid, and returns its message.
+pub(crate) async fn acknowledge<R: Receipt>(delivery: Delivery<R>) -> Message {
+    let message = delivery.message.clone();
+    accept(delivery).await.expect("the receipt is valid");
+    message
+}
+
 /// Acknowledges a delivery by committing it to a dummy store, because an ack requires a commit.
-pub(crate) async fn accept<R: consign_core::delivery::Receipt>(
-    delivery: Delivery<R>,
-) -> Result<Processed, ReceiptLost> {
+pub(crate) async fn accept<R: Receipt>(delivery: Delivery<R>) -> Result<Processed, ReceiptLost> {
     let operation = Operation { consumer: "suite".into(), ..Operation::default() };
     match Inbox::new(NoopStore).process(delivery, &operation, &NoopStore).await {
         Ok(committed) => committed.ack().await,
@@ -127,10 +137,7 @@ pub(crate) async fn accept<R: consign_core::delivery::Receipt>(
 }
 
 /// Requeues the delivery after `delay`.
-pub(crate) async fn retry<R: consign_core::delivery::Receipt>(
-    delivery: Delivery<R>,
-    delay: Duration,
-) -> Result<(), ReceiptLost> {
+pub(crate) async fn retry<R: Receipt>(delivery: Delivery<R>, delay: Duration) -> Result<(), ReceiptLost> {
     Failed::refused(delivery, "not now").retry(delay).await
 }
 

@@ -19,8 +19,7 @@ fn many() -> Vec<Operation> {
 
 /// Markers are returned in the order of the request, with `None` for missing keys, for a list of any length.
 pub async fn many_markers_are_read_in_order_at_once<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     let operations = many();
     let (marked, unmarked): (Vec<_>, Vec<_>) =
         operations.iter().partition(|operation| operation.key.len() % 2 == 0);
@@ -43,8 +42,7 @@ pub async fn many_markers_are_read_in_order_at_once<F: InboxFixture>(kind: F::Ki
 
 /// If one key of a batch already exists, no markers of that batch are stored.
 pub async fn one_existing_key_fails_the_whole_marker_insert<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     processed(&store, &award("250", 250), &Award(1)).await;
     let operations = many();
 
@@ -59,8 +57,7 @@ pub async fn one_existing_key_fails_the_whole_marker_insert<F: InboxFixture>(kin
 /// The batch mixes duplicates, conflicts, repeated keys and a failing delivery.
 pub async fn a_batch_gives_the_same_results_as_single_deliveries<F: InboxFixture>(kind: F::Kind) {
     for look_first in [false, true] {
-        let fixture = with_account::<F>(kind).await;
-        let store = fixture.store();
+        let (fixture, store) = with_account::<F>(kind).await;
         processed(&store, &award("old", 100), &Award(100)).await;
         let long = Operation { key: "k".repeat(F::KEY_CHARS_MAX + 1), ..award("long", 1) };
         let operations = [

@@ -85,8 +85,8 @@ pub async fn a_concurrent_first_progress_insert_is_contended<F: InboxFixture>(ki
 
 /// An old version is skipped and leaves no marker. A version that arrives too early fails with a gap error.
 pub async fn versions_are_skipped_when_older_and_wait_when_early<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let (store, receipts) = (fixture.store(), ReceiptLog::default());
+    let (fixture, store) = with_account::<F>(kind).await;
+    let receipts = ReceiptLog::default();
     let newer = |version| step(version, |version| Step::ApplyIfNewer { version });
     let next = |version| Operation {
         consumer: "ledger".into(),

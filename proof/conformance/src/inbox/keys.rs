@@ -14,8 +14,7 @@ fn under(key: impl Into<String>) -> Operation {
 pub async fn keys_that_differ_by_case_or_trailing_space_are_different_operations<F: InboxFixture>(
     kind: F::Kind,
 ) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     let keys = ["order:42", "Order:42", "\u{d6}rder:42", "o\u{308}rder:42", "order:42 ", " order:42"];
 
     for key in keys {
@@ -30,8 +29,7 @@ pub async fn keys_that_differ_by_case_or_trailing_space_are_different_operations
 
 /// A truncated key could collide with others, and the server may only warn (`transact-rs/sqlx#1553`).
 pub async fn a_key_longer_than_its_column_is_an_error_and_never_cut<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     let long = "k".repeat(F::KEY_CHARS_MAX);
 
     for last in ["1", "2"] {
@@ -48,8 +46,7 @@ pub async fn a_key_longer_than_its_column_is_an_error_and_never_cut<F: InboxFixt
 
 /// The length limit counts characters, not bytes.
 pub async fn a_key_of_the_maximum_length_is_accepted<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     let longest = "\u{4e2d}".repeat(F::KEY_CHARS_MAX);
 
     assert_eq!(processed(&store, &under(&longest), &Award(1)).await, Processed::Applied);

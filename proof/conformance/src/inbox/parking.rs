@@ -31,6 +31,14 @@ fn parked(message: &Message) -> ParkDelivery<'_> {
     }
 }
 
+async fn park<F: InboxFixture>(fixture: &F, delivery: &ParkDelivery<'_>) {
+    fixture.store().park(delivery).await.expect("the park succeeds");
+}
+
+fn bodies(due: &[ParkedDelivery]) -> Vec<Bytes> {
+    due.iter().map(|delivery| delivery.message.body.clone()).collect()
+}
+
 async fn due<F: InboxFixture>(fixture: &F, consumer: &str) -> Vec<ParkedDelivery> {
     fixture.store().due(consumer, 10, LEASE).await.expect("due deliveries can be read")
 }
@@ -49,7 +57,7 @@ pub async fn a_parked_delivery_is_returned_unchanged_to_one_lease_holder<F: Inbo
         delivery_count: 7,
         ..message("")
     };
-    fixture.store().park(&parked(&message)).await.expect("the park succeeds");
+    park(&fixture, &parked(&message)).await;
 
     let first = due(&fixture, CONSUMER).await;
     let second = due(&fixture, CONSUMER).await;
@@ -74,26 +82,24 @@ pub async fn a_parked_delivery_waits_for_its_time_and_its_consumer<F: InboxFixtu
     let fixture = F::fresh(kind).await;
     let store = fixture.store();
     let (now, later) = (message("now"), message("later"));
-    store.park(&parked(&now)).await.expect("the park succeeds");
-    store.park(&ParkDelivery { delay: LATER, ..parked(&later) }).await.expect("the park succeeds");
-    store.park(&ParkDelivery { consumer: "sms", ..parked(&later) }).await.expect("the park succeeds");
+    park(&fixture, &parked(&now)).await;
+    park(&fixture, &ParkDelivery { delay: LATER, ..parked(&later) }).await;
+    park(&fixture, &ParkDelivery { consumer: "sms", ..parked(&later) }).await;
 
-    let bodies =
-        |due: Vec<ParkedDelivery>| due.into_iter().map(|delivery| delivery.message.body).collect::<Vec<_>>();
-    assert_eq!(bodies(due(&fixture, CONSUMER).await), ["now"]);
-    assert_eq!(bodies(due(&fixture, "sms").await), ["later"]);
+    assert_eq!(bodies(&due(&fixture, CONSUMER).await), ["now"]);
+    assert_eq!(bodies(&due(&fixture, "sms").await), ["later"]);
     assert_eq!(store.due(CONSUMER, 0, LEASE).await.expect("a limit of 0 is valid").len(), 0);
 }
 
 /// Parking a message again updates its existing row and releases its lease.
 pub async fn parking_again_replaces_and_ends_the_lease<F: InboxFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
-    let (store, message) = (fixture.store(), message("again"));
-    store.park(&parked(&message)).await.expect("the park succeeds");
+    let message = message("again");
+    park(&fixture, &parked(&message)).await;
     let first = due(&fixture, CONSUMER).await.remove(0);
 
     let again = ParkDelivery { attempts: 5, reason: ParkReason::Requeued, ..parked(&message) };
-    store.park(&again).await.expect("the park succeeds");
+    park(&fixture, &again).await;
 
     assert!(!unpark(&fixture, &first).await, "the lease has ended");
     let found = due(&fixture, CONSUMER).await;
@@ -110,16 +116,16 @@ pub async fn unhandled_messages_are_adopted_by_the_consumer_of_their_type<F: Inb
     let unhandled =
         |message| ParkDelivery { consumer: UNHANDLED, attempts: 0, delay: LATER, ..parked(message) };
     let (refund, copy, held) = (typed("refund", "Refund"), typed("copy", "Refund"), typed("held", "Refund"));
-    store.park(&ParkDelivery { delay: Duration::ZERO, ..unhandled(&held) }).await.expect("the park succeeds");
+    park(&fixture, &ParkDelivery { delay: Duration::ZERO, ..unhandled(&held) }).await;
     assert_eq!(due(&fixture, UNHANDLED).await.len(), 1, "the message is now leased");
     for message in [&refund, &copy, &typed("other case", "refund"), &message("no type")] {
-        store.park(&unhandled(message)).await.expect("the park succeeds");
+        park(&fixture, &unhandled(message)).await;
     }
     let types = ["Charge".to_owned(), "Refund".to_owned()];
 
     store.adopt(UNHANDLED, CONSUMER, &[]).await.expect("an empty type list is valid");
     assert_eq!(due(&fixture, CONSUMER).await.len(), 0);
-    store.park(&parked(&copy)).await.expect("the park succeeds");
+    park(&fixture, &parked(&copy)).await;
     store.adopt(UNHANDLED, CONSUMER, &types).await.expect("the adoption succeeds");
 
     let found = due(&fixture, CONSUMER).await;
@@ -136,6 +142,10 @@ pub async fn unhandled_messages_are_adopted_by_the_consumer_of_their_type<F: Inb
     assert_eq!(due(&fixture, CONSUMER).await.len(), 1, "the skipped duplicate can now be adopted");
 }
 
+fn parked_step(message: &Message, reason: ParkReason, version: i64) -> ParkDelivery<'_> {
+    ParkDelivery { reason, step: Some(("order:42", version)), ..parked(message) }
+}
+
 fn step(version: i64) -> Operation {
     let guard = Guard { aggregate: "order:42".into(), step: Step::Sequential { version, first: 1 } };
     Operation { guard: Some(guard), ..award(&format!("42/{version}"), version) }
@@ -143,17 +153,12 @@ fn step(version: i64) -> Operation {
 
 /// An early version is parked and acknowledged, and becomes due once the preceding version is applied.
 pub async fn an_early_step_waits_for_the_step_before_it<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let (store, receipts) = (fixture.store(), ReceiptLog::default());
+    let (fixture, store) = with_account::<F>(kind).await;
+    let receipts = ReceiptLog::default();
     let early = process(&store, &receipts, &step(2), &Award(20)).await.expect_err("too early");
     assert!(matches!(early.error, ProcessError::Gap { expected: 1, .. }), "{:?}", early.error);
     let template = message("");
-    let gap = ParkDelivery {
-        reason: ParkReason::Gap,
-        step: Some(("order:42", 2)),
-        delay: LATER,
-        ..parked(&template)
-    };
+    let gap = ParkDelivery { delay: LATER, ..parked_step(&template, ParkReason::Gap, 2) };
     assert!(matches!(early.park(&store, gap).await, Ok(Ok(()))));
     assert_eq!(receipts.all(), [ReceiptCall::Acknowledged]);
     assert_eq!(due(&fixture, CONSUMER).await.len(), 0, "the preceding version is still missing");
@@ -172,8 +177,7 @@ pub async fn an_early_step_waits_for_the_step_before_it<F: InboxFixture>(kind: F
 pub async fn a_step_that_waited_too_long_is_overdue<F: InboxFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let message = message("");
-    let gap = ParkDelivery { reason: ParkReason::Gap, step: Some(("order:42", 2)), ..parked(&message) };
-    fixture.store().park(&gap).await.expect("the park succeeds");
+    park(&fixture, &parked_step(&message, ParkReason::Gap, 2)).await;
 
     let found = due(&fixture, CONSUMER).await;
 
@@ -186,25 +190,20 @@ pub async fn a_step_is_not_overdue_while_the_one_before_it_waits_for_its_next_tr
     kind: F::Kind,
 ) {
     let fixture = F::fresh(kind).await;
-    let (store, first, second) = (fixture.store(), message("first"), message("second"));
-    let held = ParkDelivery {
-        reason: ParkReason::Held,
-        step: Some(("order:42", 1)),
-        delay: LATER,
-        ..parked(&first)
-    };
-    let gap = ParkDelivery { reason: ParkReason::Gap, step: Some(("order:42", 2)), ..parked(&second) };
-    store.park(&held).await.expect("the park succeeds");
-    store.park(&gap).await.expect("the park succeeds");
+    let (first, second) = (message("first"), message("second"));
+    let held = ParkDelivery { delay: LATER, ..parked_step(&first, ParkReason::Held, 1) };
+    let gap = parked_step(&second, ParkReason::Gap, 2);
+    park(&fixture, &held).await;
+    park(&fixture, &gap).await;
 
     let waiting = due(&fixture, CONSUMER).await;
-    store.park(&gap).await.expect("the park succeeds");
-    store.park(&ParkDelivery { delay: Duration::ZERO, ..held }).await.expect("the park succeeds");
+    park(&fixture, &gap).await;
+    park(&fixture, &ParkDelivery { delay: Duration::ZERO, ..held }).await;
     let both = due(&fixture, CONSUMER).await;
     let first =
         both.iter().find(|delivery| delivery.reason == ParkReason::Held).expect("the held delivery is due");
     assert!(unpark(&fixture, first).await);
-    store.park(&gap).await.expect("the park succeeds");
+    park(&fixture, &gap).await;
     let missing = due(&fixture, CONSUMER).await;
 
     let overdue = |due: &[ParkedDelivery]| -> Vec<_> {
@@ -220,8 +219,8 @@ pub async fn a_step_is_not_overdue_while_the_one_before_it_waits_for_its_next_tr
 pub async fn returned_and_released_deliveries_are_due_immediately<F: InboxFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let (store, kept, held) = (fixture.store(), message("kept"), message("held"));
-    store.park(&parked(&kept)).await.expect("the park succeeds");
-    store.park(&ParkDelivery { delay: LATER, ..parked(&message("later")) }).await.expect("the park succeeds");
+    park(&fixture, &parked(&kept)).await;
+    park(&fixture, &ParkDelivery { delay: LATER, ..parked(&message("later")) }).await;
     let leased = due(&fixture, CONSUMER).await.remove(0);
     store.give_back(leased.id, "another token").await.expect("a wrong token is not an error");
     assert_eq!(due(&fixture, CONSUMER).await.len(), 0, "a wrong token must not end the lease");
@@ -229,12 +228,9 @@ pub async fn returned_and_released_deliveries_are_due_immediately<F: InboxFixtur
     store.give_back(leased.id, &leased.lease_token).await.expect("the lease is released");
     let again = due(&fixture, CONSUMER).await;
     let waits = ParkDelivery { reason: ParkReason::Held, delay: LATER, ..parked(&held) };
-    store.park(&waits).await.expect("the park succeeds");
+    park(&fixture, &waits).await;
     assert_eq!(store.release(CONSUMER).await, Ok(false));
     let released = due(&fixture, CONSUMER).await;
 
-    let bodies = |due: &[ParkedDelivery]| -> Vec<_> {
-        due.iter().map(|delivery| delivery.message.body.clone()).collect()
-    };
     assert_eq!((bodies(&again), bodies(&released)), (vec!["kept".into()], vec!["held".into()]));
 }

@@ -17,11 +17,12 @@ pub(crate) const CONSUMER: &str = "points-award";
 pub(crate) const USER: i64 = 7;
 pub(crate) const AWARD: &str = "UPDATE points_account SET points = points + ? WHERE user_id = ?";
 
-/// Creates a schema with one account.
-pub(crate) async fn with_account<F: InboxFixture>(kind: F::Kind) -> F {
+/// Creates a schema with one account, and a store for it.
+pub(crate) async fn with_account<F: InboxFixture>(kind: F::Kind) -> (F, F::Store) {
     let fixture = F::fresh(kind).await;
     fixture.open_account(USER).await;
-    fixture
+    let store = fixture.store();
+    (fixture, store)
 }
 
 /// A call that was made on a receipt.

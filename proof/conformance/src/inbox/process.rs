@@ -12,8 +12,7 @@ use super::InboxFixture;
 use super::points::{AWARD, Award, CONSUMER, ReceiptLog, USER, award, process, processed, with_account};
 
 pub async fn a_first_delivery_is_applied_and_later_ones_are_duplicates<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
 
     assert_eq!(processed(&store, &award("42", 100), &Award(100)).await, Processed::Applied);
     assert_eq!(processed(&store, &award("42", 100), &Award(100)).await, Processed::Duplicate);
@@ -24,8 +23,7 @@ pub async fn a_first_delivery_is_applied_and_later_ones_are_duplicates<F: InboxF
 }
 
 pub async fn the_same_fact_under_another_event_id_is_a_duplicate<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     let rewrapped = Operation { event_id: Some(EventId::stored("another-event")), ..award("42", 100) };
 
     assert_eq!(processed(&store, &award("42", 100), &Award(100)).await, Processed::Applied);
@@ -36,8 +34,7 @@ pub async fn the_same_fact_under_another_event_id_is_a_duplicate<F: InboxFixture
 
 /// A known key with another amount changes nothing and is recorded as a conflict.
 pub async fn another_comparison_under_the_same_key_is_a_conflict<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
 
     assert_eq!(processed(&store, &award("42", 100), &Award(100)).await, Processed::Applied);
     assert_eq!(processed(&store, &award("42", 999), &Award(999)).await, Processed::Conflict);
@@ -51,8 +48,7 @@ pub async fn another_comparison_under_the_same_key_is_a_conflict<F: InboxFixture
 }
 
 pub async fn two_consumers_apply_the_same_event_each_on_its_own<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     let sms = Operation { consumer: "sms".into(), ..award("42", 100) };
 
     assert_eq!(processed(&store, &award("42", 100), &Award(100)).await, Processed::Applied);
@@ -63,8 +59,7 @@ pub async fn two_consumers_apply_the_same_event_each_on_its_own<F: InboxFixture>
 }
 
 pub async fn the_marker_holds_the_event_and_the_comparison<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (_fixture, store) = with_account::<F>(kind).await;
     let operation = award("42", 100);
     assert_eq!(store.marker(&operation).await, Ok(None));
 
@@ -81,8 +76,7 @@ pub async fn the_marker_holds_the_event_and_the_comparison<F: InboxFixture>(kind
 /// Adding a compared field must not turn old markers into conflicts, so each marker is compared by the
 /// version that wrote it. A table without the version column supports only version 1.
 pub async fn markers_are_compared_by_the_version_that_wrote_them<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     let user = |user: i128| {
         Comparison::Columns(vec![Compared { column: "user_id".into(), value: Value::Integer(user) }])
     };
@@ -115,8 +109,7 @@ pub async fn markers_are_compared_by_the_version_that_wrote_them<F: InboxFixture
 }
 
 pub async fn fingerprints_distinguish_duplicates_from_conflicts<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     let with_digest =
         |digit: &str| Operation { comparison: Comparison::Fingerprint(digit.repeat(64)), ..award("42", 100) };
 
@@ -137,8 +130,7 @@ pub async fn fingerprints_distinguish_duplicates_from_conflicts<F: InboxFixture>
 
 /// Integers that round to the same `f64` must still compare as different (`serde-rs/json#1336`).
 pub async fn integers_beyond_float_precision_stay_distinct<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (_fixture, store) = with_account::<F>(kind).await;
 
     let big = 9_007_199_254_740_993;
     assert_eq!(processed(&store, &award("42", big), &Award(1)).await, Processed::Applied);
@@ -148,8 +140,7 @@ pub async fn integers_beyond_float_precision_stay_distinct<F: InboxFixture>(kind
 
 /// The count includes unchanged rows, so that an expected row count does not depend on the row's old values.
 pub async fn a_statement_counts_the_rows_it_matched<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (_fixture, store) = with_account::<F>(kind).await;
     let mut tx = store.begin().await.expect("a transaction begins");
     assert_eq!(tx.mark(&award("42", 100)).await, Ok(Mark::Inserted));
 
@@ -163,8 +154,7 @@ pub async fn a_statement_counts_the_rows_it_matched<F: InboxFixture>(kind: F::Ki
 
 /// Values are bound as parameters, so quotes, question marks and large numbers arrive unchanged.
 pub async fn bound_values_arrive_as_they_are<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     let mut tx = store.begin().await.expect("a transaction begins");
     let text = "it's \"42\"? \\ \u{1f600}";
 

@@ -58,7 +58,7 @@ fn count(results: &[Result<Processed, ProcessError>], wanted: Processed) -> usiz
 
 /// A check-then-set implementation would apply two of the duplicates (`idempot-dev/idempot-js#182`).
 pub async fn concurrent_duplicates_are_applied_once<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
+    let (fixture, _) = with_account::<F>(kind).await;
 
     let results = race(&fixture, |_| (award("42", 100), false)).await;
 
@@ -70,7 +70,7 @@ pub async fn concurrent_duplicates_are_applied_once<F: InboxFixture>(kind: F::Ki
 /// If the first writers roll back, exactly one waiting duplicate is applied. The waiters can deadlock, which
 /// must cause a retry and never a conflict (`mysqljs/mysql#2575`).
 pub async fn one_concurrent_duplicate_is_applied_after_the_first_rolls_back<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
+    let (fixture, _) = with_account::<F>(kind).await;
 
     let results = race(&fixture, |number| (award("42", 100), number % 2 == 0)).await;
 
@@ -88,7 +88,7 @@ pub async fn one_concurrent_duplicate_is_applied_after_the_first_rolls_back<F: I
 
 /// This must hold even on databases that allow only one writer at a time.
 pub async fn concurrent_different_keys_are_all_applied<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
+    let (fixture, _) = with_account::<F>(kind).await;
 
     let results = race(&fixture, |number| (award(&number.to_string(), 100), false)).await;
 
@@ -100,7 +100,7 @@ pub async fn concurrent_different_keys_are_all_applied<F: InboxFixture>(kind: F:
 /// after contention, every operation must be applied once.
 pub async fn concurrent_batches_with_common_keys_make_one_effect_each<F: InboxFixture>(kind: F::Kind) {
     const OPERATIONS: i64 = 60;
-    let fixture = with_account::<F>(kind).await;
+    let (fixture, _) = with_account::<F>(kind).await;
     let barrier = Arc::new(Barrier::new(CONSUMERS));
     let mut consumers = JoinSet::new();
     for number in 0..CONSUMERS {

@@ -12,8 +12,7 @@ use super::points::{
 
 /// Repeating the same conflict increments a count instead of adding rows.
 pub async fn a_conflict_is_recorded_once_and_counted<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     processed(&store, &award("42", 100), &Award(100)).await;
 
     for _ in 0..3 {
@@ -26,8 +25,7 @@ pub async fn a_conflict_is_recorded_once_and_counted<F: InboxFixture>(kind: F::K
 }
 
 pub async fn different_conflicts_are_recorded_separately<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     processed(&store, &award("42", 100), &Award(100)).await;
     processed(&store, &award("43", 100), &Award(100)).await;
 
@@ -45,8 +43,8 @@ pub async fn different_conflicts_are_recorded_separately<F: InboxFixture>(kind: 
 /// The dead letter is committed before the ack, because a broker's own dead-lettering can lose messages
 /// (`rabbitmq/rabbitmq-server#3100`).
 pub async fn a_dead_delivery_is_recorded_before_its_ack<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let (store, receipts) = (fixture.store(), ReceiptLog::default());
+    let (fixture, store) = with_account::<F>(kind).await;
+    let receipts = ReceiptLog::default();
     let failed = Failed::refused(receipts.delivery(message("{")), "the body is not JSON");
 
     let receipt = failed.record_dead(&store, CONSUMER, Some("order:42:paid")).await;
@@ -59,8 +57,7 @@ pub async fn a_dead_delivery_is_recorded_before_its_ack<F: InboxFixture>(kind: F
 
 /// Any message can be dead-lettered, even without an id or key, or with binary content or a huge reason.
 pub async fn malformed_messages_can_be_dead_lettered<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     let reason = "\u{1f6ab}".repeat(100_000);
     let odd = Message {
         id: Some("i".repeat(255)),

@@ -26,8 +26,8 @@ async fn wait_until_idle<F: InboxFixture>(fixture: &F) {
 
 /// After the rollback, a redelivery is applied normally.
 pub async fn a_failing_handler_leaves_neither_marker_nor_effect<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let (store, receipts) = (fixture.store(), ReceiptLog::default());
+    let (fixture, store) = with_account::<F>(kind).await;
+    let receipts = ReceiptLog::default();
 
     let failed =
         process(&store, &receipts, &award("42", 100), &AwardThenError).await.expect_err("the handler fails");
@@ -67,8 +67,8 @@ impl<Tx: InboxTransaction> Handler<Tx> for AwardThenFail {
 
 /// Statements that ran before a failed one must not be committed (`zodb/relstorage#313`).
 pub async fn a_failing_statement_leaves_neither_marker_nor_effect<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let (store, receipts) = (fixture.store(), ReceiptLog::default());
+    let (fixture, store) = with_account::<F>(kind).await;
+    let receipts = ReceiptLog::default();
 
     let failed = process(&store, &receipts, &award("42", 100), &AwardThenFail).await.expect_err("fails");
 
@@ -78,8 +78,7 @@ pub async fn a_failing_statement_leaves_neither_marker_nor_effect<F: InboxFixtur
 }
 
 pub async fn an_open_transaction_is_invisible_until_it_commits<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     let operation = award("42", 100);
     let mut tx = store.begin().await.expect("a transaction begins");
     assert_eq!(tx.mark(&operation).await, Ok(Mark::Inserted));
@@ -93,8 +92,7 @@ pub async fn an_open_transaction_is_invisible_until_it_commits<F: InboxFixture>(
 
 /// Dropping a transaction without calling `rollback` must also roll it back and leave the store usable.
 pub async fn a_dropped_transaction_leaves_nothing<F: InboxFixture>(kind: F::Kind) {
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     let operation = award("42", 100);
     let mut tx = store.begin().await.expect("a transaction begins");
     assert_eq!(tx.mark(&operation).await, Ok(Mark::Inserted));
@@ -110,8 +108,7 @@ pub async fn a_dropped_transaction_leaves_nothing<F: InboxFixture>(kind: F::Kind
 /// Detecting a duplicate must not leave a transaction open on the connection.
 pub async fn a_duplicate_key_leaves_the_connection_usable<F: InboxFixture>(kind: F::Kind) {
     const REPEATS: usize = 20;
-    let fixture = with_account::<F>(kind).await;
-    let store = fixture.store();
+    let (fixture, store) = with_account::<F>(kind).await;
     processed(&store, &award("42", 100), &Award(100)).await;
 
     for _ in 0..REPEATS {
@@ -126,8 +123,8 @@ pub async fn a_duplicate_key_leaves_the_connection_usable<F: InboxFixture>(kind:
 /// Wherever the future is dropped, the operation is applied fully or not at all (`transact-rs/sqlx#4385`).
 pub async fn a_dropped_process_leaves_nothing_half_done<F: InboxFixture>(kind: F::Kind) {
     const DROPS: usize = 12;
-    let fixture = with_account::<F>(kind).await;
-    let (store, receipts) = (fixture.store(), ReceiptLog::default());
+    let (fixture, store) = with_account::<F>(kind).await;
+    let receipts = ReceiptLog::default();
 
     for polls in 0..DROPS {
         let operation = award(&polls.to_string(), 1);

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use consign_core::ports::OutboxStore;
 use consign_core::relay::DeadHead;
 
-use super::{OrderedFixture, OrderedRow, rows, send_all};
+use super::{OrderedFixture, OrderedRow, rows, send_all, with_rows};
 use crate::store::request::{claim, ids, settle, sweeping};
 use crate::waiting::millis_since;
 
@@ -31,9 +31,8 @@ pub async fn a_chain_is_claimed_together_in_order<F: OrderedFixture>(kind: F::Ki
 }
 
 pub async fn nothing_is_claimed_behind_a_row_that_is_sending<F: OrderedFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    let (store, other) = (fixture.store(BLOCK).await, fixture.store(BLOCK).await);
-    fixture.append(&rows("1", 0..3)).await;
+    let (fixture, store) = with_rows::<F>(kind, BLOCK, &rows("1", 0..3)).await;
+    let other = fixture.store(BLOCK).await;
 
     let first = claim(&store, 1).await;
     assert_eq!(ids(&first), ["1-0000"]);
@@ -47,9 +46,7 @@ pub async fn nothing_is_claimed_behind_a_row_that_is_sending<F: OrderedFixture>(
 
 /// The later rows of the aggregate are postponed until the head is due.
 pub async fn a_head_that_is_not_due_holds_up_its_own_aggregate_only<F: OrderedFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    let store = fixture.store(BLOCK).await;
-    fixture.append(&rows("1", 0..3)).await;
+    let (fixture, store) = with_rows::<F>(kind, BLOCK, &rows("1", 0..3)).await;
     let began = Instant::now();
     fixture.set_due("1-0000", 60_000).await;
     fixture.append(&rows("2", 0..2)).await;
@@ -69,9 +66,7 @@ pub async fn a_head_that_is_not_due_holds_up_its_own_aggregate_only<F: OrderedFi
 }
 
 pub async fn a_chain_ends_before_a_row_that_is_not_due<F: OrderedFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    let store = fixture.store(BLOCK).await;
-    fixture.append(&rows("1", 0..4)).await;
+    let (fixture, store) = with_rows::<F>(kind, BLOCK, &rows("1", 0..4)).await;
     let began = Instant::now();
     fixture.set_due("1-0002", 60_000).await;
 
@@ -88,9 +83,7 @@ pub async fn a_chain_ends_before_a_row_that_is_not_due<F: OrderedFixture>(kind: 
 pub async fn a_head_that_became_due_after_its_followers_is_claimed_before_them<F: OrderedFixture>(
     kind: F::Kind,
 ) {
-    let fixture = F::fresh(kind).await;
-    let store = fixture.store(BLOCK).await;
-    fixture.append(&rows("1", 0..100)).await;
+    let (fixture, store) = with_rows::<F>(kind, BLOCK, &rows("1", 0..100)).await;
     fixture.set_due("1-0000", -1000).await;
 
     let claimed = claim(&store, 10).await;
@@ -150,9 +143,7 @@ pub async fn aggregate_keys_are_compared_byte_for_byte<F: OrderedFixture>(kind: 
 
 /// A claim takes the first row of every aggregate before any second row.
 pub async fn a_limit_cuts_the_ends_of_chains<F: OrderedFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    let store = fixture.store(BLOCK).await;
-    fixture.append(&rows("1", 0..4)).await;
+    let (fixture, store) = with_rows::<F>(kind, BLOCK, &rows("1", 0..4)).await;
     fixture.append(&rows("2", 0..4)).await;
 
     let claimed = claim(&store, 5).await;
@@ -165,9 +156,8 @@ pub async fn a_limit_cuts_the_ends_of_chains<F: OrderedFixture>(kind: F::Kind) {
 
 /// After a relay crashes partway through a chain, the aggregate is blocked while any of its rows is SENDING.
 pub async fn a_swept_chain_waits_until_all_of_it_is_swept<F: OrderedFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    let (killed, store) = (fixture.store(BLOCK).await, fixture.store(BLOCK).await);
-    fixture.append(&rows("1", 0..3)).await;
+    let (fixture, killed) = with_rows::<F>(kind, BLOCK, &rows("1", 0..3)).await;
+    let store = fixture.store(BLOCK).await;
     let mut chain = claim(&killed, 10).await;
     let rest = chain.claims.split_off(1);
     send_all(&killed, chain).await;
@@ -187,9 +177,7 @@ pub async fn a_swept_chain_waits_until_all_of_it_is_swept<F: OrderedFixture>(kin
 }
 
 pub async fn a_released_chain_is_claimed_again_in_order<F: OrderedFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    let store = fixture.store(BLOCK).await;
-    fixture.append(&rows("1", 0..3)).await;
+    let (_fixture, store) = with_rows::<F>(kind, BLOCK, &rows("1", 0..3)).await;
     let claimed = claim(&store, 10).await;
 
     let back = claimed.claims.into_iter().rev().map(|claim| claim.release(Duration::ZERO, "")).collect();

@@ -5,14 +5,13 @@ use std::time::Instant;
 
 use consign_core::relay::DeadHead;
 
-use super::{OrderedFixture, OrderedRow, rows, send_all};
+use super::{OrderedFixture, OrderedRow, rows, send_all, with_rows};
 use crate::store::request::{claim, ids, settle};
 use crate::waiting::millis_since;
 
 pub async fn a_dead_row_blocks_its_aggregate_and_no_other<F: OrderedFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    let store = fixture.store(DeadHead::Block).await;
-    fixture.append(&[OrderedRow::new("dead", "1").status("DEAD")]).await;
+    let (fixture, store) =
+        with_rows::<F>(kind, DeadHead::Block, &[OrderedRow::new("dead", "1").status("DEAD")]).await;
     fixture.append(&rows("1", 0..2)).await;
     fixture.append(&rows("2", 0..2)).await;
     let began = Instant::now();
@@ -28,9 +27,8 @@ pub async fn a_dead_row_blocks_its_aggregate_and_no_other<F: OrderedFixture>(kin
 }
 
 pub async fn a_dead_row_is_skipped_where_the_policy_says_so<F: OrderedFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    let store = fixture.store(DeadHead::Skip).await;
-    fixture.append(&[OrderedRow::new("dead", "1").status("DEAD")]).await;
+    let (fixture, store) =
+        with_rows::<F>(kind, DeadHead::Skip, &[OrderedRow::new("dead", "1").status("DEAD")]).await;
     fixture.append(&rows("1", 0..2)).await;
 
     assert_eq!(ids(&claim(&store, 10).await), ["1-0000", "1-0001"]);
@@ -38,9 +36,7 @@ pub async fn a_dead_row_is_skipped_where_the_policy_says_so<F: OrderedFixture>(k
 
 /// Requeueing the first of two DEAD rows unblocks the rows up to the second one.
 pub async fn a_requeued_row_goes_before_those_it_blocked<F: OrderedFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    let store = fixture.store(DeadHead::Block).await;
-    fixture.append(&rows("1", 0..4)).await;
+    let (fixture, store) = with_rows::<F>(kind, DeadHead::Block, &rows("1", 0..4)).await;
     for id in ["1-0000", "1-0002"] {
         fixture.set_status(id, "DEAD").await;
     }
@@ -58,9 +54,8 @@ pub async fn a_requeued_row_goes_before_those_it_blocked<F: OrderedFixture>(kind
 }
 
 pub async fn a_discarded_row_blocks_nothing<F: OrderedFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    let store = fixture.store(DeadHead::Block).await;
-    fixture.append(&[OrderedRow::new("aside", "1").status("DISCARDED")]).await;
+    let (fixture, store) =
+        with_rows::<F>(kind, DeadHead::Block, &[OrderedRow::new("aside", "1").status("DISCARDED")]).await;
     fixture.append(&rows("1", 0..1)).await;
 
     assert_eq!(ids(&claim(&store, 10).await), ["1-0000"]);
@@ -68,9 +63,7 @@ pub async fn a_discarded_row_blocks_nothing<F: OrderedFixture>(kind: F::Kind) {
 
 /// A malformed row blocks its aggregate like a DEAD row.
 pub async fn a_malformed_row_releases_the_later_rows_of_its_aggregate<F: OrderedFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    let store = fixture.store(DeadHead::Block).await;
-    append_malformed(&fixture).await;
+    let (fixture, store) = with_malformed::<F>(kind, DeadHead::Block).await;
     let began = Instant::now();
 
     let claimed = claim(&store, 10).await;
@@ -86,9 +79,7 @@ pub async fn a_malformed_row_releases_the_later_rows_of_its_aggregate<F: Ordered
 }
 
 pub async fn a_malformed_row_is_skipped_where_the_policy_says_so<F: OrderedFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    let store = fixture.store(DeadHead::Skip).await;
-    append_malformed(&fixture).await;
+    let (_fixture, store) = with_malformed::<F>(kind, DeadHead::Skip).await;
 
     let claimed = claim(&store, 10).await;
 
@@ -98,20 +89,20 @@ pub async fn a_malformed_row_is_skipped_where_the_policy_says_so<F: OrderedFixtu
     assert_eq!(claimed.malformed.len(), 1);
 }
 
-async fn append_malformed<F: OrderedFixture>(fixture: &F) {
-    fixture.append(&rows("1", 0..1)).await;
+async fn with_malformed<F: OrderedFixture>(kind: F::Kind, dead: DeadHead) -> (F, F::Store) {
+    let (fixture, store) = with_rows::<F>(kind, dead, &rows("1", 0..1)).await;
     fixture.append(&[OrderedRow { attempts: -5, ..OrderedRow::new("bad", "1") }]).await;
     fixture.append(&rows("1", 1..2)).await;
     fixture.append(&rows("2", 0..1)).await;
+    (fixture, store)
 }
 
 /// 1,000 healthy aggregates must be claimed within a few claims, although 1,200 blocked rows are due earlier.
 /// A claim that finds only blocked rows reports how many it postponed, so that the relay claims again
 /// immediately.
 pub async fn healthy_aggregates_behind_a_blocked_one_are_claimed<F: OrderedFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    let store = fixture.store(DeadHead::Block).await;
-    fixture.append(&[OrderedRow::new("dead", "1").status("DEAD")]).await;
+    let (fixture, store) =
+        with_rows::<F>(kind, DeadHead::Block, &[OrderedRow::new("dead", "1").status("DEAD")]).await;
     let blocked: Vec<_> = rows("1", 0..1_200).into_iter().map(|row| row.due_in_millis(-60_000)).collect();
     fixture.append(&blocked).await;
     let healthy: Vec<_> = (0..1000)

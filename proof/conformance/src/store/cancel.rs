@@ -11,7 +11,7 @@ use consign_core::settle::{SettleBatch, Settled};
 use super::request::{claim, ids, request, settle, sweeping};
 use super::settle::assert_sent;
 use super::settlement::sent;
-use super::{NewRow, StoreFixture, insert_all, row};
+use super::{NewRow, StoreFixture, insert_all, row, with_rows};
 use crate::waiting::{drop_after, eventually};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -24,9 +24,8 @@ async fn wait_until_idle<F: StoreFixture>(fixture: &F) {
 
 /// Every row is either untouched or fully claimed, and no transaction stays open.
 pub async fn a_dropped_claim_leaves_nothing_half_done<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
     let names: Vec<String> = (0..DROPS).map(|number| format!("event-{number:02}")).collect();
-    insert_all(&fixture, names.iter().map(NewRow::new)).await;
+    let fixture = with_rows::<F>(kind, names.iter().map(NewRow::new)).await;
     let store = fixture.store();
 
     for polls in 0..DROPS {

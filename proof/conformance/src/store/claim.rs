@@ -9,16 +9,16 @@ use tokio::sync::Barrier;
 use tokio::task::JoinSet;
 
 use super::request::{claim, claim_as, ids, request, request_with_bytes, settle};
-use super::{NewRow, StoreFixture, insert_all, row};
+use super::{NewRow, StoreFixture, insert_all, row, with_rows};
 use crate::waiting::within;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 pub async fn a_claim_takes_the_oldest_due_rows_first<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
     // The due times are ordered differently from both the ids and the inserts.
     let due = [("b", -1000), ("d", -4000), ("a", -2000), ("c", -3000)];
-    insert_all(&fixture, due.map(|(id, millis)| NewRow::new(id).due_in_millis(millis * 60))).await;
+    let fixture =
+        with_rows::<F>(kind, due.map(|(id, millis)| NewRow::new(id).due_in_millis(millis * 60))).await;
 
     let claimed = claim(&fixture.store(), 3).await;
 
@@ -26,8 +26,7 @@ pub async fn a_claim_takes_the_oldest_due_rows_first<F: StoreFixture>(kind: F::K
 }
 
 pub async fn a_claim_takes_at_most_its_limit_and_says_that_more_are_due<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, (0..5).map(|number| NewRow::new(format!("event-{number}")))).await;
+    let fixture = with_rows::<F>(kind, (0..5).map(|number| NewRow::new(format!("event-{number}")))).await;
 
     let first = claim(&fixture.store(), 3).await;
     let second = claim(&fixture.store(), 3).await;
@@ -37,9 +36,8 @@ pub async fn a_claim_takes_at_most_its_limit_and_says_that_more_are_due<F: Store
 }
 
 pub async fn a_claim_writes_status_token_and_attempt<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
     let tried = NewRow { attempts: 1, ..NewRow::new("tried") };
-    insert_all(&fixture, [NewRow::new("fresh"), tried]).await;
+    let fixture = with_rows::<F>(kind, [NewRow::new("fresh"), tried]).await;
 
     let asked = request(10);
     let token = asked.token().to_hex();
@@ -57,8 +55,7 @@ pub async fn a_claim_writes_status_token_and_attempt<F: StoreFixture>(kind: F::K
 
 /// The token changes even when the same store claims the same row again.
 pub async fn every_claim_writes_its_own_token<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, [NewRow::new("event")]).await;
+    let fixture = with_rows::<F>(kind, [NewRow::new("event")]).await;
     let store = fixture.store();
     let mut tokens = BTreeSet::new();
 
@@ -73,8 +70,8 @@ pub async fn every_claim_writes_its_own_token<F: StoreFixture>(kind: F::Kind) {
 }
 
 pub async fn rows_that_are_not_due_are_not_claimed<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, [NewRow::new("later").due_in_millis(60_000), NewRow::new("now")]).await;
+    let fixture =
+        with_rows::<F>(kind, [NewRow::new("later").due_in_millis(60_000), NewRow::new("now")]).await;
 
     let claimed = claim(&fixture.store(), 10).await;
 
@@ -87,9 +84,8 @@ pub async fn rows_that_are_not_due_are_not_claimed<F: StoreFixture>(kind: F::Kin
 }
 
 pub async fn rows_that_are_not_new_are_never_claimed<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
     let ended = ["SENT", "DEAD", "DISCARDED"];
-    insert_all(&fixture, ended.map(|status| NewRow { status, ..NewRow::new(status) })).await;
+    let fixture = with_rows::<F>(kind, ended.map(|status| NewRow { status, ..NewRow::new(status) })).await;
 
     let claimed = claim(&fixture.store(), 10).await;
 
@@ -110,8 +106,7 @@ pub async fn an_empty_table_gives_an_empty_claim<F: StoreFixture>(kind: F::Kind)
 /// One locked row must not starve other relays (`OneUptime/oneuptime#3117`). If locks cover the whole table,
 /// the claim must fail with `Contended` and change nothing.
 pub async fn a_locked_row_does_not_hold_up_the_others<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, ["a", "b", "c"].map(NewRow::new)).await;
+    let fixture = with_rows::<F>(kind, ["a", "b", "c"].map(NewRow::new)).await;
     let store = fixture.hasty_store().await;
     let lock = fixture.lock("a").await;
 
@@ -131,8 +126,7 @@ pub async fn a_locked_row_does_not_hold_up_the_others<F: StoreFixture>(kind: F::
 }
 
 pub async fn two_claims_never_return_the_same_row<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, (0..10).map(|number| NewRow::new(format!("event-{number}")))).await;
+    let fixture = with_rows::<F>(kind, (0..10).map(|number| NewRow::new(format!("event-{number}")))).await;
     let other = fixture.another_store().await;
 
     let first = claim(&fixture.store(), 5).await;
@@ -157,9 +151,8 @@ pub async fn retried_rows_are_claimed_once_by_concurrent_relays<F: StoreFixture>
 async fn all_claimed_once<F: StoreFixture>(kind: F::Kind, attempts: u32) {
     const CLAIMERS: usize = 8;
     const ROWS: usize = 200;
-    let fixture = F::fresh(kind).await;
     let rows = (0..ROWS).map(|number| NewRow { attempts, ..NewRow::new(format!("event-{number:03}")) });
-    insert_all(&fixture, rows).await;
+    let fixture = with_rows::<F>(kind, rows).await;
     let barrier = Arc::new(Barrier::new(CLAIMERS));
     let mut claimers = JoinSet::new();
     for _ in 0..CLAIMERS {
@@ -190,10 +183,10 @@ async fn all_claimed_once<F: StoreFixture>(kind: F::Kind, attempts: u32) {
 
 /// Rows beyond `bytes_max` stay NEW, and `more` is set.
 pub async fn a_claim_reads_at_most_its_bytes<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
     let payload = format!("\"{}\"", "x".repeat(10_000));
     let big = |id: &str, millis| NewRow::new(id).with_payload(payload.clone()).due_in_millis(millis);
-    insert_all(&fixture, [big("a", -4000), big("b", -3000), big("c", -2000), big("d", -1000)]).await;
+    let fixture =
+        with_rows::<F>(kind, [big("a", -4000), big("b", -3000), big("c", -2000), big("d", -1000)]).await;
 
     let claimed = claim_as(&fixture.store(), || request_with_bytes(10, 25_000)).await;
 
@@ -205,10 +198,9 @@ pub async fn a_claim_reads_at_most_its_bytes<F: StoreFixture>(kind: F::Kind) {
 
 /// A claim always takes at least one row, or a large row would never be sent.
 pub async fn a_row_larger_than_the_byte_limit_is_claimed_alone<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
     let payload = format!("\"{}\"", "x".repeat(10_000));
     let big = NewRow::new("big").with_payload(payload).due_in_millis(-2000);
-    insert_all(&fixture, [big, NewRow::new("small")]).await;
+    let fixture = with_rows::<F>(kind, [big, NewRow::new("small")]).await;
 
     let first = claim_as(&fixture.store(), || request_with_bytes(10, 100)).await;
     let second = claim(&fixture.store(), 10).await;

@@ -9,7 +9,7 @@ use consign_core::json::Json;
 use super::request::{claim, settle};
 use super::settle::assert_sent;
 use super::settlement::sent;
-use super::{NewRow, StoreFixture, insert_all, row};
+use super::{NewRow, StoreFixture, insert_all, row, with_rows};
 use crate::waiting::within;
 
 async fn claimed_event<F: StoreFixture>(fixture: &F) -> Event {
@@ -19,8 +19,7 @@ async fn claimed_event<F: StoreFixture>(fixture: &F) -> Event {
 }
 
 async fn payload_of<F: StoreFixture>(kind: F::Kind, row: NewRow) -> Option<Bytes> {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, [row]).await;
+    let fixture = with_rows::<F>(kind, [row]).await;
     claimed_event(&fixture).await.payload
 }
 
@@ -106,8 +105,7 @@ pub async fn null_and_empty_payloads_stay_distinct<F: StoreFixture>(kind: F::Kin
 /// A loose collation would merge distinct events (`unkeyed/unkey#4091`).
 pub async fn ids_that_differ_by_case_or_trailing_space_are_different_rows<F: StoreFixture>(kind: F::Kind) {
     let names = ["order:42", "Order:42", "\u{d6}rder:42", "order:42 "];
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, names.map(NewRow::new)).await;
+    let fixture = with_rows::<F>(kind, names.map(NewRow::new)).await;
     let store = fixture.store();
 
     let claimed = claim(&store, 10).await;

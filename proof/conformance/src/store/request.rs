@@ -38,8 +38,19 @@ pub fn sweeping(limit: u32, delay: Duration) -> SweepRequest {
     SweepRequest { limit, delay, attempts_max, min_age_before_dead }
 }
 
-/// Maximum number of tries after lock contention.
-const CONTENDED_TRIES: u32 = 50;
+/// Repeats `call` while it fails with lock contention, up to 50 times in all.
+pub(crate) async fn uncontended<T, R>(call: impl Fn() -> R) -> Result<T, StoreError>
+where
+    R: Future<Output = Result<T, StoreError>>,
+{
+    for _ in 1..50 {
+        match call().await {
+            Err(StoreError::Contended(_)) => {}
+            result => return result,
+        }
+    }
+    call().await
+}
 
 /// Claims up to `limit` rows, retrying after lock contention.
 pub async fn claim<S: OutboxStore>(store: &S, limit: u32) -> Claimed {
@@ -48,13 +59,7 @@ pub async fn claim<S: OutboxStore>(store: &S, limit: u32) -> Claimed {
 
 /// Claims with the requests that `make` returns, retrying after lock contention.
 pub async fn claim_as<S: OutboxStore>(store: &S, make: impl Fn() -> ClaimRequest) -> Claimed {
-    for _ in 1..CONTENDED_TRIES {
-        match store.claim(make()).await {
-            Err(StoreError::Contended(_)) => {}
-            result => return result.expect("the claim succeeds"),
-        }
-    }
-    store.claim(make()).await.expect("the claim succeeds")
+    uncontended(|| store.claim(make())).await.expect("the claim succeeds")
 }
 
 /// Settles a batch that is not flagged as a retry.
@@ -64,13 +69,7 @@ pub async fn settle<S: OutboxStore>(store: &S, settlements: Vec<Settlement>) -> 
 
 /// Settles a batch, retrying after lock contention.
 pub async fn settle_batch<S: OutboxStore>(store: &S, batch: &SettleBatch) -> Vec<Settled> {
-    for _ in 1..CONTENDED_TRIES {
-        match store.settle(batch).await {
-            Err(StoreError::Contended(_)) => {}
-            result => return result.expect("the settle succeeds"),
-        }
-    }
-    store.settle(batch).await.expect("the settle succeeds")
+    uncontended(|| store.settle(batch)).await.expect("the settle succeeds")
 }
 
 /// Returns the ids of the claimed events, in order.

@@ -3,32 +3,53 @@
 use std::time::{Duration, Instant};
 
 use consign_core::lease::Claim;
-use consign_core::settle::{SettleBatch, Settled};
+use consign_core::settle::{SettleBatch, Settled, Settlement};
 
 use super::request::{claim, settle, settle_batch};
 use super::settlement::{retry, sent};
-use super::{NewRow, StoreFixture, insert_all, row};
+use super::{NewRow, StoreFixture, row, with_rows};
 use crate::waiting::millis_since;
 
 /// The tolerance for a delay, in addition to the time that the test itself took.
 const TOLERANCE_MILLIS: i64 = 5_000;
 const DELAY: Duration = Duration::from_mins(1);
 
+type Settle = fn(Claim) -> Settlement;
+
 async fn claim_one<F: StoreFixture>(fixture: &F) -> Claim {
     claim(&fixture.store(), 1).await.claims.pop().expect("a row is due")
 }
 
-async fn with_one_claim<F: StoreFixture>(kind: F::Kind) -> (F, Claim) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, [NewRow::new("event")]).await;
+pub(super) async fn with_one_claim<F: StoreFixture>(kind: F::Kind) -> (F, Claim) {
+    let fixture = with_rows::<F>(kind, [NewRow::new("event")]).await;
     let claim = claim_one(&fixture).await;
     (fixture, claim)
 }
 
-fn assert_due_after_delay(due_in_millis: i64, began: Instant) {
-    let wanted = i64::try_from(DELAY.as_millis()).expect("a short delay");
-    let least = wanted - TOLERANCE_MILLIS - millis_since(began);
-    assert!((least..=wanted).contains(&due_in_millis), "due in {due_in_millis} ms");
+/// Settles a claimed row with `transition` and checks the row. A NEW row must be due after [`DELAY`].
+async fn assert_settled<F: StoreFixture>(
+    kind: F::Kind,
+    transition: Settle,
+    expected: (&str, u32),
+    error: &str,
+) {
+    let (fixture, claim) = with_one_claim::<F>(kind).await;
+    let began = Instant::now();
+
+    let answers = settle(&fixture.store(), vec![transition(claim)]).await;
+
+    assert_eq!(answers, [Settled::Applied]);
+    let stored = row(&fixture, "event").await;
+    assert_eq!((stored.status.as_str(), stored.attempts), expected);
+    assert_eq!((stored.token, stored.leased), (None, false));
+    if stored.status == "NEW" {
+        let wanted = i64::try_from(DELAY.as_millis()).expect("a short delay");
+        let least = wanted - TOLERANCE_MILLIS - millis_since(began);
+        assert!((least..=wanted).contains(&stored.due_in_millis), "due in {} ms", stored.due_in_millis);
+    }
+    if fixture.capabilities().full_table {
+        assert!(stored.last_error.is_some_and(|last| last.contains(error)), "expected the error {error:?}");
+    }
 }
 
 /// The row becomes SENT and its lease is cleared, or the row is deleted.
@@ -54,50 +75,16 @@ pub(super) async fn assert_sent<F: StoreFixture>(fixture: &F, id: &str) {
 }
 
 pub async fn retry_keeps_the_attempt_and_waits_for_the_delay<F: StoreFixture>(kind: F::Kind) {
-    let (fixture, claim) = with_one_claim::<F>(kind).await;
-    let began = Instant::now();
-
-    let answers = settle(&fixture.store(), vec![retry(claim, DELAY)]).await;
-
-    assert_eq!(answers, [Settled::Applied]);
-    let stored = row(&fixture, "event").await;
-    assert_eq!((stored.status.as_str(), stored.attempts), ("NEW", 1));
-    assert_eq!((stored.token, stored.leased), (None, false));
-    assert_due_after_delay(stored.due_in_millis, began);
-    if fixture.capabilities().full_table {
-        assert!(stored.last_error.is_some_and(|error| error.contains("NO_ROUTE")));
-    }
+    assert_settled::<F>(kind, |claim| retry(claim, DELAY), ("NEW", 1), "NO_ROUTE").await;
 }
 
 /// The row becomes NEW and due after the delay, and the attempt is not counted.
 pub async fn release_does_not_count_the_attempt<F: StoreFixture>(kind: F::Kind) {
-    let (fixture, claim) = with_one_claim::<F>(kind).await;
-    let began = Instant::now();
-
-    let answers = settle(&fixture.store(), vec![claim.release(DELAY, "broker down")]).await;
-
-    assert_eq!(answers, [Settled::Applied]);
-    let stored = row(&fixture, "event").await;
-    assert_eq!((stored.status.as_str(), stored.attempts), ("NEW", 0));
-    assert_eq!((stored.token, stored.leased), (None, false));
-    assert_due_after_delay(stored.due_in_millis, began);
-    if fixture.capabilities().full_table {
-        assert!(stored.last_error.is_some_and(|error| error.contains("broker down")));
-    }
+    assert_settled::<F>(kind, |claim| claim.release(DELAY, "broker down"), ("NEW", 0), "broker down").await;
 }
 
 pub async fn dead_keeps_its_reason<F: StoreFixture>(kind: F::Kind) {
-    let (fixture, claim) = with_one_claim::<F>(kind).await;
-
-    let answers = settle(&fixture.store(), vec![claim.dead("body too large")]).await;
-
-    assert_eq!(answers, [Settled::Applied]);
-    let stored = row(&fixture, "event").await;
-    assert_eq!((stored.status.as_str(), stored.attempts), ("DEAD", 1));
-    assert_eq!((stored.token, stored.leased), (None, false));
-    if fixture.capabilities().full_table {
-        assert!(stored.last_error.is_some_and(|error| error.contains("body too large")));
-    }
+    assert_settled::<F>(kind, |claim| claim.dead("body too large"), ("DEAD", 1), "body too large").await;
 }
 
 async fn claimed_again<F: StoreFixture>(fixture: &F) -> Claim {
@@ -110,7 +97,6 @@ async fn claimed_again<F: StoreFixture>(fixture: &F) -> Claim {
 
 /// A slow relay must not settle a row that another relay has claimed since (`xavierjohn/Trellis#644`).
 pub async fn an_old_token_is_fenced_and_changes_nothing<F: StoreFixture>(kind: F::Kind) {
-    type Settle = fn(Claim) -> consign_core::settle::Settlement;
     let transitions: [(&str, Settle); 4] = [
         ("sent", sent),
         ("retry", |claim| retry(claim, DELAY)),
@@ -146,8 +132,7 @@ pub async fn a_late_settle_does_not_undo_a_later_one<F: StoreFixture>(kind: F::K
 
 /// A settle can be retried after a lost reply without changing the rows again.
 pub async fn a_repeated_settle_is_already_applied<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, ["a", "b", "c", "d"].map(NewRow::new)).await;
+    let fixture = with_rows::<F>(kind, ["a", "b", "c", "d"].map(NewRow::new)).await;
     let store = fixture.store();
     let mut claims = claim(&store, 4).await.claims.into_iter();
     let mut next = || claims.next().expect("four rows are due");
@@ -161,12 +146,9 @@ pub async fn a_repeated_settle_is_already_applied<F: StoreFixture>(kind: F::Kind
 
     assert_eq!(answers, [Settled::AlreadyApplied; 4]);
     assert_sent(&fixture, "a").await;
-    let [b, c, d] = ["b", "c", "d"].map(|id| row_attempts(&fixture, id));
-    assert_eq!((b.await, c.await, d.await), (1, 0, 1), "attempts must not be counted twice");
-}
-
-async fn row_attempts<F: StoreFixture>(fixture: &F, id: &str) -> u32 {
-    row(fixture, id).await.attempts
+    for (id, attempts) in [("b", 1), ("c", 0), ("d", 1)] {
+        assert_eq!(row(&fixture, id).await.attempts, attempts, "row {id} must not be counted twice");
+    }
 }
 
 pub async fn a_repeated_settle_after_another_claim_is_fenced<F: StoreFixture>(kind: F::Kind) {
@@ -197,8 +179,7 @@ pub async fn a_first_settle_of_a_settled_row_is_fenced<F: StoreFixture>(kind: F:
 }
 
 pub async fn a_mixed_batch_is_answered_in_its_order<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, ["a", "b", "c", "d", "e"].map(NewRow::new)).await;
+    let fixture = with_rows::<F>(kind, ["a", "b", "c", "d", "e"].map(NewRow::new)).await;
     let store = fixture.store();
     let mut claims = claim(&store, 5).await.claims;
     fixture.expire_lease("d").await;
@@ -227,8 +208,7 @@ pub async fn a_mixed_batch_is_answered_in_its_order<F: StoreFixture>(kind: F::Ki
 }
 
 pub async fn a_settle_of_a_deleted_row_is_fenced<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, ["gone", "here"].map(NewRow::new)).await;
+    let fixture = with_rows::<F>(kind, ["gone", "here"].map(NewRow::new)).await;
     let claims = claim(&fixture.store(), 2).await.claims;
     fixture.delete("gone").await;
 
@@ -246,8 +226,8 @@ pub async fn a_settle_of_a_deleted_row_is_fenced<F: StoreFixture>(kind: F::Kind)
 /// A batch of 700 rows settles in one call, even if some rows are fenced.
 pub async fn a_large_batch_settles_whole<F: StoreFixture>(kind: F::Kind) {
     const ROWS: u32 = 700;
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, (0..ROWS).map(|number| NewRow::new(format!("event-{number:03}")))).await;
+    let fixture =
+        with_rows::<F>(kind, (0..ROWS).map(|number| NewRow::new(format!("event-{number:03}")))).await;
     let store = fixture.store();
     let claims = claim(&store, ROWS).await.claims;
     assert_eq!(claims.len(), 700);

@@ -87,8 +87,8 @@ fn run_engine(
     let (mut outcome, mut published_as) = (Some(outcome), None);
     while let Some(command) = relay.next_command() {
         match command {
-            Command::Publish(id, lane, _) => {
-                published_as = Some(lane);
+            Command::Publish(id, mode, _) => {
+                published_as = Some(mode);
                 let outcome = outcome.take().expect("one claim is published once");
                 relay.handle(now, Input::Outcome(id, outcome));
             }

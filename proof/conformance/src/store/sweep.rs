@@ -8,9 +8,10 @@ use consign_core::settle::{Settled, SweepRequest, Swept};
 use tokio::sync::Barrier;
 use tokio::task::JoinSet;
 
-use super::request::{claim, ids, settle, sweeping};
+use super::request::{claim, ids, settle, sweeping, uncontended};
+use super::settle::with_one_claim;
 use super::settlement::{is_suspected, retry, sent};
-use super::{NewRow, StoreFixture, insert_all, row};
+use super::{NewRow, StoreFixture, insert_all, row, with_rows};
 use crate::waiting::{millis_since, within};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -22,19 +23,11 @@ pub(crate) async fn sweep<S: OutboxStore>(store: &S, limit: u32, delay: Duration
 }
 
 async fn sweep_as<S: OutboxStore>(store: &S, request: SweepRequest) -> Swept {
-    const TRIES: u32 = 50;
-    for _ in 1..TRIES {
-        match store.sweep(request).await {
-            Err(StoreError::Contended(_)) => {}
-            result => return result.expect("the sweep succeeds"),
-        }
-    }
-    store.sweep(request).await.expect("the sweep succeeds")
+    uncontended(|| store.sweep(request)).await.expect("the sweep succeeds")
 }
 
 async fn with_expired<F: StoreFixture>(kind: F::Kind, names: &[&str]) -> F {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, names.iter().map(|id| NewRow::new(*id))).await;
+    let fixture = with_rows::<F>(kind, names.iter().map(|id| NewRow::new(*id))).await;
     let rows = u32::try_from(names.len()).expect("a few rows");
     assert_eq!(claim(&fixture.store(), rows).await.claims.len(), names.len());
     for id in names {
@@ -70,22 +63,19 @@ pub async fn an_expired_lease_goes_back_to_new_after_the_delay<F: StoreFixture>(
 }
 
 pub async fn a_valid_lease_is_not_swept<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, [NewRow::new("event")]).await;
-    let mut claimed = claim(&fixture.store(), 1).await;
+    let (fixture, claim) = with_one_claim::<F>(kind).await;
 
     let swept = sweep(&fixture.another_store().await, 10, DELAY).await;
 
     assert_eq!(swept, Swept::default());
     assert_eq!(row(&fixture, "event").await.status, "SENDING");
-    let claim = claimed.claims.pop().expect("the row is due");
+
     assert_eq!(settle(&fixture.store(), vec![sent(claim)]).await, [Settled::Applied]);
 }
 
 /// A sweep marks a row DEAD only if it has no attempts left, is old enough and was swept before.
 pub async fn a_row_swept_again_and_again_goes_dead_at_the_attempts_cap<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, [NewRow { attempts: 2, ..NewRow::new("killer") }]).await;
+    let fixture = with_rows::<F>(kind, [NewRow { attempts: 2, ..NewRow::new("killer") }]).await;
     let policy = SweepRequest { attempts_max: 4, ..sweeping(10, Duration::ZERO) };
     crash_on(&fixture, "killer").await;
 
@@ -105,8 +95,7 @@ pub async fn a_row_swept_again_and_again_goes_dead_at_the_attempts_cap<F: StoreF
 
 /// Rows can exceed their attempt limit and still be retried. One relay crash must not mark all of them DEAD.
 pub async fn a_row_whose_last_attempt_was_settled_outlives_a_sweep<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, [NewRow { attempts: 50, ..NewRow::new("kept") }]).await;
+    let fixture = with_rows::<F>(kind, [NewRow { attempts: 50, ..NewRow::new("kept") }]).await;
     let kept = claim(&fixture.store(), 10).await.claims.pop().expect("the row is due");
     settle(&fixture.store(), vec![retry(kept, Duration::from_millis(100))]).await;
     fixture.make_due("kept").await;
@@ -132,9 +121,7 @@ pub async fn a_sweep_takes_at_most_its_limit<F: StoreFixture>(kind: F::Kind) {
 }
 
 pub async fn a_swept_row_is_fenced_for_its_old_owner<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, [NewRow::new("event")]).await;
-    let old = claim(&fixture.store(), 1).await.claims.pop().expect("the row is due");
+    let (fixture, old) = with_one_claim::<F>(kind).await;
     fixture.expire_lease("event").await;
     sweep(&fixture.store(), 10, DELAY).await;
 
@@ -146,8 +133,7 @@ pub async fn a_swept_row_is_fenced_for_its_old_owner<F: StoreFixture>(kind: F::K
 
 /// One expired lease does not make a row a suspected poison message.
 pub async fn a_row_swept_once_is_claimed_with_others<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, [NewRow::new("unlucky")]).await;
+    let fixture = with_rows::<F>(kind, [NewRow::new("unlucky")]).await;
     crash_on(&fixture, "unlucky").await;
     insert_all(&fixture, [NewRow::new("other")]).await;
 
@@ -159,8 +145,7 @@ pub async fn a_row_swept_once_is_claimed_with_others<F: StoreFixture>(kind: F::K
 
 /// Claiming a suspected poison message alone keeps it from affecting other rows if it crashes the relay.
 pub async fn a_row_swept_twice_is_claimed_alone_and_suspected<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, [NewRow::new("killer")]).await;
+    let fixture = with_rows::<F>(kind, [NewRow::new("killer")]).await;
     crash_on(&fixture, "killer").await;
     crash_on(&fixture, "killer").await;
     insert_all(&fixture, ["a", "b"].map(|id| NewRow::new(id).due_in_millis(-60_000))).await;
@@ -181,8 +166,7 @@ pub async fn a_row_swept_twice_is_claimed_alone_and_suspected<F: StoreFixture>(k
 
 /// A settle shows that the row did not crash the relay.
 pub async fn a_settle_clears_the_poison_suspicion<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, [NewRow::new("cleared")]).await;
+    let fixture = with_rows::<F>(kind, [NewRow::new("cleared")]).await;
     crash_on(&fixture, "cleared").await;
     crash_on(&fixture, "cleared").await;
     let suspect = claim(&fixture.store(), 10).await.claims.pop().expect("the suspected row is due");
@@ -196,8 +180,8 @@ pub async fn a_settle_clears_the_poison_suspicion<F: StoreFixture>(kind: F::Kind
 
 /// A missing binding can cause thousands of retried rows, and none of them is a poison message.
 pub async fn rows_that_were_retried_often_are_claimed_together<F: StoreFixture>(kind: F::Kind) {
-    let fixture = F::fresh(kind).await;
-    insert_all(&fixture, ["a", "b", "c"].map(|id| NewRow { attempts: 7, ..NewRow::new(id) })).await;
+    let fixture =
+        with_rows::<F>(kind, ["a", "b", "c"].map(|id| NewRow { attempts: 7, ..NewRow::new(id) })).await;
     for retried in claim(&fixture.store(), 10).await.claims {
         settle(&fixture.store(), vec![retry(retried, Duration::from_millis(100))]).await;
     }

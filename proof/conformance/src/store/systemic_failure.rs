@@ -15,12 +15,11 @@ const RELAYS: usize = 8;
 const TIMEOUT: Duration = Duration::from_mins(1);
 
 fn failed(pause: Option<Duration>) -> SystemicFailureNote {
-    SystemicFailureNote::Failed {
-        scope: ROUTE.into(),
-        ago: Duration::ZERO,
-        reason: "312 NO_ROUTE".into(),
-        pause,
-    }
+    failed_ago(Duration::ZERO, pause)
+}
+
+fn failed_ago(ago: Duration, pause: Option<Duration>) -> SystemicFailureNote {
+    SystemicFailureNote::Failed { scope: ROUTE.into(), ago, reason: "312 NO_ROUTE".into(), pause }
 }
 
 fn succeeded(ago: Duration) -> SystemicFailureNote {
@@ -121,13 +120,7 @@ pub async fn a_late_failure_report_does_not_reopen_the_circuit<F: StoreFixture>(
     share(&store, &[failed(Some(LONG))]).await;
     share(&store, &[succeeded(Duration::ZERO)]).await;
 
-    let late = SystemicFailureNote::Failed {
-        scope: ROUTE.into(),
-        ago: LONG,
-        reason: "late".into(),
-        pause: Some(LONG),
-    };
-    let shared = only(&store, &[late]).await;
+    let shared = only(&store, &[failed_ago(LONG, Some(LONG))]).await;
 
     assert_eq!(shared.paused, None, "{shared:?}");
 }

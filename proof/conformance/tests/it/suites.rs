@@ -1,14 +1,15 @@
 //! Checks that every test function is listed in its suite's macro, because an unlisted one would never run.
 
-fn written<'s>(sources: &[&'s str]) -> Vec<&'s str> {
-    let marked = |source: &'s str| {
-        source.split("\npub async fn ").skip(1).filter_map(|function| {
-            let (name, rest) = function.split_once('<')?;
-            let (arguments, _) = rest.split_once('(')?.1.split_once(')')?;
-            (arguments.trim().trim_end_matches(',') == "kind: F::Kind").then_some(name)
-        })
-    };
-    let mut names: Vec<&str> = sources.iter().flat_map(|source| marked(source)).collect();
+use std::fs::{read_dir, read_to_string};
+use std::path::Path;
+
+fn written(source: &str) -> Vec<&str> {
+    let tests = source.split("\npub async fn ").skip(1).filter_map(|function| {
+        let (name, rest) = function.split_once('<')?;
+        let (arguments, _) = rest.split_once('(')?.1.split_once(')')?;
+        (arguments.trim().trim_end_matches(',') == "kind: F::Kind").then_some(name)
+    });
+    let mut names: Vec<&str> = tests.collect();
     names.sort_unstable();
     names
 }
@@ -28,45 +29,15 @@ fn listed(suite: &str) -> Vec<&str> {
 }
 
 #[test]
-fn every_store_behaviour_is_listed() {
-    let sources = [
-        include_str!("../../src/store/cancel.rs"),
-        include_str!("../../src/store/claim.rs"),
-        include_str!("../../src/store/payload.rs"),
-        include_str!("../../src/store/settle.rs"),
-        include_str!("../../src/store/sweep.rs"),
-        include_str!("../../src/store/systemic_failure.rs"),
-    ];
-    let names = written(&sources);
-    assert!(names.len() > 40, "too few test functions were found: {names:?}");
-    assert_eq!(names, listed(include_str!("../../src/store.rs")));
-}
+fn every_behaviour_is_listed_in_its_suite() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    for (suite, more_than) in [("store", 40), ("ordered", 15), ("inbox", 20), ("broker", 25)] {
+        let files = read_dir(root.join(suite)).unwrap();
+        let sources: String = files.map(|file| read_to_string(file.unwrap().path()).unwrap()).collect();
 
-#[test]
-fn every_inbox_behaviour_is_listed() {
-    let sources = [
-        include_str!("../../src/inbox/batch.rs"),
-        include_str!("../../src/inbox/guard.rs"),
-        include_str!("../../src/inbox/keys.rs"),
-        include_str!("../../src/inbox/parking.rs"),
-        include_str!("../../src/inbox/process.rs"),
-        include_str!("../../src/inbox/race.rs"),
-        include_str!("../../src/inbox/record.rs"),
-        include_str!("../../src/inbox/rollback.rs"),
-    ];
-    let names = written(&sources);
-    assert!(names.len() > 20, "too few test functions were found: {names:?}");
-    assert_eq!(names, listed(include_str!("../../src/inbox.rs")));
-}
+        let names = written(&sources);
 
-#[test]
-fn every_broker_behaviour_is_listed() {
-    let sources = [
-        include_str!("../../src/broker/consume.rs"),
-        include_str!("../../src/broker/fault.rs"),
-        include_str!("../../src/broker/publish.rs"),
-    ];
-    let names = written(&sources);
-    assert!(names.len() > 25, "too few test functions were found: {names:?}");
-    assert_eq!(names, listed(include_str!("../../src/broker.rs")));
+        assert!(names.len() > more_than, "too few {suite} tests were found: {names:?}");
+        assert_eq!(names, listed(&read_to_string(root.join(format!("{suite}.rs"))).unwrap()), "{suite}");
+    }
 }
