@@ -55,14 +55,14 @@ fn a_new_event_keeps_the_id_that_was_chosen() {
 #[test]
 fn each_unknown_outcome_has_a_description() {
     let why = || "reset by peer".to_owned();
-    for (doubt, text) in [
+    for (reason, text) in [
         (UnknownReason::ConfirmTimedOut, "no confirm before the publish deadline"),
         (UnknownReason::ConnectionLost(why()), "connection lost: reset by peer"),
         (UnknownReason::ChannelClosed(why()), "channel closed: reset by peer"),
         (UnknownReason::Inconclusive(why()), "inconclusive response: reset by peer"),
         (UnknownReason::Abandoned, "abandoned while waiting for the outcome"),
     ] {
-        assert_eq!(doubt.to_string(), text);
+        assert_eq!(reason.to_string(), text);
     }
 }
 

@@ -41,8 +41,8 @@ fn the_first_rule_that_takes_the_type_wins() {
 fn types_are_matched_exactly_as_written() {
     let table = table(vec![rule("OrderPaid", "a", "k"), rule("order*", "b", "k")]);
 
-    for stranger in ["orderPaid ", "OrderPai", "OrderPaid2", "ORDERPAID"] {
-        assert!(!goes(&table, &event("e", stranger, 0), "a", "k"), "{stranger:?}");
+    for other in ["orderPaid ", "OrderPai", "OrderPaid2", "ORDERPAID"] {
+        assert!(!goes(&table, &event("e", other, 0), "a", "k"), "{other:?}");
     }
 }
 

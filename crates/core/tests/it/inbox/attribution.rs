@@ -26,9 +26,9 @@ fn a_systemic_failure_of_any_kind_dead_letters_nothing() {
     for award in [refused as fn() -> Award, missing_column] {
         let consumer = Consumer::new(Memory::default());
 
-        let came_to = [(); 3].map(|()| fail_many(&consumer, award));
+        let results = [(); 3].map(|()| fail_many(&consumer, award));
 
-        assert_eq!(came_to, [(0, u64::from(MANY)); 3]);
+        assert_eq!(results, [(0, u64::from(MANY)); 3]);
         assert!(consumer.worker.wants_one_at().is_some(), "the circuit is open");
         assert!(
             consumer.log().iter().any(|line| line.starts_with("pausing for 0ns: ")),
@@ -79,9 +79,9 @@ fn a_duplicate_closes_the_circuit_but_dead_letters_nothing() {
     fail_many(&consumer, refused);
     consumer.pass(seconds(1));
 
-    let repeat = consumer.deliver(operation("old", 1), Award(Ok(())));
+    let duplicate = consumer.deliver(operation("old", 1), Award(Ok(())));
 
-    assert_eq!((repeat.totals.duplicates, consumer.worker.wants_one_at()), (1, None));
+    assert_eq!((duplicate.totals.duplicates, consumer.worker.wants_one_at()), (1, None));
     assert_eq!(fail_many(&consumer, refused).0, 0);
 }
 

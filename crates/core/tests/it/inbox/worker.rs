@@ -154,14 +154,14 @@ impl Consumer {
 
     pub fn with_dead_letters(memory: Memory, answer: fn() -> Outcome) -> Self {
         let route = Route { destination: DestinationName::new("dead"), key: "points".into() };
-        let shelf = RecordingDestination { answer, kept: Arc::default() };
-        Self::over(memory, DeadLetters::Destination(Arc::new(shelf), route), Hint::Unknown)
+        let destination = RecordingDestination { answer, kept: Arc::default() };
+        Self::over(memory, DeadLetters::Destination(Arc::new(destination), route), Hint::Unknown)
     }
 
     fn over(memory: Memory, dead_letters: DeadLetters<RecordingDestination>, hint: Hint) -> Self {
         let process = Process { pauses_max: usize::MAX, fraction: 1.0, ..Process::default() };
         let kept = match &dead_letters {
-            DeadLetters::Destination(shelf, _) => Arc::clone(&shelf.kept),
+            DeadLetters::Destination(destination, _) => Arc::clone(&destination.kept),
             DeadLetters::Table => Arc::default(),
         };
         let entries = Arc::default();
@@ -516,14 +516,14 @@ fn only_applied_operations_are_added_to_the_filter() {
 
 #[test]
 fn a_hint_is_checked_against_the_marker_before_it_is_believed() {
-    let repeat = Consumer::over(Memory::default(), DeadLetters::Table, Hint::Repeat);
+    let consumer = Consumer::over(Memory::default(), DeadLetters::Table, Hint::Repeat);
 
-    let first = repeat.deliver(operation("k", 1), Award(Ok(())));
-    let second = repeat.deliver(operation("k", 1), Award(Ok(())));
+    let first = consumer.deliver(operation("k", 1), Award(Ok(())));
+    let second = consumer.deliver(operation("k", 1), Award(Ok(())));
 
     assert_eq!((first.totals.applied, second.totals.duplicates), (1, 1));
     assert_eq!(
-        repeat.memory.steps()[0],
+        consumer.memory.steps()[0],
         Step::ReadMarker,
         "a likely duplicate is read before any transaction"
     );

@@ -173,14 +173,14 @@ fn the_policy_may_say_that_unroutable_is_dead() {
 fn dead_lettering_needs_the_attempt_limit_and_the_minimum_age() {
     let hour = Duration::from_hours(1);
     let cases = [(19, hour, false), (20, seconds(60), false), (20, hour, true), (200, seconds(60), false)];
-    for (attempt, age, gives_up) in cases {
+    for (attempt, age, expected) in cases {
         let mut harness = Harness::with_defaults();
         let bad = harness.suspected(row("e", "a").attempt(attempt).age(age));
 
         let to = harness.publish_one(bad, unroutable());
 
         let dead = matches!(to, Transition::Dead { .. });
-        assert_eq!(dead, gives_up, "attempt {attempt} at age {age:?} led to {to:?}");
+        assert_eq!(dead, expected, "attempt {attempt} at age {age:?} led to {to:?}");
     }
 }
 

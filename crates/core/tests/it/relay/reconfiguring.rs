@@ -51,20 +51,20 @@ fn a_new_route_takes_events_that_had_none() {
 #[test]
 fn a_routes_policy_comes_before_the_destinations_and_that_before_the_relays() {
     let mut harness = Harness::with_defaults();
-    let by_route = table(vec![rule("dies", Some(dead_at_once())), rule("*", None)]);
-    let by_destination = table(vec![rule("lives", Some(RetryPolicy::default())), rule("*", None)])
+    let by_route = table(vec![rule("strict", Some(dead_at_once())), rule("*", None)]);
+    let by_destination = table(vec![rule("lenient", Some(RetryPolicy::default())), rule("*", None)])
         .with_retry(BTreeMap::from([(DestinationName::new("a"), dead_at_once())]));
 
-    let dies = |harness: &mut Harness, event_type: &str| {
+    let goes_dead = |harness: &mut Harness, event_type: &str| {
         let bad = harness.suspected(row("e", event_type));
         matches!(harness.publish_one(bad, unroutable()), Transition::Dead { .. })
     };
 
     harness.feed(Input::Reconfigure(Box::default(), by_route));
-    assert!(dies(&mut harness, "dies") && !dies(&mut harness, "other"));
+    assert!(goes_dead(&mut harness, "strict") && !goes_dead(&mut harness, "other"));
 
     harness.feed(Input::Reconfigure(Box::default(), by_destination));
-    assert!(!dies(&mut harness, "lives") && dies(&mut harness, "other"));
+    assert!(!goes_dead(&mut harness, "lenient") && goes_dead(&mut harness, "other"));
 }
 
 #[test]
