@@ -3,6 +3,7 @@
 
 mod admin;
 mod broker;
+mod grpc;
 #[allow(missing_docs, dead_code, clippy::all, clippy::pedantic)]
 #[rustfmt::skip]
 #[path = "../../src/generated/messages.rs"]
@@ -10,8 +11,4 @@ mod messages;
 mod peer;
 mod remoting;
 mod sending;
-#[allow(missing_docs, dead_code, clippy::all, clippy::pedantic)]
-#[rustfmt::skip]
-#[path = "generated/service.rs"]
-mod service;
 mod session;

@@ -1,20 +1,22 @@
 //! A scripted proxy that sends the responses a test configures and records the requests it receives.
 
-use std::pin::Pin;
+use std::future::ready;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use consign_rocketmq::{Address, Options};
+use consign_rocketmq::{Address, Options, Producer, Readiness};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
-use tokio_stream::{Stream, wrappers::UnboundedReceiverStream};
+use tokio_stream::wrappers::UnboundedReceiverStream;
+use tonic::body::Body;
+use tonic::codegen::BoxStream;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status as GrpcStatus, Streaming};
 
+use crate::grpc::{Reply, ServiceFn, protobuf, serve, unary};
 use crate::messages::*;
-use crate::service::messaging_service_server::{MessagingService, MessagingServiceServer};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -25,6 +27,21 @@ pub async fn soon<T>(what: &str, future: impl Future<Output = T>) -> T {
 /// Returns a deadline that no test reaches.
 pub fn far() -> Instant {
     Instant::now() + Duration::from_mins(1)
+}
+
+pub fn message(id: &str) -> consign_rocketmq::Message {
+    let (topic, message_id) = ("t".to_owned(), id.to_owned());
+    consign_rocketmq::Message { topic, message_id, body: "{}".into(), ..Default::default() }
+}
+
+pub async fn producer(options: &Options) -> Producer {
+    Producer::start(options, ["t".to_owned()]).await.unwrap()
+}
+
+pub async fn wait_until_connected(producer: &Producer) {
+    let mut readiness = producer.readiness();
+    let connected = readiness.wait_for(|readiness| *readiness == Readiness::Connected);
+    drop(soon("the connection", connected).await.unwrap());
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "a status is optional on the wire")]
@@ -43,14 +60,6 @@ pub enum Event {
     Acked(AckMessageRequest),
     Changed(ChangeInvisibleDurationRequest),
     Terminated,
-}
-
-pub enum Reply<T> {
-    Answer(T),
-    /// Fail with a gRPC status.
-    Fails(GrpcStatus),
-    /// Never respond.
-    Silence,
 }
 
 type Script<Q, A> = Mutex<Box<dyn FnMut(&Q) -> Reply<A> + Send>>;
@@ -81,18 +90,14 @@ impl Peer {
     /// Starts a proxy that accepts every request and routes all topics to itself.
     pub async fn start() -> Self {
         let (sender, events) = mpsc::unbounded_channel();
-        let ok = |entries| SendMessageResponse { status: status(20000), entries };
         let scripts = Arc::new(Scripts {
             events: sender,
             route: Mutex::default(),
             heartbeat: Mutex::new(Box::new(|_| Reply::Answer(HeartbeatResponse { status: status(20000) }))),
             send: Mutex::new(Box::new(move |request: &SendMessageRequest| {
-                Reply::Answer(ok(request.messages.iter().map(|_| entry(20000)).collect()))
+                send_reply(20000, &vec![20000; request.messages.len()])
             })),
-            change: Mutex::new(Box::new(|_| {
-                let receipt_handle = "changed".to_owned();
-                Reply::Answer(ChangeInvisibleDurationResponse { status: status(20000), receipt_handle })
-            })),
+            change: Mutex::new(Box::new(|_| change_reply(20000))),
             receive: Mutex::default(),
             polls_wait: watch::Sender::new(false),
             streams: Mutex::default(),
@@ -102,10 +107,8 @@ impl Peer {
         let outer = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = Address::new("127.0.0.1", outer.local_addr().unwrap().port());
         let mut tasks = JoinSet::new();
-        let server = MessagingServiceServer::new(Service(scripts.clone()));
-        let incoming = tonic::transport::server::TcpIncoming::from(inner);
-        let server = tonic::transport::Server::builder().add_service(server).serve_with_incoming(incoming);
-        tasks.spawn(async move { server.await.unwrap() });
+        let served = scripts.clone();
+        tasks.spawn(serve(inner, move |call| served.clone().dispatch(call)));
         // Forward connections through a TCP relay, so that tests can cut them.
         let wires = Arc::new(Mutex::new(JoinSet::new()));
         let cut = wires.clone();
@@ -201,23 +204,29 @@ impl Peer {
     }
 
     pub async fn settings(&mut self) -> Settings {
-        self.next(
-            "settings",
-            |event| if let Event::Settings(settings) = event { Some(*settings) } else { None },
-        )
-        .await
+        let wanted = |event| if let Event::Settings(settings) = event { Some(*settings) } else { None };
+        self.next("settings", wanted).await
     }
 
     pub async fn end(&mut self) -> EndTransactionRequest {
-        self.next(
-            "a commit or rollback",
-            |event| if let Event::Ended(end) = event { Some(end) } else { None },
-        )
-        .await
+        let wanted = |event| if let Event::Ended(end) = event { Some(end) } else { None };
+        self.next("a commit or rollback", wanted).await
     }
 }
 
-pub fn entry(code: i32) -> SendResultEntry {
+/// Returns the reply to a send, with a top-level status code and one code for each message.
+pub fn send_reply(code: i32, entry_codes: &[i32]) -> Reply<SendMessageResponse> {
+    let entries = entry_codes.iter().copied().map(entry).collect();
+    Reply::Answer(SendMessageResponse { status: status(code), entries })
+}
+
+/// Returns the reply to a change of the invisible duration, with the new receipt handle `changed`.
+pub fn change_reply(code: i32) -> Reply<ChangeInvisibleDurationResponse> {
+    let receipt_handle = "changed".to_owned();
+    Reply::Answer(ChangeInvisibleDurationResponse { status: status(code), receipt_handle })
+}
+
+fn entry(code: i32) -> SendResultEntry {
     SendResultEntry {
         status: status(code),
         message_id: "the-servers".to_owned(),
@@ -227,105 +236,99 @@ pub fn entry(code: i32) -> SendResultEntry {
     }
 }
 
-struct Service(Arc<Scripts>);
+impl Scripts {
+    async fn dispatch(self: Arc<Self>, call: http::Request<Body>) -> http::Response<Body> {
+        match call.uri().path().strip_prefix("/apache.rocketmq.v2.MessagingService/").unwrap_or_default() {
+            "QueryRoute" => unary(call, |request| self.query_route(request)).await,
+            "Heartbeat" => unary(call, |request| self.heartbeat(&request)).await,
+            "SendMessage" => unary(call, |request| self.send(request)).await,
+            "AckMessage" => unary(call, |request| self.ack(request)).await,
+            "ChangeInvisibleDuration" => unary(call, |request| self.change(&request)).await,
+            "EndTransaction" => unary(call, |request| self.end_transaction(request)).await,
+            "NotifyClientTermination" => unary(call, |request| self.terminate(request)).await,
+            "ReceiveMessage" => {
+                protobuf().server_streaming(ServiceFn(|request| self.receive(request)), call).await
+            }
+            "Telemetry" => {
+                protobuf().streaming(ServiceFn(|request| ready(Ok(self.telemetry(request)))), call).await
+            }
+            _ => GrpcStatus::unimplemented(call.uri().path()).into_http(),
+        }
+    }
 
-impl Service {
-    fn emit(&self, event: Event) {
+    fn record(&self, event: Event) {
         // The test may be over.
-        drop(self.0.events.send(event));
-    }
-}
-
-async fn reply<T>(reply: Reply<T>) -> Result<Response<T>, GrpcStatus> {
-    match reply {
-        Reply::Answer(answer) => Ok(Response::new(answer)),
-        Reply::Fails(status) => Err(status),
-        Reply::Silence => std::future::pending().await,
-    }
-}
-
-type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, GrpcStatus>> + Send>>;
-
-#[tonic::async_trait]
-impl MessagingService for Service {
-    type ReceiveMessageStream = Answers<ReceiveMessageResponse>;
-    type TelemetryStream = Answers<TelemetryCommand>;
-
-    async fn query_route(
-        &self,
-        _: Request<QueryRouteRequest>,
-    ) -> Result<Response<QueryRouteResponse>, GrpcStatus> {
-        let message_queues = self.0.route.lock().unwrap().clone();
-        Ok(Response::new(QueryRouteResponse { status: status(20000), message_queues }))
+        drop(self.events.send(event));
     }
 
-    async fn heartbeat(
-        &self,
-        request: Request<HeartbeatRequest>,
-    ) -> Result<Response<HeartbeatResponse>, GrpcStatus> {
-        self.emit(Event::Heartbeat);
-        let scripted = (self.0.heartbeat.lock().unwrap())(request.get_ref());
-        reply(scripted).await
+    fn query_route(&self, _: Request<QueryRouteRequest>) -> Reply<QueryRouteResponse> {
+        let message_queues = self.route.lock().unwrap().clone();
+        Reply::Answer(QueryRouteResponse { status: status(20000), message_queues })
     }
 
-    async fn send_message(
-        &self,
-        request: Request<SendMessageRequest>,
-    ) -> Result<Response<SendMessageResponse>, GrpcStatus> {
-        let scripted = (self.0.send.lock().unwrap())(request.get_ref());
-        self.emit(Event::Sent(request.into_parts().0));
-        reply(scripted).await
+    fn heartbeat(&self, request: &Request<HeartbeatRequest>) -> Reply<HeartbeatResponse> {
+        self.record(Event::Heartbeat);
+        self.heartbeat.lock().unwrap()(request.get_ref())
     }
 
-    async fn receive_message(
-        &self,
-        _: Request<ReceiveMessageRequest>,
-    ) -> Result<Response<Self::ReceiveMessageStream>, GrpcStatus> {
-        self.emit(Event::Receiving);
-        self.0.polls_wait.subscribe().wait_for(|wait| !wait).await.unwrap();
-        let answers = self.0.receive.lock().unwrap().clone();
-        Ok(Response::new(Box::pin(tokio_stream::iter(answers.into_iter().map(Ok)))))
+    fn send(&self, request: Request<SendMessageRequest>) -> Reply<SendMessageResponse> {
+        let reply = self.send.lock().unwrap()(request.get_ref());
+        self.record(Event::Sent(request.into_parts().0));
+        reply
     }
 
-    async fn ack_message(
-        &self,
-        request: Request<AckMessageRequest>,
-    ) -> Result<Response<AckMessageResponse>, GrpcStatus> {
+    fn ack(&self, request: Request<AckMessageRequest>) -> Reply<AckMessageResponse> {
         let request = request.into_inner();
-        self.emit(Event::Acked(request.clone()));
+        self.record(Event::Acked(request.clone()));
         // Report every second handle as expired.
         let entries = request.entries.into_iter().enumerate().map(|(index, entry)| AckMessageResultEntry {
             message_id: entry.message_id,
             receipt_handle: entry.receipt_handle,
             status: status(if index % 2 == 0 { 20000 } else { 40013 }),
         });
-        Ok(Response::new(AckMessageResponse { status: status(30000), entries: entries.rev().collect() }))
+        Reply::Answer(AckMessageResponse { status: status(30000), entries: entries.rev().collect() })
     }
 
-    async fn forward_message_to_dead_letter_queue(
+    fn change(
         &self,
-        _: Request<ForwardMessageToDeadLetterQueueRequest>,
-    ) -> Result<Response<ForwardMessageToDeadLetterQueueResponse>, GrpcStatus> {
-        Ok(Response::new(ForwardMessageToDeadLetterQueueResponse { status: status(20000) }))
+        request: &Request<ChangeInvisibleDurationRequest>,
+    ) -> Reply<ChangeInvisibleDurationResponse> {
+        self.record(Event::Changed(request.get_ref().clone()));
+        self.change.lock().unwrap()(request.get_ref())
     }
 
-    async fn end_transaction(
+    fn end_transaction(&self, request: Request<EndTransactionRequest>) -> Reply<EndTransactionResponse> {
+        self.record(Event::Ended(request.into_inner()));
+        Reply::Answer(EndTransactionResponse { status: status(20000) })
+    }
+
+    fn terminate(
         &self,
-        request: Request<EndTransactionRequest>,
-    ) -> Result<Response<EndTransactionResponse>, GrpcStatus> {
-        self.emit(Event::Ended(request.into_inner()));
-        Ok(Response::new(EndTransactionResponse { status: status(20000) }))
+        _: Request<NotifyClientTerminationRequest>,
+    ) -> Reply<NotifyClientTerminationResponse> {
+        self.record(Event::Terminated);
+        Reply::Answer(NotifyClientTerminationResponse { status: status(20000) })
     }
 
-    async fn telemetry(
+    async fn receive(
+        &self,
+        _: Request<ReceiveMessageRequest>,
+    ) -> Result<Response<BoxStream<ReceiveMessageResponse>>, GrpcStatus> {
+        self.record(Event::Receiving);
+        self.polls_wait.subscribe().wait_for(|wait| !wait).await.unwrap();
+        let answers = self.receive.lock().unwrap().clone();
+        Ok(Response::new(Box::pin(tokio_stream::iter(answers.into_iter().map(Ok)))))
+    }
+
+    fn telemetry(
         &self,
         request: Request<Streaming<TelemetryCommand>>,
-    ) -> Result<Response<Self::TelemetryStream>, GrpcStatus> {
+    ) -> Response<BoxStream<TelemetryCommand>> {
         let mut incoming = request.into_inner();
         let (answers, stream) = mpsc::unbounded_channel();
         let weak = answers.downgrade();
-        self.0.streams.lock().unwrap().push(answers);
-        let events = self.0.events.clone();
+        self.streams.lock().unwrap().push(answers);
+        let events = self.events.clone();
         tokio::spawn(async move {
             while let Ok(Some(command)) = incoming.message().await {
                 if let Some(telemetry_command::Command::Settings(settings)) = command.command.clone()
@@ -336,23 +339,6 @@ impl MessagingService for Service {
                 }
             }
         });
-        Ok(Response::new(Box::pin(UnboundedReceiverStream::new(stream))))
-    }
-
-    async fn notify_client_termination(
-        &self,
-        _: Request<NotifyClientTerminationRequest>,
-    ) -> Result<Response<NotifyClientTerminationResponse>, GrpcStatus> {
-        self.emit(Event::Terminated);
-        Ok(Response::new(NotifyClientTerminationResponse { status: status(20000) }))
-    }
-
-    async fn change_invisible_duration(
-        &self,
-        request: Request<ChangeInvisibleDurationRequest>,
-    ) -> Result<Response<ChangeInvisibleDurationResponse>, GrpcStatus> {
-        self.emit(Event::Changed(request.get_ref().clone()));
-        let scripted = (self.0.change.lock().unwrap())(request.get_ref());
-        reply(scripted).await
+        Response::new(Box::pin(UnboundedReceiverStream::new(stream)))
     }
 }

@@ -2,30 +2,17 @@
 
 use std::time::Duration;
 
-use consign_rocketmq::{
-    Address, CallError, Code, Credentials, Message, Options, Producer, Readiness, TlsOptions,
-};
+use consign_rocketmq::{Address, CallError, Code, Credentials, Options, TlsOptions};
 use tokio::net::TcpListener;
 use tokio::time::Instant;
 
-use crate::messages::SendMessageResponse;
-use crate::peer::{Event, Peer, Reply, entry, far, soon, status};
-
-fn message(id: &str) -> Message {
-    Message { topic: "t".to_owned(), message_id: id.to_owned(), body: "{}".into(), ..Message::default() }
-}
-
-async fn producer(options: &Options) -> Producer {
-    Producer::start(options, ["t".to_owned()]).await.unwrap()
-}
+use crate::grpc::Reply;
+use crate::peer::{Event, Peer, far, message, producer, send_reply, soon, wait_until_connected};
 
 #[tokio::test]
 async fn batch_is_judged_by_its_entries_and_never_by_its_top_status() {
     let peer = Peer::start().await;
-    peer.on_send(|_| {
-        let entries = vec![entry(20000), entry(42900), entry(50402)];
-        Reply::Answer(SendMessageResponse { status: status(30000), entries })
-    });
+    peer.on_send(|_| send_reply(30000, &[20000, 42900, 50402]));
     let producer = producer(&peer.options()).await;
 
     let results = producer.send_many(vec![message("1"), message("2"), message("3")], far()).await;
@@ -41,9 +28,7 @@ async fn batch_is_judged_by_its_entries_and_never_by_its_top_status() {
 #[tokio::test]
 async fn top_status_that_is_ok_does_not_hide_an_entry_that_is_not() {
     let peer = Peer::start().await;
-    peer.on_send(|_| {
-        Reply::Answer(SendMessageResponse { status: status(20000), entries: vec![entry(50400)] })
-    });
+    peer.on_send(|_| send_reply(20000, &[50400]));
     let producer = producer(&peer.options()).await;
 
     let error = producer.send(message("1"), far()).await.unwrap_err();
@@ -55,9 +40,7 @@ async fn top_status_that_is_ok_does_not_hide_an_entry_that_is_not() {
 #[tokio::test]
 async fn an_unknown_code_is_returned_as_a_server_error() {
     let peer = Peer::start().await;
-    peer.on_send(|_| {
-        Reply::Answer(SendMessageResponse { status: status(20000), entries: vec![entry(49_999)] })
-    });
+    peer.on_send(|_| send_reply(20000, &[49_999]));
     let producer = producer(&peer.options()).await;
 
     let error = producer.send(message("1"), far()).await.unwrap_err();
@@ -68,10 +51,7 @@ async fn an_unknown_code_is_returned_as_a_server_error() {
 #[tokio::test]
 async fn answer_without_entries_is_unknown_when_it_is_ok_and_the_answer_when_it_is_not() {
     let peer = Peer::start().await;
-    peer.on_send(|request| {
-        let code = if request.messages.len() == 1 { 20000 } else { 40402 };
-        Reply::Answer(SendMessageResponse { status: status(code), entries: Vec::new() })
-    });
+    peer.on_send(|request| send_reply(if request.messages.len() == 1 { 20000 } else { 40402 }, &[]));
     let producer = producer(&peer.options()).await;
 
     let one = producer.send(message("1"), far()).await.unwrap_err();
@@ -184,9 +164,7 @@ async fn every_call_is_signed_and_identifies_the_client() {
 async fn closing_a_producer_notifies_the_proxy() {
     let mut peer = Peer::start().await;
     let producer = producer(&peer.options()).await;
-    let mut readiness = producer.readiness();
-    let connected = readiness.wait_for(|readiness| *readiness == Readiness::Connected);
-    drop(soon("the connection", connected).await.unwrap());
+    wait_until_connected(&producer).await;
 
     producer.close().await;
 

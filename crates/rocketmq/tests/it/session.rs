@@ -3,27 +3,24 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use consign_rocketmq::{Code, Consumer, Filter, Message, Producer, Readiness, Resolution, Subscription};
+use consign_rocketmq::{Code, Consumer, Filter, Producer, Resolution, Subscription};
 
 use tokio::time::Instant;
 
+use crate::grpc::Reply;
 use crate::messages::telemetry_command::Command;
 use crate::messages::{
-    self, ChangeInvisibleDurationResponse, HeartbeatResponse, ReceiveMessageResponse,
-    RecoverOrphanedTransactionCommand, Resource, SendMessageResponse, SystemProperties, TelemetryCommand,
-    TransactionResolution, TransactionSource, receive_message_response, settings,
+    self, HeartbeatResponse, ReceiveMessageResponse, RecoverOrphanedTransactionCommand, Resource,
+    SystemProperties, TelemetryCommand, TransactionResolution, TransactionSource, receive_message_response,
+    settings,
 };
-use crate::peer::{Event, Peer, Reply, entry, far, soon, status};
+use crate::peer::{
+    Event, Peer, change_reply, far, message, producer, send_reply, soon, status, wait_until_connected,
+};
 
-fn message(id: &str) -> Message {
-    Message { topic: "t".to_owned(), message_id: id.to_owned(), body: "{}".into(), ..Message::default() }
-}
-
-async fn producer(peer: &Peer) -> Producer {
-    let producer = Producer::start(&peer.options(), ["t".to_owned()]).await.unwrap();
-    let mut readiness = producer.readiness();
-    let connected = readiness.wait_for(|readiness| *readiness == Readiness::Connected);
-    drop(soon("the connection", connected).await.unwrap());
+async fn connected_producer(peer: &Peer) -> Producer {
+    let producer = producer(&peer.options()).await;
+    wait_until_connected(&producer).await;
     producer
 }
 
@@ -31,7 +28,7 @@ async fn producer(peer: &Peer) -> Producer {
 #[tokio::test]
 async fn stream_that_ends_is_opened_again_with_the_settings() {
     let mut peer = Peer::start().await;
-    let producer = producer(&peer).await;
+    let producer = connected_producer(&peer).await;
     let first = peer.settings().await;
 
     peer.end_streams();
@@ -43,9 +40,7 @@ async fn stream_that_ends_is_opened_again_with_the_settings() {
     assert_eq!(publishing.topics[0].name, "t");
     assert_eq!(first.backoff_policy.as_ref().unwrap().max_attempts, 1);
     assert_eq!((&first, &first), (&second, &third));
-    let mut readiness = producer.readiness();
-    let connected = readiness.wait_for(|readiness| *readiness == Readiness::Connected);
-    drop(soon("the connection", connected).await.unwrap());
+    wait_until_connected(&producer).await;
 }
 
 /// apache/rocketmq-clients#1137: a proxy can lose a client's settings.
@@ -53,7 +48,7 @@ async fn stream_that_ends_is_opened_again_with_the_settings() {
 async fn proxy_that_lost_the_settings_gets_them_again() {
     let mut peer = Peer::start().await;
     peer.on_heartbeat(|_| Reply::Answer(HeartbeatResponse { status: status(40015) }));
-    let _producer = producer(&peer).await;
+    let _producer = connected_producer(&peer).await;
 
     peer.settings().await;
     peer.next("a heartbeat", |event| matches!(event, Event::Heartbeat).then_some(())).await;
@@ -61,17 +56,15 @@ async fn proxy_that_lost_the_settings_gets_them_again() {
     peer.settings().await;
 }
 
+fn stored_message(id: &str, receipt_handle: Option<String>) -> messages::Message {
+    let system = SystemProperties { message_id: id.to_owned(), receipt_handle, ..Default::default() };
+    let topic = Resource { name: "t".to_owned(), ..Resource::default() };
+    messages::Message { topic: Some(topic), system_properties: Some(system), ..Default::default() }
+}
+
 fn check(id: &str) -> TelemetryCommand {
-    let message = messages::Message {
-        topic: Some(Resource { name: "t".to_owned(), ..Resource::default() }),
-        system_properties: Some(SystemProperties {
-            message_id: id.to_owned(),
-            ..SystemProperties::default()
-        }),
-        ..messages::Message::default()
-    };
-    let command =
-        RecoverOrphanedTransactionCommand { message: Some(message), transaction_id: "tx-9".to_owned() };
+    let message = Some(stored_message(id, None));
+    let command = RecoverOrphanedTransactionCommand { message, transaction_id: "tx-9".to_owned() };
     TelemetryCommand { status: None, command: Some(Command::RecoverOrphanedTransactionCommand(command)) }
 }
 
@@ -79,7 +72,7 @@ fn check(id: &str) -> TelemetryCommand {
 async fn check_is_answered_while_a_heartbeat_is_under_way() {
     let mut peer = Peer::start().await;
     peer.on_heartbeat(|_| Reply::Silence);
-    let producer = producer(&peer).await;
+    let producer = connected_producer(&peer).await;
     peer.next("a heartbeat", |event| matches!(event, Event::Heartbeat).then_some(())).await;
 
     peer.emit(&check("m-1"));
@@ -95,7 +88,7 @@ async fn check_is_answered_while_a_heartbeat_is_under_way() {
 #[tokio::test]
 async fn unanswered_checks_do_not_block_the_stream() {
     let mut peer = Peer::start().await;
-    let producer = producer(&peer).await;
+    let producer = connected_producer(&peer).await;
     peer.settings().await;
 
     for _ in 0..2000 {
@@ -112,7 +105,7 @@ async fn unanswered_checks_do_not_block_the_stream() {
 async fn end_goes_to_the_proxy_that_took_the_half_message() {
     let (mut one, mut other) = (Peer::start().await, Peer::start().await);
     one.route(&[&one.address, &other.address]);
-    let producer = Producer::start(&one.options(), ["t".to_owned()]).await.unwrap();
+    let producer = producer(&one.options()).await;
     for id in ["1", "2", "3", "4"] {
         let half = producer.send_half(message(id), far()).await.unwrap();
         assert_eq!(half.transaction_id(), "tx");
@@ -131,10 +124,8 @@ async fn end_goes_to_the_proxy_that_took_the_half_message() {
 async fn half_message_that_is_stored_and_not_safe_is_rolled_back() {
     for code in [50002, 50401, 50402] {
         let mut peer = Peer::start().await;
-        peer.on_send(move |_| {
-            Reply::Answer(SendMessageResponse { status: status(20000), entries: vec![entry(code)] })
-        });
-        let producer = producer(&peer).await;
+        peer.on_send(move |_| send_reply(20000, &[code]));
+        let producer = connected_producer(&peer).await;
 
         let error = producer.send_half(message("1"), far()).await.unwrap_err();
 
@@ -146,16 +137,7 @@ async fn half_message_that_is_stored_and_not_safe_is_rolled_back() {
 }
 
 fn delivery(id: &str) -> ReceiveMessageResponse {
-    let system = SystemProperties {
-        message_id: id.to_owned(),
-        receipt_handle: Some(format!("handle-{id}")),
-        ..SystemProperties::default()
-    };
-    let message = messages::Message {
-        topic: Some(Resource { name: "t".to_owned(), ..Resource::default() }),
-        system_properties: Some(system),
-        ..messages::Message::default()
-    };
+    let message = stored_message(id, Some(format!("handle-{id}")));
     ReceiveMessageResponse { content: Some(receive_message_response::Content::Message(message)) }
 }
 
@@ -170,13 +152,7 @@ async fn changed_handle_replaces_the_old_one_only_when_the_server_said_ok() {
     let peer = Peer::start().await;
     peer.on_receive(vec![delivery("1")]);
     let mut codes = vec![20000, 42900];
-    peer.on_change(move |_| {
-        let receipt_handle = "changed".to_owned();
-        Reply::Answer(ChangeInvisibleDurationResponse {
-            status: status(codes.pop().unwrap()),
-            receipt_handle,
-        })
-    });
+    peer.on_change(move |_| change_reply(codes.pop().unwrap()));
     let consumer = consumer(&peer).await;
     let wait = Duration::from_secs(1);
     let received = consumer.receive(1, wait, wait).await.unwrap().remove(0);
@@ -222,8 +198,7 @@ async fn no_handle_is_changed_in_the_millisecond_it_was_given_out() {
     let seen = arrivals.clone();
     peer.on_change(move |_| {
         seen.lock().unwrap().push(Instant::now());
-        let receipt_handle = "changed".to_owned();
-        Reply::Answer(ChangeInvisibleDurationResponse { status: status(20000), receipt_handle })
+        change_reply(20000)
     });
     let consumer = consumer(&peer).await;
     let wait = Duration::from_secs(1);
