@@ -84,18 +84,19 @@ fn rfc3339(micros: i64) -> Option<String> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use consign_core::event::{Aggregate, EventId};
 
     use super::*;
 
-    fn event() -> Event {
+    /// The sample event of the mapping tests of every broker.
+    pub(crate) fn event() -> Event {
         Event {
             id: EventId::stored("e-1"),
             aggregate: Aggregate { kind: Some("order".into()), id: Some("42".into()), version: Some(3) },
             event_type: "OrderPaid".into(),
             business_key: Some("order:42:paid".into()),
-            payload: Some("{}".into()),
+            payload: Some("{\"amount\": 5}".into()),
             headers: vec![("traceparent".into(), "00-ab-cd-01".into())],
             destination: None,
             route_key: None,

@@ -134,23 +134,10 @@ fn decimal(value: i32, scale: u8) -> String {
 
 #[cfg(test)]
 mod tests {
-    use consign_core::event::{Aggregate, EventId};
+    use consign_core::event::EventId;
 
     use super::*;
-
-    fn event() -> Event {
-        Event {
-            id: EventId::stored("e-1"),
-            aggregate: Aggregate { kind: Some("order".into()), id: Some("42".into()), version: Some(3) },
-            event_type: "OrderPaid".into(),
-            business_key: Some("order:42:paid".into()),
-            payload: Some("{\"amount\": 5}".into()),
-            headers: vec![("traceparent".into(), "00-ab-cd-01".into())],
-            destination: None,
-            route_key: None,
-            created_at_micros: Some(1_709_210_096_789_012),
-        }
-    }
+    use crate::envelope::tests::event;
 
     fn publication(event: &Event) -> Result<Publication, String> {
         let mapping = Mapping {

@@ -17,7 +17,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::events::{PATIENCE, ack, event, eventually, next, publish, retry, within};
+use crate::events::{PATIENCE, ack, event, eventually, header, next, publish, retry, within};
 
 /// Long enough that no test sees the lease expire.
 const LEASE: Duration = Duration::from_mins(2);
@@ -38,6 +38,22 @@ impl Fixture {
         let directory = tempfile::tempdir().unwrap();
         let queue = Queue::open(directory.path().join("queue.db")).await.unwrap();
         Self { directory, queue, origin: Instant::now() }
+    }
+
+    /// Declares the queue `points`, bound to the topic `order.paid`.
+    async fn with_queue() -> Self {
+        let fixture = Self::new().await;
+        fixture.queue.declare("points", &["order.paid"]).await.unwrap();
+        fixture
+    }
+
+    /// Also publishes `count` messages, with the ids `e-0`, `e-1` and so on.
+    async fn with_backlog(count: usize) -> Self {
+        let fixture = Self::with_queue().await;
+        for number in 0..count {
+            assert!(confirmed(&fixture.publish(format!("e-{number}"), "order.paid").await));
+        }
+        fixture
     }
 
     /// Opens a second writer on the same file, as another process would.
@@ -87,19 +103,15 @@ async fn a_message_reaches_every_queue_bound_to_its_topic_once() {
 
 #[tokio::test]
 async fn a_lookup_finds_a_queued_message_and_creates_no_file() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
-    for id in ["e-1", "e-2"] {
-        assert!(confirmed(&fixture.publish(id, "order.paid").await));
-    }
+    let fixture = Fixture::with_backlog(2).await;
     let mut source = source(&fixture.queue, "points", 1, LEASE);
     let _held = next(&mut source).await;
     let look = async |queue, id| look_for(fixture.queue.path(), queue, id).await.unwrap();
 
     let found = Look { messages: 2, more: false, copies: 1, deliveries: 1 };
-    assert_eq!(look("points", "e-1").await, found);
+    assert_eq!(look("points", "e-0").await, found);
     assert_eq!(look("points", "e-3").await, Look { copies: 0, deliveries: 0, ..found });
-    assert_eq!(look("other", "e-1").await, Look::default());
+    assert_eq!(look("other", "e-0").await, Look::default());
     let absent = fixture.directory.path().join("absent.db");
     assert!(look_for(&absent, "points", "e-1").await.is_err() && !absent.exists());
 }
@@ -115,8 +127,7 @@ async fn a_topic_without_a_queue_is_unroutable() {
 
 #[tokio::test]
 async fn a_delivery_carries_id_type_headers_and_the_payload_unchanged() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
+    let fixture = Fixture::with_queue().await;
     let mut source = source(&fixture.queue, "points", 1, LEASE);
     let payload: Vec<u8> = (0..=255).collect();
     let destination = fixture.queue.destination(fixture.origin, "test");
@@ -131,17 +142,14 @@ async fn a_delivery_carries_id_type_headers_and_the_payload_unchanged() {
     assert_eq!((message.redelivered, message.delivery_count), (false, 1));
     assert_eq!(message.source, "points");
     assert_eq!(message.undecodable, None);
-    let header =
-        |name: &str| message.headers.iter().find(|(known, _)| known == name).map(|(_, value)| &**value);
-    assert_eq!(header("consign-business-key"), Some("order:42:paid"));
-    assert_eq!(header("cloudEvents:id"), Some("e-1"));
-    assert!(header("traceparent").is_some());
+    assert_eq!(header(&message, "consign-business-key"), Some("order:42:paid"));
+    assert_eq!(header(&message, "cloudEvents:id"), Some("e-1"));
+    assert!(header(&message, "traceparent").is_some());
 }
 
 #[tokio::test]
 async fn an_acknowledged_message_is_gone_and_a_retried_one_comes_again_after_its_delay() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
+    let fixture = Fixture::with_queue().await;
     let mut source = source(&fixture.queue, "points", 1, LEASE);
     assert!(confirmed(&fixture.publish("e-1", "order.paid").await));
     let retried_at = Instant::now();
@@ -149,11 +157,8 @@ async fn an_acknowledged_message_is_gone_and_a_retried_one_comes_again_after_its
 
     let again = next(&mut source).await;
 
-    assert!(
-        retried_at.elapsed() >= Duration::from_millis(290),
-        "redelivered after {:?}",
-        retried_at.elapsed()
-    );
+    let waited = retried_at.elapsed();
+    assert!(waited >= Duration::from_millis(290), "redelivered after {waited:?}");
     assert_eq!((again.message.redelivered, again.message.delivery_count), (true, 2));
     ack(again).await.unwrap();
     let counts = fixture.counts("points").await;
@@ -162,9 +167,7 @@ async fn an_acknowledged_message_is_gone_and_a_retried_one_comes_again_after_its
 
 #[tokio::test]
 async fn an_ack_after_another_consumer_took_the_message_is_a_lost_receipt_and_deletes_nothing() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
-    assert!(confirmed(&fixture.publish("e-1", "order.paid").await));
+    let fixture = Fixture::with_backlog(1).await;
     let other = fixture.other().await;
     let mut slow = source(&fixture.queue, "points", 1, LEASE);
     let mut fast = source(&other, "points", 1, LEASE);
@@ -182,11 +185,7 @@ async fn an_ack_after_another_consumer_took_the_message_is_a_lost_receipt_and_de
 
 #[tokio::test]
 async fn unsettled_deliveries_never_exceed_the_prefetch() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
-    for number in 0..5 {
-        assert!(confirmed(&fixture.publish(format!("e-{number}"), "order.paid").await));
-    }
+    let fixture = Fixture::with_backlog(5).await;
     let mut source = source(&fixture.queue, "points", 2, LEASE);
     let first = next(&mut source).await;
     let _second = next(&mut source).await;
@@ -201,11 +200,7 @@ async fn unsettled_deliveries_never_exceed_the_prefetch() {
 
 #[tokio::test]
 async fn stopping_hands_back_what_no_consumer_has_seen_and_leaves_receipts_valid() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
-    for number in 0..3 {
-        assert!(confirmed(&fixture.publish(format!("e-{number}"), "order.paid").await));
-    }
+    let fixture = Fixture::with_backlog(3).await;
     let mut stopping = source(&fixture.queue, "points", 10, LEASE);
     let held = next(&mut stopping).await;
 
@@ -222,11 +217,7 @@ async fn stopping_hands_back_what_no_consumer_has_seen_and_leaves_receipts_valid
 
 #[tokio::test]
 async fn a_buffered_delivery_past_half_its_lease_is_claimed_again() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
-    for number in 0..2 {
-        assert!(confirmed(&fixture.publish(format!("e-{number}"), "order.paid").await));
-    }
+    let fixture = Fixture::with_backlog(2).await;
     let lease = Duration::from_millis(600);
     let mut source = source(&fixture.queue, "points", 2, lease);
     ack(next(&mut source).await).await.unwrap();
@@ -242,8 +233,7 @@ async fn a_buffered_delivery_past_half_its_lease_is_claimed_again() {
 
 #[tokio::test]
 async fn dropping_the_future_of_next_loses_no_message() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
+    let fixture = Fixture::with_queue().await;
     let mut source = source(&fixture.queue, "points", 4, LEASE);
     for number in 0..50 {
         assert!(confirmed(&fixture.publish(format!("e-{number}"), "order.paid").await));
@@ -268,8 +258,7 @@ async fn dropping_the_future_of_next_loses_no_message() {
 
 #[tokio::test]
 async fn a_publish_that_times_out_on_a_locked_file_fails_and_stores_nothing() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
+    let fixture = Fixture::with_queue().await;
     let destination = fixture.queue.destination(fixture.origin, "test");
     let mut other_connection = other_connection(&fixture).await;
     run(&mut other_connection, "BEGIN IMMEDIATE").await;
@@ -299,8 +288,7 @@ async fn invalid_names_are_rejected_with_the_reason() {
 /// An unwritable file is a failure of the destination, not of the message. Publishing resumes afterwards.
 #[tokio::test]
 async fn an_unwritable_file_makes_the_destination_unavailable_until_it_recovers() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
+    let fixture = Fixture::with_queue().await;
     let destination = fixture.queue.destination(fixture.origin, "test");
     let mut other_connection = other_connection(&fixture).await;
     run(&mut other_connection, "ALTER TABLE consign_queue_message RENAME TO hidden").await;
@@ -330,8 +318,7 @@ async fn run(other_connection: &mut SqliteConnection, sql: &'static str) {
 async fn eight_writers_and_consumers_on_one_file_lose_and_duplicate_nothing() {
     const WRITERS: usize = 8;
     const EACH: usize = 50;
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
+    let fixture = Fixture::with_queue().await;
     let mut publishers = JoinSet::new();
     let mut consumers = JoinSet::new();
     let acknowledged = watch::Sender::new(0);
@@ -360,9 +347,7 @@ async fn eight_writers_and_consumers_on_one_file_lose_and_duplicate_nothing() {
             }
         });
     }
-    while let Some(joined) = publishers.join_next().await {
-        joined.unwrap();
-    }
+    publishers.join_all().await;
     let mut ids: Vec<_> = within("every ack", consumers.join_all()).await.into_iter().flatten().collect();
 
     ids.sort();
@@ -374,8 +359,7 @@ async fn eight_writers_and_consumers_on_one_file_lose_and_duplicate_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_publishes_share_transactions() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
+    let fixture = Fixture::with_queue().await;
     let mut publishes = JoinSet::new();
 
     for number in 0..500 {
@@ -397,20 +381,19 @@ async fn concurrent_publishes_share_transactions() {
 async fn rate_of_publishing_and_acknowledging_with_a_window_of_256() {
     const WINDOW: u16 = 256;
     const MESSAGES: u32 = 5_000;
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
+    let fixture = Fixture::with_queue().await;
     let rate = |started: Instant| f64::from(MESSAGES) / started.elapsed().as_secs_f64();
 
     let started = Instant::now();
-    let mut flights: JoinSet<Outcome> = JoinSet::new();
+    let mut publishes: JoinSet<Outcome> = JoinSet::new();
     for number in 0..MESSAGES {
-        if flights.len() >= usize::from(WINDOW) {
-            assert!(confirmed(&flights.join_next().await.unwrap().unwrap()));
+        if publishes.len() >= usize::from(WINDOW) {
+            assert!(confirmed(&publishes.join_next().await.unwrap().unwrap()));
         }
         let (queue, origin) = (fixture.queue.clone(), fixture.origin);
-        flights.spawn(async move { publish_to(&queue, origin, format!("e-{number}"), "order.paid").await });
+        publishes.spawn(async move { publish_to(&queue, origin, format!("e-{number}"), "order.paid").await });
     }
-    assert!(flights.join_all().await.iter().all(confirmed));
+    assert!(publishes.join_all().await.iter().all(confirmed));
     println!("{:.0} confirmed publishes a second", rate(started));
 
     let started = Instant::now();
@@ -437,50 +420,47 @@ fn child(function: &str, path: &Path) -> Child {
 }
 
 /// Reads `count` ids from the child's output, then kills the child with SIGKILL.
-fn listen_and_kill(mut child: Child, count: usize) -> Vec<String> {
+fn read_ids_and_kill(mut child: Child, count: usize) -> Vec<String> {
     let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-    let told = lines
+    let reported = lines
         .map_while(Result::ok)
         .filter_map(|line| line.split_once("reported id ").map(|(_, id)| id.to_owned()))
         .take(count)
         .collect::<Vec<_>>();
     child.kill().unwrap();
     child.wait().unwrap();
-    assert_eq!(told.len(), count, "the child exited unexpectedly");
-    told
+    assert_eq!(reported.len(), count, "the child exited unexpectedly");
+    reported
 }
 
 #[tokio::test]
 async fn confirmed_messages_survive_a_killed_publisher() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
+    let fixture = Fixture::with_queue().await;
     let path = fixture.queue.path().to_owned();
 
     let process = child("publishing_process", &path);
-    let told = tokio::task::spawn_blocking(|| listen_and_kill(process, 100)).await.unwrap();
+    let reported = tokio::task::spawn_blocking(|| read_ids_and_kill(process, 100)).await.unwrap();
 
     let mut source = source(&fixture.queue, "points", 1000, LEASE);
     let mut found = Vec::new();
-    while found.len() < told.len() {
+    while found.len() < reported.len() {
         let delivery = next(&mut source).await;
         found.push(delivery.message.id.clone().unwrap());
         ack(delivery).await.unwrap();
     }
-    assert!(told.iter().all(|id| found.contains(id)), "reported {told:?}, found {found:?}");
+    assert!(reported.iter().all(|id| found.contains(id)), "reported {reported:?}, found {found:?}");
 }
 
 #[tokio::test]
 async fn messages_leased_by_a_killed_consumer_are_redelivered() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
-    assert!(confirmed(&fixture.publish("e-1", "order.paid").await));
+    let fixture = Fixture::with_backlog(1).await;
     let path = fixture.queue.path().to_owned();
 
     let process = child("consuming_process", &path);
-    let told = tokio::task::spawn_blocking(|| listen_and_kill(process, 1)).await.unwrap();
+    let reported = tokio::task::spawn_blocking(|| read_ids_and_kill(process, 1)).await.unwrap();
 
     let again = next(&mut source(&fixture.queue, "points", 1, LEASE)).await;
-    assert_eq!(again.message.id.as_deref(), Some(told[0].as_str()));
+    assert_eq!(again.message.id.as_deref(), Some(reported[0].as_str()));
     assert_eq!((again.message.redelivered, again.message.delivery_count), (true, 2));
 }
 

@@ -6,7 +6,7 @@ use consign_broker::embedded::{EmbeddedDestination, EmbeddedSource, Queue, Sourc
 use consign_conformance::broker::{BrokerCapabilities, BrokerFixture};
 use consign_conformance::proxy::Proxy;
 use consign_core::ports::{Destination, PublishMode, Readiness};
-use consign_core::route::{DestinationName, Route};
+use consign_core::route::Route;
 use consign_core::time::Monotonic;
 use sqlx::ConnectOptions;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection};
@@ -14,7 +14,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::embedded::UNHIDE;
-use crate::events::{PATIENCE, event, publish, within};
+use crate::events::{PATIENCE, event, publish, route, within};
 
 consign_conformance::broker_suite!(embedded, EmbeddedFixture, ());
 
@@ -74,11 +74,11 @@ impl BrokerFixture for EmbeddedFixture {
     }
 
     fn bound_route(&self) -> Route {
-        Route { destination: DestinationName::new("suite"), key: "bound".to_owned() }
+        route("bound")
     }
 
     fn unbound_route(&self) -> Route {
-        Route { destination: DestinationName::new("suite"), key: "unbound".to_owned() }
+        route("unbound")
     }
 
     async fn bind(&self) {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use consign_conformance::proxy::{Cut, Direction, Proxy};
-use consign_core::delivery::{Delivery, Receipt, ReceiptLost};
+use consign_conformance::proxy::{Cut, Direction, Flow, Proxy};
+use consign_core::delivery::{Delivery, Message, Receipt, ReceiptLost};
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::inbox::Failed;
 use consign_core::lease::Publish;
@@ -39,9 +39,16 @@ pub fn event(id: impl Into<String>, payload: impl Into<Bytes>) -> Event {
 /// Returns a publish of `event` to the route `key`, with a deadline of `wait` from now on the clock that started at
 /// `origin`.
 pub fn publish(event: Event, key: &str, origin: Instant, wait: Duration) -> Publish {
-    let route = Route { destination: DestinationName::new("test"), key: key.to_owned() };
     let deadline = Monotonic::new(origin.elapsed() + wait);
-    Publish { event: Arc::new(event), route, deadline }
+    Publish { event: Arc::new(event), route: route(key), deadline }
+}
+
+pub fn route(key: &str) -> Route {
+    Route { destination: DestinationName::new("test"), key: key.to_owned() }
+}
+
+pub fn header<'a>(message: &'a Message, name: &str) -> Option<&'a str> {
+    message.headers.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
 }
 
 pub async fn within<T>(what: &str, future: impl Future<Output = T>) -> T {
@@ -75,6 +82,12 @@ pub async fn accepting(destination: &impl Destination) {
         }
     };
     within("the destination becoming ready", ready).await;
+}
+
+/// Drops all traffic but keeps the connections open.
+pub fn freeze(proxy: &Proxy) {
+    proxy.set(Direction::ToClient, Flow::Swallow);
+    proxy.set(Direction::ToServer, Flow::Swallow);
 }
 
 /// Imitates an orderly restart without touching the shared server: bytes in transit arrive, the connections close, and at

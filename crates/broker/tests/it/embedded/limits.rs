@@ -10,8 +10,7 @@ use crate::events::{PATIENCE, ack, event, next, publish};
 /// With the usual umask, any user could read a new file and its payloads.
 #[tokio::test]
 async fn a_new_queue_file_and_its_wal_are_accessible_only_to_their_owner() {
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
+    let fixture = Fixture::with_queue().await;
 
     for file in ["queue.db", "queue.db-wal"] {
         let mode = fixture.directory.path().join(file).metadata().unwrap().permissions().mode();
@@ -23,8 +22,7 @@ async fn a_new_queue_file_and_its_wal_are_accessible_only_to_their_owner() {
 #[tokio::test]
 async fn claiming_pauses_at_the_limit_of_unacknowledged_bytes() {
     const MIB: usize = 1 << 20;
-    let fixture = Fixture::new().await;
-    fixture.queue.declare("points", &["order.paid"]).await.unwrap();
+    let fixture = Fixture::with_queue().await;
     let destination = fixture.queue.destination(fixture.origin, "test");
     for number in 0..6 {
         let long = event(format!("e-{number}"), vec![b'x'; MIB]);

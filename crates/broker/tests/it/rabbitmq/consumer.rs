@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use consign_amqp::{FieldTable, FieldValue, Properties};
+use consign_amqp::{FieldTable, FieldValue};
 use consign_broker::rabbitmq::RabbitMqSource;
 use consign_conformance::proxy::Cut;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{PublishMode, Source};
+use consign_core::ports::Source;
 use tokio::time::Instant;
 
-use super::fixture::{Fixture, Server};
+use super::fixture::{Fixture, Server, declare_exchange};
 use crate::events::{ack, event, eventually, next, retry};
 
 async fn with_messages(server: Server, kind: &str, ids: &[&str]) -> Fixture {
@@ -25,12 +25,12 @@ async fn a_retry_is_redelivered_after_its_delay_and_quorum_queues_count_it() {
     for server in Server::BOTH {
         let fixture = with_messages(server, "quorum", &["e-1"]).await;
         let mut source = fixture.source(5);
-        let handed_back = Instant::now();
+        let retried_at = Instant::now();
         retry(next(&mut source).await, Duration::from_millis(400)).await.unwrap();
 
         let again = next(&mut source).await;
 
-        assert!(handed_back.elapsed() >= Duration::from_millis(390), "after {:?}", handed_back.elapsed());
+        assert!(retried_at.elapsed() >= Duration::from_millis(390), "after {:?}", retried_at.elapsed());
         assert_eq!((again.message.redelivered, again.message.delivery_count), (true, 2));
         ack(again).await.unwrap();
     }
@@ -52,11 +52,11 @@ async fn limited(server: Server, limit: Option<i64>) -> (Fixture, Fixture) {
 
 async fn publish_event(fixture: &Fixture, id: &str) {
     let destination = fixture.destination().await;
-    let outcome = fixture.publish(&destination, PublishMode::Window, event(id, "{}"), "bound").await;
+    let outcome = fixture.publish(&destination, event(id, "{}")).await;
     assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
 }
 
-async fn hand_back(fixture: &Fixture, times: u32) -> RabbitMqSource {
+async fn requeue(fixture: &Fixture, times: u32) -> RabbitMqSource {
     let mut source = fixture.source(1);
     for count in 1..=times {
         let delivery = next(&mut source).await;
@@ -73,7 +73,7 @@ async fn a_quorum_queue_dead_letters_a_message_on_the_first_requeue_beyond_its_l
     for server in Server::BOTH {
         let (fixture, dead_letters) = limited(server, Some(3)).await;
 
-        let _source = hand_back(&fixture, 4).await;
+        let _source = requeue(&fixture, 4).await;
 
         eventually("the dead letter", || async { dead_letters.ready().await == 1 }).await;
         assert_eq!(fixture.ready().await, 0);
@@ -86,8 +86,8 @@ async fn a_quorum_queue_without_a_declared_limit_has_the_default_of_its_brokers_
     let (before, untouched) = limited(Server::V3, None).await;
     let (since, dead_letters) = limited(Server::V4, None).await;
 
-    let mut source = hand_back(&before, 30).await;
-    let _source = hand_back(&since, 21).await;
+    let mut source = requeue(&before, 30).await;
+    let _source = requeue(&since, 21).await;
 
     ack(next(&mut source).await).await.unwrap();
     eventually("the dead letter", || async { dead_letters.ready().await == 1 }).await;
@@ -100,7 +100,7 @@ async fn a_dead_letter_routed_back_to_its_own_queue_is_dropped() {
         let (fixture, cycle) = limited(server, Some(1)).await;
         let back = FieldTable::new();
         fixture.side.queue_bind(&fixture.queue, &cycle.exchange, "bound", &back).await.unwrap();
-        let mut source = hand_back(&fixture, 2).await;
+        let mut source = requeue(&fixture, 2).await;
         eventually("the duplicate in the other queue", || async { cycle.ready().await == 1 }).await;
 
         publish_event(&fixture, "e-2").await;
@@ -200,10 +200,7 @@ async fn acks_just_before_close_survive_the_requeue_of_many_prefetched_messages(
     for server in Server::BOTH {
         let fixture = Fixture::new(server, "quorum").await;
         let destination = fixture.destination().await;
-        for number in 0..150 {
-            let event = event(format!("e-{number}"), "{}");
-            let _ = fixture.publish(&destination, PublishMode::Window, event, "bound").await;
-        }
+        fixture.publish_numbered(&destination, 150).await;
         let published = fixture.ready().await;
 
         for round in 1..=ROUNDS {
@@ -238,14 +235,9 @@ async fn a_deleted_queue_is_consumed_again_once_it_is_recreated() {
         let arguments = FieldTable::new().with("x-expires", 600_000);
         let declaration = consign_amqp::QueueDeclaration::durable(arguments);
         fixture.side.queue_declare(&fixture.queue, &declaration).await.unwrap();
-        let exchange = consign_amqp::ExchangeDeclaration {
-            auto_delete: true,
-            ..consign_amqp::ExchangeDeclaration::durable("direct")
-        };
-        fixture.side.exchange_declare(&fixture.exchange, &exchange).await.unwrap();
+        declare_exchange(&fixture.side, &fixture.exchange, "direct").await;
         fixture.bind("bound").await;
-        let destination = fixture.destination().await;
-        let _ = fixture.publish(&destination, PublishMode::Window, event("after", "{}"), "bound").await;
+        publish_event(&fixture, "after").await;
 
         assert_eq!(next(&mut source).await.message.id.as_deref(), Some("after"));
     }
@@ -264,7 +256,7 @@ async fn headers_of_every_type_are_delivered() {
             .with("bytes", bytes::Bytes::from_static(&[0xff, 0xfe]))
             .with("list", vec![FieldValue::Int(1), FieldValue::from("b")])
             .with("table", FieldTable::new().with("inner", 1.5));
-        fixture.publish_raw(Properties { headers, ..Properties::default() }).await;
+        fixture.publish_with_headers(headers).await;
 
         let mut message = next(&mut fixture.source(1)).await.message;
 
@@ -285,13 +277,7 @@ async fn a_stream_is_not_consumed() {
         let mut source = fixture.source(5);
         let destination = fixture.destination().await;
         let consuming = tokio::time::timeout(Duration::from_secs(2), source.next());
-        let publishing = async {
-            for number in 0..10 {
-                let _ = fixture
-                    .publish(&destination, PublishMode::Window, event(number.to_string(), "{}"), "bound")
-                    .await;
-            }
-        };
+        let publishing = fixture.publish_numbered(&destination, 10);
 
         let (delivery, ()) = tokio::join!(consuming, publishing);
 
@@ -305,9 +291,8 @@ async fn a_message_with_a_streams_header_is_delivered_from_any_other_queue() {
     for server in Server::BOTH {
         for kind in ["classic", "quorum"] {
             let fixture = Fixture::new(server, kind).await;
-            let headers = FieldTable::new().with("x-stream-offset", 7);
             for _ in 0..2 {
-                fixture.publish_raw(Properties { headers: headers.clone(), ..Properties::default() }).await;
+                fixture.publish_with_headers(FieldTable::new().with("x-stream-offset", 7)).await;
             }
             let mut source = fixture.source(1);
 

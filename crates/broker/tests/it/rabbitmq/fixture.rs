@@ -4,10 +4,12 @@ use std::num::NonZeroU16;
 use std::time::Duration;
 
 use consign_amqp::{
-    Channel, ConnectOptions, Connection, ExchangeDeclaration, FieldTable, Properties, Publication,
-    QueueDeclaration,
+    Channel, ConnectOptions, Connection, ExchangeDeclaration, FieldTable, Properties, Publication, Publisher,
+    QueueDeclaration, Verdict,
 };
-use consign_broker::rabbitmq::{DestinationOptions, RabbitMqDestination, RabbitMqSource, SourceOptions};
+use consign_broker::rabbitmq::{
+    DestinationOptions, Queue, RabbitMqDestination, RabbitMqSource, SourceOptions, Topology,
+};
 use consign_conformance::proxy::Proxy;
 use consign_core::event::Event;
 use consign_core::finding::{Finding, Severity};
@@ -18,7 +20,7 @@ use consign_testkit::servers::{environment, parsed, proxied};
 use tokio::time::Instant;
 
 pub use crate::events::accepting;
-use crate::events::{PATIENCE, PUBLISH_WAIT, publish, within};
+use crate::events::{PATIENCE, PUBLISH_WAIT, event, publish, within};
 
 /// The broker deletes a test's queue after it has been unused for this long.
 const EXPIRES_MILLISECONDS: i64 = 600_000;
@@ -57,6 +59,10 @@ impl Server {
     pub async fn channel(self) -> Channel {
         self.open().await.open_channel().await.unwrap()
     }
+
+    pub async fn publisher(self) -> Publisher {
+        self.open().await.open_publisher().await.unwrap()
+    }
 }
 
 pub struct Fixture {
@@ -84,8 +90,7 @@ impl Fixture {
         } else {
             arguments.insert("x-expires", EXPIRES_MILLISECONDS);
         }
-        let declaration = ExchangeDeclaration { auto_delete: true, ..ExchangeDeclaration::durable("direct") };
-        side.exchange_declare(&exchange, &declaration).await.unwrap();
+        declare_exchange(&side, &exchange, "direct").await;
         side.queue_declare(&queue, &QueueDeclaration::durable(arguments)).await.unwrap();
         let fixture = Self { server, exchange, queue, proxy, origin: Instant::now(), side };
         fixture.bind("bound").await;
@@ -129,29 +134,65 @@ impl Fixture {
         self.side.queue_declare_passive(&self.queue).await.unwrap().messages.into()
     }
 
-    pub async fn publish(
+    /// Publishes an event to the bound queue, as the relay normally does.
+    pub async fn publish(&self, destination: &RabbitMqDestination, event: Event) -> Outcome {
+        self.publish_in(destination, PublishMode::Window, event, "bound").await
+    }
+
+    /// Publishes `count` events with the ids `0`, `1` and so on, and ignores the outcomes.
+    pub async fn publish_numbered(&self, destination: &RabbitMqDestination, count: usize) {
+        for number in 0..count {
+            let _ = self.publish(destination, event(number.to_string(), "{}")).await;
+        }
+    }
+
+    pub async fn publish_in(
         &self,
         destination: &RabbitMqDestination,
-        lane: PublishMode,
+        mode: PublishMode,
         event: Event,
         key: &str,
     ) -> Outcome {
         let publish = publish(event, key, self.origin, PUBLISH_WAIT);
-        within("the result of the publish", destination.publish(lane, publish)).await
+        within("the result of the publish", destination.publish(mode, publish)).await
     }
 
-    /// Publishes with the AMQP client directly, bypassing the adapter.
-    pub async fn publish_raw(&self, properties: Properties) {
-        let publisher = self.server.open().await.open_publisher().await.unwrap();
-        let publication = Publication {
-            exchange: self.exchange.clone(),
-            routing_key: "bound".to_owned(),
-            properties: Properties { message_id: Some("raw".to_owned()), ..properties },
-            body: "{}".into(),
-        };
-        let verdict = publisher.publish(publication, Instant::now() + PATIENCE).await;
-        assert!(matches!(verdict, consign_amqp::Verdict::Acked { .. }), "{verdict:?}");
+    pub async fn publish_with_headers(&self, headers: FieldTable) {
+        let properties = Properties { headers, ..with_id("raw") };
+        let verdict = publish_raw(&self.server.publisher().await, &self.exchange, "bound", properties).await;
+        assert!(matches!(verdict, Verdict::Acked { .. }), "{verdict:?}");
     }
+}
+
+/// Declares an exchange that the broker deletes with its last binding.
+pub async fn declare_exchange(channel: &Channel, name: &str, kind: &str) {
+    let declaration = ExchangeDeclaration { auto_delete: true, ..ExchangeDeclaration::durable(kind) };
+    channel.exchange_declare(name, &declaration).await.unwrap();
+}
+
+pub fn with_id(id: &str) -> Properties {
+    Properties { message_id: Some(id.to_owned()), ..Properties::default() }
+}
+
+/// Publishes with the AMQP client directly, bypassing the adapter.
+pub async fn publish_raw(
+    publisher: &Publisher,
+    exchange: &str,
+    key: &str,
+    properties: Properties,
+) -> Verdict {
+    let (exchange, routing_key) = (exchange.to_owned(), key.to_owned());
+    let publication = Publication { exchange, routing_key, properties, body: "{}".into() };
+    publisher.publish(publication, Instant::now() + PATIENCE).await
+}
+
+pub fn topology_of(queue: Queue) -> Topology {
+    Topology { exchanges: Vec::new(), queues: vec![queue] }
+}
+
+pub fn finding<'a>(findings: &'a [Finding], code: &str) -> &'a Finding {
+    let found = findings.iter().find(|finding| finding.code == code);
+    found.unwrap_or_else(|| panic!("no {code}: {findings:#?}"))
 }
 
 /// Returns the codes of the findings whose severity is error.

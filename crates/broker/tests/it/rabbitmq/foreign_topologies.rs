@@ -1,32 +1,26 @@
 //! Topologies that other applications declared, on every RabbitMQ version. Applying a fix removes its
 //! finding.
 
-use consign_amqp::{ExchangeDeclaration, FieldTable, FieldValue, Properties, Publication, QueueDeclaration};
+use consign_amqp::{FieldTable, FieldValue, Properties, QueueDeclaration, Verdict};
 use consign_broker::rabbitmq::{
     DeadLetterStrategy, Exchange, ExchangeKind, HeadersBinding, Overflow, Queue, QueueKind, Topology,
     TopologyError,
 };
 use consign_core::finding::{Finding, Severity};
 
-use super::fixture::errors;
-use super::fixture::{Server, unique};
-use crate::events::{PATIENCE, eventually};
-
-fn of(queue: Queue) -> Topology {
-    Topology { exchanges: Vec::new(), queues: vec![queue] }
-}
+use super::fixture::{Server, declare_exchange, errors, finding, publish_raw, topology_of, unique, with_id};
+use crate::events::eventually;
 
 async fn check(topology: &Topology, server: Server) -> Vec<Finding> {
     topology.check(&server.connect()).await
 }
 
-fn problem_codes(findings: &[Finding]) -> Vec<&str> {
-    findings.iter().filter(|finding| finding.severity > Severity::Fine).map(|finding| finding.code).collect()
+async fn apply_and_check(topology: &Topology, server: Server) -> (Result<(), TopologyError>, Vec<Finding>) {
+    (topology.apply(&server.connect()).await, check(topology, server).await)
 }
 
-fn fix<'a>(findings: &'a [Finding], code: &str) -> &'a str {
-    let found = findings.iter().find(|finding| finding.code == code);
-    &found.unwrap_or_else(|| panic!("no {code}: {findings:#?}")).fix
+fn problem_codes(findings: &[Finding]) -> Vec<&str> {
+    findings.iter().filter(|finding| finding.severity > Severity::Fine).map(|finding| finding.code).collect()
 }
 
 /// celery/kombu#824, MassTransit/MassTransit#3464, codalab/codabench#1473: a queue declared with custom
@@ -62,16 +56,15 @@ async fn an_existing_queue_argument_can_be_configured_as_the_finding_suggests() 
             let arguments =
                 FieldTable::new().with("x-queue-type", kind.as_str()).with(*argument, value.clone());
             side.queue_declare(&name, &QueueDeclaration::durable(arguments)).await.unwrap();
-            let plain = Queue::durable(name.clone(), *kind);
+            let plain = Queue::durable(&name, *kind);
 
-            let differs = check(&of(plain.clone()), server).await;
+            let differs = check(&topology_of(plain.clone()), server).await;
             let mut explicit = plain;
             explicit.set_argument(argument, value.clone()).unwrap();
-            let (applied, same) =
-                (of(explicit.clone()).apply(&server.connect()).await, check(&of(explicit), server).await);
+            let (applied, same) = apply_and_check(&topology_of(explicit), server).await;
 
             side.queue_delete(&name, false, false).await.unwrap();
-            let fix = fix(&differs, "queue-differs");
+            let fix = &finding(&differs, "queue-differs").fix;
             assert!(fix.contains(written) && !fix.contains("delete"), "{server:?}: {fix}");
             assert_eq!((applied, errors(&same)), (Ok(()), vec![]), "{server:?} {argument}: {same:#?}");
         }
@@ -84,25 +77,17 @@ async fn external_queues_and_exchanges_must_exist_and_are_not_created_or_compare
     for server in Server::ALL {
         let (queue, exchange, side) = (unique("theirs"), unique("theirs"), server.channel().await);
         let theirs = Topology {
-            exchanges: vec![Exchange {
-                external: true,
-                ..Exchange::durable(exchange.clone(), ExchangeKind::Topic)
-            }],
-            queues: vec![Queue { external: true, ..Queue::durable(queue.clone(), QueueKind::Quorum) }],
+            exchanges: vec![Exchange { external: true, ..Exchange::durable(&exchange, ExchangeKind::Topic) }],
+            queues: vec![Queue { external: true, ..Queue::durable(&queue, QueueKind::Quorum) }],
         };
 
         let absent = theirs.apply(&server.connect()).await.unwrap_err();
         let missing = check(&theirs, server).await;
-        let lost = QueueDeclaration {
-            durable: true,
-            exclusive: false,
-            auto_delete: true,
-            arguments: FieldTable::new().with("x-max-length", 5),
-        };
-        side.queue_declare(&queue, &lost).await.unwrap();
-        let fleeting = ExchangeDeclaration { auto_delete: true, ..ExchangeDeclaration::durable("headers") };
-        side.exchange_declare(&exchange, &fleeting).await.unwrap();
-        let (applied, there) = (theirs.apply(&server.connect()).await, check(&theirs, server).await);
+        let arguments = FieldTable::new().with("x-max-length", 5);
+        let different = QueueDeclaration { auto_delete: true, ..QueueDeclaration::durable(arguments) };
+        side.queue_declare(&queue, &different).await.unwrap();
+        declare_exchange(&side, &exchange, "headers").await;
+        let (applied, there) = apply_and_check(&theirs, server).await;
 
         side.queue_delete(&queue, false, false).await.unwrap();
         side.exchange_delete(&exchange, false).await.unwrap();
@@ -118,7 +103,7 @@ async fn external_queues_and_exchanges_must_exist_and_are_not_created_or_compare
 async fn a_topology_that_only_publishes_has_no_findings_about_queues() {
     for server in Server::ALL {
         let (name, connect) = (unique("published"), server.connect());
-        let exchanges = vec![Exchange::durable(name.clone(), ExchangeKind::Topic)];
+        let exchanges = vec![Exchange::durable(&name, ExchangeKind::Topic)];
         let topology = Topology { exchanges, queues: Vec::new() };
 
         topology.apply(&connect).await.unwrap();
@@ -135,16 +120,13 @@ async fn dead_lettering_that_a_policy_may_set_is_not_an_error() {
     for server in Server::ALL {
         let (name, connect) = (unique("by-policy"), server.connect());
         let topology =
-            of(Queue { delivery_limit: Some(5), ..Queue::durable(name.clone(), QueueKind::Quorum) });
+            topology_of(Queue { delivery_limit: Some(5), ..Queue::durable(&name, QueueKind::Quorum) });
 
         topology.apply(&connect).await.unwrap();
         let findings = check(&topology, server).await;
 
         server.channel().await.queue_delete(&name, false, false).await.unwrap();
-        let limit = findings
-            .iter()
-            .find(|finding| finding.code == "delivery-limit-loses")
-            .expect("the finding exists");
+        let limit = finding(&findings, "delivery-limit-loses");
         assert!(limit.text.contains("unless a policy says otherwise"), "{limit:?}");
         assert_eq!(errors(&findings), Vec::<&str>::new(), "{server:?}: {findings:#?}");
     }
@@ -158,18 +140,18 @@ async fn bindings_to_several_exchanges_and_by_headers_route_as_configured() {
             FieldTable::new().with("x-match", "all").with("region", "eu").with("tenant", FieldValue::Void);
         let topology = Topology {
             exchanges: vec![
-                Exchange::durable(keys.clone(), ExchangeKind::Direct),
-                Exchange::durable(headers.clone(), ExchangeKind::Headers),
+                Exchange::durable(&keys, ExchangeKind::Direct),
+                Exchange::durable(&headers, ExchangeKind::Headers),
             ],
             queues: vec![Queue {
                 headers_bindings: vec![HeadersBinding { exchange: headers.clone(), arguments }],
-                ..Queue::durable(queue.clone(), QueueKind::Quorum).bound_to(keys.clone(), "paid")
+                ..Queue::durable(&queue, QueueKind::Quorum).bound_to(&keys, "paid")
             }],
         };
         topology.apply(&server.connect()).await.unwrap();
         topology.apply(&server.connect()).await.unwrap();
 
-        let publisher = server.open().await.open_publisher().await.unwrap();
+        let publisher = server.publisher().await;
         let mut taken = Vec::new();
         for (exchange, key, region, tenant) in [
             (&keys, "paid", "us", "a"),
@@ -182,18 +164,9 @@ async fn bindings_to_several_exchanges_and_by_headers_route_as_configured() {
             if !tenant.is_empty() {
                 found.insert("tenant", tenant);
             }
-            let publication = Publication {
-                exchange: exchange.clone(),
-                routing_key: key.to_owned(),
-                properties: Properties {
-                    message_id: Some("e".into()),
-                    headers: found,
-                    ..Properties::default()
-                },
-                body: "{}".into(),
-            };
-            let verdict = publisher.publish(publication, tokio::time::Instant::now() + PATIENCE).await;
-            taken.push(matches!(verdict, consign_amqp::Verdict::Acked { .. }));
+            let verdict =
+                publish_raw(&publisher, exchange, key, Properties { headers: found, ..with_id("e") }).await;
+            taken.push(matches!(verdict, Verdict::Acked { .. }));
         }
 
         let side = server.channel().await;
@@ -215,9 +188,9 @@ async fn an_exchange_type_without_its_plugin_is_reported_and_blocks_nothing_else
         let topology = Topology {
             exchanges: vec![
                 Exchange::durable(hashed, ExchangeKind::ConsistentHash),
-                Exchange::durable(plain.clone(), ExchangeKind::Topic),
+                Exchange::durable(&plain, ExchangeKind::Topic),
             ],
-            queues: vec![Queue::durable(queue.clone(), QueueKind::Quorum).bound_to(plain.clone(), "#")],
+            queues: vec![Queue::durable(&queue, QueueKind::Quorum).bound_to(&plain, "#")],
         };
 
         let before = check(&topology, server).await;
@@ -227,7 +200,7 @@ async fn an_exchange_type_without_its_plugin_is_reported_and_blocks_nothing_else
         let side = server.channel().await;
         side.queue_delete(&queue, false, false).await.unwrap();
         side.exchange_delete(&plain, false).await.unwrap();
-        assert!(fix(&before, "exchange-type-unknown").contains(PLUGIN), "{before:#?}");
+        assert!(finding(&before, "exchange-type-unknown").fix.contains(PLUGIN), "{before:#?}");
         let text = refused.to_string();
         assert!(
             text.contains("unknown exchange type 'x-consistent-hash'") && text.contains(PLUGIN),
@@ -249,16 +222,15 @@ async fn a_default_value_may_be_configured_for_a_queue_declared_without_it() {
             let (name, side) = (unique("limited"), server.channel().await);
             let arguments = FieldTable::new().with("x-queue-type", kind.as_str()).with("x-max-length", 5);
             side.queue_declare(&name, &QueueDeclaration::durable(arguments)).await.unwrap();
-            let silent = Queue { max_length: Some(5), ..Queue::durable(name.clone(), kind) };
+            let silent = Queue { max_length: Some(5), ..Queue::durable(&name, kind) };
             let explicit = Queue { overflow: Some(Overflow::DropHead), ..silent.clone() };
 
-            let found = check(&of(silent), server).await;
-            let (applied, mended) =
-                (of(explicit.clone()).apply(&server.connect()).await, check(&of(explicit), server).await);
+            let found = check(&topology_of(silent), server).await;
+            let (applied, fixed) = apply_and_check(&topology_of(explicit), server).await;
 
             side.queue_delete(&name, false, false).await.unwrap();
-            assert!(fix(&found, "overflow-drops-head").contains("overflow = \"drop-head\""));
-            assert_eq!((applied, errors(&mended)), (Ok(()), vec![]), "{server:?} {kind:?}");
+            assert!(finding(&found, "overflow-drops-head").fix.contains("overflow = \"drop-head\""));
+            assert_eq!((applied, errors(&fixed)), (Ok(()), vec![]), "{server:?} {kind:?}");
         }
     }
 }
@@ -307,11 +279,13 @@ async fn queue_findings_disappear_after_their_fix() {
     ];
     for server in Server::ALL {
         for (wrong, code, advice, right) in &cases {
-            let (found, mended) =
-                (check(&of(wrong.clone()), server).await, check(&of(right.clone()), server).await);
+            let (found, fixed) = (
+                check(&topology_of(wrong.clone()), server).await,
+                check(&topology_of(right.clone()), server).await,
+            );
 
-            assert!(fix(&found, code).contains(advice), "{server:?}: {found:#?}");
-            assert!(mended.iter().all(|finding| finding.code != *code), "{server:?} {code}: {mended:#?}");
+            assert!(finding(&found, code).fix.contains(advice), "{server:?}: {found:#?}");
+            assert!(fixed.iter().all(|finding| finding.code != *code), "{server:?} {code}: {fixed:#?}");
         }
     }
 }
@@ -351,11 +325,11 @@ async fn findings_predict_which_queue_arguments_each_version_rejects() {
         for kind in [QueueKind::Classic, QueueKind::Quorum, QueueKind::Stream] {
             for (argument, value) in &samples {
                 let name = unique("argument");
-                let mut queue = Queue::durable(name.clone(), kind);
+                let mut queue = Queue::durable(&name, kind);
                 queue.set_argument(argument, value.clone()).unwrap();
 
-                let foretold =
-                    errors(&check(&of(queue), server).await).contains(&"queue-argument-unsupported");
+                let predicted =
+                    errors(&check(&topology_of(queue), server).await).contains(&"queue-argument-unsupported");
                 let arguments =
                     FieldTable::new().with("x-queue-type", kind.as_str()).with(*argument, value.clone());
                 let channel = connection.open_channel().await.unwrap();
@@ -365,8 +339,8 @@ async fn findings_predict_which_queue_arguments_each_version_rejects() {
                     channel.queue_delete(&name, false, false).await.unwrap();
                 }
                 // A version that does not know an argument accepts and ignores it.
-                let ignored = foretold && taken.is_ok() && server != Server::V43;
-                if !ignored && foretold != taken.is_err() {
+                let ignored = predicted && taken.is_ok() && server != Server::V43;
+                if !ignored && predicted != taken.is_err() {
                     surprises.push(format!("{server:?} {kind:?} {argument}: {taken:?}"));
                 }
                 if !connection.is_open() {
@@ -384,19 +358,13 @@ async fn findings_predict_which_queue_arguments_each_version_rejects() {
 async fn a_delivery_limit_of_zero_loses_unacknowledged_messages() {
     for server in Server::BOTH {
         let (name, side) = (unique("zero"), server.channel().await);
-        let queue = Queue { delivery_limit: Some(0), ..Queue::durable(name.clone(), QueueKind::Quorum) };
-        of(queue.clone()).apply(&server.connect()).await.unwrap();
-        let publisher = server.open().await.open_publisher().await.unwrap();
+        let queue = Queue { delivery_limit: Some(0), ..Queue::durable(&name, QueueKind::Quorum) };
+        topology_of(queue.clone()).apply(&server.connect()).await.unwrap();
+        let publisher = server.publisher().await;
         for _ in 0..3 {
-            let publication = Publication {
-                exchange: String::new(),
-                routing_key: name.clone(),
-                properties: Properties { message_id: Some("e".into()), ..Properties::default() },
-                body: "{}".into(),
-            };
-            let _ = publisher.publish(publication, tokio::time::Instant::now() + PATIENCE).await;
+            let _ = publish_raw(&publisher, "", &name, with_id("e")).await;
         }
-        let consumer = server.open().await.open_channel().await.unwrap();
+        let consumer = server.channel().await;
         drop((consumer.get(&name).await.unwrap(), consumer));
         eventually("the message to be dropped", || async {
             side.queue_declare_passive(&name).await.unwrap().messages == 2
@@ -404,6 +372,9 @@ async fn a_delivery_limit_of_zero_loses_unacknowledged_messages() {
         .await;
 
         side.queue_delete(&name, false, false).await.unwrap();
-        assert!(errors(&check(&of(queue), server).await).contains(&"delivery-limit-drops"), "{server:?}");
+        assert!(
+            errors(&check(&topology_of(queue), server).await).contains(&"delivery-limit-drops"),
+            "{server:?}"
+        );
     }
 }

@@ -13,7 +13,7 @@ use consign_core::ports::{Destination, PublishMode, Readiness};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::fixture::{Fixture, Server, accepting, unique};
+use super::fixture::{Fixture, Server, accepting, declare_exchange, unique};
 use crate::events::{PUBLISH_WAIT, event, eventually, publish, within};
 
 fn confirmed(outcome: &Outcome) -> bool {
@@ -26,14 +26,14 @@ async fn publish_all(
     destination: &Arc<RabbitMqDestination>,
     events: impl IntoIterator<Item = (Event, &'static str)>,
 ) -> Vec<(String, Outcome)> {
-    let mut flights = JoinSet::new();
+    let mut publishes = JoinSet::new();
     for (event, key) in events {
         let destination = Arc::clone(destination);
         let id = event.id.as_str().to_owned();
         let publish = publish(event, key, fixture.origin, PUBLISH_WAIT);
-        flights.spawn(async move { (id, destination.publish(PublishMode::Window, publish).await) });
+        publishes.spawn(async move { (id, destination.publish(PublishMode::Window, publish).await) });
     }
-    within("all outcomes", flights.join_all()).await
+    within("all outcomes", publishes.join_all()).await
 }
 
 /// amqp-rs/lapin#254, postwait/node-amqp#335: each return must be matched to the right in-flight publish.
@@ -63,8 +63,8 @@ async fn an_exchange_without_a_queue_is_unroutable_in_both_publish_modes() {
         let fixture = Fixture::new(server, "classic").await;
         let destination = fixture.destination().await;
 
-        for lane in [PublishMode::Window, PublishMode::Quarantine] {
-            let outcome = fixture.publish(&destination, lane, event("e-1", "{}"), "unbound").await;
+        for mode in [PublishMode::Window, PublishMode::Quarantine] {
+            let outcome = fixture.publish_in(&destination, mode, event("e-1", "{}"), "unbound").await;
 
             assert!(
                 matches!(&outcome, Outcome::Unroutable { code: 312, text } if text == "NO_ROUTE"),
@@ -81,8 +81,7 @@ async fn classic_quorum_and_stream_queues_confirm() {
             let fixture = Fixture::new(server, kind).await;
             let destination = fixture.destination().await;
 
-            let outcome =
-                fixture.publish(&destination, PublishMode::Window, event("e-1", "{}"), "bound").await;
+            let outcome = fixture.publish(&destination, event("e-1", "{}")).await;
 
             assert!(confirmed(&outcome), "{server:?} {kind}: {outcome:?}");
         }
@@ -97,7 +96,7 @@ async fn two_window_channels_confirm_under_their_own_numbers() {
     let mut numbers = HashSet::new();
 
     for id in ["a", "b"] {
-        match fixture.publish(&destination, PublishMode::Window, event(id, "{}"), "bound").await {
+        match fixture.publish(&destination, event(id, "{}")).await {
             Outcome::Confirmed(Proof::PublisherConfirm { channel, .. }) => numbers.insert(channel.number),
             other => panic!("{other:?}"),
         };
@@ -132,16 +131,16 @@ async fn an_oversized_message_is_isolated_and_the_other_messages_are_confirmed()
 
     let mut taken = 0;
     let mut rejected = Vec::new();
-    let mut suspects = 0;
+    let mut retried = 0;
     for (id, outcome) in outcomes {
         let number: usize = id.parse().unwrap();
         let outcome = match outcome {
             // `Refused` means that the channel closed before the message was sent. The relay retries both
             // outcomes.
             Outcome::Unknown(UnknownReason::ChannelClosed(_)) | Outcome::Refused { .. } => {
-                suspects += 1;
+                retried += 1;
                 fixture
-                    .publish(&destination, PublishMode::Quarantine, event(id, payload(number)), "bound")
+                    .publish_in(&destination, PublishMode::Quarantine, event(id, payload(number)), "bound")
                     .await
             }
             other => other,
@@ -152,7 +151,7 @@ async fn an_oversized_message_is_isolated_and_the_other_messages_are_confirmed()
             other => panic!("{number}: {other:?}"),
         }
     }
-    assert!(suspects > 0, "the channel was not closed");
+    assert!(retried > 0, "the channel was not closed");
     assert_eq!(taken, 99);
     assert_eq!(rejected.len(), 1, "{rejected:?}");
     assert_eq!(rejected[0].0, 50);
@@ -165,26 +164,27 @@ async fn a_message_over_the_brokers_default_size_is_rejected_unsent() {
     let destination = fixture.destination().await;
     let large = event("large", vec![b'x'; 16 * 1024 * 1024 + 1]);
 
-    let outcome = fixture.publish(&destination, PublishMode::Window, large, "bound").await;
+    let outcome = fixture.publish(&destination, large).await;
 
     let Outcome::Rejected { reason } = outcome else { panic!("{outcome:?}") };
     assert!(reason.contains("16777217 bytes") && reason.contains("16777216"), "{reason}");
-    let next = fixture.publish(&destination, PublishMode::Window, event("next", "{}"), "bound").await;
+    let next = fixture.publish(&destination, event("next", "{}")).await;
     assert!(confirmed(&next), "the channel must stay open: {next:?}");
+}
+
+async fn with_full_queue(server: Server) -> Fixture {
+    let classic = FieldTable::new().with("x-queue-type", "classic");
+    Fixture::with(server, classic.with("x-max-length", 0).with("x-overflow", "reject-publish")).await
 }
 
 /// RabbitMQ docs, "Queue Length Limit": a full queue sends a nack, which is a failure of the destination.
 #[tokio::test]
 async fn a_publish_to_a_full_queue_fails() {
     for server in Server::BOTH {
-        let arguments = FieldTable::new()
-            .with("x-queue-type", "classic")
-            .with("x-max-length", 0)
-            .with("x-overflow", "reject-publish");
-        let fixture = Fixture::with(server, arguments).await;
+        let fixture = with_full_queue(server).await;
         let destination = fixture.destination().await;
 
-        let outcome = fixture.publish(&destination, PublishMode::Window, event("e-1", "{}"), "bound").await;
+        let outcome = fixture.publish(&destination, event("e-1", "{}")).await;
 
         assert!(
             matches!(&outcome, Outcome::Refused { reason, .. } if reason.contains("nack")),
@@ -198,16 +198,12 @@ async fn a_publish_to_a_full_queue_fails() {
 #[tokio::test]
 async fn a_nack_does_not_mean_that_no_queue_took_the_message() {
     for server in Server::BOTH {
-        let full = FieldTable::new()
-            .with("x-queue-type", "classic")
-            .with("x-max-length", 0)
-            .with("x-overflow", "reject-publish");
-        let fixture = Fixture::with(server, full).await;
+        let fixture = with_full_queue(server).await;
         let other = Fixture::new(server, "quorum").await;
         fixture.side.queue_bind(&other.queue, &fixture.exchange, "bound", &FieldTable::new()).await.unwrap();
         let destination = fixture.destination().await;
 
-        let outcome = fixture.publish(&destination, PublishMode::Window, event("e-1", "{}"), "bound").await;
+        let outcome = fixture.publish(&destination, event("e-1", "{}")).await;
 
         assert!(matches!(outcome, Outcome::Refused { .. }), "{outcome:?}");
         eventually("the message in the other queue", || async { other.ready().await == 1 }).await;
@@ -226,8 +222,8 @@ async fn a_missing_exchange_is_reported_in_quarantine_and_affects_no_other_desti
 
         let several = (0..20).map(|number| (event(number.to_string(), "{}"), "bound"));
         let outcomes = publish_all(&fixture, &absent, several).await;
-        let alone = fixture.publish(&absent, PublishMode::Quarantine, event("alone", "{}"), "bound").await;
-        let beside = fixture.publish(&healthy, PublishMode::Window, event("beside", "{}"), "bound").await;
+        let alone = fixture.publish_in(&absent, PublishMode::Quarantine, event("alone", "{}"), "bound").await;
+        let beside = fixture.publish(&healthy, event("beside", "{}")).await;
 
         assert!(outcomes.iter().all(|(_, outcome)| !confirmed(outcome)));
         assert!(
@@ -248,15 +244,11 @@ async fn a_killed_channel_is_reopened_and_later_messages_go_through() {
         let options = DestinationOptions { exchange: unique("late"), ..fixture.destination_options() };
         let late = options.exchange.clone();
         let destination = fixture.destination_with(options).await;
-        let lost = fixture.publish(&destination, PublishMode::Window, event("early", "{}"), "bound").await;
+        let lost = fixture.publish(&destination, event("early", "{}")).await;
 
-        let declaration = consign_amqp::ExchangeDeclaration {
-            auto_delete: true,
-            ..consign_amqp::ExchangeDeclaration::durable("direct")
-        };
-        fixture.side.exchange_declare(&late, &declaration).await.unwrap();
+        declare_exchange(&fixture.side, &late, "direct").await;
         fixture.side.queue_bind(&fixture.queue, &late, "bound", &FieldTable::new()).await.unwrap();
-        let taken = fixture.publish(&destination, PublishMode::Window, event("early", "{}"), "bound").await;
+        let taken = fixture.publish(&destination, event("early", "{}")).await;
 
         assert!(
             matches!(lost, Outcome::Unroutable { code: 404, .. }),
@@ -272,12 +264,12 @@ async fn a_new_connection_confirms_under_a_new_incarnation() {
     for server in Server::BOTH {
         let fixture = Fixture::new(server, "classic").await;
         let destination = fixture.destination().await;
-        let first = fixture.publish(&destination, PublishMode::Window, event("a", "{}"), "bound").await;
+        let first = fixture.publish(&destination, event("a", "{}")).await;
 
         fixture.proxy.cut(Cut::Reset);
         within("the connection loss", destination.readiness_after(&Readiness::Accepting)).await;
         accepting(&destination).await;
-        let second = fixture.publish(&destination, PublishMode::Window, event("b", "{}"), "bound").await;
+        let second = fixture.publish(&destination, event("b", "{}")).await;
 
         match (first, second) {
             (
@@ -297,9 +289,7 @@ async fn the_broker_stores_persistent_messages_with_every_property() {
     for server in Server::BOTH {
         let fixture = Fixture::new(server, "classic").await;
         let destination = fixture.destination().await;
-        assert!(confirmed(
-            &fixture.publish(&destination, PublishMode::Window, event("e-1", "{\"a\":1}"), "bound").await
-        ));
+        assert!(confirmed(&fixture.publish(&destination, event("e-1", "{\"a\":1}")).await));
 
         let stored = fixture.side.get(&fixture.queue).await.unwrap().expect("the message is there");
 
@@ -324,10 +314,10 @@ async fn properties_beyond_one_frame_are_rejected_and_the_channel_stays_open() {
     let destination = fixture.destination().await;
     let heavy = Event { headers: vec![("note".into(), "x".repeat(200_000))], ..event("heavy", "{}") };
 
-    let outcome = fixture.publish(&destination, PublishMode::Window, heavy, "bound").await;
+    let outcome = fixture.publish(&destination, heavy).await;
 
     assert!(matches!(outcome, Outcome::Rejected { .. }), "{outcome:?}");
-    let next = fixture.publish(&destination, PublishMode::Window, event("next", "{}"), "bound").await;
+    let next = fixture.publish(&destination, event("next", "{}")).await;
     assert!(matches!(
         next,
         Outcome::Confirmed(Proof::PublisherConfirm { tag, .. }) if tag.0.get() == 1
@@ -347,7 +337,8 @@ async fn wrong_credentials_make_the_destination_unavailable() {
     else {
         panic!("expected the destination to be unavailable")
     };
-    let outcome = fixture.publish(&destination, PublishMode::Quarantine, event("e-1", "{}"), "bound").await;
+    let outcome =
+        fixture.publish_in(&destination, PublishMode::Quarantine, event("e-1", "{}"), "bound").await;
 
     assert!(reason.contains("authentication") && !reason.contains("not-the-password"), "{reason}");
     assert!(matches!(&outcome, Outcome::Refused { .. }), "{outcome:?}");
@@ -365,19 +356,18 @@ async fn publish_rate_through_the_port_with_a_window_of_256() {
         let destination = Arc::new(fixture.destination_with(options).await);
         let started = Instant::now();
 
-        let mut flights: JoinSet<bool> = JoinSet::new();
+        let mut publishes: JoinSet<bool> = JoinSet::new();
         for number in 0..MESSAGES {
-            if flights.len() >= WINDOW {
-                assert!(flights.join_next().await.unwrap().unwrap());
+            if publishes.len() >= WINDOW {
+                assert!(publishes.join_next().await.unwrap().unwrap());
             }
             let destination = Arc::clone(&destination);
             let publish =
                 publish(event(number.to_string(), vec![b'x'; 256]), "bound", fixture.origin, PUBLISH_WAIT);
-            flights.spawn(async move { confirmed(&destination.publish(PublishMode::Window, publish).await) });
+            publishes
+                .spawn(async move { confirmed(&destination.publish(PublishMode::Window, publish).await) });
         }
-        while let Some(joined) = flights.join_next().await {
-            assert!(joined.unwrap());
-        }
+        assert!(publishes.join_all().await.into_iter().all(|confirmed| confirmed));
 
         let rate = f64::from(MESSAGES) / started.elapsed().as_secs_f64();
         println!("{server:?}: {rate:.0} confirmed publishes a second");
@@ -392,7 +382,7 @@ async fn a_payload_that_is_not_json_has_the_content_type_of_its_row_or_none() {
     for content_type in [None, Some("application/avro")] {
         let mut event = event("e-1", "\0\u{2}avro");
         event.headers.extend(content_type.map(|value| ("content-type".into(), value.into())));
-        assert!(confirmed(&fixture.publish(&destination, PublishMode::Window, event, "bound").await));
+        assert!(confirmed(&fixture.publish(&destination, event).await));
 
         let stored = fixture.side.get(&fixture.queue).await.unwrap().expect("the message is there");
 

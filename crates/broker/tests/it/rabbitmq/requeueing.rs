@@ -2,17 +2,15 @@
 
 use std::time::Duration;
 
-use consign_amqp::{Channel, FieldTable, QueueDeclaration};
+use consign_amqp::{Channel, FieldTable, Properties, QueueDeclaration, Verdict};
 use consign_broker::rabbitmq::{Queue, QueueKind, Topology};
-use consign_core::ports::{PublishMode, Source};
+use consign_core::ports::Source;
 
-use super::fixture::errors;
-use super::fixture::{Fixture, Server, unique};
-use crate::events::{ack, event, eventually, next, retry};
+use super::fixture::{Fixture, Server, errors, finding, publish_raw, topology_of, unique, with_id};
+use crate::events::{ack, eventually, next, retry};
 
 fn topology(name: &str, delivery_limit: Option<i64>) -> Topology {
-    let queue = Queue { delivery_limit, ..Queue::durable(name, QueueKind::Quorum) };
-    Topology { exchanges: Vec::new(), queues: vec![queue] }
+    topology_of(Queue { delivery_limit, ..Queue::durable(name, QueueKind::Quorum) })
 }
 
 async fn declare(side: &Channel, name: &str, delivery_limit: Option<i64>) {
@@ -24,21 +22,11 @@ async fn declare(side: &Channel, name: &str, delivery_limit: Option<i64>) {
 }
 
 async fn fill(server: Server, queue: &str, count: usize) {
-    let publisher = server.open().await.open_publisher().await.unwrap();
+    let publisher = server.publisher().await;
     for number in 0..count {
-        let publication = consign_amqp::Publication {
-            exchange: String::new(),
-            routing_key: queue.to_owned(),
-            properties: consign_amqp::Properties {
-                message_id: Some(number.to_string()),
-                delivery_mode: Some(2),
-                ..Default::default()
-            },
-            body: "{}".into(),
-        };
-        let verdict =
-            publisher.publish(publication, tokio::time::Instant::now() + crate::events::PATIENCE).await;
-        assert!(matches!(verdict, consign_amqp::Verdict::Acked { .. }), "{verdict:?}");
+        let persistent = Properties { delivery_mode: Some(2), ..with_id(&number.to_string()) };
+        let verdict = publish_raw(&publisher, "", queue, persistent).await;
+        assert!(matches!(verdict, Verdict::Acked { .. }), "{verdict:?}");
     }
 }
 
@@ -62,14 +50,14 @@ async fn ready(side: &Channel, queue: &str) -> u32 {
 async fn a_queue_without_a_delivery_limit_keeps_requeued_messages_on_every_version() {
     for server in Server::ALL {
         let (name, connect) = (unique("unlimited"), server.connect());
-        let side = server.open().await.open_channel().await.unwrap();
+        let side = server.channel().await;
         let topology = topology(&name, Some(-1));
 
         topology.apply(&connect).await.unwrap();
         topology.apply(&connect).await.unwrap();
         fill(server, &name, 5).await;
         side.get(&name).await.unwrap().expect("a message").handle.nack(true).unwrap();
-        let other = server.open().await.open_channel().await.unwrap();
+        let other = server.channel().await;
         for _ in 0..3 {
             drop(other.get(&name).await.unwrap().expect("a message"));
         }
@@ -86,30 +74,30 @@ async fn a_queue_without_a_delivery_limit_keeps_requeued_messages_on_every_versi
 #[tokio::test]
 async fn an_existing_queue_that_drops_requeued_messages_is_an_error_and_the_fix_works() {
     let (name, server) = (unique("dropping"), Server::V3);
-    let (connect, side) = (server.connect(), server.open().await.open_channel().await.unwrap());
+    let (connect, side) = (server.connect(), server.channel().await);
     declare(&side, &name, Some(-1)).await;
     fill(server, &name, 3).await;
-    let wished = topology(&name, Some(-1));
+    let configured = topology(&name, Some(-1));
 
-    wished.apply(&connect).await.unwrap();
-    let found = wished.check(&connect).await;
-    let unwished = topology(&name, None).check(&connect).await;
+    configured.apply(&connect).await.unwrap();
+    let found = configured.check(&connect).await;
+    let unconfigured = topology(&name, None).check(&connect).await;
 
     assert_eq!(
-        (errors(&found), errors(&unwished)),
+        (errors(&found), errors(&unconfigured)),
         (vec!["delivery-limit-drops"], vec!["delivery-limit-drops"])
     );
-    let finding = found.iter().find(|finding| finding.code == "delivery-limit-drops").unwrap();
+    let finding = finding(&found, "delivery-limit-drops");
     assert!(finding.text.contains("drops it"), "{finding:?}");
     assert_eq!(empty(&side, &name).await, ["0", "1", "2"]);
     side.queue_delete(&name, false, false).await.unwrap();
-    wished.apply(&connect).await.unwrap();
+    configured.apply(&connect).await.unwrap();
     fill(server, &name, 1).await;
     side.get(&name).await.unwrap().expect("a message").handle.nack(true).unwrap();
     eventually("the requeued message", || async { ready(&side, &name).await == 1 }).await;
-    let mended = wished.check(&connect).await;
+    let fixed = configured.check(&connect).await;
     side.queue_delete(&name, false, false).await.unwrap();
-    assert_eq!(errors(&mended), Vec::<&str>::new());
+    assert_eq!(errors(&fixed), Vec::<&str>::new());
 }
 
 #[tokio::test]
@@ -119,10 +107,7 @@ async fn no_finding_advises_a_negative_limit_where_that_drops_messages() {
 
     let findings = limited.check(&connect).await;
 
-    let losing = findings
-        .iter()
-        .find(|finding| finding.code == "delivery-limit-loses")
-        .expect("a delivery-limit-loses finding");
+    let losing = finding(&findings, "delivery-limit-loses");
     assert!(losing.fix.contains("remove delivery_limit"), "{losing:?}");
     assert!(findings.iter().all(|finding| !finding.fix.contains("-1")), "{findings:#?}");
 }
@@ -132,12 +117,12 @@ async fn no_finding_advises_a_negative_limit_where_that_drops_messages() {
 async fn a_limit_added_by_a_broker_upgrade_is_an_error_but_does_not_prevent_startup() {
     for server in [Server::V4, Server::V43] {
         let (name, connect) = (unique("upgraded"), server.connect());
-        let side = server.open().await.open_channel().await.unwrap();
+        let side = server.channel().await;
         declare(&side, &name, None).await;
-        let wished = topology(&name, Some(-1));
+        let configured = topology(&name, Some(-1));
 
-        let applied = wished.apply(&connect).await;
-        let findings = wished.check(&connect).await;
+        let applied = configured.apply(&connect).await;
+        let findings = configured.check(&connect).await;
 
         side.queue_delete(&name, false, false).await.unwrap();
         assert_eq!((applied, errors(&findings)), (Ok(()), vec!["delivery-limit-by-default"]), "{server:?}");
@@ -162,11 +147,7 @@ fn quorum_queues() -> Vec<(Server, FieldTable)> {
 async fn with_backlog(server: Server, arguments: FieldTable) -> Fixture {
     let fixture = Fixture::with(server, arguments).await;
     let destination = fixture.destination().await;
-    for number in 0..10 {
-        let _ = fixture
-            .publish(&destination, PublishMode::Window, event(number.to_string(), "{}"), "bound")
-            .await;
-    }
+    fixture.publish_numbered(&destination, 10).await;
     eventually("the backlog", || async { fixture.ready().await == 10 }).await;
     fixture
 }

@@ -2,11 +2,12 @@
 
 use consign_broker::rabbitmq::{RabbitMqDestination, RabbitMqSource};
 use consign_conformance::broker::{BrokerCapabilities, BrokerFixture};
-use consign_conformance::proxy::{Cut, Direction, Flow, Proxy};
-use consign_core::route::{DestinationName, Route};
+use consign_conformance::proxy::{Cut, Proxy};
+use consign_core::route::Route;
 use consign_core::time::Monotonic;
 
 use super::fixture::{Fixture, Server};
+use crate::events::{freeze, restart, route};
 
 consign_conformance::broker_suite!(quorum_on_3, RabbitMq, (Server::V3, "quorum"));
 consign_conformance::broker_suite!(classic_on_3, RabbitMq, (Server::V3, "classic"));
@@ -53,11 +54,11 @@ impl BrokerFixture for RabbitMq {
     }
 
     fn bound_route(&self) -> Route {
-        Route { destination: DestinationName::new("suite"), key: "bound".to_owned() }
+        route("bound")
     }
 
     fn unbound_route(&self) -> Route {
-        Route { destination: DestinationName::new("suite"), key: "unbound".to_owned() }
+        route("unbound")
     }
 
     async fn bind(&self) {
@@ -69,12 +70,11 @@ impl BrokerFixture for RabbitMq {
     }
 
     async fn restart(&self) {
-        crate::events::restart(&self.fixture.proxy, &self.destination).await;
+        restart(&self.fixture.proxy, &self.destination).await;
     }
 
     async fn freeze(&self) {
-        self.fixture.proxy.set(Direction::ToClient, Flow::Swallow);
-        self.fixture.proxy.set(Direction::ToServer, Flow::Swallow);
+        freeze(&self.fixture.proxy);
     }
 
     async fn thaw(&self) {

@@ -1,12 +1,12 @@
 //! Applying and checking topologies.
 
-use consign_amqp::{Channel, FieldTable, QueueDeclaration};
+use consign_amqp::{Channel, FieldTable, QueueDeclaration, Verdict};
 use consign_broker::rabbitmq::{
     ConnectOptions, Exchange, ExchangeKind, Overflow, Queue, QueueKind, Topology, TopologyError,
 };
 use consign_core::finding::{Finding, Severity};
 
-use super::fixture::{Server, unique};
+use super::fixture::{Server, finding, publish_raw, topology_of, unique, with_id};
 
 /// A topology with unique names. [`Names::delete`] removes it from the broker.
 struct Names {
@@ -37,22 +37,22 @@ impl Names {
         };
         Topology {
             exchanges: vec![
-                Exchange::durable(self.exchange.clone(), ExchangeKind::Topic),
-                Exchange::durable(self.dead.clone(), ExchangeKind::Fanout),
+                Exchange::durable(&self.exchange, ExchangeKind::Topic),
+                Exchange::durable(&self.dead, ExchangeKind::Fanout),
             ],
             queues: vec![
                 Queue {
                     delivery_limit: Some(10),
-                    ..dead_letters(Queue::durable(self.quorum.clone(), QueueKind::Quorum))
+                    ..dead_letters(Queue::durable(&self.quorum, QueueKind::Quorum))
                 }
-                .bound_to(self.exchange.clone(), "order.*"),
+                .bound_to(&self.exchange, "order.*"),
                 Queue {
                     max_length: Some(1000),
                     single_active_consumer: true,
-                    ..dead_letters(Queue::durable(self.classic.clone(), QueueKind::Classic))
+                    ..dead_letters(Queue::durable(&self.classic, QueueKind::Classic))
                 }
-                .bound_to(self.dead.clone(), ""),
-                Queue::durable(self.stream.clone(), QueueKind::Stream).bound_to(self.exchange.clone(), "#"),
+                .bound_to(&self.dead, ""),
+                Queue::durable(&self.stream, QueueKind::Stream).bound_to(&self.exchange, "#"),
             ],
         }
     }
@@ -100,21 +100,14 @@ async fn apply_binds_so_that_messages_arrive() {
     for server in Server::BOTH {
         let names = Names::new();
         names.topology().apply(&server.connect()).await.unwrap();
-        let publisher = server.open().await.open_publisher().await.unwrap();
+        let publisher = server.publisher().await;
 
-        let publication = consign_amqp::Publication {
-            exchange: names.exchange.clone(),
-            routing_key: "order.paid".to_owned(),
-            properties: consign_amqp::Properties { message_id: Some("e-1".into()), ..Default::default() },
-            body: "{}".into(),
-        };
-        let verdict =
-            publisher.publish(publication, tokio::time::Instant::now() + crate::events::PATIENCE).await;
+        let verdict = publish_raw(&publisher, &names.exchange, "order.paid", with_id("e-1")).await;
 
         let side = server.channel().await;
         let arrived = side.get(&names.quorum).await.unwrap();
         names.delete(&side).await;
-        assert!(matches!(verdict, consign_amqp::Verdict::Acked { .. }), "{verdict:?}");
+        assert!(matches!(verdict, Verdict::Acked { .. }), "{verdict:?}");
         assert!(arrived.is_some());
     }
 }
@@ -142,11 +135,8 @@ async fn a_queue_that_differs_is_named_with_the_argument_and_both_values() {
             FieldTable::new().with("x-queue-type", "classic").with("x-max-length", 5),
         );
         side.queue_declare(&name, &existing).await.unwrap();
-        let topology = |queue| Topology { exchanges: Vec::new(), queues: vec![queue] };
-        let longer =
-            topology(Queue { max_length: Some(6), ..Queue::durable(name.clone(), QueueKind::Classic) });
-        let quorum =
-            topology(Queue { max_length: Some(5), ..Queue::durable(name.clone(), QueueKind::Quorum) });
+        let longer = topology_of(Queue { max_length: Some(6), ..Queue::durable(&name, QueueKind::Classic) });
+        let quorum = topology_of(Queue { max_length: Some(5), ..Queue::durable(&name, QueueKind::Quorum) });
 
         let length = longer.apply(&connect).await.unwrap_err();
         let kind = quorum.apply(&connect).await.unwrap_err();
@@ -159,12 +149,8 @@ async fn a_queue_that_differs_is_named_with_the_argument_and_both_values() {
         assert!(subject.contains(&name), "{length}");
         assert_eq!((argument.as_str(), wanted.as_str(), found.as_str()), ("x-max-length", "6", "5"));
         let TopologyError::Differs { argument, wanted, found, .. } = &kind else { panic!("{kind:?}") };
-        assert_eq!(
-            (argument.as_str(), wanted.as_str(), found.as_str()),
-            ("x-queue-type", "quorum", "classic")
-        );
-        let finding =
-            checked.iter().find(|finding| finding.code == "queue-differs").expect("a queue-differs finding");
+        assert_eq!([argument, wanted, found], ["x-queue-type", "quorum", "classic"]);
+        let finding = finding(&checked, "queue-differs");
         assert!(finding.subject.contains(&name) && finding.text.contains("x-queue-type"), "{finding:?}");
     }
 }
@@ -175,8 +161,7 @@ async fn a_queue_that_differs_is_named_with_the_argument_and_both_values() {
 async fn the_effective_delivery_limit_is_reported_with_its_consequences() {
     for server in Server::BOTH {
         let (name, connect) = (unique("limit"), server.connect());
-        let queue = Queue::durable(name.clone(), QueueKind::Quorum);
-        let topology = Topology { exchanges: Vec::new(), queues: vec![queue] };
+        let topology = topology_of(Queue::durable(&name, QueueKind::Quorum));
         topology.apply(&connect).await.unwrap();
         let consumed = topology.consumed("of-another-topology", 100).consumed(&name, 20).consumed(&name, 5);
 
@@ -200,10 +185,7 @@ async fn a_classic_queue_that_was_declared_without_a_type_is_as_configured() {
     for server in Server::BOTH {
         let (name, connect, side) = (unique("untyped"), server.connect(), server.channel().await);
         side.queue_declare(&name, &QueueDeclaration::durable(FieldTable::new())).await.unwrap();
-        let topology = Topology {
-            exchanges: Vec::new(),
-            queues: vec![Queue::durable(name.clone(), QueueKind::Classic)],
-        };
+        let topology = topology_of(Queue::durable(&name, QueueKind::Classic));
 
         let applied = topology.apply(&connect).await;
         let findings = topology.check(&connect).await;
@@ -219,7 +201,7 @@ async fn an_exchange_of_another_type_differs() {
     for server in Server::BOTH {
         let (name, connect, side) = (unique("kind"), server.connect(), server.channel().await);
         let exchange =
-            |kind| Topology { exchanges: vec![Exchange::durable(name.clone(), kind)], queues: Vec::new() };
+            |kind| Topology { exchanges: vec![Exchange::durable(&name, kind)], queues: Vec::new() };
         exchange(ExchangeKind::Direct).apply(&connect).await.unwrap();
 
         let error = exchange(ExchangeKind::Topic).apply(&connect).await.unwrap_err();
@@ -233,12 +215,10 @@ async fn an_exchange_of_another_type_differs() {
 #[tokio::test]
 async fn a_dead_letter_exchange_that_does_not_exist_is_an_error() {
     let (name, connect) = (unique("dead-end"), Server::V4.connect());
-    let queue = Queue {
-        dead_letter_exchange: Some(unique("absent")),
-        ..Queue::durable(name.clone(), QueueKind::Quorum)
-    };
+    let queue =
+        Queue { dead_letter_exchange: Some(unique("absent")), ..Queue::durable(&name, QueueKind::Quorum) };
 
-    let findings = Topology { exchanges: Vec::new(), queues: vec![queue] }.check(&connect).await;
+    let findings = topology_of(queue).check(&connect).await;
 
     assert!(errors(&findings).iter().any(|(code, _)| *code == "exchange-missing"), "{findings:#?}");
 }

@@ -47,21 +47,17 @@ async fn counted_after_a_stop(mode: Mode, ordered: bool) -> [u32; MESSAGES + 1] 
 /// The broker does not count messages returned as suspended (`PopReviveService` of apache/rocketmq).
 #[tokio::test]
 async fn stopping_a_consumer_uses_no_attempt_of_untried_messages() {
-    assert_eq!(
-        counted_after_a_stop(Mode::Local, false).await,
-        [1, 1, 1, 2],
-        "only the failed delivery may be counted"
-    );
+    let counts = counted_after_a_stop(Mode::Local, false).await;
+
+    assert_eq!(counts, [1, 1, 1, 2], "only the failed delivery may be counted");
 }
 
 /// A proxy in cluster mode uses a different request to return a message to its broker.
 #[tokio::test]
 async fn stopping_a_consumer_uses_no_attempt_in_cluster_mode() {
-    assert_eq!(
-        counted_after_a_stop(Mode::Cluster, false).await,
-        [1, 1, 1, 2],
-        "only the failed delivery may be counted"
-    );
+    let counts = counted_after_a_stop(Mode::Cluster, false).await;
+
+    assert_eq!(counts, [1, 1, 1, 2], "only the failed delivery may be counted");
 }
 
 /// A limitation documented in docs/guides/rocketmq.md (`ChangeInvisibleTimeProcessor` of apache/rocketmq).

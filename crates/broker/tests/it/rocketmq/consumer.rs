@@ -1,6 +1,5 @@
 //! Consuming from a real cluster: redelivery, order, dead letters, lost connections.
 
-use std::num::NonZeroU16;
 use std::time::Duration;
 
 use consign_broker::rocketmq::{
@@ -15,23 +14,20 @@ use consign_core::inbox::Failed;
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::outcome::Outcome;
 use consign_core::ports::{
-    Advance, CommitError, DeadDelivery, InboxStore, InboxTransaction, Mark, PublishMode, Source, StoreError,
+    Advance, CommitError, DeadDelivery, InboxStore, InboxTransaction, Mark, Source, StoreError,
 };
 use consign_core::value::Value;
 
-use super::fixture::{Fixture, QUEUES};
+use super::fixture::{Fixture, INVISIBLE};
 use super::{Mode, unique};
-use crate::events::{ack, event, eventually, next, retry, within};
-
-/// A few seconds longer than a poll, because the invisible time starts when the poll does.
-const INVISIBLE: Duration = Duration::from_secs(8);
+use crate::events::{ack, event, eventually, header, next, retry, within};
 
 /// A topic, and a consumer group that reads it from the beginning.
 pub struct World {
-    fixture: Fixture,
-    destination: RocketMqDestination,
-    group: String,
-    ordered: bool,
+    pub fixture: Fixture,
+    pub destination: RocketMqDestination,
+    pub group: String,
+    pub ordered: bool,
     pub invisible: Duration,
 }
 
@@ -47,49 +43,21 @@ impl World {
         let options = DestinationOptions { message_type, ..fixture.options() };
         let destination = fixture.destination_with(options).await;
         let group = unique("group");
-        fixture.admin.create_group(&group, ordered, 16).await.unwrap();
-        let world = Self { fixture, destination, group, ordered, invisible: INVISIBLE };
-        world.begin_at_the_start(&world.group, &world.fixture.topic, QUEUES).await;
-        world
-    }
-
-    async fn begin_at_the_start(&self, group: &str, topic: &str, queues: u32) {
-        let Fixture { admin, master, .. } = &self.fixture;
-        for queue in 0..queues {
-            admin.put_group_offset(master, group, topic, queue, 0).await.unwrap();
-        }
+        fixture.create_group(&group, ordered, &fixture.topic).await;
+        Self { fixture, destination, group, ordered, invisible: INVISIBLE }
     }
 
     fn options(&self) -> SourceOptions {
-        SourceOptions {
-            connect: self.fixture.connect(),
-            group: self.group.clone(),
-            topic: self.fixture.topic.clone(),
-            filter: Filter::All,
-            prefetch: NonZeroU16::new(16).unwrap(),
-            invisible: self.invisible,
-            ordered: self.ordered,
-            broker_retries: true,
-            dead_letter_topic: true,
-        }
+        let options = self.fixture.source_options(&self.group, &self.fixture.topic);
+        SourceOptions { invisible: self.invisible, ordered: self.ordered, ..options }
     }
 
     pub async fn source(&self) -> RocketMqSource {
         RocketMqSource::start(self.options()).await.unwrap()
     }
 
-    pub async fn delete_group(&self) {
-        self.fixture.admin.delete_group(&self.group).await.unwrap();
-    }
-
-    /// Creates the group as `topology apply` does, including messages that were already sent.
-    pub async fn make_group(&self) {
-        self.fixture.admin.create_group(&self.group, self.ordered, 16).await.unwrap();
-        self.begin_at_the_start(&self.group, &self.fixture.topic, QUEUES).await;
-    }
-
     pub async fn publish(&self, event: Event) {
-        let outcome = self.fixture.publish(&self.destination, PublishMode::Window, event).await;
+        let outcome = self.fixture.publish(&self.destination, event).await;
         assert!(matches!(outcome, Outcome::Confirmed(_)), "{outcome:?}");
     }
 }
@@ -119,11 +87,9 @@ async fn a_message_arrives_unchanged_and_is_not_redelivered_after_its_ack() {
     assert_eq!(&message.body[..], br#"{"amount": 5}"#);
     assert_eq!((message.redelivered, message.delivery_count), (false, 1));
     assert_eq!(message.source, world.fixture.topic);
-    let header =
-        |name: &str| message.headers.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str());
-    assert_eq!(header("consign-business-key"), Some("order:42:paid"));
-    assert_eq!(header("consign-aggregate-id"), Some("42"));
-    assert!(header("traceparent").is_some_and(|context| context.starts_with("00-0af7651916cd43dd")));
+    assert_eq!(header(message, "consign-business-key"), Some("order:42:paid"));
+    assert_eq!(header(message, "consign-aggregate-id"), Some("42"));
+    assert!(header(message, "traceparent").is_some_and(|context| context.starts_with("00-0af7651916cd43dd")));
     ack(delivery).await.unwrap();
     assert_silent(&mut source).await;
     within("the close", source.close()).await;
@@ -160,8 +126,7 @@ async fn a_source_survives_lost_connections_and_its_receipts_stay_valid() {
     world.fixture.proxy.cut(Cut::Reset);
     ack(held).await.expect("the receipt handle is valid");
     eventually("a publish that is confirmed", || async {
-        let outcome =
-            world.fixture.publish(&world.destination, PublishMode::Window, event("after", "{}")).await;
+        let outcome = world.fixture.publish(&world.destination, event("after", "{}")).await;
         matches!(outcome, Outcome::Confirmed(_))
     })
     .await;
@@ -202,10 +167,7 @@ async fn an_ordered_group_keeps_its_order_around_a_message_that_fails() {
 
     let of =
         |aggregate: &str| seen.iter().filter(|id| id.starts_with(aggregate)).cloned().collect::<Vec<_>>();
-    assert_eq!(
-        (of("a"), of("b")),
-        (vec!["a1".into(), "a2".into(), "a3".into()], vec!["b1".into(), "b2".into(), "b3".into()])
-    );
+    assert_eq!([of("a"), of("b")], [["a1", "a2", "a3"], ["b1", "b2", "b3"]]);
     assert_silent(&mut source).await;
 }
 

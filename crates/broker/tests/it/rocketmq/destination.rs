@@ -8,7 +8,6 @@ use bytes::Bytes;
 use consign_broker::rocketmq::{
     DestinationOptions, EmptyBody, MessageType, Options, RocketMqDestination, StoredMessage, TopicKind,
 };
-use consign_conformance::proxy::{Direction, Flow};
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::outcome::{Outcome, Proof};
 use consign_core::ports::PublishMode;
@@ -16,9 +15,9 @@ use tokio::task::JoinSet;
 
 use super::fixture::Fixture;
 use super::unique;
-use crate::events::{event, eventually};
+use crate::events::{event, eventually, freeze};
 
-const LANES: [PublishMode; 2] = [PublishMode::Window, PublishMode::Quarantine];
+const MODES: [PublishMode; 2] = [PublishMode::Window, PublishMode::Quarantine];
 
 fn is_confirmed(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::Confirmed(Proof::Stored { .. }))
@@ -30,13 +29,12 @@ async fn publish_all(
     destination: &Arc<RocketMqDestination>,
     events: Vec<Event>,
 ) -> Vec<Outcome> {
-    let mut flights = JoinSet::new();
+    let mut publishes = JoinSet::new();
     for (number, event) in events.into_iter().enumerate() {
         let (fixture, destination) = (Arc::clone(fixture), Arc::clone(destination));
-        flights
-            .spawn(async move { (number, fixture.publish(&destination, PublishMode::Window, event).await) });
+        publishes.spawn(async move { (number, fixture.publish(&destination, event).await) });
     }
-    let mut outcomes = flights.join_all().await;
+    let mut outcomes = publishes.join_all().await;
     outcomes.sort_by_key(|(number, _)| *number);
     outcomes.into_iter().map(|(_, outcome)| outcome).collect()
 }
@@ -56,8 +54,8 @@ async fn a_message_is_stored_under_the_events_id_with_its_keys_tag_and_propertie
         ..event(id.clone(), r#"{"b":1, "a":1.10}"#)
     };
 
-    for lane in LANES {
-        let outcome = fixture.publish(&destination, lane, sent.clone()).await;
+    for mode in MODES {
+        let outcome = fixture.publish_to(&destination, mode, sent.clone(), &fixture.topic).await;
         let Outcome::Confirmed(Proof::Stored { endpoint, .. }) = outcome else { panic!("{outcome:?}") };
         assert_eq!(endpoint, fixture.proxy.address().to_string());
     }
@@ -101,10 +99,10 @@ async fn a_missing_topic_is_unroutable_and_other_messages_are_confirmed() {
     let fixture = Arc::new(Fixture::new(TopicKind::Normal).await);
     let destination = Arc::new(fixture.destination().await);
     let missing = unique("missing");
-    for lane in LANES {
+    for mode in MODES {
         let (lost, kept) = tokio::join!(
-            fixture.publish_to(&destination, lane, event("lost", "{}"), &missing),
-            fixture.publish(&destination, lane, event("kept", "{}")),
+            fixture.publish_to(&destination, mode, event("lost", "{}"), &missing),
+            fixture.publish_to(&destination, mode, event("kept", "{}"), &fixture.topic),
         );
 
         let Outcome::Unroutable { code, text } = lost else { panic!("{lost:?}") };
@@ -138,22 +136,22 @@ async fn messages_of_one_aggregate_are_stored_in_their_order_in_one_queue() {
     let fixture = Arc::new(Fixture::new(TopicKind::Fifo).await);
     let options = DestinationOptions { message_type: MessageType::Fifo, ..fixture.options() };
     let destination = Arc::new(fixture.destination_with(options).await);
-    let mut flights = JoinSet::new();
+    let mut publishes = JoinSet::new();
     for aggregate in 0..AGGREGATES {
         let (fixture, destination) = (Arc::clone(&fixture), Arc::clone(&destination));
         // Some names are too long for a message group.
         let name = format!("{aggregate}{}", "x".repeat(aggregate * 20));
-        flights.spawn(async move {
+        publishes.spawn(async move {
             for step in 0..STEPS {
                 let aggregate =
                     Aggregate { kind: Some("order".into()), id: Some(name.clone()), version: None };
                 let sent = Event { aggregate, ..event(format!("{name}/{step:02}"), "{}") };
-                let outcome = fixture.publish(&destination, PublishMode::Window, sent).await;
+                let outcome = fixture.publish(&destination, sent).await;
                 assert!(is_confirmed(&outcome), "{outcome:?}");
             }
         });
     }
-    flights.join_all().await;
+    publishes.join_all().await;
 
     let stored = fixture.stored(AGGREGATES * STEPS).await;
     let mut seen: BTreeMap<&str, Vec<(u32, &str)>> = BTreeMap::new();
@@ -184,21 +182,10 @@ async fn messages_behind_an_unconfirmed_one_in_their_group_are_not_sent() {
 
     let outcomes = publish_all(&fixture, &destination, vec![too_large, event("second", "{}")]).await;
 
-    let order: Vec<&str> = outcomes
-        .iter()
-        .map(|outcome| match outcome {
-            Outcome::Confirmed(_) => "confirmed",
-            Outcome::Rejected { .. } => "rejected",
-            Outcome::Refused { .. } => "refused",
-            Outcome::Unroutable { .. } | Outcome::Unknown(_) => "open",
-            Outcome::Declined { .. } | Outcome::Doubtful { .. } => {
-                unreachable!("only HTTP destinations return these outcomes")
-            }
-        })
-        .collect();
+    assert!(matches!(outcomes[0], Outcome::Rejected { .. }), "{outcomes:?}");
     // Two concurrent publishes can start in either order.
-    assert!(order == ["rejected", "refused"] || order == ["rejected", "confirmed"], "{outcomes:?}");
-    let later = fixture.publish(&destination, PublishMode::Window, event("third", "{}")).await;
+    assert!(matches!(outcomes[1], Outcome::Refused { .. } | Outcome::Confirmed(_)), "{outcomes:?}");
+    let later = fixture.publish(&destination, event("third", "{}")).await;
     assert!(is_confirmed(&later), "the group must accept later messages: {later:?}");
 }
 
@@ -211,8 +198,8 @@ async fn a_delayed_message_waits_in_the_broker_and_a_delay_beyond_its_limit_is_u
     let far = MessageType::Delay(Duration::from_hours(20 * 365 * 24));
     let future = fixture.destination_with(with(far)).await;
 
-    let at_once = fixture.publish(&past, PublishMode::Window, event("at once", "{}")).await;
-    let never = fixture.publish(&future, PublishMode::Window, event("never", "{}")).await;
+    let at_once = fixture.publish(&past, event("at once", "{}")).await;
+    let never = fixture.publish(&future, event("never", "{}")).await;
 
     assert!(is_confirmed(&at_once), "{at_once:?}");
     assert!(
@@ -230,14 +217,12 @@ async fn an_unresponsive_connection_is_replaced() {
     // The next connection also gets no response at first, so it needs the default timeout.
     options.connect.request_timeout = Options::default().request_timeout;
     let destination = fixture.destination_with(options).await;
-    let publish = |id| fixture.publish(&destination, PublishMode::Window, event(id, "{}"));
+    let publish = |id| fixture.publish(&destination, event(id, "{}"));
     let before = publish("before").await;
     assert!(is_confirmed(&before), "{before:?}");
     let connections = fixture.proxy.connections();
 
-    for direction in [Direction::ToServer, Direction::ToClient] {
-        fixture.proxy.set(direction, Flow::Swallow);
-    }
+    freeze(&fixture.proxy);
     eventually("another connection", || async { fixture.proxy.connections() > connections }).await;
     // The dropped bytes never arrive on the old connection.
     fixture.proxy.heal();
@@ -259,12 +244,12 @@ async fn the_largest_body_and_the_most_properties_are_accepted() {
     let too_long = Event { headers: headers(1, 16_385), ..event("too long", "{}") };
 
     for sent in [event("large", body.clone()), many, long] {
-        let outcome = fixture.publish(&destination, PublishMode::Window, sent.clone()).await;
+        let outcome = fixture.publish(&destination, sent.clone()).await;
         assert!(is_confirmed(&outcome), "{}: {outcome:?}", sent.id);
     }
     let larger = event("too large", vec![b'x'; 4 * 1024 * 1024 + 1]);
     for sent in [larger, too_many, too_long] {
-        let outcome = fixture.publish(&destination, PublishMode::Window, sent.clone()).await;
+        let outcome = fixture.publish(&destination, sent.clone()).await;
         assert!(matches!(outcome, Outcome::Rejected { .. }), "{}: {outcome:?}", sent.id);
     }
     let stored = fixture.stored(3).await;
@@ -280,8 +265,8 @@ async fn an_empty_payload_is_rejected_or_stored_as_a_placeholder_byte() {
         .destination_with(DestinationOptions { empty_body: EmptyBody::Placeholder, ..fixture.options() })
         .await;
 
-    let rejected = fixture.publish(&strict, PublishMode::Window, event("empty", "")).await;
-    let placed = fixture.publish(&placing, PublishMode::Window, event("empty", "")).await;
+    let rejected = fixture.publish(&strict, event("empty", "")).await;
+    let placed = fixture.publish(&placing, event("empty", "")).await;
 
     assert!(matches!(rejected, Outcome::Rejected { .. }), "{rejected:?}");
     assert!(is_confirmed(&placed), "{placed:?}");
@@ -295,7 +280,7 @@ async fn names_that_rocketmq_would_split_or_trim_stay_whole() {
     let destination = fixture.destination().await;
     let odd = Event { event_type: "Paid|Refunded".into(), ..event(" e 1 ", "{}") };
 
-    let outcome = fixture.publish(&destination, PublishMode::Window, odd).await;
+    let outcome = fixture.publish(&destination, odd).await;
 
     assert!(is_confirmed(&outcome), "{outcome:?}");
     let stored = &fixture.stored(1).await[0];
@@ -303,6 +288,6 @@ async fn names_that_rocketmq_would_split_or_trim_stay_whole() {
     assert_eq!(stored.keys().next(), Some("%20e%201%20"));
     assert_eq!((stored.tag(), stored.property("consign-event-type")), (None, Some("Paid|Refunded")));
     let blank = Event { id: EventId::stored("  "), ..event("x", "{}") };
-    let outcome = fixture.publish(&destination, PublishMode::Window, blank).await;
+    let outcome = fixture.publish(&destination, blank).await;
     assert!(matches!(outcome, Outcome::Rejected { .. }), "{outcome:?}");
 }

@@ -1,9 +1,10 @@
 //! A new topic on a real RocketMQ cluster, behind a TCP proxy that can break connections.
 
+use std::num::NonZeroU16;
 use std::time::Duration;
 
 use consign_broker::rocketmq::{
-    Admin, DestinationOptions, Options, RocketMqDestination, StoredMessage, TopicKind,
+    Admin, DestinationOptions, Filter, Options, RocketMqDestination, SourceOptions, StoredMessage, TopicKind,
 };
 use consign_conformance::proxy::Proxy;
 use consign_core::event::Event;
@@ -17,6 +18,9 @@ pub use crate::events::accepting;
 use crate::events::{PUBLISH_WAIT, eventually, publish, within};
 
 pub const QUEUES: u32 = 4;
+
+/// A few seconds longer than a poll, because the invisible time starts when the poll does.
+pub const INVISIBLE: Duration = Duration::from_secs(8);
 
 pub struct Fixture {
     mode: Mode,
@@ -61,6 +65,12 @@ impl Fixture {
         producer.close().await;
     }
 
+    /// Creates a consumer group that reads `topic` from the start.
+    pub async fn create_group(&self, group: &str, ordered: bool, topic: &str) {
+        self.admin.create_group(group, ordered, 16).await.unwrap();
+        self.begin_at_the_start(group, topic).await;
+    }
+
     /// Makes a new group read from the start of the topic. By default it would start at the end.
     pub async fn begin_at_the_start(&self, group: &str, topic: &str) {
         for queue in 0..QUEUES {
@@ -97,6 +107,20 @@ impl Fixture {
         DestinationOptions { topics: vec![self.topic.clone()], ..DestinationOptions::new(self.connect()) }
     }
 
+    pub fn source_options(&self, group: &str, topic: &str) -> SourceOptions {
+        SourceOptions {
+            connect: self.connect(),
+            group: group.to_owned(),
+            topic: topic.to_owned(),
+            filter: Filter::All,
+            prefetch: NonZeroU16::new(16).unwrap(),
+            invisible: INVISIBLE,
+            ordered: false,
+            broker_retries: true,
+            dead_letter_topic: true,
+        }
+    }
+
     /// Returns a connected destination.
     pub async fn destination(&self) -> RocketMqDestination {
         self.destination_with(self.options()).await
@@ -108,24 +132,19 @@ impl Fixture {
         destination
     }
 
-    pub async fn publish(
-        &self,
-        destination: &RocketMqDestination,
-        lane: PublishMode,
-        event: Event,
-    ) -> Outcome {
-        self.publish_to(destination, lane, event, &self.topic).await
+    pub async fn publish(&self, destination: &RocketMqDestination, event: Event) -> Outcome {
+        self.publish_to(destination, PublishMode::Window, event, &self.topic).await
     }
 
     pub async fn publish_to(
         &self,
         destination: &RocketMqDestination,
-        lane: PublishMode,
+        mode: PublishMode,
         event: Event,
         topic: &str,
     ) -> Outcome {
         let publish = publish(event, topic, self.origin, PUBLISH_WAIT);
-        within("the result of the publish", destination.publish(lane, publish)).await
+        within("the result of the publish", destination.publish(mode, publish)).await
     }
 
     /// Waits until the topic has `count` messages, and returns them ordered by queue and offset.

@@ -3,9 +3,7 @@
 use std::num::NonZeroU16;
 use std::time::{Duration, SystemTime};
 
-use consign_broker::rocketmq::{
-    Filter, RocketMqSource, SourceOptions, Topic, TopicKind, Topology, Transactions,
-};
+use consign_broker::rocketmq::{RocketMqSource, SourceOptions, Topic, TopicKind, Topology, Transactions};
 use consign_core::outcome::Outcome;
 use consign_core::ports::{PublishMode, Source};
 use consign_rocketmq::{Message, Producer};
@@ -20,13 +18,13 @@ use crate::events::{PUBLISH_WAIT, ack, event, eventually, next, retry, within};
 /// and sends no update later. A consumer started before `topology apply` would stall for five minutes.
 async fn a_group_made_late_is_consumed_at_once(mode: Mode) {
     let world = World::through(mode, true).await;
-    world.delete_group().await;
+    world.fixture.admin.delete_group(&world.group).await.unwrap();
     let mut source = world.source().await;
     // Long enough for the proxy to report the group as unordered.
     let early = tokio::time::timeout(Duration::from_secs(5), source.next()).await;
     assert!(early.is_err(), "a message arrived before the group existed");
 
-    world.make_group().await;
+    world.fixture.create_group(&world.group, true, &world.fixture.topic).await;
     world.publish(event("late", "{}")).await;
 
     let delivery = next(&mut source).await;
@@ -54,18 +52,12 @@ async fn a_failed_message_reaches_another_group_whose_retry_topic_has_the_same_n
     fixture.create_topic(&long, TopicKind::Normal).await;
     let group = unique("group");
     let join = async |group: String, topic: &str| {
-        fixture.admin.create_group(&group, false, 16).await.unwrap();
-        fixture.begin_at_the_start(&group, topic).await;
+        fixture.create_group(&group, false, topic).await;
         let options = SourceOptions {
-            connect: fixture.connect(),
-            group,
-            topic: topic.to_owned(),
-            filter: Filter::All,
             prefetch: NonZeroU16::new(4).unwrap(),
             invisible: Duration::from_secs(10),
-            ordered: false,
-            broker_retries: true,
             dead_letter_topic: false,
+            ..fixture.source_options(&group, topic)
         };
         RocketMqSource::start(options).await.unwrap()
     };
@@ -103,7 +95,7 @@ async fn a_producer_clock_that_is_behind_is_reported_until_it_is_corrected() {
         };
         drop(producer.send_half(message, Instant::now() + PUBLISH_WAIT).await.unwrap());
     };
-    let told = async || {
+    let reported = async || {
         let findings = topology.check(&fixture.admin).await;
         findings.into_iter().any(|finding| finding.code == "producer-clock")
     };
@@ -111,10 +103,10 @@ async fn a_producer_clock_that_is_behind_is_reported_until_it_is_corrected() {
     // Keep sending, because the check reads only the newest half messages and all tests share one queue.
     let reported_after_another_send = async || {
         begin(60).await;
-        told().await
+        reported().await
     };
     eventually("the finding", || Box::pin(reported_after_another_send())).await;
     begin(0).await;
-    eventually("no finding", || async { !told().await }).await;
+    eventually("no finding", || async { !reported().await }).await;
     producer.close().await;
 }
