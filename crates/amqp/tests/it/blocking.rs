@@ -6,8 +6,7 @@ use bytes::Bytes;
 use consign_amqp::{Connection, NotSent, Publication, Verdict};
 use tokio::time::Instant;
 
-use crate::peer::acked;
-use crate::peer::{Peer, ack, far, message, method, publishing, short_text, soon, stop_clock};
+use crate::peer::{Peer, ack, acked, far, message, method, publishing, short_text, soon, stop_clock};
 
 fn assert_unavailable(verdict: &Verdict, word: &str) {
     match verdict {
@@ -40,10 +39,7 @@ async fn blocked_connection_refuses_publishes_at_once_and_takes_them_again_later
     block(&connection, &mut peer).await;
     assert_unavailable(&soon("a verdict", publisher.publish(message("m1"), far())).await, "low on memory");
     unblock(&connection, &mut peer).await;
-    let waiting = publisher.publish(message("m2"), far());
-    assert_eq!(peer.published().await.message_id, "m2");
-    peer.send(&ack(1, 1, false)).await;
-    assert_eq!(soon("a verdict", waiting).await, acked(1));
+    peer.assert_first_publish_is_acked(&publisher, 1).await;
 }
 
 /// A publish reported as not sent must have written no byte, and a written publish must keep its tag.
@@ -121,10 +117,7 @@ async fn stopped_flow_refuses_publishes_of_its_channel_only() {
     peer.send(&[ack(2, 1, false), method(1, 20, 20, &[&[1]])].concat()).await;
     assert_eq!(soon("a verdict", free).await, acked(1));
     assert_eq!(peer.expect(1, 20, 21).await, [1]);
-    let waiting = publisher.publish(message("m3"), far());
-    assert_eq!(peer.published().await.message_id, "m3");
-    peer.send(&ack(1, 1, false)).await;
-    assert_eq!(soon("a verdict", waiting).await, acked(1));
+    peer.assert_first_publish_is_acked(&publisher, 1).await;
 }
 
 #[tokio::test]

@@ -6,9 +6,8 @@ use consign_amqp::{ChannelError, ClosedBy, Connection, NotSent, Verdict};
 use tokio::io::AsyncReadExt;
 use tokio::time::Instant;
 
-use crate::peer::acked;
 use crate::peer::{
-    Listener, Tune, ack, close, connected, far, frame, message, method, publishing, returned, soon,
+    Listener, Tune, ack, acked, close, connected, far, frame, message, method, publishing, returned, soon,
     stop_clock,
 };
 
@@ -53,9 +52,7 @@ async fn late_return_of_a_timed_out_publish_is_tolerated() {
 #[tokio::test]
 async fn reset_with_two_hundred_outstanding_resolves_them_all() {
     let (connection, publisher, mut peer) = publishing().await;
-    let waiting: Vec<_> =
-        (0..200).map(|number| publisher.publish(message(&number.to_string()), far())).collect();
-    peer.published_ids(200).await;
+    let waiting = peer.unconfirmed(&publisher, 200).await;
     let start = Instant::now();
     peer.reset();
     for verdict in waiting {
@@ -72,9 +69,7 @@ async fn reset_with_two_hundred_outstanding_resolves_them_all() {
 #[tokio::test]
 async fn close_with_outstanding_publishes_counts_confirms_that_still_come() {
     let (connection, publisher, mut peer) = publishing().await;
-    let waiting: Vec<_> =
-        (1..=200).map(|number| publisher.publish(message(&number.to_string()), far())).collect();
-    peer.published_ids(200).await;
+    let waiting = peer.unconfirmed(&publisher, 200).await;
     let closing = tokio::spawn({
         let connection = connection.clone();
         async move { connection.close(Duration::from_secs(5)).await }
@@ -109,8 +104,7 @@ async fn close_does_not_wait_longer_than_asked() {
 #[tokio::test]
 async fn confirms_for_tags_of_an_old_incarnation_settle_nothing() {
     let (first, publisher, mut peer) = publishing().await;
-    let old: Vec<_> = (0..100).map(|number| publisher.publish(message(&number.to_string()), far())).collect();
-    peer.published_ids(100).await;
+    let old = peer.unconfirmed(&publisher, 100).await;
     peer.reset();
     for verdict in old {
         assert!(matches!(soon("a verdict", verdict).await, Verdict::ConnectionLost { in_flight: 100, .. }));
@@ -118,8 +112,7 @@ async fn confirms_for_tags_of_an_old_incarnation_settle_nothing() {
     let (second, publisher, mut peer) = publishing().await;
     assert!(second.incarnation() > first.incarnation());
     assert_eq!(publisher.id().incarnation, second.incarnation());
-    let new: Vec<_> = (0..100).map(|number| publisher.publish(message(&number.to_string()), far())).collect();
-    peer.published_ids(100).await;
+    let new = peer.unconfirmed(&publisher, 100).await;
     // The peer confirms tags of the old connection. Tag 60 is also valid on the new one, but tag 101 is not.
     peer.send(&[ack(1, 60, false), ack(1, 101, true)].concat()).await;
     for (number, verdict) in (1..).zip(new) {
@@ -135,9 +128,7 @@ async fn confirms_for_tags_of_an_old_incarnation_settle_nothing() {
 #[tokio::test]
 async fn channel_closed_by_the_server_fails_its_window_and_spares_the_connection() {
     let (connection, publisher, mut peer) = publishing().await;
-    let waiting: Vec<_> =
-        (0..5).map(|number| publisher.publish(message(&number.to_string()), far())).collect();
-    peer.published_ids(5).await;
+    let waiting = peer.unconfirmed(&publisher, 5).await;
     peer.send(&[ack(1, 2, true), close(1, 404, "NOT_FOUND - no exchange 'events'")].concat()).await;
     for (number, verdict) in (1..).zip(waiting) {
         match (number, soon("a verdict", verdict).await) {
@@ -151,10 +142,7 @@ async fn channel_closed_by_the_server_fails_its_window_and_spares_the_connection
     assert_eq!(publisher.closed().await.code(), Some(404));
     let second = peer.publisher(&connection).await;
     assert_eq!(second.id().number, 2, "channel numbers are reused as late as possible");
-    let again = second.publish(message("again"), far());
-    peer.published_ids(1).await;
-    peer.send(&ack(2, 1, false)).await;
-    assert_eq!(soon("a verdict", again).await, acked(1));
+    peer.assert_first_publish_is_acked(&second, 2).await;
 }
 
 #[tokio::test]
@@ -172,10 +160,7 @@ async fn old_handle_does_not_reach_the_channel_that_took_over_its_number() {
     let new = peer.publisher(&connection).await;
     assert_eq!(new.id(), old.id());
     drop(old);
-    let waiting = new.publish(message("m"), far());
-    peer.published_ids(1).await;
-    peer.send(&ack(1, 1, false)).await;
-    assert_eq!(soon("a verdict", waiting).await, acked(1));
+    peer.assert_first_publish_is_acked(&new, 1).await;
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use std::num::NonZeroU16;
 use std::time::Duration;
 
-use consign_amqp::{ChannelError, ConsumeOptions, Consumer, ConsumerEnd, FieldValue};
+use consign_amqp::{ChannelError, Connection, ConsumeOptions, Consumer, ConsumerEnd, FieldValue};
 
 use crate::peer::{
     Peer, Tune, close, connected, content, id_property, long_text, method, short_text, soon, table,
@@ -13,23 +13,18 @@ fn prefetch(count: u16) -> NonZeroU16 {
     NonZeroU16::new(count).unwrap()
 }
 
-pub async fn consuming(count: u16) -> (consign_amqp::Connection, Consumer, Peer) {
+pub async fn consuming(count: u16) -> (Connection, Consumer, Peer) {
     let (connection, mut peer) = connected(Tune::default()).await;
     let consumer = consumer_of(&connection, &mut peer, 1, count).await;
     (connection, consumer, peer)
 }
 
-pub async fn consumer_of(
-    connection: &consign_amqp::Connection,
-    peer: &mut Peer,
-    number: u16,
-    count: u16,
-) -> Consumer {
+pub async fn consumer_of(connection: &Connection, peer: &mut Peer, number: u16, count: u16) -> Consumer {
     consumer_with(connection, peer, number, ConsumeOptions::new(prefetch(count))).await
 }
 
 async fn consumer_with(
-    connection: &consign_amqp::Connection,
+    connection: &Connection,
     peer: &mut Peer,
     number: u16,
     options: ConsumeOptions,
@@ -51,18 +46,8 @@ async fn consumer_with(
 }
 
 fn deliver(tag: u64, redelivered: bool) -> Vec<u8> {
-    method(
-        1,
-        60,
-        60,
-        &[
-            &short_text("ctag-1"),
-            &tag.to_be_bytes(),
-            &[u8::from(redelivered)],
-            &short_text("events"),
-            &short_text("order.paid"),
-        ],
-    )
+    let route = [short_text("events"), short_text("order.paid")].concat();
+    method(1, 60, 60, &[&short_text("ctag-1"), &tag_and(tag, redelivered.into()), &route])
 }
 
 pub fn delivery(tag: u64, id: &str, body: &[u8]) -> Vec<u8> {

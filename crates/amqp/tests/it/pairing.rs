@@ -3,9 +3,8 @@
 use consign_amqp::{NotSent, Publisher, Verdict};
 use tokio::task::JoinHandle;
 
-use crate::peer::acked;
 use crate::peer::{
-    Peer, Tune, ack, connected, far, message, method, nack, publishing, returned, short_text, soon,
+    Peer, Tune, ack, acked, connected, far, message, method, nack, publishing, returned, short_text, soon,
 };
 
 fn publish(publisher: &Publisher, count: usize) -> Vec<JoinHandle<Verdict>> {
@@ -247,10 +246,7 @@ async fn messages_amqp_cannot_express_are_refused_before_sending() {
         let verdict = soon("a verdict", publisher.publish(publication, far())).await;
         assert!(is_invalid(&verdict, word), "{verdict:?} does not name {word}");
     }
-    let good = publisher.publish(message("good"), far());
-    assert_eq!(peer.published().await.message_id, "good");
-    peer.send(&ack(1, 1, false)).await;
-    assert_eq!(soon("a verdict", good).await, acked(1));
+    peer.assert_first_publish_is_acked(&publisher, 1).await;
 }
 
 async fn frames_within(peer: &mut Peer, frame_max: usize) -> Vec<u8> {

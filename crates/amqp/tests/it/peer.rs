@@ -4,7 +4,7 @@
 use std::sync::mpsc;
 use std::time::Duration;
 
-use consign_amqp::{ConnectOptions, Connection, Properties, Publication, Publisher};
+use consign_amqp::{ConnectOptions, Connection, Properties, Publication, Publisher, Verdict};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout};
@@ -233,6 +233,27 @@ impl Peer {
         ids
     }
 
+    /// Publishes `count` messages with the ids `1`, `2` and so on, and reads them without confirming any.
+    pub async fn unconfirmed<'a>(
+        &mut self,
+        publisher: &'a Publisher,
+        count: usize,
+    ) -> Vec<impl Future<Output = Verdict> + use<'a>> {
+        let waiting =
+            (1..=count).map(|number| publisher.publish(message(&number.to_string()), far())).collect();
+        self.published_ids(count).await;
+        waiting
+    }
+
+    /// Asserts that a new message is the next one on the wire, and that an ack of tag 1 confirms it.
+    pub async fn assert_first_publish_is_acked(&mut self, publisher: &Publisher, channel: u16) {
+        let waiting = publisher.publish(message("probe"), far());
+        let published = self.published().await;
+        assert_eq!((published.channel, published.message_id.as_str()), (channel, "probe"));
+        self.send(&ack(channel, 1, false)).await;
+        assert_eq!(soon("a verdict", waiting).await, acked(1));
+    }
+
     pub fn reset(self) {
         self.stream.set_zero_linger().unwrap();
     }
@@ -327,6 +348,6 @@ pub fn close(channel: u16, code: u16, text: &str) -> Vec<u8> {
     method(channel, class, number, &[&code.to_be_bytes(), &short_text(text), &[0; 4]])
 }
 
-pub fn acked(tag: u64) -> consign_amqp::Verdict {
-    consign_amqp::Verdict::Acked { tag: tag.try_into().unwrap() }
+pub fn acked(tag: u64) -> Verdict {
+    Verdict::Acked { tag: tag.try_into().unwrap() }
 }
