@@ -38,6 +38,14 @@ fn take(tracker: &mut Tracker<&'static str>, id: &str, now: Monotonic) -> Ticket
     ticket
 }
 
+/// Returns a tracker that received `ids` at second 0, and the ticket of the first message, which it has delivered.
+fn processing_first(ordered: bool, ids: &[&'static str], group: &str) -> (Tracker<&'static str>, Ticket) {
+    let mut tracker = tracker(ordered);
+    receive(&mut tracker, ids, group, 0);
+    let first = take(&mut tracker, ids[0], at(0));
+    (tracker, first)
+}
+
 fn requests(calls: &[Call<&'static str>]) -> Vec<(&'static str, Request)> {
     calls.iter().map(|call| (call.handle, call.request)).collect()
 }
@@ -69,9 +77,7 @@ fn unsettled_messages_and_pending_receives_share_the_prefetch_slots() {
 
 #[test]
 fn a_message_is_handed_out_once_and_settled_once() {
-    let mut tracker = tracker(false);
-    receive(&mut tracker, &["a"], "", 0);
-    let a = take(&mut tracker, "a", at(0));
+    let (mut tracker, a) = processing_first(false, &["a"], "");
 
     assert_eq!(next(&mut tracker, at(0)), None);
     tracker.settle(a, Settlement::Ack, at(0)).unwrap();
@@ -111,9 +117,7 @@ fn receiving_pauses_after_an_expiry_until_the_consumer_requests_a_message() {
 /// Extensions must be rare (apache/rocketmq-clients#951).
 #[test]
 fn a_slow_handlers_message_is_extended_late_for_twice_the_time_and_a_few_times_at_most() {
-    let mut tracker = tracker(false);
-    receive(&mut tracker, &["a"], "", 0);
-    let a = take(&mut tracker, "a", at(0));
+    let (mut tracker, a) = processing_first(false, &["a"], "");
     let mut extensions = Vec::new();
     while let Some(moment) = tracker.next_deadline() {
         for call in tracker.calls(9, moment) {
@@ -131,9 +135,7 @@ fn a_slow_handlers_message_is_extended_late_for_twice_the_time_and_a_few_times_a
 
 #[test]
 fn after_an_extension_only_the_new_handle_is_used() {
-    let mut tracker = tracker(false);
-    receive(&mut tracker, &["old"], "", 0);
-    let ticket = take(&mut tracker, "old", at(0));
+    let (mut tracker, ticket) = processing_first(false, &["old"], "");
     let extend = tracker.calls(9, at(45)).remove(0);
     tracker.answered(ticket, extend.request, Answer::Extended("new"), at(45), at(46));
 
@@ -145,9 +147,7 @@ fn after_an_extension_only_the_new_handle_is_used() {
 #[test]
 fn the_old_handle_is_kept_when_an_extension_fails_and_one_more_try_follows() {
     for failed in [Answer::Retry("old"), Answer::Refused("old")] {
-        let mut tracker = tracker(false);
-        receive(&mut tracker, &["old"], "", 0);
-        let ticket = take(&mut tracker, "old", at(0));
+        let (mut tracker, ticket) = processing_first(false, &["old"], "");
         let extend = tracker.calls(9, at(45)).remove(0);
         tracker.answered(ticket, extend.request, failed, at(45), at(50));
 
@@ -163,9 +163,7 @@ fn the_old_handle_is_kept_when_an_extension_fails_and_one_more_try_follows() {
 
 #[test]
 fn a_settlement_waits_for_a_pending_extension_and_uses_its_handle() {
-    let mut tracker = tracker(false);
-    receive(&mut tracker, &["old"], "", 0);
-    let ticket = take(&mut tracker, "old", at(0));
+    let (mut tracker, ticket) = processing_first(false, &["old"], "");
     let extend = tracker.calls(9, at(45)).remove(0);
 
     tracker.settle(ticket, Settlement::Ack, at(46)).unwrap();
@@ -207,9 +205,7 @@ fn a_handle_that_the_broker_reports_as_expired_is_dropped() {
 
 #[test]
 fn an_acknowledgement_without_an_answer_is_sent_again_while_the_handle_may_be_good() {
-    let mut tracker = tracker(false);
-    receive(&mut tracker, &["a"], "", 0);
-    let a = take(&mut tracker, "a", at(0));
+    let (mut tracker, a) = processing_first(false, &["a"], "");
     tracker.settle(a, Settlement::Ack, at(0)).unwrap();
     let mut sent = Vec::new();
     let mut now = at(0);
@@ -228,9 +224,7 @@ fn an_acknowledgement_without_an_answer_is_sent_again_while_the_handle_may_be_go
 
 #[test]
 fn returning_a_message_is_attempted_three_times() {
-    let mut tracker = tracker(false);
-    receive(&mut tracker, &["a"], "", 0);
-    let a = take(&mut tracker, "a", at(0));
+    let (mut tracker, a) = processing_first(false, &["a"], "");
     let delay = Duration::from_secs(5);
     tracker.settle(a, Settlement::Return(delay), at(0)).unwrap();
     for moment in [0, 100, 300] {
@@ -244,9 +238,7 @@ fn returning_a_message_is_attempted_three_times() {
 /// The dead letter is already recorded in the database, so forwarding it is optional.
 #[test]
 fn a_message_that_the_dead_letter_topic_refuses_is_acknowledged() {
-    let mut tracker = tracker(false);
-    receive(&mut tracker, &["a"], "", 0);
-    let a = take(&mut tracker, "a", at(0));
+    let (mut tracker, a) = processing_first(false, &["a"], "");
     tracker.settle(a, Settlement::DeadLetter, at(0)).unwrap();
     let call = tracker.calls(9, at(0)).remove(0);
     assert_eq!(call.request, Request::Settle(Settlement::DeadLetter));
@@ -258,9 +250,7 @@ fn a_message_that_the_dead_letter_topic_refuses_is_acknowledged() {
 #[test]
 fn a_stop_releases_only_undelivered_messages() {
     for ordered in [false, true] {
-        let mut tracker = tracker(ordered);
-        receive(&mut tracker, &["a", "b", "c"], "group", 0);
-        let a = take(&mut tracker, "a", at(0));
+        let (mut tracker, a) = processing_first(ordered, &["a", "b", "c"], "group");
         tracker.reserve(1);
         tracker.stop(at(1));
 
@@ -291,9 +281,7 @@ fn in_an_ordered_group_the_next_message_comes_when_the_one_before_it_is_settled(
 
 #[test]
 fn a_failed_ordered_message_is_retried_locally_after_its_delay() {
-    let mut tracker = tracker(true);
-    receive(&mut tracker, &["a1", "a2"], "a", 0);
-    let a1 = take(&mut tracker, "a1", at(0));
+    let (mut tracker, a1) = processing_first(true, &["a1", "a2"], "a");
     tracker.settle(a1, Settlement::Return(Duration::from_secs(5)), at(1)).unwrap();
 
     assert!(tracker.calls(9, at(5)).is_empty(), "a local retry makes no call to the broker");
@@ -310,9 +298,7 @@ fn a_failed_ordered_message_is_retried_locally_after_its_delay() {
 /// The broker redelivers an ordered queue from its first unacknowledged message.
 #[test]
 fn nothing_overtakes_a_message_that_has_to_come_again_from_the_broker() {
-    let mut tracker = tracker(true);
-    receive(&mut tracker, &["a1", "a2"], "a", 0);
-    let a1 = take(&mut tracker, "a1", at(0));
+    let (mut tracker, a1) = processing_first(true, &["a1", "a2"], "a");
     // Both extensions fail, so the broker redelivers the whole queue.
     for moment in [45, 53, 60] {
         for call in tracker.calls(9, at(moment)) {
@@ -349,9 +335,7 @@ fn the_successors_of_an_expired_message_are_released() {
 /// The redelivery waits for the slow handler, so that it finds the deduplication record.
 #[test]
 fn a_redelivery_waits_while_the_original_is_being_processed() {
-    let mut tracker = tracker(true);
-    receive(&mut tracker, &["a1"], "a", 0);
-    let a1 = take(&mut tracker, "a1", at(0));
+    let (mut tracker, a1) = processing_first(true, &["a1"], "a");
     receive(&mut tracker, &["a1 again"], "a", 61);
     assert_eq!(next(&mut tracker, at(61)), None);
 
@@ -380,9 +364,7 @@ fn after_a_stop_only_failed_messages_count_an_attempt() {
 
 #[test]
 fn a_stop_releases_messages_that_wait_for_a_local_retry() {
-    let mut tracker = tracker(true);
-    receive(&mut tracker, &["a1", "a2"], "a", 0);
-    let a1 = take(&mut tracker, "a1", at(0));
+    let (mut tracker, a1) = processing_first(true, &["a1", "a2"], "a");
     tracker.settle(a1, Settlement::Return(Duration::from_secs(30)), at(0)).unwrap();
     tracker.stop(at(1));
 
