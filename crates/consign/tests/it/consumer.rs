@@ -5,7 +5,7 @@ use std::time::Duration;
 use consign::consumer::ConflictPolicy;
 
 use crate::world::{
-    AWARDS, CONFLICTS, DEAD, HANGS, LONG, MARKERS, PANICS, PARKED, Paid, World, paid, step, within,
+    AWARDS, CONFLICTS, DEAD, HANGS, LONG, MARKERS, PANICS, PARKED, Paid, Started, World, paid, step, within,
 };
 
 #[tokio::test]
@@ -18,7 +18,7 @@ async fn a_backlog_is_applied_in_few_transactions_and_duplicates_are_skipped() {
         }
     }
 
-    let consumer = world.start(world.consumer(false).await, |_| {}).await;
+    let consumer = world.consume(|_| {}).await;
     world.until_queued(0).await;
     let end = consumer.drain().await;
 
@@ -36,7 +36,7 @@ async fn a_failed_delivery_is_parked_while_others_pass_and_is_applied_later() {
         world.publish(&paid(order, 5)).await;
     }
 
-    let consumer = world.start(world.consumer(false).await, |settings| settings.attempts_max = 1000).await;
+    let consumer = world.consume(|settings| settings.attempts_max = 1000).await;
     world.until_queued(0).await;
     world.until(AWARDS, 18).await;
     assert_eq!(world.number(PARKED).await, 1, "the failed delivery must be parked");
@@ -56,12 +56,12 @@ async fn attempts_are_counted_across_restarts_and_end_in_a_dead_letter() {
 
     for attempt in 1..=2 {
         // One attempt per start. The next attempt is not due until the test makes it due.
-        let consumer = world.start(world.consumer(false).await, |settings| settings.retry_delay = LONG).await;
+        let consumer = world.consume(|settings| settings.retry_delay = LONG).await;
         world.until("SELECT COALESCE(MAX(attempts), 0) FROM consign_parked_delivery", attempt).await;
         consumer.drain().await;
-        world.make_parked_due().await;
+        world.run("UPDATE consign_parked_delivery SET due_at = parked_at").await;
     }
-    let consumer = world.start(world.consumer(false).await, |_| {}).await;
+    let consumer = world.consume(|_| {}).await;
     world.until("SELECT COUNT(*) FROM consign_parked_delivery WHERE reason = 'HELD'", 1).await;
     assert_eq!(world.number(DEAD).await, 0, "the failure is not yet attributed to the message");
     world.publish(&paid(2, 5)).await;
@@ -129,44 +129,30 @@ async fn an_old_version_is_stale_and_acknowledged() {
     assert_eq!(world.number(AWARDS).await, 1);
 }
 
-#[tokio::test]
-async fn a_conflict_is_recorded_and_acknowledged_by_default() {
+/// Starts a consumer on two payments for one order with different amounts.
+async fn conflicting(policy: ConflictPolicy) -> (World, Started) {
     let world = World::new().await;
     world.publish(&paid(1, 5)).await;
     world.publish(&paid(1, 6)).await;
-
-    let consumer = world.start(world.consumer(false).await, |_| {}).await;
-    world.until_queued(0).await;
-    let end = consumer.drain().await;
-
-    assert_eq!((end.totals.applied, end.totals.conflicts, end.halted), (1, 1, None));
-    assert_eq!((world.number(CONFLICTS).await, world.number(DEAD).await), (1, 0));
+    let consumer = world.consume(|settings| settings.on_conflict = policy).await;
+    (world, consumer)
 }
 
 #[tokio::test]
-async fn a_conflict_goes_to_the_dead_letters_when_the_policy_says_so() {
-    let world = World::new().await;
-    world.publish(&paid(1, 5)).await;
-    world.publish(&paid(1, 6)).await;
+async fn a_conflict_is_recorded_and_acknowledged_and_is_dead_lettered_if_the_policy_says_so() {
+    for (policy, dead) in [(ConflictPolicy::RecordAndAck, 0), (ConflictPolicy::DeadLetter, 1)] {
+        let (world, consumer) = conflicting(policy).await;
+        world.until_queued(0).await;
+        let end = consumer.drain().await;
 
-    let consumer = world
-        .start(world.consumer(false).await, |settings| settings.on_conflict = ConflictPolicy::DeadLetter)
-        .await;
-    world.until_queued(0).await;
-    consumer.drain().await;
-
-    assert_eq!((world.number(CONFLICTS).await, world.number(DEAD).await), (1, 1));
+        assert_eq!((end.totals.applied, end.totals.conflicts, end.halted), (1, 1, None), "{policy:?}");
+        assert_eq!((world.number(CONFLICTS).await, world.number(DEAD).await), (1, dead), "{policy:?}");
+    }
 }
 
 #[tokio::test]
 async fn a_conflict_stops_the_consumer_when_the_policy_says_so_and_stays_in_the_queue() {
-    let world = World::new().await;
-    world.publish(&paid(1, 5)).await;
-    world.publish(&paid(1, 6)).await;
-
-    let consumer = world
-        .start(world.consumer(false).await, |settings| settings.on_conflict = ConflictPolicy::Stop)
-        .await;
+    let (world, consumer) = conflicting(ConflictPolicy::Stop).await;
     let end = consumer.ended().await;
 
     assert!(end.halted.as_deref().is_some_and(|reason| reason.contains("order:1:paid")), "{end:?}");
@@ -203,7 +189,7 @@ async fn an_undecodable_payload_is_dead_lettered_without_its_content_after_anoth
     let world = World::new().await;
     world.publish_raw(r#"{"order":"secret"}"#).await;
 
-    let consumer = world.start(world.consumer(false).await, |_| {}).await;
+    let consumer = world.consume(|_| {}).await;
     world.until(PARKED, 1).await;
     world.publish(&paid(1, 5)).await;
     world.until(DEAD, 1).await;
@@ -218,11 +204,11 @@ async fn an_undecodable_payload_is_dead_lettered_without_its_content_after_anoth
 #[tokio::test]
 async fn a_database_without_the_table_of_parked_deliveries_still_retries() {
     let world = World::new().await;
-    world.number("SELECT COUNT(*) FROM consign_parked_delivery").await;
-    world.drop_parked().await;
+
+    world.run("DROP TABLE consign_parked_delivery").await;
     world.publish(&Paid { user: 8, ..paid(1, 5) }).await;
 
-    let consumer = world.start(world.consumer(false).await, |settings| settings.attempts_max = 1000).await;
+    let consumer = world.consume(|settings| settings.attempts_max = 1000).await;
     world.publish(&paid(2, 5)).await;
     world.until(AWARDS, 1).await;
     world.open_account(8).await;

@@ -4,8 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consign::adapters::AnyDestination;
-use consign::consumer::{ConsumerSettings, DeadLetters, Interpret};
+use consign::consumer::{ConsumerSettings, Interpret};
 use consign::inbox::{Inbox, consumer};
 use consign_conformance::waiting::eventually;
 use consign_core::declared::{
@@ -19,7 +18,7 @@ use consign_store::{Backend, mysql, sqlite};
 use consign_testkit::mysql::Server;
 
 use crate::outages::shop::Shop;
-use crate::world::{DEAD, PARKED, PATIENCE, Started, World};
+use crate::world::{DEAD, PARKED, PATIENCE, Started, TABLE, World};
 
 const SERVERS: [Server; 2] = [Server::MySql, Server::MariaDb];
 const NOTE: &str = "CREATE TABLE note (id VARCHAR(20), t VARCHAR(200)) CHARSET utf8mb3";
@@ -70,7 +69,7 @@ where
     let retry_delay = Duration::from_millis(10);
     let settings =
         ConsumerSettings { workers: 1, attempts_max: 2, retry_delay, ..ConsumerSettings::default() };
-    Started::new(inbox, consumer, world.source(), DeadLetters::<AnyDestination>::Table, settings)
+    Started::new(inbox, consumer, world.source(), TABLE, settings)
 }
 
 async fn publish(world: &World, id: &str, text: &str) {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use consign::adapters::AnyDestination;
 use consign::consumer::DeadLetters;
 use consign_conformance::proxy::Cut;
 use consign_conformance::waiting::eventually;
@@ -14,15 +13,13 @@ use consign_core::ports::{Destination, PublishMode, Readiness, Source};
 use consign_core::route::{DestinationName, Route};
 use consign_testkit::mysql::Server;
 
-use crate::world::{PATIENCE, Paid, World, paid, within};
+use crate::world::{PATIENCE, Paid, TABLE, World, paid, within};
 
 mod rabbit;
 pub mod shop;
 
 use rabbit::Rabbit;
 use shop::{AWARDS, DEAD, PARKED, Shop};
-
-const TABLE: DeadLetters<AnyDestination> = DeadLetters::Table;
 
 fn payload(order: i64, user: i64) -> String {
     format!(r#"{{"order":{order},"user":{user},"amount":5}}"#)
@@ -159,22 +156,34 @@ async fn a_dead_letter_larger_than_the_packet_limit_is_stored_in_parts() {
     assert!(whole == filling.as_bytes(), "{} of {size} bytes", whole.len());
 }
 
-/// Another session holds a lock for longer than the server's lock wait timeout.
+/// Another session holds a lock until the server's lock wait timeout, or while the handler's connection is cut.
 #[tokio::test]
-async fn a_lock_timeout_in_a_sqlx_handler_uses_no_attempt() {
-    let (shop, world) = (Shop::new().await, World::new().await);
-    let lock = shop.lock(7).await;
-    world.publish(&paid(1, 5)).await;
+async fn a_lock_timeout_or_a_lost_connection_in_a_handler_uses_no_attempt() {
+    let interrupted = async |runs: u64, cuts: bool| {
+        let (shop, world) = (Shop::new().await, World::new().await);
+        let lock = shop.lock(7).await;
+        world.publish(&paid(1, 5)).await;
 
-    let consumer = shop.start(world.source(), TABLE, |settings| settings.attempts_max = 1);
-    // If the timeout counted as a failure, this would have been the last attempt.
-    shop.until_run(2).await;
-    lock.rollback().await.unwrap();
-    shop.until(AWARDS, 1).await;
-    let end = consumer.drain().await;
+        // If an interruption counted as a failure, the first run would be the last attempt.
+        let consumer = shop.start(world.source(), TABLE, |settings| settings.attempts_max = 1);
+        for run in 1..=runs {
+            shop.until_run(run).await;
+            if cuts {
+                shop.proxy.cut(Cut::Reset);
+            }
+        }
+        lock.rollback().await.unwrap();
+        shop.until(AWARDS, 1).await;
+        let end = consumer.drain().await;
 
-    assert_eq!((end.totals.applied, end.totals.dead, end.totals.parked), (1, 0, 0), "{end:?}");
-    assert_eq!((shop.number(PARKED).await, shop.number(DEAD).await), (0, 0));
+        assert_eq!(
+            (end.totals.applied, end.totals.dead, end.totals.parked),
+            (1, 0, 0),
+            "cuts {cuts}: {end:?}"
+        );
+        assert_eq!((shop.number(PARKED).await, shop.number(DEAD).await), (0, 0), "cuts {cuts}");
+    };
+    tokio::join!(Box::pin(interrupted(2, false)), Box::pin(interrupted(3, true)));
 }
 
 /// The server rolls back the victim's whole transaction, including the rest of its batch.
@@ -206,24 +215,6 @@ async fn a_deadlock_uses_no_attempt_of_any_message_in_the_batch() {
 
     assert!(crossing.is_ok(), "the consumer must be the deadlock victim: {crossing:?}");
     assert_eq!((end.totals.applied, end.totals.dead, end.totals.parked), (3, 0, 0), "{end:?}");
-}
-
-#[tokio::test]
-async fn a_connection_lost_during_a_handler_uses_no_attempt() {
-    let (shop, world) = (Shop::new().await, World::new().await);
-    let lock = shop.lock(7).await;
-    world.publish(&paid(1, 5)).await;
-
-    let consumer = shop.start(world.source(), TABLE, |settings| settings.attempts_max = 1);
-    for run in 1..=3 {
-        shop.until_run(run).await;
-        shop.proxy.cut(Cut::Reset);
-    }
-    lock.rollback().await.unwrap();
-    shop.until(AWARDS, 1).await;
-    let end = consumer.drain().await;
-
-    assert_eq!((end.totals.applied, end.totals.dead, end.totals.parked), (1, 0, 0), "{end:?}");
 }
 
 #[tokio::test]

@@ -42,11 +42,12 @@ impl OutboxStore for Empty {
     }
 }
 
-struct Ready;
+/// A destination that is always ready and never answers a publish.
+struct Unresponsive;
 
-impl Destination for Ready {
+impl Destination for Unresponsive {
     async fn publish(&self, _: PublishMode, _: Publish) -> Outcome {
-        unreachable!("nothing was claimed")
+        std::future::pending().await
     }
 
     async fn readiness_after(&self, known: &Readiness) -> Readiness {
@@ -55,6 +56,26 @@ impl Destination for Ready {
         }
         Readiness::Accepting
     }
+}
+
+/// Starts a relay with default settings, whose only destination `mute` never answers a publish.
+pub fn spawn_relay(
+    store: Arc<impl OutboxStore + 'static>,
+    wakeup: Wakeup,
+) -> (ShutdownTrigger, JoinHandle<Totals>) {
+    let (trigger, requested) = shutdown();
+    let name = DestinationName::new("mute");
+    let runtime = RelayRuntime {
+        name: "outbox".into(),
+        store,
+        destinations: BTreeMap::from([(name.clone(), Arc::new(Unresponsive))]),
+        routes: RouteTable::new(Vec::new(), vec![name]),
+        settings: RelaySettings::default(),
+        clock: ProcessClock::start(),
+        wakeup,
+        reload: Reload::default(),
+    };
+    (trigger, tokio::spawn(runtime.run(requested)))
 }
 
 struct Running {
@@ -67,19 +88,9 @@ struct Running {
 impl Running {
     fn start(answers: usize) -> Self {
         let store = Arc::new(Empty { claims: AtomicUsize::new(0), answers: Semaphore::new(answers) });
-        let (trigger, asked) = shutdown();
-        let (wakeup, name) = (Wakeup::default(), DestinationName::new("a"));
-        let runtime = RelayRuntime {
-            name: "outbox".into(),
-            store: Arc::clone(&store),
-            destinations: BTreeMap::from([(name.clone(), Arc::new(Ready))]),
-            routes: RouteTable::new(Vec::new(), vec![name]),
-            settings: RelaySettings::default(),
-            clock: ProcessClock::start(),
-            wakeup: wakeup.clone(),
-            reload: Reload::default(),
-        };
-        Self { store, wakeup, trigger, relay: tokio::spawn(runtime.run(asked)) }
+        let wakeup = Wakeup::default();
+        let (trigger, relay) = spawn_relay(Arc::clone(&store), wakeup.clone());
+        Self { store, wakeup, trigger, relay }
     }
 
     fn claims(&self) -> usize {
@@ -105,17 +116,13 @@ impl Running {
     }
 }
 
-async fn pass(span: Duration) {
-    sleep(span).await;
-}
-
 #[tokio::test(start_paused = true)]
 async fn an_idle_relay_claims_about_once_a_second() {
     let running = Running::start(Semaphore::MAX_PERMITS / 2);
-    pass(Duration::from_secs(10)).await;
+    sleep(Duration::from_secs(10)).await;
     let before = running.claims();
 
-    pass(Duration::from_mins(1)).await;
+    sleep(Duration::from_mins(1)).await;
 
     let claims = running.claims() - before;
     assert!((55..=61).contains(&claims), "{claims} claims in a minute");
@@ -142,7 +149,7 @@ async fn many_wake_ups_during_a_claim_cause_one_more_claim() {
     for _ in 0..10_000 {
         running.wakeup.wake();
     }
-    pass(Duration::from_secs(1)).await;
+    sleep(Duration::from_secs(1)).await;
     assert_eq!(running.claims(), 1, "only one claim may run at a time");
     let started = Instant::now();
 

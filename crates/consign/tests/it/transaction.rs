@@ -10,7 +10,6 @@ use consign::transaction::{
 use consign_core::transaction::half::{EndLost, HalfMessage, Orphan, Question};
 use consign_core::transaction::marker::{Fence, MarkerStore};
 use consign_core::transaction::{End, Verdict};
-use consign_store::mapping::Identifier;
 use consign_store::sqlite::{Creation, Schema};
 use futures_util::FutureExt;
 use sqlx::sqlite::SqlitePool;
@@ -102,10 +101,10 @@ impl Shop {
         Self { _folder: folder, pool, markers, broker, producer }
     }
 
-    async fn count(&self, table: &str) -> i64 {
-        let table = Identifier::table(table).unwrap();
-        let count = sqlx::AssertSqlSafe(format!("SELECT COUNT(*) FROM {table}"));
-        sqlx::query_scalar(count).fetch_one(&self.pool).await.unwrap()
+    /// Returns the numbers of orders and markers.
+    async fn rows(&self) -> (i64, i64) {
+        let count = "SELECT (SELECT COUNT(*) FROM purchase_order), COUNT(*) FROM consign_transaction";
+        sqlx::query_as(count).fetch_one(&self.pool).await.unwrap()
     }
 }
 
@@ -126,7 +125,7 @@ async fn a_database_commit_sends_a_commit_to_the_broker() {
 
     assert_eq!((id, sent.told), (1, Ok(())));
     assert_eq!(shop.broker.heard(), [Heard::Half(sent.key.clone()), Heard::Commit(sent.key)]);
-    assert_eq!((shop.count("purchase_order").await, shop.count("consign_transaction").await), (1, 1));
+    assert_eq!(shop.rows().await, (1, 1));
 }
 
 /// Losing the commit message is harmless, because the broker checks back and the marker provides the answer.
@@ -137,7 +136,7 @@ async fn a_lost_commit_message_does_not_affect_the_commit() {
     let (_, sent) = shop.producer.run(message(), &shop.pool, |tx| order(tx).boxed()).await.unwrap();
 
     assert_eq!(sent.told, Err(EndLost("connection reset".into())));
-    assert_eq!((shop.count("purchase_order").await, shop.count("consign_transaction").await), (1, 1));
+    assert_eq!(shop.rows().await, (1, 1));
 }
 
 #[tokio::test]
@@ -158,7 +157,7 @@ async fn failed_work_rolls_back_the_marker_and_the_message() {
     assert!(matches!(failed, Err(RunError::Local("no stock"))), "{failed:?}");
     let heard = shop.broker.heard();
     assert!(matches!(&heard[..], [Heard::Half(half), Heard::Rollback(back)] if half == back), "{heard:?}");
-    assert_eq!((shop.count("purchase_order").await, shop.count("consign_transaction").await), (0, 0));
+    assert_eq!(shop.rows().await, (0, 0));
 }
 
 #[tokio::test]
@@ -173,7 +172,7 @@ async fn without_a_half_message_no_local_transaction_runs() {
         .await;
 
     assert!(matches!(refused, Err(RunError::Begin(BeginError::Half(HalfError::Refused(_))))), "{refused:?}");
-    assert_eq!(shop.count("consign_transaction").await, 0);
+    assert_eq!(shop.rows().await, (0, 0));
 }
 
 #[tokio::test]
@@ -204,7 +203,7 @@ async fn a_fenced_transaction_gets_no_marker_and_sends_nothing_to_the_broker() {
 
     assert_eq!(refused, Some(MarkError::Fenced { key: key.clone() }));
     assert_eq!(shop.broker.heard(), [Heard::Half(key)]);
-    assert_eq!(shop.count("purchase_order").await, 0);
+    assert_eq!(shop.rows().await, (0, 1), "only the rollback marker may exist");
 }
 
 #[tokio::test]

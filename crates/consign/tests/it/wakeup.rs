@@ -60,10 +60,8 @@ async fn a_packet_wakes_all_outboxes_or_the_one_it_names() {
     woken(&relay.second).await;
     assert!(sleeps(&relay.first).await);
 
-    UnixDatagram::unbound()
-        .unwrap()
-        .send_to(b"\xff\x00 nonsense", folder.path().join("wakeup.sock"))
-        .unwrap();
+    let sender = UnixDatagram::unbound().unwrap();
+    sender.send_to(b"\xff\x00 nonsense", folder.path().join("wakeup.sock")).unwrap();
     woken(&relay.first).await;
     relay.stop().await;
 }

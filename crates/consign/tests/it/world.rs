@@ -30,6 +30,7 @@ use serde::Deserialize;
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
 use tokio::task::JoinHandle;
 
+pub const TABLE: DeadLetters<AnyDestination> = DeadLetters::Table;
 pub const QUEUE: &str = "points";
 
 /// The deadline for a condition. It is shorter than the one-minute lease of a parked delivery, so that no condition
@@ -160,20 +161,6 @@ impl World {
         self.folder.path().join("store.db")
     }
 
-    pub async fn drop_parked(&self) {
-        self.run("DROP TABLE consign_parked_delivery").await;
-    }
-
-    /// Makes all parked deliveries due now.
-    pub async fn make_parked_due(&self) {
-        self.run("UPDATE consign_parked_delivery SET due_at = parked_at").await;
-    }
-
-    /// Drops the deduplication table, so that every later store operation fails.
-    pub async fn drop_markers(&self) {
-        self.run("DROP TABLE consumed_operation").await;
-    }
-
     pub async fn open_account(&self, user: i64) {
         self.run(&format!("INSERT INTO account VALUES ({user}, 0)")).await;
     }
@@ -189,17 +176,7 @@ impl World {
         let number = self.published.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         let clock = ProcessClock::start();
         let destination = self.queue.destination(clock.origin(), "test");
-        let event = Event {
-            id: EventId::stored(format!("event-{number}")),
-            aggregate: Aggregate::default(),
-            event_type: "OrderPaid".into(),
-            business_key: None,
-            payload: Some(payload.to_owned().into()),
-            headers: Vec::new(),
-            destination: None,
-            route_key: None,
-            created_at_micros: None,
-        };
+        let event = event(&format!("event-{number}"), payload);
         let route = Route { destination: DestinationName::new("points"), key: "OrderPaid".into() };
         let deadline = clock.now().plus(LONG);
         let outcome = destination
@@ -211,6 +188,11 @@ impl World {
     pub async fn inbox(&self) -> Inbox<sqlite::Inbox> {
         let database = database(&self.path(), Creation::Never).await;
         Inbox::new(sqlite::Inbox::new(database, mapping()))
+    }
+
+    /// Starts the consumer that awards points, without a version guard.
+    pub async fn consume(&self, adjust: impl FnOnce(&mut ConsumerSettings)) -> Started {
+        self.start(self.consumer(false).await, adjust).await
     }
 
     /// Returns the consumer that awards points. If `sequential` is set, it applies the versions of an order in sequence.
@@ -276,13 +258,7 @@ impl World {
         consumer: impl Interpret<sqlite::Transaction> + 'static,
         adjust: impl FnOnce(&mut ConsumerSettings),
     ) -> Started {
-        Started::new(
-            self.inbox().await,
-            consumer,
-            source,
-            DeadLetters::<AnyDestination>::Table,
-            settings(adjust),
-        )
+        Started::new(self.inbox().await, consumer, source, TABLE, settings(adjust))
     }
 
     /// Waits until a query returns `wanted`.
@@ -298,6 +274,21 @@ impl World {
 
     pub async fn until_queued(&self, wanted: u64) {
         eventually(PATIENCE, || async { self.queued().await == wanted }).await;
+    }
+}
+
+/// Returns an `OrderPaid` event without optional fields.
+pub fn event(id: &str, payload: &str) -> Event {
+    Event {
+        id: EventId::stored(id),
+        aggregate: Aggregate::default(),
+        event_type: "OrderPaid".into(),
+        business_key: None,
+        payload: Some(payload.to_owned().into()),
+        headers: Vec::new(),
+        destination: None,
+        route_key: None,
+        created_at_micros: None,
     }
 }
 

@@ -92,20 +92,12 @@ impl Shop {
                 Box::pin(async move {
                     let Paid { order, user, amount, .. } = event.payload;
                     let tx = tx.inner().await?;
-                    sqlx::query("INSERT INTO award (`order`) VALUES (?)")
-                        .bind(order)
-                        .execute(&mut **tx)
-                        .await?;
-                    let points: i64 =
-                        sqlx::query_scalar("SELECT points FROM account WHERE user = ? FOR UPDATE")
-                            .bind(user)
-                            .fetch_one(&mut **tx)
-                            .await?;
-                    sqlx::query("UPDATE account SET points = ? WHERE user = ?")
-                        .bind(points + amount)
-                        .bind(user)
-                        .execute(&mut **tx)
-                        .await?;
+                    let award = sqlx::query("INSERT INTO award (`order`) VALUES (?)");
+                    award.bind(order).execute(&mut **tx).await?;
+                    let select = sqlx::query_scalar("SELECT points FROM account WHERE user = ? FOR UPDATE");
+                    let points: i64 = select.bind(user).fetch_one(&mut **tx).await?;
+                    let update = sqlx::query("UPDATE account SET points = ? WHERE user = ?");
+                    update.bind(points + amount).bind(user).execute(&mut **tx).await?;
                     Ok(())
                 })
             })
