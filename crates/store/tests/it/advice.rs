@@ -9,7 +9,7 @@ use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions};
 
 use crate::ordered::BLOCK;
-use crate::site::{Place, Site};
+use crate::site::{Place, Site, inbox_on, outbox_on};
 
 on_every_database!(
     suggested_commands_and_statements_fix_their_findings,
@@ -45,8 +45,8 @@ impl Doctor {
     }
 
     async fn problems(&self) -> Vec<Finding> {
-        let outbox = Outbox::new(self.database.clone(), OutboxMapping::default(), "relay-test");
-        let inbox = Inbox::new(self.database.clone(), MarkerMapping::default());
+        let outbox = outbox_on(self.database.clone());
+        let inbox = inbox_on(self.database.clone());
         let order = OrderSettings { partitions: 8, ..BLOCK };
         let mut findings = outbox.findings().await.expect("findings");
         findings.extend(outbox.ordered(order).ordered_findings().await.expect("findings"));

@@ -27,7 +27,7 @@ on_every_database!(
 );
 
 /// Isolation levels of the caller's transaction. They make no difference on SQLite.
-const LEVELS: [&str; 2] = ["READ COMMITTED", "REPEATABLE READ"];
+pub const LEVELS: [&str; 2] = ["READ COMMITTED", "REPEATABLE READ"];
 
 fn paid() -> NewEvent {
     NewEvent::new("OrderPaid", 42, r#"{"orderId":42}"#)
@@ -130,20 +130,12 @@ async fn a_delayed_event_waits(place: Place) {
     assert!((3_500_000..=3_600_000).contains(&site.number(&wait).await));
 }
 
-/// One account without points.
-async fn account(place: Place) -> Site {
-    let site = Site::migrated(place).await;
-    site.run("CREATE TABLE points_account (points BIGINT NOT NULL)").await;
-    site.run("INSERT INTO points_account VALUES (0)").await;
-    site
-}
-
 async fn points(site: &Site) -> i64 {
     site.number("SELECT points FROM points_account").await
 }
 
 /// Applies `operation` like an application that runs its own consumer loop.
-async fn consume(site: &Site, level: &str, operation: &Operation) -> Result<Processed, ProcessError> {
+pub async fn consume(site: &Site, level: &str, operation: &Operation) -> Result<Processed, ProcessError> {
     let mut tx = site.begin_at(level).await;
     let processed = tx.apply(site, operation).await?;
     if processed == Processed::Applied {
@@ -155,7 +147,7 @@ async fn consume(site: &Site, level: &str, operation: &Operation) -> Result<Proc
 
 async fn a_callers_own_transaction_applies_once(place: Place) {
     for level in LEVELS {
-        let site = account(place).await;
+        let site = Site::with_account(place).await;
 
         assert_eq!(consume(&site, level, &award("order:1", 100)).await, Ok(Processed::Applied));
         assert_eq!(consume(&site, level, &award("order:1", 100)).await, Ok(Processed::Duplicate));
@@ -170,7 +162,7 @@ async fn a_callers_own_transaction_applies_once(place: Place) {
 
 async fn an_operation_that_the_caller_rolls_back_is_not_applied(place: Place) {
     for level in LEVELS {
-        let site = account(place).await;
+        let site = Site::with_account(place).await;
         let (first, other) = (award("order:1", 100), award("order:1", 250));
         let mut tx = site.begin_at(level).await;
         assert_eq!(tx.apply(&site, &first).await, Ok(Processed::Applied));
@@ -186,7 +178,7 @@ async fn an_operation_that_the_caller_rolls_back_is_not_applied(place: Place) {
 
 async fn a_rejected_operation_leaves_the_callers_transaction_unchanged(place: Place) {
     for level in LEVELS {
-        let site = account(place).await;
+        let site = Site::with_account(place).await;
         assert_eq!(consume(&site, level, &step("step:1", 1)).await, Ok(Processed::Applied));
         let mut tx: Held = site.begin_at(level).await;
         tx.run("UPDATE points_account SET points = 5").await;

@@ -76,9 +76,7 @@ mod on_update {
                 site.run("RENAME TABLE outbox_event TO base; CREATE VIEW outbox_event AS SELECT * FROM base")
                     .await;
             }
-            for id in ["1", "2", "3", "4"] {
-                site.insert(id).await;
-            }
+            site.insert_all(&["1", "2", "3", "4"]).await;
             let outbox = site.outbox().await.ordered(BLOCK);
             let first = claim(&outbox, 1).await.claims.remove(0);
             settle(&outbox, vec![retry(first, Duration::from_hours(1))]).await;

@@ -6,7 +6,7 @@ use consign_core::delivery::{Delivery, Message};
 use consign_core::guard::{Guard, Step};
 use consign_core::inbox::{Handler, HandlerError, Inbox, ProcessError, Processed, Unit};
 use consign_core::operation::Operation;
-use consign_core::ports::{InboxStore, InboxTransaction};
+use consign_core::ports::{InboxStore, InboxTransaction, Mark, StoreError};
 
 struct Nothing;
 
@@ -50,4 +50,15 @@ pub fn refused(results: &[Result<Processed, ProcessError>]) -> Vec<(usize, &str)
         Err(other) => panic!("unexpected error for delivery {place}: {other:?}"),
     });
     reasons.collect()
+}
+
+/// Writes the marker in a transaction of its own, and commits if the marker is new.
+pub async fn mark(inbox: &impl InboxStore, operation: &Operation) -> Result<Mark, StoreError> {
+    let mut tx = inbox.begin().await?;
+    let marked = tx.mark(operation).await;
+    match marked {
+        Ok(Mark::Inserted) => tx.commit().await.expect("the commit succeeds"),
+        _ => tx.rollback().await?,
+    }
+    marked
 }

@@ -28,8 +28,7 @@ on_every_database!(
 const HOUR: Duration = Duration::from_hours(1);
 
 async fn site(place: Place) -> (Site, Outbox) {
-    let site = Site::empty(place).await;
-    site.run_contract().await;
+    let site = Site::contract(place).await;
     Schema::new(site.database().await).with_effects().apply().await.unwrap();
     let outbox = site.outbox().await;
     (site, outbox)
@@ -88,12 +87,8 @@ fn a_locked_in_doubt_record_does_not_block_calls_for_other_ids() {
 /// Claims the event and builds a provider response with this reference and a body that is invalid JSON.
 async fn answered(outbox: &Outbox, reference: u8, follow_up: &str) -> SettleBatch {
     let (now, destination) = (Monotonic::new(HOUR), DestinationName::new("pay"));
-    let claim = outbox
-        .claim(ClaimRequest::new(1, 1 << 20, HOUR, [reference; 16], now))
-        .await
-        .unwrap()
-        .claims
-        .remove(0);
+    let request = ClaimRequest::new(1, 1 << 20, HOUR, [reference; 16], now);
+    let claim = outbox.claim(request).await.unwrap().claims.remove(0);
     let (key, _) = outbox.doubts().depart(&copy(reference.into())).await.unwrap();
     let route = Route { destination: destination.clone(), key: String::new() };
     let (publish, pending) =

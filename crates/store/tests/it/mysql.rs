@@ -31,4 +31,3 @@ mod security;
 pub mod server;
 mod server_settings;
 mod time;
-mod transaction;

@@ -27,7 +27,7 @@ fn message(id: &str, body: Vec<u8>) -> Message {
     }
 }
 
-fn ada() -> Audit {
+pub fn ada() -> Audit {
     Audit { actor: "ada".into(), detail: Some("ticket 7".into()) }
 }
 

@@ -12,12 +12,6 @@ on_every_database!(the_requirements_of_ordering_are_reported, blocked_aggregates
 
 pub const BLOCK: OrderSettings = OrderSettings { partitions: 0, dead: DeadHead::Block };
 
-async fn migrated(place: Place) -> Site {
-    let site = Site::empty(place).await;
-    site.schema(PayloadColumn::Json).await.with_order().apply().await.expect("the migration succeeds");
-    site
-}
-
 async fn the_requirements_of_ordering_are_reported(place: Place) {
     let findings = async |site: &Site| {
         let findings = site.outbox().await.ordered(BLOCK).ordered_findings().await.expect("findings");
@@ -25,7 +19,7 @@ async fn the_requirements_of_ordering_are_reported(place: Place) {
         (severities, findings)
     };
     let fine = [("outbox-order-sequence", Severity::Fine), ("outbox-order-index", Severity::Fine)];
-    assert_eq!(findings(&migrated(place).await).await.0, fine);
+    assert_eq!(findings(&Site::ordered(place, PayloadColumn::Json).await).await.0, fine);
 
     let contract = Site::contract(place).await;
     let (severities, found) = findings(&contract).await;
@@ -38,7 +32,9 @@ async fn the_requirements_of_ordering_are_reported(place: Place) {
 }
 
 async fn blocked_aggregates_are_reported(place: Place) {
-    for (site, full) in [(migrated(place).await, true), (Site::contract(place).await, false)] {
+    for (site, full) in
+        [(Site::ordered(place, PayloadColumn::Json).await, true), (Site::contract(place).await, false)]
+    {
         let rows = [
             OrderedRow::new("a", "1").status("DEAD"),
             OrderedRow::new("b", "1"),

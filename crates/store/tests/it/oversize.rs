@@ -1,85 +1,74 @@
 //! Payloads that exceed the relay's size limit.
 
-mod payload_limit {
-    use std::time::Duration;
+use std::time::Duration;
 
-    use consign_conformance::proxy::Direction;
-    use consign_conformance::store::request::request;
-    use consign_core::ports::{Claimed, OutboxStore};
-    use consign_core::relay::DeadHead;
-    use consign_core::settle::{SettleBatch, Settled};
-    use consign_store::order::OrderSettings;
-    use consign_store::{Outbox, PayloadColumn};
+use consign_conformance::proxy::Direction;
+use consign_conformance::store::request::{ids, request};
+use consign_core::ports::{Claimed, OutboxStore};
+use consign_core::relay::DeadHead;
+use consign_core::settle::{SettleBatch, Settled};
+use consign_store::order::OrderSettings;
+use consign_store::{Outbox, PayloadColumn};
 
-    use crate::site::{Place, Site};
+use crate::site::{Place, Site};
 
-    on_every_database!(
-        an_oversized_payload_is_dead_lettered_unread_and_other_rows_are_claimed,
-        an_oversized_payload_is_dead_lettered_unread_in_ordered_mode,
-    );
+on_every_database!(
+    an_oversized_payload_is_dead_lettered_unread_and_other_rows_are_claimed,
+    an_oversized_payload_is_dead_lettered_unread_in_ordered_mode,
+);
 
-    const LIMIT: u64 = 1 << 20;
-    const LONG: u64 = 8 << 20;
+const LIMIT: u64 = 1 << 20;
+const LONG: u64 = 8 << 20;
 
-    /// Creates three events of one aggregate. The second is too large.
-    async fn site(place: Place) -> Site {
-        let site = Site::empty(place).await;
-        site.schema(PayloadColumn::LongBlob)
-            .await
-            .with_order()
-            .apply()
-            .await
-            .expect("the tables are created");
-        for id in ["a", "b", "c"] {
-            site.insert(id).await;
-        }
-        let text = match place {
-            Place::Server(_) => format!("REPEAT('x', {LONG})"),
-            Place::File => format!("CAST(hex(zeroblob({})) AS BLOB)", LONG / 2),
-        };
-        site.run(&format!("UPDATE outbox_event SET payload = {text} WHERE event_id = 'b'")).await;
-        site
-    }
+/// Creates three events of one aggregate. The second is too large.
+async fn site(place: Place) -> Site {
+    let site = Site::ordered(place, PayloadColumn::LongBlob).await;
+    site.insert_all(&["a", "b", "c"]).await;
+    let text = match place {
+        Place::Server(_) => format!("REPEAT('x', {LONG})"),
+        Place::File => format!("CAST(hex(zeroblob({})) AS BLOB)", LONG / 2),
+    };
+    site.run(&format!("UPDATE outbox_event SET payload = {text} WHERE event_id = 'b'")).await;
+    site
+}
 
-    /// Settles the oversized event and checks that it is DEAD, with its size and the limit in the reason.
-    async fn check(site: &Site, settler: &impl OutboxStore, claimed: Claimed, taken: &[&str]) {
-        let ids: Vec<&str> = claimed.claims.iter().map(|claim| claim.event().id.as_str()).collect();
-        assert_eq!(ids, taken);
-        let batch = SettleBatch { settlements: claimed.malformed, repeat: false };
-        let settled = settler.settle(&batch).await.expect("the settle succeeds");
-        assert!(settled.iter().all(|settled| *settled == Settled::Applied), "{settled:?}");
-        let dead = site.rows("SELECT status, last_error FROM outbox_event WHERE event_id = 'b'").await;
-        let [status, reason] = &dead[0][..] else { panic!("{dead:?}") };
-        assert_eq!(status.as_deref(), Some("DEAD"));
-        let reason = reason.as_deref().unwrap_or_default();
-        assert!(reason.contains(&LONG.to_string()) && reason.contains(&LIMIT.to_string()), "{reason}");
-    }
+/// Settles the oversized event and checks that it is DEAD, with its size and the limit in the reason.
+async fn check(site: &Site, settler: &impl OutboxStore, claimed: Claimed) {
+    assert_eq!(ids(&claimed), ["a", "c"]);
+    let batch = SettleBatch { settlements: claimed.malformed, repeat: false };
+    let settled = settler.settle(&batch).await.expect("the settle succeeds");
+    assert!(settled.iter().all(|settled| *settled == Settled::Applied), "{settled:?}");
+    let dead = site.rows("SELECT status, last_error FROM outbox_event WHERE event_id = 'b'").await;
+    let [status, reason] = &dead[0][..] else { panic!("{dead:?}") };
+    assert_eq!(status.as_deref(), Some("DEAD"));
+    let reason = reason.as_deref().unwrap_or_default();
+    assert!(reason.contains(&LONG.to_string()) && reason.contains(&LIMIT.to_string()), "{reason}");
+}
 
-    /// A claim always takes at least one row, but must not read a payload that is known to be too large.
-    async fn an_oversized_payload_is_dead_lettered_unread_and_other_rows_are_claimed(place: Place) {
-        let site = site(place).await;
-        let outbox = site.outbox().await.with_payload_max(LIMIT);
-        let Site::Server(bench) = &site else {
-            let claimed = outbox.claim(request(10)).await.expect("the claim succeeds");
-            return check(&site, &outbox, claimed, &["a", "c"]).await;
-        };
-        let (proxy, counted) = bench.behind_proxy(Duration::from_mins(1)).await;
+/// A claim always takes at least one row, but must not read a payload that is known to be too large.
+async fn an_oversized_payload_is_dead_lettered_unread_and_other_rows_are_claimed(place: Place) {
+    let site = site(place).await;
+    let outbox = site.outbox().await.with_payload_max(LIMIT);
+    let Site::Server(bench) = &site else {
+        let claimed = outbox.claim(request(10)).await.expect("the claim succeeds");
+        return check(&site, &outbox, claimed).await;
+    };
+    let (proxy, counted) = bench.behind_proxy(Duration::from_mins(1)).await;
 
-        let claimed = counted.with_payload_max(LIMIT).claim(request(10)).await.expect("the claim succeeds");
+    let claimed = counted.with_payload_max(LIMIT).claim(request(10)).await.expect("the claim succeeds");
 
-        let read = proxy.bytes(Direction::ToClient);
-        assert!(read < LIMIT, "{read} bytes came from the server");
-        check(&site, &outbox, claimed, &["a", "c"]).await;
-    }
+    let read = proxy.bytes(Direction::ToClient);
+    assert!(read < LIMIT, "{read} bytes came from the server");
+    check(&site, &outbox, claimed).await;
+}
 
-    async fn an_oversized_payload_is_dead_lettered_unread_in_ordered_mode(place: Place) {
-        let site = site(place).await;
-        let settings = OrderSettings { partitions: 0, dead: DeadHead::Skip };
-        let outbox: Outbox = site.outbox().await.with_payload_max(LIMIT);
-        let ordered = outbox.clone().ordered(settings);
+async fn an_oversized_payload_is_dead_lettered_unread_in_ordered_mode(place: Place) {
+    let site = site(place).await;
+    let settings = OrderSettings { partitions: 0, dead: DeadHead::Skip };
+    let outbox: Outbox = site.outbox().await.with_payload_max(LIMIT);
+    let ordered = outbox.clone().ordered(settings);
 
-        let claimed = ordered.claim(request(10)).await.expect("the claim succeeds");
+    let claimed = ordered.claim(request(10)).await.expect("the claim succeeds");
 
-        check(&site, &outbox, claimed, &["a", "c"]).await;
-    }
+    check(&site, &outbox, claimed).await;
 }

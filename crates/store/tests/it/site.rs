@@ -10,12 +10,33 @@ use consign_core::operation::Operation;
 use consign_store::append::AppendError;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::retention::Keeping;
-use consign_store::{Database, Inbox, Outbox, PayloadColumn, Schema};
+use consign_store::{Backend, Database, Inbox, Outbox, PayloadColumn, Schema};
 use consign_testkit::sql::Sql;
 use sqlx::{AssertSqlSafe, MySql, Sqlite, Transaction, raw_sql};
+use tokio::task::JoinSet;
 
 use crate::mysql::server::{Bench, CONTRACT_MARKERS, CONTRACT_OUTBOX, Server};
 use crate::sqlite::file::{CONTRACT, File};
+
+pub const POINTS_ACCOUNT: &str =
+    "CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)";
+
+/// Returns a store for the outbox table with the default names.
+pub fn outbox_on<D: Backend>(database: D) -> Outbox<D> {
+    Outbox::new(database, OutboxMapping::default(), "relay-test")
+}
+
+/// Returns a store for the marker table with the default names.
+pub fn inbox_on<D: Backend>(database: D) -> Inbox<D> {
+    Inbox::new(database, MarkerMapping::default())
+}
+
+/// Runs each future in its own task, and returns their results in the order of completion.
+pub async fn in_parallel<T: Send + 'static>(
+    work: impl IntoIterator<Item: Future<Output = T> + Send + 'static>,
+) -> Vec<T> {
+    work.into_iter().collect::<JoinSet<_>>().join_all().await
+}
 
 /// The kind of database that a test runs on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +69,7 @@ impl std::ops::Deref for Site {
 }
 
 /// An open transaction, which holds its locks until it ends.
+#[derive(Debug)]
 pub enum Held {
     Server(Transaction<'static, MySql>),
     File(Transaction<'static, Sqlite>),
@@ -132,6 +154,21 @@ impl Site {
         }
     }
 
+    /// Creates all of consign's tables, and the index that ordered relays need.
+    pub async fn ordered(place: Place, payload: PayloadColumn) -> Self {
+        let site = Self::empty(place).await;
+        site.schema(payload).await.with_order().apply().await.expect("the migration failed");
+        site
+    }
+
+    /// Like [`Site::migrated`], plus the account of user 7 with no points.
+    pub async fn with_account(place: Place) -> Self {
+        let site = Self::migrated(place).await;
+        site.run(POINTS_ACCOUNT).await;
+        site.run("INSERT INTO points_account VALUES (7, 0)").await;
+        site
+    }
+
     /// Creates a database with only the minimal outbox and deduplication tables.
     pub async fn contract(place: Place) -> Self {
         let site = Self::empty(place).await;
@@ -183,7 +220,7 @@ impl Site {
     }
 
     pub async fn inbox(&self) -> Inbox {
-        Inbox::new(self.database().await, MarkerMapping::default())
+        inbox_on(self.database().await)
     }
 
     pub fn into_bench(self) -> Bench {
@@ -300,6 +337,12 @@ impl Site {
              available_at{kind}) VALUES {values}"
         ))
         .await;
+    }
+
+    pub async fn insert_all(&self, ids: &[&str]) {
+        for id in ids {
+            self.insert(id).await;
+        }
     }
 
     /// Inserts an event that became due one second ago.

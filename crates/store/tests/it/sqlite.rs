@@ -10,8 +10,6 @@ mod inbox;
 mod marking;
 mod opening;
 mod processes;
-mod rejected_rows;
 mod schema;
 mod security;
 mod statements;
-mod transaction;

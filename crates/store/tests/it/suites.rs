@@ -1,7 +1,6 @@
 //! Runs the conformance suites on every database, with the minimal tables and with consign's own tables (JSON
 //! or binary payload).
 
-use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use consign_conformance::inbox::{ConflictRecord, InboxCapabilities, InboxFixture};
@@ -15,7 +14,7 @@ use consign_store::{Database, Inbox, OrderedOutbox, Outbox, PayloadColumn, Schem
 use consign_testkit::mysql::TestDatabase;
 
 use crate::mysql::server::{Bench, Server};
-use crate::site::{Held, Place, Site};
+use crate::site::{Held, POINTS_ACCOUNT, Place, Site, inbox_on};
 
 macro_rules! suites {
     ($($suite:ident: $($name:ident $place:ident $tables:ident),*;)*) => {$($(
@@ -74,7 +73,7 @@ impl Tables {
             Place::Server(server) => Site::Server(Bench(TestDatabase::with_exact_collation(server).await)),
             Place::File => Site::empty(self.place).await,
         };
-        site.run("CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)").await;
+        site.run(POINTS_ACCOUNT).await;
         let schema = Schema::new(site.database().await).with_markers(MarkerMapping::default());
         if let Some(payload) = self.payload {
             let schema = schema.with_outbox(self.words.mapping(), payload);
@@ -158,15 +157,6 @@ struct Fixture {
     appended: AtomicUsize,
 }
 
-/// A row lock held by a separate transaction. On SQLite, the write lock.
-struct Lock(Held);
-
-impl fmt::Debug for Lock {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("Lock")
-    }
-}
-
 impl Fixture {
     async fn make(tables: Tables) -> Self {
         let site = match tables.place {
@@ -178,7 +168,7 @@ impl Fixture {
             Place::File => tables.create().await,
         };
         let database = site.database().await;
-        let inbox = Inbox::new(database.clone(), MarkerMapping::default());
+        let inbox = inbox_on(database.clone());
         Self { site, database, inbox, tables, appended: AtomicUsize::new(0) }
     }
 
@@ -196,7 +186,7 @@ impl Fixture {
 impl StoreFixture for Fixture {
     type Kind = Tables;
     type Store = Outbox;
-    type Lock = Lock;
+    type Lock = Held;
 
     async fn fresh(tables: Tables) -> Self {
         Self::make(tables).await
@@ -291,17 +281,13 @@ impl StoreFixture for Fixture {
         self.set(id, "available_at", &self.site.at(-1000)).await;
     }
 
-    async fn lock(&self, id: &str) -> Lock {
+    async fn lock(&self, id: &str) -> Held {
         let id = self.site.text(id);
-        Lock(
-            self.site
-                .hold(&format!("UPDATE outbox_event SET attempts = attempts WHERE event_id = {id}"))
-                .await,
-        )
+        self.site.hold(&format!("UPDATE outbox_event SET attempts = attempts WHERE event_id = {id}")).await
     }
 
-    async fn unlock(&self, lock: Lock) {
-        lock.0.release().await;
+    async fn unlock(&self, lock: Held) {
+        lock.release().await;
     }
 
     async fn open_transactions(&self) -> u32 {

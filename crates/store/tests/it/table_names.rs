@@ -1,12 +1,16 @@
 //! Table names that need quoting, or that do not match a table.
 
-use consign_conformance::store::request::{claim, ids};
+use consign_conformance::store::request::{claim, ids, request};
+use consign_core::ports::{OutboxStore, StoreError};
 use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::{Outbox, PayloadColumn, Schema};
 
 use crate::site::{Place, Site};
 
-on_every_database!(a_name_with_a_dot_is_reported_until_it_is_quoted);
+on_every_database!(
+    a_name_with_a_dot_is_reported_until_it_is_quoted,
+    a_table_added_later_is_found_without_a_restart
+);
 
 /// The table `cap.published` of `dotnetcore/CAP`.
 async fn a_name_with_a_dot_is_reported_until_it_is_quoted(place: Place) {
@@ -45,4 +49,17 @@ async fn a_name_with_a_dot_is_reported_until_it_is_quoted(place: Place) {
     schema.apply().await.unwrap();
     assert!(outbox.findings().await.unwrap().iter().all(|finding| finding.code != "table-name-dotted"));
     assert_eq!(ids(&claim(&outbox, 10).await), ["e-1"]);
+}
+
+/// The table is inspected again after a schema error, so relays need no restart after `consign migrate`.
+async fn a_table_added_later_is_found_without_a_restart(place: Place) {
+    let site = Site::empty(place).await;
+    let outbox = site.outbox().await;
+    let before = outbox.claim(request(1)).await;
+    let Err(StoreError::Schema(text)) = before else { panic!("{before:?}") };
+    assert!(text.contains("outbox_event") && text.contains("consign migrate"), "{text}");
+
+    site.schema(PayloadColumn::Json).await.apply().await.unwrap();
+
+    assert!(outbox.claim(request(1)).await.unwrap().claims.is_empty());
 }

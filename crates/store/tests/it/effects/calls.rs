@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use consign_core::effect::{Answer, Attempt, Conversation, LearntBy, Reply, SecondCopy, Terms, Verdict};
+use consign_core::effect::{
+    Answer, Attempt, Conversation, LearntBy, Reply, SecondCopy, Terms, Verdict, key_of,
+};
+use consign_core::event::EventId;
 use consign_core::lease::{ClaimRequest, PublishLimits};
 use consign_core::outcome::{Outcome, UnknownReason};
 use consign_core::ports::OutboxStore;
@@ -79,6 +82,11 @@ impl Called {
     pub fn is_dead(&self, text: &str) -> bool {
         self.key.is_none()
             && matches!(&self.outcome, Outcome::Doubtful { reason, again: None } if reason.contains(text))
+    }
+
+    /// Returns true if the attempt sent a request whose key is not the one derived from `id`.
+    pub fn has_new_key(&self, id: &str) -> bool {
+        self.key.as_ref().is_some_and(|key| *key != key_of(&EventId::stored(id)))
     }
 
     /// Returns true if the attempt sent nothing and reused a recorded confirmation.

@@ -4,10 +4,10 @@ use consign_core::effect::SecondCopy::{Harmful, Harmless};
 use consign_core::effect::key_of;
 use consign_core::event::EventId;
 use consign_core::outcome::Outcome;
-use consign_store::record::Audit;
 use consign_store::retention::OnSent::{Delete, Keep};
 
 use super::calls::{NO_ANSWER, RECOGNISED, call, create, done, migrate, open, write};
+use crate::operators::ada;
 use crate::site::{Place, Site};
 
 on_every_database!(
@@ -36,7 +36,7 @@ async fn two_outboxes_with_one_id_each_get_their_own_call_and_key(place: Place) 
 
     write_both("done").await;
     assert_eq!(call(&one, Harmful, done("a")).await.key, Some(derived_key("done")));
-    assert!(call(&two, Harmful, done("b")).await.key.is_some_and(|key| key != derived_key("done")));
+    assert!(call(&two, Harmful, done("b")).await.has_new_key("done"));
     assert_eq!(site.lines(RESULTS).await, ["one|done|a", "two|done|b"]);
 
     write_both("at-once").await;
@@ -85,20 +85,10 @@ async fn a_reused_id_with_different_content_is_not_marked_sent_from_the_old_resp
 
     write(&site, &outbox, "in-doubt", "2").await;
     site.run("UPDATE outbox_event SET status = 'DEAD'").await;
-    outbox
-        .renew_effects(&[EventId::stored("in-doubt")], &Audit { actor: "test".into(), detail: None })
-        .await
-        .unwrap();
-    assert!(
-        call(&outbox, Harmful, done("renewed")).await.key.is_some_and(|key| key != derived_key("in-doubt"))
-    );
+    outbox.renew_effects(&[EventId::stored("in-doubt")], &ada()).await.unwrap();
+    assert!(call(&outbox, Harmful, done("renewed")).await.has_new_key("in-doubt"));
     write(&site, &outbox, "confirmed", "2").await;
-    assert!(
-        call(&outbox, Harmless, done("harmless"))
-            .await
-            .key
-            .is_some_and(|key| key != derived_key("confirmed"))
-    );
+    assert!(call(&outbox, Harmless, done("harmless")).await.has_new_key("confirmed"));
     assert_eq!(
         site.lines(RESULTS).await,
         ["outbox_event|confirmed|harmless", "outbox_event|in-doubt|renewed"]
@@ -206,7 +196,7 @@ async fn records_without_a_digest_guard_their_events_before_and_after_the_migrat
     }
     two.look_again();
     write(&site, &two, "in-doubt", "{}").await;
-    assert!(call(&two, Harmful, done("b")).await.key.is_some_and(|key| key != derived_key("in-doubt")));
+    assert!(call(&two, Harmful, done("b")).await.has_new_key("in-doubt"));
     assert_eq!(site.lines(RESULTS).await, ["one|confirmed|a", "two|in-doubt|b"]);
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use consign_conformance::store::request::{claim, settle, settle_batch, sweeping};
 use consign_conformance::store::settlement::{retry, sent};
 use consign_core::event::{EventId, NewEvent};
-use consign_core::finding::{Finding, Severity};
+use consign_core::finding::Severity;
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::relay::DeadHead;
 use consign_core::settle::{SettleBatch, Settled, Settlement};
@@ -23,6 +23,7 @@ use consign_store::{Outbox, PayloadColumn, Schema};
 use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Row};
 
+use crate::findings::{errors, with_code};
 use crate::mysql::files;
 use crate::mysql::server::Server;
 use crate::site::{Held, Place, Site};
@@ -181,8 +182,9 @@ impl Shop {
         self.site.lines(&format!("SELECT status FROM outbox_events WHERE id = {id}")).await.remove(0)
     }
 
-    async fn findings(&self) -> Vec<Finding> {
-        self.outbox.findings().await.expect("the table can be read")
+    /// Returns a store for the same table that converts ids differently.
+    async fn with_ids(&self, ids: IdSettings) -> Outbox {
+        Outbox::new(self.site.database().await, self.mapping.clone().with_ids(ids), "relay-test")
     }
 }
 
@@ -329,9 +331,7 @@ async fn the_event_lifecycle_works_with_every_id_type(place: Place) {
             }
         }
         assert_eq!(purged, 288, "{form:?}");
-        let errors: Vec<_> =
-            shop.findings().await.into_iter().filter(|finding| finding.severity == Severity::Error).collect();
-        assert!(errors.is_empty(), "{form:?}: {errors:?}");
+        assert_eq!(errors(outbox.findings().await), [], "{form:?}");
     }
 }
 
@@ -346,12 +346,7 @@ async fn an_ordered_relay_works_with_every_id_type(place: Place) {
             assert_eq!(names(&claimed), shop.names(1..=40), "{form:?}");
             assert!(claim(&outbox, 40).await.claims.is_empty(), "{form:?}: their aggregates are busy");
             settle(&outbox, claimed.claims.into_iter().map(sent).collect()).await;
-            shop.site
-                .run(&format!(
-                    "UPDATE outbox_events SET available_at = {}",
-                    shop.site.ago(Duration::from_secs(1))
-                ))
-                .await;
+            shop.site.run(&format!("UPDATE outbox_events SET available_at = {}", shop.site.at(-1000))).await;
             let claimed = claim(&outbox, 5).await;
             assert_eq!(names(&claimed), shop.names(41..=45), "{form:?}");
             settle(&outbox, vec![claimed.claims.into_iter().next().unwrap().dead("too large")]).await;
@@ -415,8 +410,7 @@ async fn append(shop: &Shop, events: Vec<NewEvent>) -> Result<Vec<EventId>, Appe
 async fn numeric_ids_need_a_prefix_and_other_types_need_a_text_column(place: Place) {
     let shop = Shop::open(place, Form::Number).await;
     let with_prefix = async |prefix: Option<&str>| {
-        let ids = IdSettings { prefix: prefix.map(str::to_owned), ..IdSettings::default() };
-        Outbox::new(shop.site.database().await, shop.mapping.clone().with_ids(ids), "relay-test")
+        shop.with_ids(IdSettings { prefix: prefix.map(str::to_owned), ..IdSettings::default() }).await
     };
     shop.insert(1, 1).await;
 
@@ -424,8 +418,7 @@ async fn numeric_ids_need_a_prefix_and_other_types_need_a_text_column(place: Pla
     let refused = unsaid.shape().await.unwrap_err().to_string();
     assert!(refused.contains("outbox_events.id") && refused.contains("id_prefix = "), "{refused}");
     let severity = async |outbox: &Outbox| {
-        let findings = outbox.findings().await.unwrap().into_iter();
-        findings.filter(|finding| finding.code == "outbox-id-prefix").map(|finding| finding.severity).next()
+        with_code(outbox.findings().await, "outbox-id-prefix").first().map(|finding| finding.severity)
     };
     assert_eq!(severity(&unsaid).await, Some(Severity::Error));
     let bare = with_prefix(Some("")).await;
@@ -477,11 +470,11 @@ async fn a_wrong_uuid_byte_order_is_reported(place: Place) {
                 .await;
         }
         let noticed = async |bytes| {
-            let ids = IdSettings { bytes, ..IdSettings::default() };
-            let outbox =
-                Outbox::new(shop.site.database().await, shop.mapping.clone().with_ids(ids), "relay-test");
-            let findings = outbox.findings().await.unwrap().into_iter();
-            findings.filter(|finding| finding.code == "outbox-id-bytes").map(|finding| finding.fix).next()
+            let outbox = shop.with_ids(IdSettings { bytes, ..IdSettings::default() }).await;
+            with_code(outbox.findings().await, "outbox-id-bytes")
+                .into_iter()
+                .next()
+                .map(|finding| finding.fix)
         };
 
         assert_eq!(noticed(order).await, None, "{order:?}");

@@ -47,9 +47,7 @@ async fn claimed(outbox: &Outbox) -> Vec<String> {
 /// `TryGhost/Ghost#25286` and `#30691`.
 async fn rows_with_an_unknown_status_are_reported_until_it_is_mapped(place: Place) {
     let site = Site::migrated(place).await;
-    for id in ["m-1", "m-2", "m-3"] {
-        site.insert(id).await;
-    }
+    site.insert_all(&["m-1", "m-2", "m-3"]).await;
     site.run("UPDATE outbox_event SET status = 'pending' WHERE event_id <> 'm-3'").await;
     site.run("UPDATE outbox_event SET status = 'new' WHERE event_id = 'm-3'").await;
     let plain = outbox(&site, &[]).await;

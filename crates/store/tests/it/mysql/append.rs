@@ -3,7 +3,7 @@
 use consign_core::event::{EventId, NewEvent};
 use consign_core::ports::{InboxStore, InboxTransaction, StoreError};
 use consign_store::append::AppendError;
-use consign_store::mysql::{Outbox, PayloadColumn};
+use consign_store::mysql::PayloadColumn;
 
 use crate::mysql::server::{Bench, Server, claim};
 
@@ -16,13 +16,6 @@ on_both_servers!(
 
 fn paid() -> NewEvent {
     NewEvent::new("OrderPaid", 42, r#"{"orderId":42}"#)
-}
-
-async fn append(bench: &Bench, outbox: &Outbox, event: NewEvent) -> Result<EventId, AppendError> {
-    let mut tx = bench.begin().await;
-    let id = outbox.append(&mut tx, event).await?;
-    tx.commit().await.expect("the commit succeeds");
-    Ok(id)
 }
 
 /// `transact-rs/sqlx#1553`: without strict mode the server truncates with only a warning, so two keys with
@@ -63,7 +56,7 @@ async fn large_integers_are_stored_exactly_in_a_numeric_aggregate_id(server: Ser
     let outbox = bench.outbox();
     let event = NewEvent::new("T", 9_007_199_254_740_993_i64, "{}");
 
-    append(&bench, &outbox, event).await.expect("the event fits");
+    bench.append(&outbox, event).await;
 
     let claimed = claim(&outbox, 1).await;
     assert_eq!(claimed.claims[0].event().aggregate.id.as_deref(), Some("9007199254740993"));
@@ -75,12 +68,9 @@ async fn events_larger_than_the_packet_limit_are_split_or_rejected(server: Serve
     let outbox = bench.outbox();
     let _lock = bench.packet_limit_lock().await;
     let limit = usize::try_from(bench.number("SELECT @@GLOBAL.max_allowed_packet").await).expect("a size");
-    let third = || NewEvent::new("T", 1, vec![b'x'; limit / 3]);
+    let third = NewEvent::new("T", 1, vec![b'x'; limit / 3]);
     let mut tx = bench.begin().await;
-    outbox
-        .append_all(&mut tx, vec![third(), third(), third(), third()])
-        .await
-        .expect("the events fit when split");
+    outbox.append_all(&mut tx, vec![third; 4]).await.expect("the events fit when split");
 
     let refused = outbox.append(&mut tx, NewEvent::new("T", 1, vec![b'x'; limit + 1])).await;
 
@@ -92,15 +82,17 @@ async fn events_larger_than_the_packet_limit_are_split_or_rejected(server: Serve
 async fn an_event_can_be_appended_inside_an_inbox_transaction(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let (outbox, inbox) = (bench.outbox(), bench.inbox());
-    let mut tx = inbox.begin().await.expect("a transaction");
-    outbox.append(tx.inner().await.expect("the transaction is open"), paid()).await.expect("the event fits");
-    tx.rollback().await.expect("the rollback succeeds");
-    assert_eq!(bench.number("SELECT COUNT(*) FROM outbox_event").await, 0);
-
-    let mut tx = inbox.begin().await.expect("a transaction");
-    outbox.append(tx.inner().await.expect("the transaction is open"), paid()).await.expect("the event fits");
-    assert_eq!(tx.execute("UPDATE outbox_event SET attempts = 0", &[]).await, Ok(1));
-    tx.commit().await.expect("the commit succeeds");
+    for commits in [false, true] {
+        let mut tx = inbox.begin().await.unwrap();
+        outbox.append(tx.inner().await.unwrap(), paid()).await.expect("the event fits");
+        assert_eq!(tx.execute("UPDATE outbox_event SET attempts = 0", &[]).await, Ok(1));
+        if commits {
+            tx.commit().await.unwrap();
+        } else {
+            tx.rollback().await.unwrap();
+        }
+        assert_eq!(bench.number("SELECT COUNT(*) FROM outbox_event").await, i64::from(commits));
+    }
 
     assert_eq!(claim(&outbox, 1).await.claims.len(), 1);
 }

@@ -1,17 +1,17 @@
 //! Applying an operation in the caller's transaction, at both isolation levels.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use consign_conformance::waiting::eventually;
 use consign_core::delivery::Message;
 use consign_core::inbox::{ProcessError, Processed};
-use consign_core::operation::Operation;
 use consign_core::ports::StoreError;
-use consign_store::mysql::Inbox;
-use sqlx::{AssertSqlSafe, MySql, query, raw_sql};
+use sqlx::raw_sql;
 
-use crate::mysql::server::{Bench, Server};
+use crate::caller_transactions::{LEVELS, consume};
+use crate::mysql::server::Server;
 use crate::operation::{paid, step};
+use crate::site::{Held, Place, Site, in_parallel};
 
 on_both_servers!(
     an_old_snapshot_does_not_hide_a_marker,
@@ -20,60 +20,24 @@ on_both_servers!(
     two_first_versions_of_an_aggregate_are_never_both_applied,
 );
 
-const LEVELS: [&str; 2] = ["READ COMMITTED", "REPEATABLE READ"];
-
-/// Creates one account, and a marker table that compares keys exactly.
-async fn points(server: Server) -> Bench {
-    let bench = Bench::migrated(server, consign_store::mysql::PayloadColumn::Json).await;
-    bench.run("ALTER TABLE consumed_operation ADD amount INT").await;
-    bench.run("CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)").await;
-    bench.run("INSERT INTO points_account VALUES (7, 0)").await;
-    bench
-}
-
-async fn own(bench: &Bench, level: &str) -> sqlx::Transaction<'static, MySql> {
-    let mut connection = bench.pool.acquire().await.expect("a connection");
-    let set = format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}");
-    raw_sql(AssertSqlSafe(set)).execute(&mut *connection).await.expect("the level is set");
-    sqlx::Transaction::begin(connection, None).await.expect("the transaction begins")
-}
-
-/// Applies an operation like an application that runs its own consumer loop.
-async fn consume(
-    bench: &Bench,
-    level: &str,
-    inbox: &Inbox,
-    operation: &Operation,
-) -> Result<Processed, ProcessError> {
-    let mut tx = own(bench, level).await;
-    let processed = inbox.apply(&mut tx, operation, &Message::default()).await?;
-    if processed == Processed::Applied {
-        let award = query("UPDATE points_account SET points = points + 100 WHERE user_id = 7");
-        assert_eq!(award.execute(&mut *tx).await.expect("the statement succeeds").rows_affected(), 1);
-    }
-    tx.commit().await.expect("the transaction commits");
-    Ok(processed)
-}
-
 /// Under REPEATABLE READ a plain read would find no marker, although the key is taken.
 async fn an_old_snapshot_does_not_hide_a_marker(server: Server) {
     for level in LEVELS {
-        let bench = points(server).await;
-        let (inbox, message) = (bench.inbox(), Message::default());
-        let mut tx = own(&bench, level).await;
-        let snapshot = query("SELECT points FROM points_account").fetch_all(&mut *tx).await;
-        assert_eq!(snapshot.expect("the query succeeds").len(), 1);
+        let site = Site::with_account(Place::Server(server)).await;
+        let mut tx = site.begin_at(level).await;
+        // The first read takes the snapshot.
+        tx.run("SELECT points FROM points_account").await;
         for order in ["order:1", "order:2"] {
-            assert_eq!(consume(&bench, level, &inbox, &paid(order, 100)).await, Ok(Processed::Applied));
+            assert_eq!(consume(&site, level, &paid(order, 100)).await, Ok(Processed::Applied));
         }
-        assert_eq!(consume(&bench, level, &inbox, &step("step:1", 1)).await, Ok(Processed::Applied));
+        assert_eq!(consume(&site, level, &step("step:1", 1)).await, Ok(Processed::Applied));
 
         let results = [
-            inbox.apply(&mut tx, &paid("order:1", 100), &message).await,
-            inbox.apply(&mut tx, &paid("order:2", 250), &message).await,
-            inbox.apply(&mut tx, &step("step:2", 2), &message).await,
+            tx.apply(&site, &paid("order:1", 100)).await,
+            tx.apply(&site, &paid("order:2", 250)).await,
+            tx.apply(&site, &step("step:2", 2)).await,
         ];
-        tx.commit().await.expect("the transaction commits");
+        tx.commit().await;
 
         assert_eq!(
             results,
@@ -85,90 +49,73 @@ async fn an_old_snapshot_does_not_hide_a_marker(server: Server) {
 
 async fn a_concurrent_duplicate_waits_and_is_applied_when_the_first_rolls_back(server: Server) {
     for level in LEVELS {
-        let bench = points(server).await;
-        let (inbox, message) = (bench.inbox(), Message::default());
-        let mut first = own(&bench, level).await;
-        assert_eq!(inbox.apply(&mut first, &paid("order:1", 100), &message).await, Ok(Processed::Applied));
-        let second = {
-            let (inbox, mut tx) = (inbox.clone(), own(&bench, level).await);
-            tokio::spawn(async move {
-                let processed = inbox.apply(&mut tx, &paid("order:1", 100), &Message::default()).await;
-                tx.commit().await.expect("the transaction commits");
-                processed
-            })
-        };
+        let site = Site::with_account(Place::Server(server)).await;
+        let operation = paid("order:1", 100);
+        let mut first = site.begin_at(level).await;
+        assert_eq!(first.apply(&site, &operation).await, Ok(Processed::Applied));
         let waiting = format!(
             "SELECT COUNT(*) FROM {} WHERE db = DATABASE() AND info LIKE 'INSERT INTO `consumed_operation`%'",
             server.sessions()
         );
-        eventually(Duration::from_secs(20), || async { bench.number(&waiting).await > 0 }).await;
+        let roll_back = async {
+            site.until(Duration::from_secs(20), &waiting, 1).await;
+            first.release().await;
+        };
 
-        first.rollback().await.expect("the transaction rolls back");
+        let (second, ()) = tokio::join!(Box::pin(consume(&site, level, &operation)), roll_back);
 
-        let second = second.await.expect("no panic");
         assert_eq!(second, Ok(Processed::Applied), "{level}");
-        assert_eq!(bench.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
+        assert_eq!(site.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
     }
 }
 
 /// `woocommerce/woocommerce#68778`: a non-strict session silently truncates a compared value.
 async fn a_session_that_truncates_values_is_rejected(server: Server) {
-    let bench = points(server).await;
-    let inbox = bench.inbox();
-    let mut tx = bench.begin().await;
-    raw_sql("SET SESSION sql_mode = ''").execute(&mut *tx).await.expect("the mode is set");
+    let bench = Site::migrated(Place::Server(server)).await.into_bench();
+    bench.run("ALTER TABLE consumed_operation MODIFY amount INT").await;
+    let (inbox, mut tx) = (bench.inbox(), bench.begin().await);
+    raw_sql("SET SESSION sql_mode = ''").execute(&mut *tx).await.unwrap();
 
     let refused = inbox.apply(&mut tx, &paid("order:1", 1 << 40), &Message::default()).await;
 
     let Err(ProcessError::Store(StoreError::Schema(text))) = refused else { panic!("{refused:?}") };
     assert!(text.ends_with("add STRICT_TRANS_TABLES"), "{text}");
-    raw_sql("SET SESSION sql_mode = 'STRICT_TRANS_TABLES'").execute(&mut *tx).await.expect("the mode is set");
+    raw_sql("SET SESSION sql_mode = 'STRICT_TRANS_TABLES'").execute(&mut *tx).await.unwrap();
     let applied = inbox.apply(&mut tx, &paid("order:1", 100), &Message::default()).await;
     assert_eq!(applied, Ok(Processed::Applied));
-    tx.commit().await.expect("the transaction commits");
+    tx.commit().await.unwrap();
     assert_eq!(bench.number("SELECT COUNT(*) FROM consumed_operation WHERE amount = 100").await, 1);
 }
 
 /// Neither transaction finds a stored version, so the unique key or a deadlock picks the winner.
 async fn two_first_versions_of_an_aggregate_are_never_both_applied(server: Server) {
     for level in LEVELS {
-        let bench = points(server).await;
-        let inbox = bench.inbox();
+        let site = Arc::new(Site::with_account(Place::Server(server)).await);
+        let Site::Server(bench) = &*site else { unreachable!("this is a server") };
         let consumers = ["a", "b", "c", "d"].map(|key| {
-            let (inbox, operation) = (inbox.clone(), step(key, 1));
-            let pool = bench.pool.clone();
-            let level = format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}");
-            tokio::spawn(async move {
+            let (site, inbox) = (Arc::clone(&site), bench.inbox());
+            async move {
                 loop {
-                    let mut connection = pool.acquire().await.expect("a connection");
-                    raw_sql(AssertSqlSafe(level.clone()))
-                        .execute(&mut *connection)
-                        .await
-                        .expect("the isolation level is set");
-                    let mut tx =
-                        sqlx::Transaction::begin(connection, None).await.expect("the transaction begins");
-                    match inbox.apply(&mut tx, &operation, &Message::default()).await {
+                    let Held::Server(mut tx) = site.begin_at(level).await else {
+                        unreachable!("this is a server")
+                    };
+                    match inbox.apply(&mut tx, &step(key, 1), &Message::default()).await {
                         Ok(processed) => {
-                            tx.commit().await.expect("the transaction commits");
+                            tx.commit().await.unwrap();
                             return processed;
                         }
-                        Err(ProcessError::Store(StoreError::Contended(_))) => {
-                            // After a deadlock there may be nothing left to roll back.
-                            let _ = tx.rollback().await;
-                        }
+                        // After a deadlock there may be nothing left to roll back.
+                        Err(ProcessError::Store(StoreError::Contended(_))) => drop(tx.rollback().await),
                         Err(error) => panic!("{error}"),
                     }
                 }
-            })
+            }
         });
-        let mut results = Vec::new();
-        for consumer in consumers {
-            results.push(consumer.await.expect("no panic"));
-        }
+        let mut results = Box::pin(in_parallel(consumers)).await;
         results.sort_unstable();
 
         let stale = Processed::Stale;
         assert_eq!(results, [Processed::Applied, stale, stale, stale], "{level}");
-        assert_eq!(bench.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
+        assert_eq!(site.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
     }
 }

@@ -25,31 +25,22 @@ fn statement(sql: &str) -> Statement {
     Statement::parse(sql, NAMES, ExpectRows::default()).expect("a statement")
 }
 
+const TABLES: &str = "
+    CREATE TABLE account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL, small INT NOT NULL,
+        natural_number BIGINT UNSIGNED NOT NULL, balance DECIMAL(20, 2) NOT NULL, note VARCHAR(50) NULL,
+        price DECIMAL(10, 2) NULL, code VARCHAR(20) NOT NULL, changed DATETIME(6) NULL,
+        other BIGINT NULL UNIQUE);
+    INSERT INTO account (user_id, points, small, natural_number, balance, code) VALUES
+        (-1, 5, 5, 5, 5, '5'), (0, 0, 0, 0, 0, '00'), (1, 1, 1, 1, 1.5, '01'), (2, 1000, 1000, 1000, 99.99, '2'),
+        (3, 9223372036854775800, 2147483600, 18446744073709551600, 999999999999999999.99, ''),
+        (4, -9223372036854775800, -2147483600, 0, -999999999999999999.99, '4'), (5, 1, 2, 3, 4, '5'),
+        (9007199254740993, 9007199254740993, 0, 9007199254740993, 0, 'y');
+    CREATE TABLE ledger (user_id BIGINT NOT NULL, amount BIGINT NOT NULL, note VARCHAR(50) NOT NULL,
+        price DECIMAL(10, 2) NULL, PRIMARY KEY (user_id, amount))";
+
 async fn bench(server: Server) -> Bench {
     let bench = Bench::contract(server).await;
-    bench
-        .run(
-            "CREATE TABLE account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL, small INT NOT NULL,
-             natural_number BIGINT UNSIGNED NOT NULL, balance DECIMAL(20, 2) NOT NULL, note VARCHAR(50) NULL,
-             price DECIMAL(10, 2) NULL, code VARCHAR(20) NOT NULL, changed DATETIME(6) NULL,
-             other BIGINT NULL UNIQUE)",
-        )
-        .await;
-    bench
-        .run(
-            "INSERT INTO account (user_id, points, small, natural_number, balance, code) VALUES
-             (-1, 5, 5, 5, 5, '5'), (0, 0, 0, 0, 0, '00'), (1, 1, 1, 1, 1.5, '01'), (2, 1000, 1000, 1000, 99.99, '2'),
-             (3, 9223372036854775800, 2147483600, 18446744073709551600, 999999999999999999.99, ''),
-             (4, -9223372036854775800, -2147483600, 0, -999999999999999999.99, '4'), (5, 1, 2, 3, 4, '5'),
-             (9007199254740993, 9007199254740993, 0, 9007199254740993, 0, 'y')",
-        )
-        .await;
-    bench
-        .run(
-            "CREATE TABLE ledger (user_id BIGINT NOT NULL, amount BIGINT NOT NULL, note VARCHAR(50) NOT NULL,
-             price DECIMAL(10, 2) NULL, PRIMARY KEY (user_id, amount))",
-        )
-        .await;
+    bench.run(TABLES).await;
     bench
 }
 
@@ -74,6 +65,24 @@ async fn executed(tx: &mut Transaction) -> u64 {
     let row = raw_sql("SHOW SESSION STATUS LIKE 'Com_stmt_execute'").fetch_one(&mut **live).await;
     let text: String = row.expect("a count").try_get_unchecked(1).expect("text");
     text.parse().expect("a number")
+}
+
+fn slices(bound: &[impl AsRef<[Value]>]) -> Vec<&[Value]> {
+    bound.iter().map(AsRef::as_ref).collect()
+}
+
+/// Runs a batch in a transaction that is rolled back. Returns its result and the number of statements that it took.
+async fn rolled_back(
+    inbox: &Inbox,
+    statement: &Statement,
+    bound: &[impl AsRef<[Value]>],
+) -> (Result<Vec<u64>, EachError>, u64) {
+    let mut tx = inbox.begin().await.expect("a transaction");
+    let before = executed(&mut tx).await;
+    let matched = tx.execute_each(statement, &slices(bound)).await;
+    let statements = executed(&mut tx).await - before;
+    tx.rollback().await.expect("the transaction rolls back");
+    (matched, statements)
 }
 
 /// Runs the operations one by one in a transaction. Returns the rows each matched, up to the first failure.
@@ -180,7 +189,7 @@ async fn random_batches_match_sequential_execution(server: Server) {
                     values(&mut dice, &statement, wild)
                 })
                 .collect();
-            let each: Vec<&[Value]> = bound.iter().map(Vec::as_slice).collect();
+            let each = slices(&bound);
             let (looped, expected) = run_sequentially(&inbox, &statement, &each).await;
 
             let mut tx = inbox.begin().await.expect("a transaction");
@@ -216,13 +225,9 @@ async fn random_batches_match_sequential_execution(server: Server) {
 async fn a_hundred_operations_take_few_statements(server: Server) {
     let bench = bench(server).await;
     bench.run("DELETE FROM account").await;
-    for user in 0..100 {
-        bench
-            .run(&format!(
-                "INSERT INTO account (user_id, points, small, natural_number, balance, code) VALUES ({user}, 100, 0, 100, 100, '')"
-            ))
-            .await;
-    }
+    let rows: Vec<_> = (0..100).map(|user| format!("({user}, 100, 0, 100, 100, '')")).collect();
+    let columns = "user_id, points, small, natural_number, balance, code";
+    bench.run(&format!("INSERT INTO account ({columns}) VALUES {}", rows.join(", "))).await;
     let inbox = bench.inbox();
     for sql in STATEMENTS {
         let statement = statement(sql);
@@ -242,20 +247,13 @@ async fn a_hundred_operations_take_few_statements(server: Server) {
                     .collect()
             })
             .collect();
-        let each: Vec<&[Value]> = bound.iter().map(Vec::as_slice).collect();
-        let mut tx = inbox.begin().await.expect("a transaction");
         // The first call also inspects the table.
-        tx.execute_each(&statement, &each[..2]).await.expect("the statement succeeds");
-        tx.rollback().await.expect("the transaction rolls back");
-        let mut tx = inbox.begin().await.expect("a transaction");
-        let before = executed(&mut tx).await;
+        rolled_back(&inbox, &statement, &bound[..2]).await.0.expect("the statement succeeds");
 
-        let matched = tx.execute_each(&statement, &each).await;
+        let (matched, statements) = rolled_back(&inbox, &statement, &bound).await;
 
-        let statements = executed(&mut tx).await - before;
         assert_eq!(matched, Ok(vec![1; 100]), "{sql}");
         assert!(statements <= 4, "{sql} took {statements} statements");
-        tx.rollback().await.expect("the transaction rolls back");
     }
 }
 
@@ -274,10 +272,10 @@ async fn text_arrives_byte_for_byte(server: Server) {
             .zip(1..)
             .map(|(note, user)| vec![Value::Text(note.clone()), Value::Integer(user)])
             .collect();
-        let each: Vec<&[Value]> = bound.iter().map(Vec::as_slice).collect();
+
         let mut tx = inbox.begin().await.expect("a transaction");
 
-        let matched = tx.execute_each(&statement, &each).await;
+        let matched = tx.execute_each(&statement, &slices(&bound)).await;
 
         assert_eq!(matched, Ok(vec![1; pair.len()]), "{pair:?}");
         let live = tx.inner().await.expect("the transaction is open");
@@ -316,25 +314,13 @@ async fn statements_that_are_unsafe_to_batch_run_sequentially(server: Server) {
     ] {
         let statement = statement(sql);
         let each = [[Value::Integer(10), Value::Integer(1)], [Value::Integer(20), Value::Integer(2)]];
-        let each: Vec<&[Value]> = each.iter().map(<[Value; 2]>::as_slice).collect();
-        let mut tx = inbox.begin().await.expect("a transaction");
-        let first = tx.execute_each(&statement, &each[..1]).await;
-        let before = executed(&mut tx).await;
+        let (first, _) = rolled_back(&inbox, &statement, &each[..1]).await;
+        let second = rolled_back(&inbox, &statement, &each[1..]).await;
+        assert_eq!((first, second), (Ok(vec![expected[0]]), (Ok(vec![expected[1]]), 1)), "{sql}");
 
-        let matched = tx.execute_each(&statement, &each[1..]).await;
-        let second = executed(&mut tx).await - before;
-        tx.rollback().await.expect("the transaction rolls back");
-        assert_eq!((first, matched), (Ok(vec![expected[0]]), Ok(vec![expected[1]])), "{sql}");
-        assert_eq!(second, 1, "{sql}");
-
-        let mut tx = inbox.begin().await.expect("a transaction");
-        assert_eq!(tx.execute_each(&statement, &each).await, Ok(expected.to_vec()), "{sql}");
-        tx.rollback().await.expect("the transaction rolls back");
-        let mut tx = inbox.begin().await.expect("a transaction");
-        let before = executed(&mut tx).await;
-        tx.execute_each(&statement, &each).await.expect("the statement succeeds");
-        assert_eq!(executed(&mut tx).await - before, 2, "{sql}");
-        tx.rollback().await.expect("the transaction rolls back");
+        // The first batch also inspects the table.
+        assert_eq!(rolled_back(&inbox, &statement, &each).await.0, Ok(expected.to_vec()), "{sql}");
+        assert_eq!(rolled_back(&inbox, &statement, &each).await, (Ok(expected.to_vec()), 2), "{sql}");
     }
 }
 
@@ -350,14 +336,8 @@ async fn the_failing_operation_is_identified(server: Server) {
     let row = |user| vec![number(user), number(1), Value::Text("n".into()), Value::Null];
     let inserts = [row(1), row(2), row(1), row(4)];
 
-    let mut tx = bench.inbox().begin().await.expect("a transaction");
-    let each: Vec<&[Value]> = updates.iter().map(<[Value; 2]>::as_slice).collect();
-    let updated = tx.execute_each(&update, &each).await;
-    tx.rollback().await.expect("the transaction rolls back");
-    let mut tx = bench.inbox().begin().await.expect("a transaction");
-    let each: Vec<&[Value]> = inserts.iter().map(Vec::as_slice).collect();
-    let inserted = tx.execute_each(&insert, &each).await;
-    tx.rollback().await.expect("the transaction rolls back");
+    let (updated, _) = rolled_back(&bench.inbox(), &update, &updates).await;
+    let (inserted, _) = rolled_back(&bench.inbox(), &insert, &inserts).await;
 
     assert!(matches!(updated, Err(EachError { at: Some(1), error: StoreError::Data(_) })), "{updated:?}");
     assert!(matches!(inserted, Err(EachError { at: Some(2), error: StoreError::Data(_) })), "{inserted:?}");
@@ -368,10 +348,9 @@ async fn a_wrong_total_row_count_prevents_the_commit(server: Server) {
     let bench = bench(server).await;
     let statement = statement("UPDATE account SET points = points + :amount WHERE user_id = :user_id");
     let bound = [[Value::Integer(1), Value::Integer(1)], [Value::Integer(1), Value::Integer(404)]];
-    let each: Vec<&[Value]> = bound.iter().map(<[Value; 2]>::as_slice).collect();
 
     let mut tx = bench.inbox().begin().await.expect("a transaction");
-    let matched = tx.execute_each(&statement, &each).await;
+    let matched = tx.execute_each(&statement, &slices(&bound)).await;
     let committed = tx.commit().await;
 
     assert!(matches!(matched, Err(EachError { at: None, error: StoreError::Mismatch(_) })), "{matched:?}");
@@ -391,7 +370,7 @@ async fn large_values_are_sent_in_chunks(server: Server) {
         .zip([-1, 0, 1, 2, 3, 4, 5])
         .map(|(size, user)| vec![Value::Text("\"".repeat(size)), Value::Integer(user)])
         .collect();
-    let each: Vec<&[Value]> = bound.iter().map(Vec::as_slice).collect();
+    let each = slices(&bound);
 
     let mut tx = bench.inbox().begin().await.expect("a transaction");
     let results = [tx.execute_each(&update, &each).await, tx.execute_each(&insert, &each).await];

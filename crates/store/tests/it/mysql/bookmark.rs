@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use consign_conformance::waiting::eventually;
 use consign_core::ports::OutboxStore;
-use consign_store::mapping::OutboxMapping;
-use consign_store::mysql::{Database, Options, Outbox};
+use consign_store::mysql::Outbox;
 use consign_store::statement::Rendering;
 use sqlx::{AssertSqlSafe, Row, raw_sql};
 
 use crate::mysql::server::{Bench, CONTRACT_OUTBOX, Server, claim, ids, request};
+use crate::site::{in_parallel, outbox_on};
 
 on_both_servers!(
     a_claim_from_a_bookmark_reads_two_index_ranges,
@@ -46,12 +46,22 @@ async fn backlog(bench: &Bench, prefix: &str, count: usize, seconds: u32, apart:
 }
 
 async fn insert_old(bench: &Bench, id: &str) {
-    bench
-        .run(&format!(
-            "INSERT INTO outbox_event (event_id, event_type, payload, status, attempts, available_at, created_at)
-             VALUES ('{id}', 'T', '{{}}', 'NEW', 0, NOW(6) - INTERVAL 1 DAY, NOW(6))"
-        ))
-        .await;
+    bench.run(&insert(id, "NOW(6) - INTERVAL 1 DAY")).await;
+}
+
+/// Returns the statement that inserts an event which is due at the SQL expression `due`.
+fn insert(id: &str, due: &str) -> String {
+    let columns = "event_id, event_type, payload, status, attempts, available_at, created_at";
+    format!("INSERT INTO outbox_event ({columns}) VALUES ('{id}', 'T', '{{}}', 'NEW', 0, {due}, NOW(6))")
+}
+
+/// Returns the ids from `claims` consecutive claims.
+async fn taken(outbox: &Outbox, claims: usize, limit: u32) -> Vec<String> {
+    let mut taken = Vec::new();
+    for _ in 0..claims {
+        taken.extend(ids(&claim(outbox, limit).await).into_iter().map(str::to_owned));
+    }
+    taken
 }
 
 async fn a_claim_from_a_bookmark_reads_two_index_ranges(server: Server) {
@@ -77,18 +87,13 @@ async fn a_claim_from_a_bookmark_reads_two_index_ranges(server: Server) {
 async fn a_backlog_is_claimed_in_order_and_once(server: Server) {
     let bench = Bench::contract(server).await;
     backlog(&bench, "e", 700, 3_600, true).await;
+
     let outbox = bench.outbox();
-    let mut taken = Vec::new();
-    loop {
-        let claimed = claim(&outbox, 7).await;
-        if claimed.claims.is_empty() {
-            break;
-        }
-        taken.extend(ids(&claimed).into_iter().map(str::to_owned));
-    }
+    let taken = taken(&outbox, 100, 7).await;
 
     let expected = (0..700).map(|number| format!("e{number:05}")).collect::<Vec<_>>();
     assert_eq!(taken, expected);
+    assert!(claim(&outbox, 7).await.claims.is_empty());
 }
 
 /// A bulk INSERT gives all its rows the same timestamp.
@@ -96,11 +101,8 @@ async fn rows_with_equal_timestamps_are_claimed_once(server: Server) {
     let bench = Bench::contract(server).await;
     backlog(&bench, "e", 300, 3_600, false).await;
     backlog(&bench, "f", 300, 1, false).await;
-    let outbox = bench.outbox();
-    let mut taken = Vec::new();
-    for _ in 0..60 {
-        taken.extend(ids(&claim(&outbox, 10).await).into_iter().map(str::to_owned));
-    }
+
+    let taken = taken(&bench.outbox(), 60, 10).await;
 
     let expected = ["e", "f"].iter().flat_map(|prefix| (0..300).map(move |n| format!("{prefix}{n:05}")));
     assert_eq!(taken, expected.collect::<Vec<_>>());
@@ -144,10 +146,7 @@ async fn a_row_that_commits_late_is_not_skipped(server: Server) {
     let bench = Bench::contract(server).await;
     let outbox = bench.outbox();
     let mut late = bench.begin().await;
-    let insert =
-        "INSERT INTO outbox_event (event_id, event_type, payload, status, attempts, available_at, created_at)
-                  VALUES ('late', 'T', '{}', 'NEW', 0, NOW(6), NOW(6))";
-    raw_sql(insert).execute(&mut *late).await.expect("the insert succeeds");
+    raw_sql(AssertSqlSafe(insert("late", "NOW(6)"))).execute(&mut *late).await.unwrap();
     backlog(&bench, "e", 40, 0, false).await;
     assert_eq!(claim(&outbox, 10).await.claims.len(), 10);
     late.commit().await.expect("the transaction commits");
@@ -192,7 +191,7 @@ async fn two_claimers_with_one_bookmark_take_everything_once(server: Server) {
     let outbox = bench.outbox();
     let claimers = (0..2).map(|_| {
         let outbox = outbox.clone();
-        tokio::spawn(async move {
+        async move {
             let mut taken = Vec::new();
             for _ in 0..100 {
                 // A contended claim takes nothing, and the rows it skipped are scanned again.
@@ -201,12 +200,9 @@ async fn two_claimers_with_one_bookmark_take_everything_once(server: Server) {
                 }
             }
             taken
-        })
+        }
     });
-    let mut taken = Vec::new();
-    for claimer in claimers.collect::<Vec<_>>() {
-        taken.extend(claimer.await.expect("no claimer panics"));
-    }
+    let taken = in_parallel(claimers).await.concat();
     eventually(Duration::from_mins(1), || async {
         claim(&outbox, 500).await.claims.is_empty()
             && bench.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW'").await == 0
@@ -228,24 +224,15 @@ async fn claims_work_with_unusual_columns_and_without_the_index(server: Server) 
         "ALTER TABLE outbox_event DROP INDEX idx_pending",
     ] {
         let bench = Bench::new(server).await;
-        bench.run(CONTRACT_OUTBOX).await;
-        bench.run(change).await;
-        let insert = "INSERT INTO outbox_event (event_id, event_type, payload, status, attempts, available_at, created_at)";
+        bench.run(&format!("{CONTRACT_OUTBOX}; {change}")).await;
         for number in 0..30 {
             let date = format!("NOW(6) - INTERVAL {} SECOND", 90_000 * (30 - number));
-            bench
-                .run(&format!("{insert} VALUES ('e{number:02}', 'T', '{{}}', 'NEW', 0, {date}, NOW(6))"))
-                .await;
+            bench.run(&insert(&format!("e{number:02}"), &date)).await;
         }
-        bench.run(&format!("{insert} VALUES ('never', 'T', '{{}}', 'NEW', 0, NULL, NOW(6))")).await;
+        bench.run(&insert("never", "NULL")).await;
+
         // Producers may use a different time zone than the server.
-        let options = Options { time_zone: Some("+01:30".into()), ..bench.options() };
-        let database = Database::open(&options).expect("valid options");
-        let outbox = Outbox::new(database, OutboxMapping::default(), "relay-test");
-        let mut taken = Vec::new();
-        for _ in 0..6 {
-            taken.extend(ids(&claim(&outbox, 5).await).into_iter().map(str::to_owned));
-        }
+        let taken = taken(&outbox_on(bench.in_zone("+01:30")), 6, 5).await;
 
         let expected = (0..30).map(|number| format!("e{number:02}")).collect::<Vec<_>>();
         assert_eq!(taken, expected, "{change}");

@@ -7,11 +7,14 @@ use consign_conformance::store::request::sweeping;
 use consign_conformance::waiting::{eventually, within};
 use consign_core::operation::{Comparison, Operation};
 use consign_core::ports::{InboxStore, InboxTransaction, Mark, OutboxStore, StoreError};
-use consign_store::mapping::MarkerMapping;
+use consign_core::settle::{SettleBatch, Settled};
 use consign_store::mysql::{Database, Encryption, Inbox, Options, PayloadColumn};
 use sqlx::{AssertSqlSafe, Row, raw_sql};
 
-use crate::mysql::server::{Bench, PATIENCE, Server, claim, released, request, settle};
+use crate::deliveries::mark;
+use crate::mysql::server::{Bench, PATIENCE, Server, claim, dead, released, request, settle};
+use crate::operation::award;
+use crate::site::inbox_on;
 
 on_both_servers!(
     sessions_are_read_committed_strict_and_in_the_servers_zone,
@@ -22,30 +25,17 @@ on_both_servers!(
     the_first_connection_uses_the_configured_timeout,
     the_store_reconnects_after_an_outage,
     a_wrong_password_is_reported_without_revealing_it,
-    an_invalid_url_is_reported_without_revealing_its_password,
     encryption_can_be_required_or_switched_off,
 );
 
 fn with_one_connection(bench: &Bench) -> Inbox {
     let options = Options { connections_max: 1, ..bench.options() };
-    Inbox::new(Database::open(&options).expect("valid options"), MarkerMapping::default())
-}
-
-fn operation(key: &str) -> Operation {
-    Operation {
-        consumer: "c".into(),
-        key: key.into(),
-        event_id: None,
-        comparison: Comparison::Fingerprint("f".repeat(64)),
-        ..Operation::default()
-    }
+    inbox_on(Database::open(&options).expect("valid options"))
 }
 
 async fn apply(inbox: &Inbox, key: &str) -> Result<Mark, StoreError> {
-    let mut tx = inbox.begin().await?;
-    let mark = tx.mark(&operation(key)).await?;
-    tx.commit().await.expect("the commit succeeds");
-    Ok(mark)
+    let comparison = Comparison::Fingerprint("f".repeat(64));
+    mark(inbox, &Operation { comparison, ..award(key) }).await
 }
 
 /// Runs SQL on the inbox's only connection and returns the connection id.
@@ -92,10 +82,7 @@ async fn an_idle_connection_closed_by_the_server_is_replaced_without_an_error(se
     let inbox = with_one_connection(&bench);
     let id = run_on_connection(&inbox, "SET SESSION wait_timeout = 2").await;
     let table = server.sessions();
-    eventually(Duration::from_secs(30), || async {
-        bench.number(&format!("SELECT COUNT(*) FROM {table} WHERE id = {id}")).await == 0
-    })
-    .await;
+    bench.until(Duration::from_secs(30), &format!("SELECT COUNT(*) FROM {table} WHERE id = {id}"), 0).await;
 
     assert_eq!(apply(&inbox, "k").await, Ok(Mark::Inserted));
 }
@@ -120,7 +107,7 @@ async fn a_transaction_on_an_unresponsive_server_times_out(server: Server) {
     bench.insert("a").await;
     let (proxy, outbox) = bench.behind_proxy(Duration::from_secs(1)).await;
     let claims = claim(&bench.outbox(), 1).await.claims;
-    let settled = consign_core::settle::SettleBatch { settlements: released(claims), repeat: false };
+    let settled = SettleBatch { settlements: released(claims), repeat: false };
     // Open the connection used for settling. On a busy machine even a healthy server can miss this short
     // timeout.
     eventually(PATIENCE, || async { outbox.sweep(sweeping(1, Duration::ZERO)).await.is_ok() }).await;
@@ -130,14 +117,14 @@ async fn a_transaction_on_an_unresponsive_server_times_out(server: Server) {
 
     assert!(matches!(lost, Err(StoreError::Unavailable(_) | StoreError::CommitUnknown(_))), "{lost:?}");
     proxy.heal();
-    let again = consign_core::settle::SettleBatch { repeat: true, ..settled };
+    let again = SettleBatch { repeat: true, ..settled };
     let answers = loop {
         match outbox.settle(&again).await {
             Err(StoreError::Contended(_) | StoreError::Unavailable(_) | StoreError::CommitUnknown(_)) => {}
             result => break result.expect("the retry succeeds"),
         }
     };
-    assert_ne!(answers, [consign_core::settle::Settled::Fenced]);
+    assert_ne!(answers, [Settled::Fenced]);
     assert_eq!(bench.status_of("a").await, "NEW");
 }
 
@@ -173,7 +160,7 @@ async fn the_store_reconnects_after_an_outage(server: Server) {
     eventually(Duration::from_secs(20), || async { outbox.claim(request(0)).await.is_ok() }).await;
     let claims = claim(&outbox, 1).await.claims;
     if !claims.is_empty() {
-        settled = settle(&outbox, released(claims)).await == [consign_core::settle::Settled::Applied];
+        settled = settle(&outbox, released(claims)).await == [Settled::Applied];
     }
     assert!(settled || bench.status_of("a").await == "SENDING");
 }
@@ -196,8 +183,8 @@ async fn a_wrong_password_is_reported_without_revealing_it(server: Server) {
     assert!(!format!("{wrong:?}").contains("hidden-word"));
 }
 
-async fn an_invalid_url_is_reported_without_revealing_its_password(server: Server) {
-    let _ = server;
+#[tokio::test]
+async fn an_invalid_url_is_reported_without_revealing_its_password() {
     let options = Options::new("mysql:/root:hidden-word@[::1:3306/x");
 
     let refused = Database::open(&options).expect_err("the URL is invalid");
@@ -239,8 +226,7 @@ fn prepared_statements_stay_few_whatever_the_batch_sizes() {
             }
             let claims = claim(&outbox, 512).await.claims;
             assert_eq!(claims.len(), size);
-            let dead = claims.into_iter().map(|claim| claim.dead("over")).collect();
-            settle(&outbox, dead).await;
+            settle(&outbox, dead(claims, "over")).await;
         }
 
         let count = format!(

@@ -1,14 +1,13 @@
 //! Server errors with codes that consign does not list.
 
-use std::time::Duration;
-
 use consign_core::delivery::Message;
-use consign_core::ports::{InboxStore, InboxTransaction, ParkDelivery, ParkReason, Parking, StoreError};
-use consign_store::mapping::MarkerMapping;
-use consign_store::mysql::{Inbox, PayloadColumn};
+use consign_core::ports::{InboxStore, InboxTransaction, ParkDelivery, Parking, StoreError};
+use consign_store::mysql::PayloadColumn;
 
 use crate::mysql::rewriting_proxy;
 use crate::mysql::server::{Bench, Server};
+use crate::operators::parked::parked;
+use crate::site::inbox_on;
 
 on_both_servers!(
     nothing_runs_after_an_unknown_error_that_ended_the_transaction,
@@ -25,7 +24,7 @@ async fn nothing_runs_after_an_unknown_error_that_ended_the_transaction(server: 
     bench.run("CREATE TABLE item (id INT)").await;
     bench.run(&format!("CREATE PROCEDURE roll_back() BEGIN ROLLBACK; {UNKNOWN}; END")).await;
     let ends = |statement: &str| (statement == "DELETE FROM item").then(|| "CALL roll_back()".to_owned());
-    let inbox = Inbox::new(rewriting_proxy::database(&bench, ends).await, MarkerMapping::default());
+    let inbox = inbox_on(rewriting_proxy::database(&bench, ends).await);
     let mut tx = inbox.begin().await.unwrap();
 
     let first = tx.execute("DELETE FROM item", &[]).await;
@@ -39,7 +38,7 @@ async fn nothing_runs_after_an_unknown_error_that_ended_the_transaction(server: 
 async fn an_unknown_error_while_connecting_is_an_outage(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let fails = |statement: &str| (statement == "BEGIN").then(|| UNKNOWN.to_owned());
-    let inbox = Inbox::new(rewriting_proxy::database(&bench, fails).await, MarkerMapping::default());
+    let inbox = inbox_on(rewriting_proxy::database(&bench, fails).await);
 
     let begun = inbox.begin().await;
 
@@ -48,16 +47,8 @@ async fn an_unknown_error_while_connecting_is_an_outage(server: Server) {
 
 async fn a_failure_to_park_is_attributed_to_the_message_only_if_the_table_accepts_another(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
-    let parked = ParkDelivery {
-        consumer: "points",
-        business_key: Some("k"),
-        message: &Message::default(),
-        reason: ParkReason::Retry,
-        detail: "refused",
-        attempts: 1,
-        step: None,
-        delay: Duration::ZERO,
-    };
+    let message = Message::default();
+    let parked = ParkDelivery { business_key: Some("k"), ..parked(&message) };
     let mut results = Vec::new();
     for (name, condition) in [("one", "NEW.business_key = 'k'"), ("every", "TRUE")] {
         let when = "BEFORE INSERT ON consign_parked_delivery FOR EACH ROW";

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use consign_conformance::store::settlement::sent;
+use consign_conformance::waiting::eventually;
 use consign_core::event::REPEAT;
-use consign_core::lease::{Claim, ClaimRequest, PublishLimits};
-use consign_core::outcome::Proof;
+use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::ports::OutboxStore;
-use consign_core::route::{DestinationName, Route};
+use consign_core::settle::SettleBatch;
 use consign_core::settle::Settled::{AlreadyApplied, Applied, Fenced};
-use consign_core::settle::{SettleBatch, Settlement};
 use consign_core::time::Monotonic;
 use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::retention::{AttemptLog, Keeping, OnSent};
@@ -38,11 +38,8 @@ async fn site(server: Server, ids: &str) -> Site {
 }
 
 async fn relay(site: &Site, on_sent: OnSent) -> ExclusiveOutbox {
-    site.outbox_keeping(Keeping { on_sent, attempts: AttemptLog::Failures, lease: HOUR }).await.exclusive(
-        "ada".into(),
-        HOUR,
-        2,
-    )
+    let keeping = Keeping { on_sent, attempts: AttemptLog::Failures, lease: HOUR };
+    site.outbox_keeping(keeping).await.exclusive("ada".into(), HOUR, 2)
 }
 
 fn request(limit: u32) -> ClaimRequest {
@@ -58,14 +55,6 @@ fn names(claims: &[Claim]) -> String {
     let star =
         |claim: &Claim| if claim.event().headers.iter().any(|(name, _)| name == REPEAT) { "*" } else { "" };
     claims.iter().flat_map(|claim| [claim.event().id.as_str(), star(claim)]).collect()
-}
-
-fn sent(claim: Claim) -> Settlement {
-    let route = Route { destination: DestinationName::new("d"), key: String::new() };
-    let (_, pending) = claim
-        .start(Monotonic::default(), PublishLimits { deadline: HOUR, margin: Duration::ZERO }, route)
-        .unwrap();
-    pending.confirmed(Proof::Appended { partition: 0, offset: 0 })
 }
 
 fn all_sent(claims: Vec<Claim>) -> SettleBatch {
@@ -93,10 +82,7 @@ async fn a_leader_writes_only_when_it_settles(server: Server) {
         assert_eq!(rows(&site).await, after);
         assert_eq!(site.lines("SELECT outcome FROM consign_attempt").await, ["dead"]);
         late.commit().await;
-        consign_conformance::waiting::eventually(HOUR / 60, || async {
-            names(&take(&owner, 2).await) == "0"
-        })
-        .await;
+        eventually(HOUR / 60, || async { names(&take(&owner, 2).await) == "0" }).await;
     }
 }
 
@@ -108,14 +94,8 @@ async fn no_other_relay_claims_rows_until_the_leader_has_left(server: Server) {
 
     let (left, ()) = tokio::join!(owner.release(), async {
         assert_eq!(names(&take(&next, 9).await) + &names(&take(&owner, 9).await), "");
-        assert!(
-            competing
-                .claim(request(9))
-                .await
-                .unwrap_err()
-                .to_string()
-                .contains("ada is the leader of outbox_event")
-        );
+        let error = competing.claim(request(9)).await.unwrap_err();
+        assert!(error.to_string().contains("ada is the leader of outbox_event"), "{error}");
         assert_eq!(owner.settle(&held).await.unwrap(), [Applied]);
     });
 
@@ -136,16 +116,13 @@ async fn a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_du
 
     settling.release().await;
     for settlement in [sent(a), b.dead("late")] {
-        assert_eq!(
-            paused.settle(&SettleBatch { settlements: vec![settlement], repeat: false }).await.unwrap(),
-            [Fenced]
-        );
+        let batch = SettleBatch { settlements: vec![settlement], repeat: false };
+        assert_eq!(paused.settle(&batch).await.unwrap(), [Fenced]);
     }
     assert_eq!(rows(&site).await, "NEW0 NEW0 SENDING1 SENDING1");
     paused.hold().await.unwrap();
     assert_eq!(names(&take(&paused, 4).await), "");
-    consign_conformance::waiting::eventually(HOUR / 60, || async { names(&take(&next, 1).await) == "a*" })
-        .await;
+    eventually(HOUR / 60, || async { names(&take(&next, 1).await) == "a*" }).await;
 }
 
 async fn a_row_that_was_changed_while_it_was_held_is_not_settled(server: Server) {

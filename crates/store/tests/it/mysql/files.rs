@@ -7,6 +7,7 @@ use consign_store::mysql::{PayloadColumn, Schema};
 use sqlx::{AssertSqlSafe, Row, raw_sql};
 
 use crate::mysql::server::{Bench, Server};
+use crate::site::{Place, Site};
 
 on_both_servers!(
     every_statement_reads_the_index_its_header_names,
@@ -258,8 +259,13 @@ pub fn bare(text: &str) -> String {
     text.lines().map(|line| line.split("--").next().unwrap_or_default()).collect::<Vec<_>>().join("\n")
 }
 
+/// Returns a column of EXPLAIN's output, with NULL as empty text.
+pub fn plan_cell(row: &sqlx::mysql::MySqlRow, column: &str) -> String {
+    row.try_get_unchecked::<Option<String>, _>(column).unwrap().unwrap_or_default()
+}
+
 async fn filled(server: Server) -> Bench {
-    let bench = Bench::migrated_for_order(server, PayloadColumn::Json).await;
+    let bench = Site::ordered(Place::Server(server), PayloadColumn::Json).await.into_bench();
     Schema::new(bench.database()).with_operations().with_effects().with_requests().apply().await.unwrap();
     let numbers = "WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
                    SELECT a.n + 10 * b.n + 100 * c.n + 1000 * d.n AS number FROM ten a, ten b, ten c, ten d";
@@ -319,9 +325,7 @@ async fn every_statement_reads_the_index_its_header_names(server: Server) {
             };
         }
         let rows = explain.fetch_all(&bench.pool).await.unwrap_or_else(|error| panic!("{name}: {error}"));
-        let cell = |column: &str| {
-            rows[0].try_get_unchecked::<Option<String>, _>(column).ok().flatten().unwrap_or_default()
-        };
+        let cell = |column| plan_cell(&rows[0], column);
         match access {
             Access::Index(index) => {
                 // The optimizer looked the row up by a unique key and found no match.

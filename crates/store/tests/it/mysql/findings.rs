@@ -7,7 +7,7 @@ use consign_conformance::waiting::promptly;
 use consign_core::finding::{Finding, Severity};
 use consign_core::ports::OutboxStore;
 use consign_core::systemic::SystemicFailureNote;
-use consign_store::mysql::{Database, Options, PayloadColumn};
+use consign_store::mysql::PayloadColumn;
 
 use crate::mysql::server::{Bench, Server};
 
@@ -25,11 +25,8 @@ on_both_servers!(
 );
 
 fn errors(findings: &[Finding]) -> Vec<&'static str> {
-    let mut codes = findings
-        .iter()
-        .filter(|finding| finding.severity == Severity::Error)
-        .map(|finding| finding.code)
-        .collect::<Vec<_>>();
+    let errors = findings.iter().filter(|finding| finding.severity == Severity::Error);
+    let mut codes: Vec<_> = errors.map(|finding| finding.code).collect();
     codes.sort_unstable();
     codes.dedup();
     codes
@@ -109,9 +106,7 @@ async fn each_broken_part_of_an_outbox_is_named_with_its_fix(server: Server) {
 async fn a_missing_index_is_seen_in_the_claims_plan(server: Server) {
     let bench = Bench::contract(server).await;
     bench.run("ALTER TABLE outbox_event DROP KEY idx_pending, ADD KEY (status)").await;
-    for number in 0..50 {
-        bench.insert(&format!("event-{number}")).await;
-    }
+    bench.fill(50).await;
 
     let findings = outbox(&bench).await;
 
@@ -195,8 +190,7 @@ async fn the_server_is_described(server: Server) {
 
 async fn a_session_in_another_time_zone_and_a_wrong_clock_are_reported(server: Server) {
     let bench = Bench::new(server).await;
-    let options = Options { time_zone: Some("+09:30".into()), ..bench.options() };
-    let database = Database::open(&options).expect("valid options");
+    let database = bench.in_zone("+09:30");
 
     let findings = database.findings(now_micros(&bench).await - 3_600_000_000).await.expect("findings");
 

@@ -61,59 +61,24 @@ async fn marker_table_findings_disappear_after_their_fix(server: Server) {
 
 async fn consumer_findings_disappear_after_their_fix(server: Server) {
     let bench = Bench::contract(server).await;
-    for (unusual, kind, code, fix, followed) in [
-        (
-            "ADD paid DOUBLE",
-            ValueType::Decimal,
-            "comparison-column-type",
-            "DECIMAL",
-            "MODIFY paid DECIMAL(65, 18)",
-        ),
-        ("ADD paid DOUBLE", ValueType::Integer, "comparison-column-type", "BIGINT", "MODIFY paid BIGINT"),
-        (
-            "ADD paid INT",
-            ValueType::Decimal,
-            "comparison-column-type",
-            "DECIMAL",
-            "MODIFY paid DECIMAL(20, 4)",
-        ),
-        (
-            "ADD paid INT",
-            ValueType::String,
-            "comparison-column-type",
-            "VARCHAR(255)",
-            "MODIFY paid VARCHAR(255)",
-        ),
-        ("ADD paid INT", ValueType::Json, "comparison-column-type", "text type", "MODIFY paid LONGTEXT"),
-        (
-            "ADD paid DATETIME",
-            ValueType::Timestamp,
-            "comparison-column-type",
-            "DATETIME(6)",
-            "MODIFY paid DATETIME(6)",
-        ),
-        (
-            "ADD paid TIMESTAMP(6) NULL",
-            ValueType::Timestamp,
-            "comparison-column-type",
-            "DATETIME(6)",
-            "MODIFY paid DATETIME(6)",
-        ),
-        (
-            "ADD paid INT, MODIFY business_key VARCHAR(60)",
-            ValueType::Integer,
-            "marker-key-short",
-            "VARCHAR(128)",
-            "MODIFY business_key VARCHAR(128)",
-        ),
-        (
-            "ADD paid INT, MODIFY consumer_name VARCHAR(8)",
-            ValueType::Integer,
-            "marker-key-short",
-            "VARCHAR(64)",
-            "MODIFY consumer_name VARCHAR(64)",
-        ),
-    ] {
+    let column_types = [
+        ("DOUBLE", ValueType::Decimal, "DECIMAL", "DECIMAL(65, 18)"),
+        ("DOUBLE", ValueType::Integer, "BIGINT", "BIGINT"),
+        ("INT", ValueType::Decimal, "DECIMAL", "DECIMAL(20, 4)"),
+        ("INT", ValueType::String, "VARCHAR(255)", "VARCHAR(255)"),
+        ("INT", ValueType::Json, "text type", "LONGTEXT"),
+        ("DATETIME", ValueType::Timestamp, "DATETIME(6)", "DATETIME(6)"),
+        ("TIMESTAMP(6) NULL", ValueType::Timestamp, "DATETIME(6)", "DATETIME(6)"),
+    ]
+    .map(|(wrong, kind, fix, right)| ("paid", wrong, kind, "comparison-column-type", fix, right));
+    let short_keys =
+        [("business_key", "VARCHAR(60)", "VARCHAR(128)"), ("consumer_name", "VARCHAR(8)", "VARCHAR(64)")]
+            .map(|(column, wrong, right)| {
+                (column, wrong, ValueType::Integer, "marker-key-short", right, right)
+            });
+    for (column, wrong, kind, code, fix, right) in column_types.into_iter().chain(short_keys) {
+        let (unusual, followed) = (format!("MODIFY {column} {wrong}"), format!("MODIFY {column} {right}"));
+        bench.run("ALTER TABLE consumed_operation ADD paid INT").await;
         bench.run(&format!("ALTER TABLE consumed_operation {unusual}")).await;
         let demand = demand("paid", kind);
         let found = async || bench.inbox().consumer_findings(&demand).await.expect("findings");

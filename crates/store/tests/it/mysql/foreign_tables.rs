@@ -2,16 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use consign_core::finding::{Finding, Severity};
+use consign_core::finding::Finding;
 use consign_core::ports::{OutboxStore, StoreError};
 use consign_store::mapping::{Identifier, OutboxMapping, Statuses};
-use consign_store::mysql::{Database, Options, Outbox, PayloadColumn, Schema};
+use consign_store::mysql::{Outbox, PayloadColumn, Schema};
 use consign_store::statement::Rendering;
 use consign_store::status::UNTAKEN_MAX;
 use sqlx::AssertSqlSafe;
 
+use crate::findings::errors;
 use crate::mysql::files::counted;
 use crate::mysql::server::{Bench, Server, claim, ids, request};
+use crate::site::outbox_on;
 
 on_both_servers!(
     a_producer_in_another_time_zone_is_detected_by_future_timestamps,
@@ -24,12 +26,6 @@ on_both_servers!(
     finding_unclaimable_rows_does_not_scan_a_large_table,
 );
 
-async fn errors(outbox: &Outbox) -> Vec<Finding> {
-    let mut findings = outbox.findings().await.expect("findings");
-    findings.retain(|finding| finding.severity == Severity::Error);
-    findings
-}
-
 fn codes(findings: &[Finding]) -> Vec<&str> {
     findings.iter().map(|finding| finding.code).collect()
 }
@@ -37,11 +33,7 @@ fn codes(findings: &[Finding]) -> Vec<&str> {
 /// `hasura/graphql-engine#10308`: the ORM writes UTC while the server runs at -05:00.
 async fn a_producer_in_another_time_zone_is_detected_by_future_timestamps(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
-    let at = |zone: &str| {
-        let options = Options { time_zone: Some(zone.into()), ..bench.options() };
-        let database = Database::open(&options).expect("valid options");
-        Outbox::new(database, OutboxMapping::default(), "relay-test")
-    };
+    let at = |zone| outbox_on(bench.in_zone(zone));
     bench
         .run(
             "INSERT INTO outbox_event (event_id, event_type, payload, available_at, created_at)
@@ -50,7 +42,7 @@ async fn a_producer_in_another_time_zone_is_detected_by_future_timestamps(server
         .await;
     let relay = at("-05:00");
 
-    let found = errors(&relay).await;
+    let found = errors(relay.findings().await);
 
     let [finding] = &found[..] else { panic!("{found:#?}") };
     assert_eq!(finding.code, "outbox-time-zone");
@@ -58,7 +50,7 @@ async fn a_producer_in_another_time_zone_is_detected_by_future_timestamps(server
     assert!(finding.fix.contains("store.time_zone") && finding.fix.contains("+00:00"), "{finding:#?}");
     assert!(ids(&claim(&relay, 10).await).is_empty());
     let relay = at("+00:00");
-    assert_eq!(codes(&errors(&relay).await), Vec::<&str>::new());
+    assert_eq!(errors(relay.findings().await), []);
     assert_eq!(ids(&claim(&relay, 10).await), ["e-1"]);
 }
 
@@ -67,7 +59,7 @@ async fn an_index_without_the_id_serves_only_where_the_id_is_the_primary_key(ser
     let bench = Bench::contract(server).await;
     let narrow = "ALTER TABLE outbox_event DROP KEY idx_pending, ADD KEY due (status, available_at)";
     bench.run(narrow).await;
-    assert!(!codes(&errors(&bench.outbox()).await).contains(&"outbox-index"));
+    assert!(!codes(&errors(bench.outbox().findings().await)).contains(&"outbox-index"));
 
     bench
         .run(
@@ -75,14 +67,12 @@ async fn an_index_without_the_id_serves_only_where_the_id_is_the_primary_key(ser
              ADD id BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY FIRST",
         )
         .await;
-    for number in 0..200 {
-        bench.insert(&format!("e-{number:03}")).await;
-    }
-    assert!(codes(&errors(&bench.outbox()).await).contains(&"outbox-index"));
+    bench.fill(200).await;
+    assert!(codes(&errors(bench.outbox().findings().await)).contains(&"outbox-index"));
 
     bench.migrate(PayloadColumn::LongBlob).await;
     bench.run("ANALYZE TABLE outbox_event").await;
-    assert_eq!(codes(&errors(&bench.outbox()).await), Vec::<&str>::new());
+    assert_eq!(errors(bench.outbox().findings().await), []);
     // Each claimer gets its own rows. With a sort, the first would have locked them all.
     let (first, second) = (bench.outbox(), bench.outbox());
     let (first, second) = tokio::join!(first.claim(request(10)), second.claim(request(10)));
@@ -97,7 +87,7 @@ async fn an_index_on_other_columns_is_renamed_and_kept(server: Server) {
 
     bench.migrate(PayloadColumn::LongBlob).await;
 
-    assert_eq!(codes(&errors(&bench.outbox()).await), Vec::<&str>::new());
+    assert_eq!(errors(bench.outbox().findings().await), []);
     let columns = "SELECT GROUP_CONCAT(COLUMN_NAME ORDER BY SEQ_IN_INDEX) FROM information_schema.STATISTICS \
                    WHERE TABLE_SCHEMA = DATABASE() AND INDEX_NAME = 'idx_pending_before'";
     assert_eq!(bench.text(columns).await.as_deref(), Some("status,created_at"));
@@ -112,10 +102,10 @@ async fn millisecond_timestamps_are_accepted(server: Server) {
         format!("ALTER TABLE outbox_event MODIFY available_at {date}, MODIFY created_at {date}")
     };
     bench.run(&precise(3)).await;
-    assert_eq!(codes(&errors(&bench.outbox()).await), Vec::<&str>::new());
+    assert_eq!(errors(bench.outbox().findings().await), []);
 
     bench.run(&precise(0)).await;
-    let found = errors(&bench.outbox()).await;
+    let found = errors(bench.outbox().findings().await);
     assert_eq!(codes(&found), ["outbox-date-precision", "outbox-date-precision"]);
     assert!(found[0].text.contains("whole seconds"), "{found:#?}");
 }
@@ -126,7 +116,7 @@ async fn an_updatable_view_works_as_an_outbox(server: Server) {
     bench.run("CREATE VIEW outbox_event AS SELECT * FROM message").await;
     bench.run("INSERT INTO outbox_event (event_id, event_type, payload) VALUES ('e-1', 'T', '{}')").await;
 
-    assert_eq!(codes(&errors(&bench.outbox()).await), Vec::<&str>::new());
+    assert_eq!(errors(bench.outbox().findings().await), []);
     assert_eq!(bench.migrate(PayloadColumn::LongBlob).await, Vec::<String>::new());
     assert_eq!(ids(&claim(&bench.outbox(), 10).await), ["e-1"]);
 
@@ -144,18 +134,18 @@ async fn a_numeric_status_column_requires_numeric_status_values(server: Server) 
     bench.run("ALTER TABLE outbox_event MODIFY status INT NOT NULL DEFAULT 0").await;
 
     let refusal = bench.outbox().status().await.expect_err("text statuses do not fit a numeric column");
-    let found = errors(&bench.outbox()).await;
+    let found = errors(bench.outbox().findings().await);
 
     assert!(matches!(&refusal, StoreError::Schema(text) if text.contains("`statuses`")), "{refusal}");
     assert!(found.iter().any(|finding| finding.fix.contains("`statuses`")), "{found:#?}");
     let numbers = [("NEW", "0"), ("SENDING", "1"), ("SENT", "2"), ("DEAD", "3"), ("DISCARDED", "3000000000")];
     let mapping = OutboxMapping::default().with_statuses(Statuses::new(numbers).expect("valid statuses"));
     let outbox = Outbox::new(bench.database(), mapping, "relay-test");
-    let [finding] = &errors(&outbox).await[..] else {
+    let [finding] = &errors(outbox.findings().await)[..] else {
         panic!("expected one error, for the last number being too large")
     };
     bench.run(&finding.fix).await;
-    assert_eq!(codes(&errors(&outbox).await), Vec::<&str>::new());
+    assert_eq!(errors(outbox.findings().await), []);
 }
 
 /// An application's table, its outbox mapping, and a row as the application writes it.
@@ -226,11 +216,11 @@ async fn tables_of_public_projects_work_after_the_suggested_fixes(server: Server
         schema.apply().await.unwrap_or_else(|error| panic!("{table}: {error}"));
         let outbox = Outbox::new(bench.database(), mapping, "relay-test");
 
-        for finding in errors(&outbox).await {
+        for finding in errors(outbox.findings().await) {
             bench.run(&finding.fix).await;
         }
 
-        assert_eq!(errors(&outbox).await, [], "{table}");
+        assert_eq!(errors(outbox.findings().await), [], "{table}");
         assert_eq!(ids(&claim(&outbox, 10).await), ["e-1"], "{table}");
         bench.run(&format!("INSERT INTO outbox_event {}", insert.replace("e-1", "e-2"))).await;
         assert_eq!(ids(&claim(&outbox, 10).await), ["e-2"], "{table}");

@@ -6,6 +6,7 @@ use consign_core::operation::Operation;
 use consign_core::ports::{InboxStore, InboxTransaction, Mark, StoreError};
 use consign_core::value::{Timestamp, Value};
 
+use crate::deliveries::mark;
 use crate::mysql::server::{Bench, Server};
 use crate::operation::compared_by;
 
@@ -20,16 +21,6 @@ fn paid(key: &str, at: &str) -> Operation {
     compared_by(key, &[("paid_at", Value::Timestamp(Timestamp::parse(at).expect("a time")))])
 }
 
-async fn mark(bench: &Bench, operation: &Operation) -> Result<Mark, StoreError> {
-    let mut tx = bench.inbox().begin().await?;
-    let marked = tx.mark(operation).await;
-    match marked {
-        Ok(Mark::Inserted) => tx.commit().await.expect("the commit succeeds"),
-        _ => tx.rollback().await?,
-    }
-    marked
-}
-
 /// MySQL rounds excess fractional digits, and MariaDB truncates them.
 async fn a_timestamp_is_compared_at_the_precision_of_its_column(server: Server) {
     for (column, kept, other) in [
@@ -41,7 +32,10 @@ async fn a_timestamp_is_compared_at_the_precision_of_its_column(server: Server) 
         let bench = Bench::contract(server).await;
         bench.run(&format!("ALTER TABLE consumed_operation ADD paid_at {column}")).await;
 
-        assert_eq!(mark(&bench, &paid("k", "2026-11-30T08:15:30.9876547Z")).await, Ok(Mark::Inserted));
+        assert_eq!(
+            mark(&bench.inbox(), &paid("k", "2026-11-30T08:15:30.9876547Z")).await,
+            Ok(Mark::Inserted)
+        );
 
         assert_eq!(bench.text("SELECT paid_at FROM consumed_operation").await.as_deref(), Some(kept));
         let same = async |at| {
@@ -62,7 +56,7 @@ async fn a_message_without_an_id_gets_a_marker_even_if_the_table_requires_an_id(
     bench.run("ALTER TABLE consumed_operation MODIFY event_id VARCHAR(64) NOT NULL").await;
     let without = Operation { consumer: "points-award".into(), key: "k".into(), ..Operation::default() };
 
-    assert_eq!(mark(&bench, &without).await, Ok(Mark::Inserted));
+    assert_eq!(mark(&bench.inbox(), &without).await, Ok(Mark::Inserted));
 
     assert_eq!(bench.text("SELECT event_id FROM consumed_operation").await.as_deref(), Some(""));
     let marker = bench.inbox().marker(&without).await.expect("a result").expect("a marker");
@@ -74,14 +68,14 @@ async fn a_required_id_that_is_missing_is_reported(server: Server) {
     bench.run("ALTER TABLE consumed_operation MODIFY event_id BIGINT NOT NULL").await;
     let without = Operation { consumer: "points-award".into(), key: "k".into(), ..Operation::default() };
 
-    let refused = mark(&bench, &without).await;
+    let refused = mark(&bench.inbox(), &without).await;
 
     let Err(StoreError::Data(text)) = refused else { panic!("{refused:?}") };
     assert!(text.contains("the message has no message id") && text.contains("allow NULL"), "{text}");
     bench.run("ALTER TABLE consumed_operation MODIFY event_id BIGINT NULL").await;
-    assert_eq!(mark(&bench, &without).await, Ok(Mark::Inserted));
+    assert_eq!(mark(&bench.inbox(), &without).await, Ok(Mark::Inserted));
     let numbered = Operation { key: "l".into(), event_id: Some(EventId::stored("17")), ..without };
-    assert_eq!(mark(&bench, &numbered).await, Ok(Mark::Inserted));
+    assert_eq!(mark(&bench.inbox(), &numbered).await, Ok(Mark::Inserted));
 }
 
 /// The server counts an upsert of an existing row as two rows, whether or not the row changes.

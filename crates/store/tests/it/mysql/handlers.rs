@@ -10,19 +10,19 @@ use sqlx::{AssertSqlSafe, query, raw_sql};
 
 use crate::mysql::server::{Bench, PATIENCE, Server};
 use crate::operation::{NoReceipt, award};
+use crate::site::POINTS_ACCOUNT;
 
 on_both_servers!(
-    a_handler_that_uses_the_transaction_itself_is_committed,
+    a_handler_that_uses_the_transaction_or_its_own_savepoint_is_committed,
     a_handler_that_commits_is_detected,
     a_handler_that_changes_the_schema_is_detected,
     a_handler_that_continues_after_a_deadlock_commits_nothing,
     a_statement_that_ends_the_transaction_is_detected_through_execute,
-    a_handler_may_use_its_own_savepoint,
 );
 
 async fn bench(server: Server) -> Bench {
     let bench = Bench::contract(server).await;
-    bench.run("CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)").await;
+    bench.run(POINTS_ACCOUNT).await;
     bench.run("INSERT INTO points_account VALUES (7, 0), (8, 0)").await;
     bench
 }
@@ -60,13 +60,16 @@ async fn points(bench: &Bench) -> i64 {
     bench.number("SELECT points FROM points_account WHERE user_id = 7").await
 }
 
-async fn a_handler_that_uses_the_transaction_itself_is_committed(server: Server) {
+async fn a_handler_that_uses_the_transaction_or_its_own_savepoint_is_committed(server: Server) {
+    const SAVEPOINT: &[&str] =
+        &["SAVEPOINT mine", AWARD, "ROLLBACK TO SAVEPOINT mine", "RELEASE SAVEPOINT mine", AWARD];
     let bench = bench(server).await;
+    for (key, statements, total) in [("plain", &[AWARD][..], 100), ("savepoint", SAVEPOINT, 200)] {
+        assert_eq!(process(&bench, key, &IgnoresErrors(statements)).await, Ok(Processed::Applied), "{key}");
+        assert_eq!(process(&bench, key, &IgnoresErrors(statements)).await, Ok(Processed::Duplicate), "{key}");
 
-    assert_eq!(process(&bench, "k", &IgnoresErrors(&[AWARD])).await, Ok(Processed::Applied));
-    assert_eq!(process(&bench, "k", &IgnoresErrors(&[AWARD])).await, Ok(Processed::Duplicate));
-
-    assert_eq!(points(&bench).await, 100);
+        assert_eq!(points(&bench).await, total, "{key}");
+    }
 }
 
 async fn a_handler_that_commits_is_detected(server: Server) {
@@ -99,11 +102,7 @@ async fn a_handler_that_continues_after_a_deadlock_commits_nothing(server: Serve
     // The other transaction changes more rows, so the server picks the inbox's as the deadlock victim.
     bench.run("CREATE TABLE ballast (id INT PRIMARY KEY)").await;
     for id in 0..50 {
-        query("INSERT INTO ballast VALUES (?)")
-            .bind(id)
-            .execute(&mut *other)
-            .await
-            .expect("the statement succeeds");
+        query("INSERT INTO ballast VALUES (?)").bind(id).execute(&mut *other).await.unwrap();
     }
     let lock = "UPDATE points_account SET points = points + 1 WHERE user_id = 8";
     raw_sql(lock).execute(&mut *other).await.expect("the row is locked");
@@ -150,19 +149,4 @@ async fn a_statement_that_ends_the_transaction_is_detected_through_execute(serve
 
         assert!(matches!(committed, Err(CommitError::RolledBack(_))), "{ending}: {ran:?}, {committed:?}");
     }
-}
-
-async fn a_handler_may_use_its_own_savepoint(server: Server) {
-    let bench = bench(server).await;
-    let handler = IgnoresErrors(&[
-        "SAVEPOINT mine",
-        AWARD,
-        "ROLLBACK TO SAVEPOINT mine",
-        "RELEASE SAVEPOINT mine",
-        AWARD,
-    ]);
-
-    assert_eq!(process(&bench, "k", &handler).await, Ok(Processed::Applied));
-
-    assert_eq!(points(&bench).await, 100);
 }

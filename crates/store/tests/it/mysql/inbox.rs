@@ -7,22 +7,20 @@ use consign_core::ports::{CommitError, DeadDelivery, InboxStore, InboxTransactio
 use consign_core::value::Value;
 use consign_store::mysql::PayloadColumn;
 
+use crate::deliveries::mark;
 use crate::mysql::server::{Bench, Server};
 use crate::operation::{compared_by, of_event};
 
 on_both_servers!(
-    a_loose_collation_never_confuses_two_keys,
     a_duplicate_marker_cannot_be_committed,
     values_are_bound_exactly,
     values_a_column_would_change_are_rejected,
     a_fingerprint_without_its_column_names_the_fix,
-    unknown_comparison_columns_are_named,
     the_marker_keeps_event_version_and_date,
     payloads_of_conflicts_are_bounded_and_their_length_is_kept,
     records_without_their_tables_name_the_fix,
     a_recurring_conflict_is_counted_and_reopened,
     long_and_unusual_texts_are_recorded,
-    status_counts_markers_and_records,
     a_rejected_value_leaves_the_transaction_usable,
 );
 
@@ -34,34 +32,9 @@ fn award(key: &str) -> Operation {
     operation(key, &[("user_id", Value::Integer(7)), ("amount", Value::Integer(100))])
 }
 
-async fn apply(bench: &Bench, operation: &Operation) -> Result<Mark, StoreError> {
-    let mut tx = bench.inbox().begin().await?;
-    let mark = tx.mark(operation).await?;
-    match mark {
-        Mark::Inserted => tx.commit().await.expect("the commit succeeds"),
-        Mark::Taken => tx.rollback().await?,
-    }
-    Ok(mark)
-}
-
-/// `unkeyed/unkey#4091`: the default collation treats two different keys as equal, which silently loses the
-/// second operation.
-async fn a_loose_collation_never_confuses_two_keys(server: Server) {
-    let bench = Bench::contract(server).await;
-    assert_eq!(apply(&bench, &award("order:42:paid")).await, Ok(Mark::Inserted));
-
-    let other = award("Order:42:paid");
-    let (mark, marker) = (apply(&bench, &other).await, bench.inbox().marker(&other).await);
-
-    let (Err(StoreError::Data(refused)), Err(StoreError::Data(read))) = (&mark, &marker) else {
-        panic!("{mark:?}, {marker:?}")
-    };
-    assert!(refused.contains("collation") && read.contains("collation"), "{refused}, {read}");
-}
-
 async fn a_duplicate_marker_cannot_be_committed(server: Server) {
     let bench = Bench::contract(server).await;
-    assert_eq!(apply(&bench, &award("k")).await, Ok(Mark::Inserted));
+    assert_eq!(mark(&bench.inbox(), &award("k")).await, Ok(Mark::Inserted));
     let mut tx = bench.inbox().begin().await.expect("a transaction");
     assert_eq!(tx.mark(&award("k")).await, Ok(Mark::Taken));
 
@@ -124,7 +97,7 @@ async fn values_a_column_would_change_are_rejected(server: Server) {
         ("note", Value::Text("four".into())),
         ("amount", Value::Text("12 pieces".into())),
     ] {
-        let refused = apply(&bench, &operation("k", &[(column, value.clone())])).await;
+        let refused = mark(&bench.inbox(), &operation("k", &[(column, value.clone())])).await;
 
         assert!(matches!(refused, Err(StoreError::Data(_))), "{value:?}: {refused:?}");
     }
@@ -135,26 +108,16 @@ async fn a_fingerprint_without_its_column_names_the_fix(server: Server) {
     let bench = Bench::contract(server).await;
     let operation = Operation { comparison: Comparison::Fingerprint("f".repeat(64)), ..award("k") };
 
-    let refused = apply(&bench, &operation).await;
+    let refused = mark(&bench.inbox(), &operation).await;
 
     let Err(StoreError::Schema(text)) = refused else { panic!("{refused:?}") };
     assert!(text.contains("consign migrate"), "{text}");
 }
 
-async fn unknown_comparison_columns_are_named(server: Server) {
-    let bench = Bench::contract(server).await;
-    for column in ["missing", "event_id", "x`; DROP TABLE consumed_operation; -- "] {
-        let refused = apply(&bench, &operation("k", &[(column, Value::Integer(1))])).await;
-
-        let Err(StoreError::Schema(text)) = refused else { panic!("{refused:?}") };
-        assert!(text.contains(column), "{text}");
-    }
-}
-
 async fn the_marker_keeps_event_version_and_date(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let fingerprint = Operation { comparison: Comparison::Fingerprint("f".repeat(64)), ..award("k") };
-    assert_eq!(apply(&bench, &fingerprint).await, Ok(Mark::Inserted));
+    assert_eq!(mark(&bench.inbox(), &fingerprint).await, Ok(Mark::Inserted));
 
     let row = "SELECT CONCAT_WS('|', event_id, aggregate_version, fingerprint, \
                ABS(TIMESTAMPDIFF(SECOND, applied_at, NOW(6))) < 60) FROM consumed_operation";
@@ -177,11 +140,8 @@ async fn payloads_of_conflicts_are_bounded_and_their_length_is_kept(server: Serv
     let message = message(vec![0xff; 300_000]);
     let dead = DeadDelivery { consumer: "c", business_key: None, message: &message, reason: "too large" };
 
-    inbox.record_dead(&dead).await.expect("the record is stored");
-    inbox
-        .record_conflict(&award("k"), &message, &StoredMarker::default())
-        .await
-        .expect("the record is stored");
+    inbox.record_dead(&dead).await.unwrap();
+    inbox.record_conflict(&award("k"), &message, &StoredMarker::default()).await.unwrap();
 
     for (table, wanted) in [("consign_dead_delivery", "300000|300000"), ("consign_conflict", "65536|300000")]
     {
@@ -216,11 +176,11 @@ async fn a_recurring_conflict_is_counted_and_reopened(server: Server) {
     let existing = StoredMarker { columns: columns.into(), ..StoredMarker::default() };
     let (operation, message) = (award("k"), message(Vec::new()));
     let record = || inbox.record_conflict(&operation, &message, &existing);
-    record().await.expect("the record is stored");
+    record().await.unwrap();
     bench.run("UPDATE consign_conflict SET resolved_at = NOW(6), resolution = 'mine'").await;
     assert_eq!(inbox.status().await.expect("a status").conflicts, Some(0));
 
-    record().await.expect("the record is stored");
+    record().await.unwrap();
 
     assert_eq!(inbox.status().await.expect("a status").conflicts, Some(1));
     let row = "SELECT CONCAT_WS('|', `count`, comparison, existing, event_id) FROM consign_conflict";
@@ -242,11 +202,8 @@ async fn long_and_unusual_texts_are_recorded(server: Server) {
     };
     let dead = DeadDelivery { consumer: "c", business_key: Some(&long), message: &message, reason: &long };
 
-    inbox.record_dead(&dead).await.expect("the record is stored");
-    inbox
-        .record_conflict(&award("k"), &message, &StoredMarker::default())
-        .await
-        .expect("the record is stored");
+    inbox.record_dead(&dead).await.unwrap();
+    inbox.record_conflict(&award("k"), &message, &StoredMarker::default()).await.unwrap();
     let endless = DeadDelivery { consumer: &long, ..dead };
     let refused = inbox.record_dead(&endless).await;
 
@@ -254,16 +211,6 @@ async fn long_and_unusual_texts_are_recorded(server: Server) {
         matches!(refused, Err(StoreError::Data(_))),
         "a consumer name must not be truncated: {refused:?}"
     );
-}
-
-async fn status_counts_markers_and_records(server: Server) {
-    let bench = Bench::migrated(server, PayloadColumn::Json).await;
-    let fingerprint = Operation { comparison: Comparison::Fingerprint("f".repeat(64)), ..award("k") };
-    apply(&bench, &fingerprint).await.expect("the operation is applied");
-
-    let status = bench.inbox().status().await.expect("a status");
-
-    assert_eq!((status.markers, status.conflicts, status.dead_deliveries), (Some(1), Some(0), Some(0)));
 }
 
 async fn a_rejected_value_leaves_the_transaction_usable(server: Server) {

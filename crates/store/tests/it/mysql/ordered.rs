@@ -8,9 +8,10 @@ use consign_core::ports::{OutboxStore, StoreError};
 use consign_store::mysql::PayloadColumn;
 use consign_store::order::OrderSettings;
 
+use crate::findings::with_code;
 use crate::mysql::server::{Bench, Server, ids, settle};
 use crate::ordered::BLOCK;
-use crate::site::Site;
+use crate::site::{Place, Site};
 
 on_both_servers!(
     a_locked_row_blocks_only_later_rows_of_its_aggregate,
@@ -24,7 +25,7 @@ fn rows(aggregate: u32, count: u32) -> Vec<OrderedRow> {
 
 /// An operator, or a relay that is committing, may hold a lock on one of an aggregate's rows.
 async fn a_locked_row_blocks_only_later_rows_of_its_aggregate(server: Server) {
-    let site = Site::Server(Bench::migrated_for_order(server, PayloadColumn::Json).await);
+    let site = Site::ordered(Place::Server(server), PayloadColumn::Json).await;
     site.append(&[rows(1, 3), rows(2, 2)].concat(), 0, true).await;
     let bench = site.into_bench();
     let mut tx = bench.begin().await;
@@ -54,12 +55,7 @@ async fn the_contracts_table_gains_an_index_and_is_claimed_by_it(server: Server)
     assert_eq!(bench.migrate_for_order(PayloadColumn::Json).await, Vec::<String>::new());
     settle(slow.outbox(), first.claims.into_iter().map(sent).collect()).await;
     let fast = bench.outbox().ordered(BLOCK);
-    let codes: Vec<_> = fast.ordered_findings().await.expect("findings");
-    assert!(
-        codes
-            .iter()
-            .any(|finding| finding.code == "outbox-order-index" && finding.severity == Severity::Fine)
-    );
+    assert_eq!(with_code(fast.ordered_findings().await, "outbox-order-index")[0].severity, Severity::Fine);
     assert_eq!(ids(&request::claim(&fast, 10).await), ["1-00001", "1-00002"]);
     bench.run("ALTER TABLE outbox_event DROP KEY idx_aggregate").await;
     bench.insert("another").await;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use consign_conformance::proxy::{Direction, Flow};
-use consign_conformance::store::request::sweeping;
+use consign_conformance::store::request::{request_with_bytes, sweeping};
 use consign_conformance::waiting::eventually;
 use consign_core::event::NewEvent;
 use consign_core::ports::{OutboxStore, StoreError};
@@ -13,7 +13,7 @@ use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::mysql::{Database, Options, Outbox, PayloadColumn, Schema};
 use consign_store::record::{DeadFilter, LIST_PAYLOAD_BYTES};
 
-use crate::mysql::server::{Bench, Server, claim, ids, released, request, request_bytes, settle};
+use crate::mysql::server::{Bench, Server, claim, dead, ids, released, request, settle};
 
 on_both_servers!(
     dead_events_with_large_payloads_are_listed_without_an_index,
@@ -25,7 +25,6 @@ on_both_servers!(
     without_an_outcome_column_only_swept_rows_are_claimed_alone,
     the_byte_limit_counts_payload_bytes_and_leaves_the_rest_new,
     every_name_can_be_mapped,
-    a_table_added_later_is_found_without_a_restart,
     a_dropped_column_causes_one_schema_error_and_is_then_skipped,
     a_lease_expires_by_the_servers_clock,
     claimed_rows_without_a_lease_end_are_swept,
@@ -110,7 +109,7 @@ async fn a_settle_with_a_lost_commit_response_is_retried_and_never_fenced(server
     bench.insert("event-none").await;
     let claims = claim(&direct, 1).await.claims;
     let before = proxy.bytes(Direction::ToClient);
-    settle(&proxied, claims.into_iter().map(|claim| claim.dead("test")).collect()).await;
+    settle(&proxied, dead(claims, "test")).await;
     let total = proxy.bytes(Direction::ToClient) - before;
     let (mut unknown, mut already) = (0, 0);
     for cut in cuts(total) {
@@ -118,8 +117,7 @@ async fn a_settle_with_a_lost_commit_response_is_retried_and_never_fenced(server
         let proxied = warm(&options).await;
         bench.insert(&id).await;
         let claims = claim(&direct, 1).await.claims;
-        let settlements = claims.into_iter().map(|claim| claim.dead("test")).collect();
-        let mut batch = SettleBatch { settlements, repeat: false };
+        let mut batch = SettleBatch { settlements: dead(claims, "test"), repeat: false };
         proxy.set(Direction::ToClient, Flow::CutAfter(cut));
 
         let settled = proxied.settle(&batch).await;
@@ -162,7 +160,7 @@ async fn a_fenced_settle_is_recorded_and_counted(server: Server) {
     other.sweep(sweeping(10, Duration::ZERO)).await.expect("the sweep succeeds");
     let current = claim(&other, 1).await.claims;
 
-    let late = settle(&slow, claims.into_iter().map(|claim| claim.dead("late")).collect()).await;
+    let late = settle(&slow, dead(claims, "late")).await;
 
     assert_eq!(late, [Settled::Fenced, Settled::Applied]);
     assert_eq!(bench.status_of("a").await, "SENDING");
@@ -187,12 +185,10 @@ async fn fenced_settles_are_not_counted_without_their_table(server: Server) {
 
 async fn without_an_outcome_column_only_swept_rows_are_claimed_alone(server: Server) {
     let bench = Bench::contract(server).await;
-    for id in ["a", "b", "c"] {
-        bench.insert(id).await;
+    for (id, locked_until) in [("a", "NULL"), ("b", "'2026-01-01'"), ("c", "NULL")] {
+        let assignments = format!("attempts = 2, available_at = '2026-01-01', locked_until = {locked_until}");
+        bench.insert_with(id, &assignments).await;
     }
-    bench.run("UPDATE outbox_event SET attempts = 2").await;
-    bench.run("UPDATE outbox_event SET locked_until = '2026-01-01' WHERE event_id = 'b'").await;
-    bench.run("UPDATE outbox_event SET available_at = '2026-01-01'").await;
     let outbox = bench.outbox();
 
     let batches = [claim(&outbox, 10).await, claim(&outbox, 10).await, claim(&outbox, 10).await];
@@ -204,13 +200,11 @@ async fn without_an_outcome_column_only_swept_rows_are_claimed_alone(server: Ser
 async fn the_byte_limit_counts_payload_bytes_and_leaves_the_rest_new(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     for (id, bytes) in [("a", 600), ("b", 400), ("c", 1)] {
-        bench.insert(id).await;
-        let grow = format!("UPDATE outbox_event SET payload = REPEAT('x', {bytes}) WHERE event_id = '{id}'");
-        bench.run(&grow).await;
+        bench.insert_with(id, &format!("payload = REPEAT('x', {bytes})")).await;
     }
     bench.run("UPDATE outbox_event SET available_at = '2026-01-01'").await;
 
-    let claimed = bench.outbox().claim(request_bytes(10, 1000)).await.expect("the claim succeeds");
+    let claimed = bench.outbox().claim(request_with_bytes(10, 1000)).await.expect("the claim succeeds");
 
     assert_eq!(ids(&claimed), ["a", "b"]);
     assert!(claimed.more);
@@ -238,33 +232,17 @@ async fn every_name_can_be_mapped(server: Server) {
     let schema = Schema::new(database.clone()).with_outbox(mapping.clone(), PayloadColumn::Json);
     schema.apply().await.expect("the migration succeeds");
     let outbox = Outbox::new(database, mapping, "relay-test");
-    let mut tx = bench.begin().await;
-    let event = NewEvent::new("OrderPaid", 42, "{}");
-    let id = outbox.append(&mut tx, event).await.expect("the event fits");
-    tx.commit().await.expect("the commit succeeds");
+    let id = bench.append(&outbox, NewEvent::new("OrderPaid", 42, "{}")).await;
 
     let claims = claim(&outbox, 10).await.claims;
     assert_eq!(claims[0].event().id, id);
-    let dead = claims.into_iter().map(|claim| claim.dead("over")).collect();
-    assert_eq!(settle(&outbox, dead).await, [Settled::Applied]);
+    assert_eq!(settle(&outbox, dead(claims, "over")).await, [Settled::Applied]);
 
     assert_eq!(outbox.sweep(sweeping(10, Duration::ZERO)).await.expect("the sweep succeeds").returned, 0);
     assert_eq!(outbox.status().await.expect("a status").dead, Some(1));
     let row = "SELECT CONCAT(`payload`, `consign_outbox_body`) FROM `Order_Outbox$`";
     assert_eq!(bench.text(row).await.as_deref(), Some("DEADover"));
     assert!(schema.plan().await.expect("a plan").is_empty());
-}
-
-async fn a_table_added_later_is_found_without_a_restart(server: Server) {
-    let bench = Bench::new(server).await;
-    let outbox = bench.outbox();
-    let before = outbox.claim(request(1)).await;
-    let Err(StoreError::Schema(text)) = before else { panic!("{before:?}") };
-    assert!(text.contains("outbox_event") && text.contains("consign migrate"), "{text}");
-
-    bench.migrate(PayloadColumn::Json).await;
-
-    assert!(claim(&outbox, 1).await.claims.is_empty());
 }
 
 async fn a_dropped_column_causes_one_schema_error_and_is_then_skipped(server: Server) {
@@ -293,8 +271,7 @@ async fn a_lease_expires_by_the_servers_clock(server: Server) {
 
 async fn claimed_rows_without_a_lease_end_are_swept(server: Server) {
     let bench = Bench::contract(server).await;
-    bench.insert("a").await;
-    bench.run("UPDATE outbox_event SET status = 'SENDING'").await;
+    bench.insert_with("a", "status = 'SENDING'").await;
     let outbox = bench.outbox();
     assert_eq!(outbox.status().await.expect("a status").expired, Some(1));
 
@@ -309,12 +286,10 @@ async fn status_counts_rows_by_state(server: Server) {
     for (id, status) in
         [("a", "NEW"), ("b", "SENDING"), ("c", "SENT"), ("d", "SENT"), ("e", "DEAD"), ("f", "DISCARDED")]
     {
-        bench.insert(id).await;
-        bench.run(&format!("UPDATE outbox_event SET status = '{status}' WHERE event_id = '{id}'")).await;
+        bench.insert_with(id, &format!("status = '{status}'")).await;
     }
-    bench.insert("later").await;
     let later = "available_at = NOW(6) + INTERVAL 1 HOUR, created_at = NOW(6) - INTERVAL 1 DAY";
-    bench.run(&format!("UPDATE outbox_event SET {later} WHERE event_id = 'later'")).await;
+    bench.insert_with("later", later).await;
     bench.run("UPDATE outbox_event SET created_at = NOW(6) - INTERVAL 1 HOUR WHERE event_id = 'a'").await;
 
     let status = bench.outbox().status().await.expect("a status");

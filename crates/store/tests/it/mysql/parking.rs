@@ -7,8 +7,9 @@ use consign_core::ports::{DeadDelivery, InboxStore, ParkDelivery, ParkReason, Pa
 use consign_store::mysql::PayloadColumn;
 use consign_store::record::{Audit, DeadFilter};
 
+use crate::mysql::files::plan_cell;
 use crate::mysql::server::{Bench, Server};
-use crate::operators::parked::{advance, message, parked};
+use crate::operators::parked::{advance, message, only_due, parked};
 
 const LEASE: Duration = Duration::from_mins(1);
 
@@ -35,10 +36,8 @@ async fn locked_rows_are_skipped(server: Server) {
     // The isolation level applies from the next transaction, and releases locks on rows that do not match.
     let level = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; ROLLBACK; BEGIN";
     sqlx::raw_sql(level).execute(&mut *holder).await.unwrap();
-    sqlx::query("SELECT id FROM consign_parked_delivery WHERE message_id LIKE 'held%' FOR UPDATE")
-        .fetch_all(&mut *holder)
-        .await
-        .unwrap();
+    let lock = "SELECT id FROM consign_parked_delivery WHERE message_id LIKE 'held%' FOR UPDATE";
+    sqlx::query(lock).fetch_all(&mut *holder).await.unwrap();
 
     let due = inbox.due("points-award", 10, LEASE).await.unwrap();
 
@@ -71,11 +70,8 @@ async fn due_deliveries_are_found_by_their_index(server: Server) {
             sql = sql.replacen('?', value, 1);
         }
         let rows = sqlx::raw_sql(sqlx::AssertSqlSafe(sql)).fetch_all(&bench.pool).await.unwrap();
-        let text = |row: &sqlx::mysql::MySqlRow, column| {
-            let text: Option<String> = sqlx::Row::try_get_unchecked(row, column).unwrap();
-            text.unwrap_or_default()
-        };
-        let plan = |row| (text(row, "table"), text(row, "key"), text(row, "Extra"));
+
+        let plan = |row| (plan_cell(row, "table"), plan_cell(row, "key"), plan_cell(row, "Extra"));
         rows.iter().map(plan).filter(|(table, ..)| !table.starts_with('<')).collect::<Vec<_>>()
     };
     let select = include_str!("../../../src/mysql/sql/parked_select.sql");
@@ -101,9 +97,7 @@ async fn an_oversized_message_cannot_be_parked_and_is_dead_lettered_in_parts(ser
     let limit = usize::try_from(bench.number("SELECT @@GLOBAL.max_allowed_packet").await).unwrap();
     let large = Message { body: vec![b'x'; limit - 32 * 1024].into(), ..message("large") };
     inbox.park(&parked(&large)).await.unwrap();
-    let [due] = &inbox.due("points-award", 1, LEASE).await.unwrap()[..] else {
-        panic!("expected one due delivery")
-    };
+    let due = only_due(&inbox).await;
     assert_eq!(due.message.body, large.body);
 
     let larger = Message { body: vec![b'x'; limit].into(), ..message("larger") };

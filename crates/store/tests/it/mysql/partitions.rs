@@ -11,6 +11,7 @@ use consign_store::mysql::{OrderedOutbox, PayloadColumn};
 use consign_store::order::OrderSettings;
 
 use crate::mysql::server::{Bench, Server, ids};
+use crate::site::in_parallel;
 
 on_both_servers!(
     nothing_is_claimed_before_partitions_are_held,
@@ -171,7 +172,7 @@ async fn relays_that_start_together_make_the_partitions_once(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     let starting = (0..4).map(|number| {
         let outbox = ordered(&bench);
-        tokio::spawn(async move {
+        async move {
             let name = format!("relay-{number}");
             loop {
                 match outbox.hold_partitions(&name, LONG).await {
@@ -180,11 +181,9 @@ async fn relays_that_start_together_make_the_partitions_once(server: Server) {
                     Err(error) => panic!("{error}"),
                 }
             }
-        })
+        }
     });
-    for start in starting.collect::<Vec<_>>() {
-        within(PATIENCE, start).await.expect("no panic");
-    }
+    within(PATIENCE, in_parallel(starting)).await;
 
     assert_eq!(bench.number("SELECT COUNT(*) FROM consign_partition").await, 16);
     assert_eq!(bench.number("SELECT COUNT(*) FROM consign_partition WHERE relay IS NULL").await, 0);

@@ -3,6 +3,7 @@
 use consign_core::ports::StoreError;
 use consign_store::mysql::PayloadColumn;
 
+use crate::mysql::files::plan_cell;
 use crate::mysql::server::{Bench, Server};
 use crate::operators::purge::beyond_a_week;
 
@@ -55,10 +56,7 @@ async fn every_page_is_found_by_the_primary_key(server: Server) {
     {
         let explain = sqlx::raw_sql(sqlx::AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {page}")));
         let row = explain.fetch_one(&bench.pool).await.unwrap();
-        let cell = |column| {
-            let text: Option<String> = sqlx::Row::try_get_unchecked(&row, column).unwrap();
-            text.unwrap_or_default()
-        };
+        let cell = |column| plan_cell(&row, column);
         assert_eq!(cell("key"), "PRIMARY", "{}", cell("Extra"));
         assert!(kinds.contains(&cell("type").as_str()), "{}", cell("type"));
         assert!(!cell("Extra").contains("filesort"), "{}", cell("Extra"));

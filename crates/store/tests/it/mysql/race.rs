@@ -8,11 +8,12 @@ use consign_core::operation::Operation;
 use consign_core::ports::{CommitError, InboxStore, InboxTransaction, Mark, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled};
 use consign_core::value::Value;
-use consign_store::mapping::{MarkerMapping, OutboxMapping};
-use consign_store::mysql::{Database, Inbox, Options, Outbox};
+use consign_store::mysql::{Database, Options};
 
-use crate::mysql::server::{Bench, Server, claim, ids, released, request, settle};
+use crate::deliveries::mark;
+use crate::mysql::server::{Bench, Server, claim, dead, ids, released, request, settle};
 use crate::operation::{award, of_event};
+use crate::site::{POINTS_ACCOUNT, in_parallel, inbox_on, outbox_on};
 
 on_both_servers!(
     eight_claimers_take_two_hundred_rows_once,
@@ -25,19 +26,13 @@ on_both_servers!(
     claimers_settlers_and_producers_never_fail_each_other,
 );
 
-async fn fill(bench: &Bench, count: usize) {
-    for number in 0..count {
-        bench.insert(&format!("event-{number:04}")).await;
-    }
-}
-
 /// `dotnetcore/CAP#1257`: instances that start together must not take the same rows.
 async fn eight_claimers_take_two_hundred_rows_once(server: Server) {
     let bench = Bench::contract(server).await;
-    fill(&bench, 200).await;
+    bench.fill(200).await;
     let claimers = (0..8).map(|_| {
         let outbox = bench.outbox();
-        tokio::spawn(async move {
+        async move {
             let mut taken = Vec::new();
             loop {
                 let claimed = outbox.claim(request(7)).await.expect("a claim never fails");
@@ -46,12 +41,9 @@ async fn eight_claimers_take_two_hundred_rows_once(server: Server) {
                 }
                 taken.extend(ids(&claimed).into_iter().map(str::to_owned));
             }
-        })
+        }
     });
-    let mut taken = Vec::new();
-    for claimer in claimers.collect::<Vec<_>>() {
-        taken.extend(claimer.await.expect("no claimer panics"));
-    }
+    let mut taken = in_parallel(claimers).await.concat();
 
     taken.sort_unstable();
     let claimed_once = taken.windows(2).all(|pair| pair[0] != pair[1]);
@@ -65,7 +57,7 @@ async fn eight_claimers_take_two_hundred_rows_once(server: Server) {
 /// `cockroachdb/cockroach#121917`: sorting after locking locks more rows than the query returns.
 async fn every_worker_gets_its_share_in_one_round(server: Server) {
     let bench = Bench::contract(server).await;
-    fill(&bench, 40).await;
+    bench.fill(40).await;
     let select = include_str!("../../../src/mysql/sql/claim_select.sql");
     let mut open = Vec::new();
     for _ in 0..4 {
@@ -83,23 +75,15 @@ async fn every_worker_gets_its_share_in_one_round(server: Server) {
 /// `cenkalti/dalga#25`: rows locked in different orders.
 async fn shuffled_settles_of_eight_relays_never_deadlock(server: Server) {
     let bench = Bench::contract(server).await;
-    fill(&bench, 320).await;
+    bench.fill(320).await;
     let relays = (0..8_usize).map(|relay| {
         let outbox = bench.outbox();
-        tokio::spawn(async move {
+        async move {
             let mut settled = 0;
             for round in 0..6 {
                 let claims = outbox.claim(request(40)).await.expect("a claim never fails").claims;
-                let mut settlements = claims
-                    .into_iter()
-                    .map(|claim| {
-                        if (round + relay) % 2 == 0 {
-                            claim.dead("over")
-                        } else {
-                            claim.release(Duration::ZERO, "again")
-                        }
-                    })
-                    .collect::<Vec<_>>();
+                let mut settlements =
+                    if (round + relay) % 2 == 0 { dead(claims, "over") } else { released(claims) };
                 let length = settlements.len().max(1);
                 settlements.rotate_left((relay * 7 + round * 3) % length);
                 let batch = SettleBatch { settlements, repeat: false };
@@ -108,12 +92,9 @@ async fn shuffled_settles_of_eight_relays_never_deadlock(server: Server) {
                 settled += answers.len();
             }
             settled
-        })
+        }
     });
-    let mut settled = 0;
-    for relay in relays.collect::<Vec<_>>() {
-        settled += relay.await.expect("no relay panics");
-    }
+    let settled: usize = in_parallel(relays).await.iter().sum();
 
     assert!(settled >= 320, "only {settled} rows were settled");
     assert_eq!(bench.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENDING'").await, 0);
@@ -126,16 +107,16 @@ fn operation(key: &str) -> Operation {
 /// `TencentBlueKing/bk-ci#11779`: gap locks of locking reads and upserts on an empty table.
 async fn fresh_markers_of_sixteen_consumers_never_deadlock(server: Server) {
     let bench = Bench::contract(server).await;
-    bench.run("CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)").await;
+    bench.run(POINTS_ACCOUNT).await;
     for user in 0..16 {
         bench.run(&format!("INSERT INTO points_account VALUES ({user}, 0)")).await;
     }
     let database =
         Database::open(&Options { connections_max: 16, ..bench.options() }).expect("valid options");
-    let inbox = Inbox::new(database, MarkerMapping::default());
+    let inbox = inbox_on(database);
     let consumers = (0..16_i128).map(|consumer| {
         let inbox = inbox.clone();
-        tokio::spawn(async move {
+        async move {
             for number in 0..40 {
                 let mut tx = inbox.begin().await.expect("a transaction");
                 let key = format!("order:{}", number * 16 + consumer);
@@ -144,11 +125,9 @@ async fn fresh_markers_of_sixteen_consumers_never_deadlock(server: Server) {
                 assert_eq!(tx.execute(add, &[Value::Integer(consumer)]).await, Ok(1));
                 tx.commit().await.expect("the commit succeeds");
             }
-        })
+        }
     });
-    for consumer in consumers.collect::<Vec<_>>() {
-        consumer.await.expect("no consumer deadlocks");
-    }
+    in_parallel(consumers).await;
 
     assert_eq!(bench.number("SELECT SUM(points) FROM points_account").await, 640);
     assert_eq!(bench.number("SELECT COUNT(*) FROM consumed_operation").await, 640);
@@ -158,7 +137,7 @@ async fn fresh_markers_of_sixteen_consumers_never_deadlock(server: Server) {
 /// commit.
 async fn a_lock_wait_timeout_prevents_a_partial_commit(server: Server) {
     let bench = Bench::contract(server).await;
-    bench.run("CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)").await;
+    bench.run(POINTS_ACCOUNT).await;
     bench.run("INSERT INTO points_account VALUES (1, 0), (2, 0)").await;
     let inbox = bench.inbox();
     let mut holder = bench.begin().await;
@@ -177,21 +156,19 @@ async fn a_lock_wait_timeout_prevents_a_partial_commit(server: Server) {
     assert_eq!(bench.number("SELECT SUM(points) FROM points_account").await, 0);
     assert_eq!(bench.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
     holder.rollback().await.expect("the rollback succeeds");
-    let mut tx = inbox.begin().await.expect("the connection is usable");
-    assert_eq!(tx.mark(&operation("order:1")).await, Ok(Mark::Inserted));
-    tx.commit().await.expect("the commit succeeds");
+    assert_eq!(mark(&inbox, &operation("order:1")).await, Ok(Mark::Inserted));
 }
 
 /// `transact-rs/sqlx#4385`: a cancelled BEGIN leaves its transaction open on a pooled connection, and the next
 /// user's writes are lost in it.
 async fn cancelled_calls_leave_no_transaction_open(server: Server) {
     let bench = Bench::contract(server).await;
-    fill(&bench, 60).await;
+    bench.fill(60).await;
     let (proxy, options) = bench.proxied().await;
     let options = Options { connections_max: 1, ..options };
     let database = Database::open(&options).expect("valid options");
-    let outbox = Outbox::new(database.clone(), OutboxMapping::default(), "relay-test");
-    let inbox = Inbox::new(database, MarkerMapping::default());
+    let outbox = outbox_on(database.clone());
+    let inbox = inbox_on(database);
     outbox.claim(request(0)).await.expect("the claim succeeds");
     proxy.set(Direction::ToClient, Flow::Delay(Duration::from_millis(3)));
     let mut cut_short = 0;
@@ -215,9 +192,7 @@ async fn cancelled_calls_leave_no_transaction_open(server: Server) {
     eventually(Duration::from_secs(30), || async { bench.open_transactions().await == 0 }).await;
     // On a busy machine, reconnecting can take longer than one call's timeout.
     eventually(Duration::from_secs(30), || async { inbox.begin().await.is_ok() }).await;
-    let mut tx = inbox.begin().await.expect("a transaction");
-    assert_eq!(tx.mark(&operation("afterwards")).await, Ok(Mark::Inserted));
-    tx.commit().await.expect("the commit succeeds");
+    assert_eq!(mark(&inbox, &operation("afterwards")).await, Ok(Mark::Inserted));
     let seen = "SELECT COUNT(*) FROM consumed_operation WHERE business_key = 'afterwards'";
     assert_eq!(bench.number(seen).await, 1);
     let half = "SELECT COUNT(*) FROM outbox_event WHERE (status = 'SENDING') <> (lease_token IS NOT NULL)";
@@ -251,11 +226,11 @@ async fn settles_do_not_starve_behind_claims(server: Server) {
 async fn claimers_settlers_and_producers_never_fail_each_other(server: Server) {
     const ROWS: usize = 600;
     let bench = Bench::contract(server).await;
-    fill(&bench, ROWS).await;
+    bench.fill(ROWS).await;
     let outbox = bench.outbox();
     let workers = (0..8).map(|_| {
         let outbox = outbox.clone();
-        tokio::spawn(async move {
+        async move {
             let mut settled = 0;
             loop {
                 let claimed = match outbox.claim(request(60)).await {
@@ -263,12 +238,11 @@ async fn claimers_settlers_and_producers_never_fail_each_other(server: Server) {
                     Err(StoreError::Contended(_)) => continue,
                     Err(error) => panic!("{error}"),
                 };
-                let mut claims = claimed.claims;
-                if claims.is_empty() {
+                if claimed.claims.is_empty() {
                     return settled;
                 }
-                claims.reverse();
-                let settlements = claims.into_iter().map(|claim| claim.dead("test")).collect();
+                let mut settlements = dead(claimed.claims, "test");
+                settlements.reverse();
                 let batch = SettleBatch { settlements, repeat: false };
                 loop {
                     match outbox.settle(&batch).await {
@@ -282,17 +256,16 @@ async fn claimers_settlers_and_producers_never_fail_each_other(server: Server) {
                     }
                 }
             }
-        })
+        }
     });
-    let workers: Vec<_> = workers.collect();
+    let producer = async {
+        for number in 0..200 {
+            bench.insert(&format!("late-{number}")).await;
+        }
+    };
 
-    for number in 0..200 {
-        bench.insert(&format!("late-{number}")).await;
-    }
-    let mut settled = 0;
-    for worker in workers {
-        settled += worker.await.expect("no worker panics");
-    }
+    let (settled, ()) = tokio::join!(in_parallel(workers), producer);
+    let settled: usize = settled.iter().sum();
 
     // Claim the rows that were inserted after the last worker stopped.
     let rest = claim(&outbox, 500).await;

@@ -25,22 +25,16 @@ on_both_servers!(
     claims_continue_after_their_index_is_dropped,
 );
 
-async fn set(bench: &Bench, id: &str, assignment: &str) {
-    bench.run(&format!("UPDATE outbox_event SET {assignment} WHERE event_id = '{id}'")).await;
-}
-
 async fn unusual_payloads_are_claimed_as_stored(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     let outbox = bench.outbox();
     let payloads: [&[u8]; 5] =
         [b"", b"\0a\0", "\u{1f600} \u{4e2d}".as_bytes(), b"\xff\xfe", br#"{"id":9007199254740993}"#];
-    let mut tx = bench.begin().await;
     for (number, payload) in payloads.iter().enumerate() {
         let id = EventId::new(format!("{number}")).expect("a valid id");
         let event = NewEvent::new("T", number, payload.to_vec()).with_id(id);
-        outbox.append(&mut tx, event).await.expect("the event fits");
+        bench.append(&outbox, event).await;
     }
-    tx.commit().await.expect("the commit succeeds");
 
     let claimed = claim(&outbox, 10).await;
 
@@ -60,8 +54,7 @@ async fn empty_long_and_absent_event_types_are_distinguished_from_invalid_ones(s
         ("d", "REPEAT('x', 256)"),
         ("e", "'\u{1f600}'"),
     ] {
-        bench.insert(id).await;
-        set(&bench, id, &format!("event_type = {event_type}")).await;
+        bench.insert_with(id, &format!("event_type = {event_type}")).await;
     }
 
     let claimed = claim(&bench.outbox(), 10).await;
@@ -89,8 +82,7 @@ async fn rows_with_nulls_where_the_table_allows_them_are_claimed(server: Server)
 async fn rows_due_in_the_future_wait_and_rows_without_a_due_date_stay(server: Server) {
     let bench = Bench::contract(server).await;
     for (id, due) in [("a", "NOW(6) + INTERVAL 1 HOUR"), ("b", "NULL"), ("c", "NOW(6)")] {
-        bench.insert(id).await;
-        set(&bench, id, &format!("available_at = {due}")).await;
+        bench.insert_with(id, &format!("available_at = {due}")).await;
     }
 
     assert_eq!(ids(&claim(&bench.outbox(), 10).await), ["c"]);
@@ -108,8 +100,7 @@ async fn unreadable_headers_dead_letter_only_their_own_row(server: Server) {
         ("f", "''"),
         ("g", "'[]'"),
     ] {
-        bench.insert(id).await;
-        set(&bench, id, &format!("headers = {headers}, available_at = '2026-01-01'")).await;
+        bench.insert_with(id, &format!("headers = {headers}, available_at = '2026-01-01'")).await;
     }
     let outbox = bench.outbox();
 
@@ -138,8 +129,7 @@ async fn ids_too_long_for_a_broker_are_dead_lettered(server: Server) {
 async fn negative_and_exhausted_attempts_do_not_stop_a_claim(server: Server) {
     let bench = Bench::contract(server).await;
     for (id, attempts) in [("a", -5), ("b", i32::MAX)] {
-        bench.insert(id).await;
-        set(&bench, id, &format!("attempts = {attempts}, available_at = '2026-01-01'")).await;
+        bench.insert_with(id, &format!("attempts = {attempts}, available_at = '2026-01-01'")).await;
     }
     let outbox = bench.outbox();
 
@@ -157,9 +147,7 @@ async fn a_json_column_keeps_the_value_and_a_blob_keeps_the_bytes(server: Server
     for payload in [PayloadColumn::Json, PayloadColumn::LongBlob] {
         let bench = Bench::migrated(server, payload).await;
         let outbox = bench.outbox();
-        let mut tx = bench.begin().await;
-        outbox.append(&mut tx, NewEvent::new("T", 1, written)).await.expect("the event fits");
-        tx.commit().await.expect("the commit succeeds");
+        bench.append(&outbox, NewEvent::new("T", 1, written)).await;
 
         let claimed = claim(&outbox, 1).await;
 
@@ -183,9 +171,7 @@ async fn payload_columns_of_every_text_type_work(server: Server) {
         let bench = Bench::contract(server).await;
         bench.run(&format!("ALTER TABLE outbox_event MODIFY payload {declared}")).await;
         let outbox = bench.outbox();
-        let mut tx = bench.begin().await;
-        outbox.append(&mut tx, NewEvent::new("T", 1, payload)).await.expect("the event fits");
-        tx.commit().await.expect("the commit succeeds");
+        bench.append(&outbox, NewEvent::new("T", 1, payload)).await;
 
         let claimed = claim(&outbox, 1).await;
 
@@ -208,10 +194,7 @@ async fn a_claim_reads_a_payload_larger_than_the_servers_packet(server: Server) 
     bench.run(&format!("SET GLOBAL max_allowed_packet = {limit}")).await;
     let length = limit + 1_048_576;
     let grow = format!("UPDATE outbox_event SET payload = REPEAT('x', {length}) WHERE event_id = 'large'");
-    sqlx::raw_sql(sqlx::AssertSqlSafe(grow))
-        .execute(&mut writer)
-        .await
-        .expect("the writer's packets are large");
+    sqlx::raw_sql(sqlx::AssertSqlSafe(grow)).execute(&mut writer).await.unwrap();
     let outbox = bench.outbox();
 
     let first = outbox.claim(request(10)).await.expect("the claim succeeds");
@@ -231,8 +214,7 @@ async fn a_claim_that_must_sort_does_not_sort_payloads(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     bench.run("ALTER TABLE outbox_event DROP KEY idx_pending").await;
     for id in ["a", "b", "c"] {
-        bench.insert(id).await;
-        set(&bench, id, "payload = JSON_QUOTE(REPEAT('x', 3000000))").await;
+        bench.insert_with(id, "payload = JSON_QUOTE(REPEAT('x', 3000000))").await;
     }
 
     let claimed = claim(&bench.outbox(), 10).await;
@@ -246,16 +228,14 @@ async fn short_and_long_rows_come_in_one_claim_in_order(server: Server) {
         let bench = Bench::migrated(server, payload).await;
         let outbox = bench.outbox();
         let lengths = [2, 4_000, 4_096, 4_097, 100_000, 0, 30];
-        let mut tx = bench.begin().await;
         for (number, length) in lengths.into_iter().enumerate() {
             let payload = format!("\"{}\"", "x".repeat(length));
             let id = EventId::new(format!("e-{number}")).expect("a valid id");
             let mut event = NewEvent::new("T", number, payload).with_id(id);
             event.headers.push(("place".into(), number.to_string()));
-            outbox.append(&mut tx, event).await.expect("the event fits");
+            bench.append(&outbox, event).await;
         }
-        tx.commit().await.expect("the commit succeeds");
-        set(&bench, "e-5", "payload = NULL").await;
+        bench.run("UPDATE outbox_event SET payload = NULL WHERE event_id = 'e-5'").await;
 
         let claimed = claim(&outbox, 10).await;
 
@@ -276,8 +256,7 @@ async fn claims_continue_after_their_index_is_dropped(server: Server) {
     assert_eq!(claim(&outbox, 10).await.claims.len(), 0);
     bench.run("ALTER TABLE outbox_event DROP KEY idx_pending").await;
     for id in ["a", "b", "c"] {
-        bench.insert(id).await;
-        set(&bench, id, "payload = JSON_QUOTE(REPEAT('x', 3000000))").await;
+        bench.insert_with(id, "payload = JSON_QUOTE(REPEAT('x', 3000000))").await;
     }
 
     // The first claim may fail when it discovers that the table has changed.

@@ -1,67 +1,18 @@
 //! Migrations.
 
-use consign_core::ports::StoreError;
-use consign_core::value::ValueType;
-use consign_store::mapping::{ComparisonColumn, Identifier, MarkerMapping, OutboxMapping};
-use consign_store::mysql::{Database, PayloadColumn, Schema};
+use consign_store::mapping::{Identifier, OutboxMapping};
+use consign_store::mysql::{PayloadColumn, Schema};
 
+use crate::findings::with_code;
 use crate::mysql::server::{Bench, CONTRACT_OUTBOX, Server, claim, ids};
 
 on_both_servers!(
-    a_plan_changes_nothing_and_matches_the_applied_statements,
-    a_second_migration_finds_nothing_to_do,
-    concurrent_migrations_do_not_collide,
     an_existing_table_keeps_its_rows_and_gains_nullable_columns,
     producers_that_name_their_columns_still_work_after_a_migration,
-    an_unrelated_table_is_rejected,
     key_columns_distinguish_case_accents_and_spaces,
     the_payload_column_has_the_requested_type,
-    comparison_columns_are_added_once,
     records_of_an_earlier_version_are_extended,
 );
-
-/// The outbox table, the marker table and consign's internal tables.
-const TABLES: usize = 11;
-
-fn schema(database: Database) -> Schema {
-    Schema::new(database)
-        .with_outbox(OutboxMapping::default(), PayloadColumn::Json)
-        .with_markers(MarkerMapping::default())
-}
-
-async fn a_plan_changes_nothing_and_matches_the_applied_statements(server: Server) {
-    let bench = Bench::new(server).await;
-    let schema = schema(bench.database());
-
-    let planned = schema.plan().await.expect("a plan");
-
-    assert_eq!(planned.len(), TABLES);
-    let tables =
-        format!("SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = '{}'", bench.name);
-    assert_eq!(bench.number(&tables).await, 0);
-    assert_eq!(schema.apply().await.expect("the migration succeeds"), planned);
-    assert_eq!(bench.number(&tables).await, i64::try_from(TABLES).expect("a small number"));
-}
-
-async fn a_second_migration_finds_nothing_to_do(server: Server) {
-    let bench = Bench::migrated(server, PayloadColumn::Json).await;
-
-    assert_eq!(bench.migrate(PayloadColumn::Json).await, Vec::<String>::new());
-}
-
-async fn concurrent_migrations_do_not_collide(server: Server) {
-    let bench = Bench::contract(server).await;
-    let migrations = (0..4).map(|_| {
-        let schema = schema(bench.database());
-        tokio::spawn(async move { schema.apply().await })
-    });
-    let mut statements = 0;
-    for migration in migrations.collect::<Vec<_>>() {
-        statements += migration.await.expect("no panic").expect("the migration succeeds").len();
-    }
-
-    assert_eq!(statements, TABLES, "each statement must run once");
-}
 
 async fn an_existing_table_keeps_its_rows_and_gains_nullable_columns(server: Server) {
     let bench = Bench::contract(server).await;
@@ -90,29 +41,14 @@ async fn producers_that_name_their_columns_still_work_after_a_migration(server: 
     assert_eq!(ids(&claim(&bench.outbox(), 1).await), ["new"]);
 }
 
-async fn an_unrelated_table_is_rejected(server: Server) {
-    let bench = Bench::new(server).await;
-    bench.run("CREATE TABLE outbox_event (id INT PRIMARY KEY)").await;
-
-    let refused = schema(bench.database()).apply().await;
-
-    let Err(StoreError::Schema(text)) = refused else { panic!("{refused:?}") };
-    assert!(text.contains("event_id"), "{text}");
-    let columns =
-        format!("SELECT COUNT(*) FROM information_schema.columns WHERE table_schema = '{}'", bench.name);
-    assert_eq!(bench.number(&columns).await, 1);
-}
-
 /// `unkeyed/unkey#4091` and `matrixorigin/matrixone#28164`: some collations treat different keys as equal.
 async fn key_columns_distinguish_case_accents_and_spaces(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     for key in ["Order:42", "order:42", "\u{d6}rder:42", "order:42 "] {
         bench.insert(key).await;
-        bench
-            .run(&format!(
-                "INSERT INTO consumed_operation (consumer_name, business_key) VALUES ('c', '{key}')"
-            ))
-            .await;
+        let marker =
+            format!("INSERT INTO consumed_operation (consumer_name, business_key) VALUES ('c', '{key}')");
+        bench.run(&marker).await;
     }
 
     assert_eq!(bench.number("SELECT COUNT(*) FROM outbox_event").await, 4);
@@ -143,30 +79,6 @@ async fn the_payload_column_has_the_requested_type(server: Server) {
     assert_eq!(bench.text(&declared("outbox_event")).await.as_deref(), Some(json));
 }
 
-async fn comparison_columns_are_added_once(server: Server) {
-    let kinds = [
-        ("user_id", ValueType::Integer),
-        ("price", ValueType::Decimal),
-        ("currency", ValueType::String),
-        ("gift", ValueType::Boolean),
-        ("basket", ValueType::Json),
-    ];
-    let columns = kinds.map(|(name, kind)| {
-        let name = Identifier::column(name).expect("a valid name");
-        ComparisonColumn { name, kind }
-    });
-    let bench = Bench::new(server).await;
-    let schema = schema(bench.database()).with_comparison(columns.to_vec());
-    let planned = schema.plan().await.expect("a plan");
-
-    let applied = schema.apply().await.expect("the migration succeeds");
-
-    assert_eq!(applied, planned);
-    assert_eq!(applied.len(), TABLES + 5, "every table and five columns: {applied:#?}");
-    assert_eq!(schema.plan().await.expect("a plan"), Vec::<String>::new());
-    assert_eq!(bench.number("SELECT COUNT(price) FROM consumed_operation").await, 0);
-}
-
 /// The conflict and dead-letter tables from before they had id columns.
 const EARLIER_RECORDS: [&str; 2] = [
     "CREATE TABLE consign_conflict (
@@ -191,33 +103,27 @@ async fn records_of_an_earlier_version_are_extended(server: Server) {
         bench.run(table).await;
     }
     for key in ["a", "b"] {
-        let row = format!("'c', '{key}', '{key}'");
-        bench
-            .run(&format!(
-                "INSERT INTO consign_conflict (consumer_name, business_key, content_digest, comparison, existing,
-                 source, payload, payload_bytes, `count`, first_seen_at, last_seen_at)
-                 VALUES ({row}, '', '', '', 'x', 1, 1, NOW(6), NOW(6))"
-            ))
-            .await;
-        bench
-            .run(&format!(
-                "INSERT INTO consign_dead_delivery (consumer_name, business_key, content_digest, source, reason,
-                 payload, payload_bytes, `count`, first_seen_at, last_seen_at)
-                 VALUES ({row}, '', '', 'x', 1, 1, NOW(6), NOW(6))"
-            ))
-            .await;
+        for (table, own_columns, own_values) in [
+            ("consign_conflict", "comparison, existing", "'', ''"),
+            ("consign_dead_delivery", "reason", "''"),
+        ] {
+            let insert = format!(
+                "INSERT INTO {table} (consumer_name, business_key, content_digest, source, payload, payload_bytes, `count`,
+                     first_seen_at, last_seen_at, {own_columns})
+                 VALUES ('c', '{key}', '{key}', '', 'x', 1, 1, NOW(6), NOW(6), {own_values})"
+            );
+            bench.run(&insert).await;
+        }
     }
-    let outdated = |findings: Vec<consign_core::finding::Finding>| {
-        findings.iter().filter(|finding| finding.code == "inbox-table-outdated").count()
-    };
-    assert_eq!(outdated(bench.inbox().findings().await.expect("findings")), 2);
+    let outdated = async || with_code(bench.inbox().findings().await, "inbox-table-outdated").len();
+    assert_eq!(outdated().await, 2);
 
     let statements = bench.migrate(PayloadColumn::Json).await;
 
     let altered = statements.iter().filter(|text| text.starts_with("ALTER TABLE `consign_")).count();
     assert_eq!(altered, 2, "one step per table: {statements:#?}");
     assert_eq!(bench.migrate(PayloadColumn::Json).await, Vec::<String>::new());
-    assert_eq!(outdated(bench.inbox().findings().await.expect("findings")), 0);
+    assert_eq!(outdated().await, 0);
     for table in ["consign_conflict", "consign_dead_delivery"] {
         let ids = format!("SELECT COUNT(DISTINCT id) FROM {table} WHERE payload = 'x'");
         assert_eq!(bench.number(&ids).await, 2, "{table}");

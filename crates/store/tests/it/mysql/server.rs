@@ -3,18 +3,20 @@
 use std::time::Duration;
 
 use consign_conformance::proxy::Proxy;
-use consign_core::lease::{Claim, ClaimRequest};
+pub use consign_conformance::store::request::{ids, request};
+use consign_core::event::{EventId, NewEvent};
+use consign_core::lease::Claim;
 use consign_core::ports::{Claimed, OutboxStore};
 use consign_core::settle::{SettleBatch, Settled, Settlement};
-use consign_core::time::Monotonic;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::mysql::{Database, Encryption, Inbox, Options, Outbox, PayloadColumn, Schema};
 pub use consign_testkit::mysql::Server;
 use consign_testkit::mysql::TestDatabase;
-use consign_testkit::random::random_bytes;
 use consign_testkit::servers::proxied;
 pub use consign_testkit::waiting::PATIENCE;
 use sqlx::{MySql, MySqlConnection, raw_sql};
+
+use crate::site::{inbox_on, outbox_on};
 
 /// The minimal outbox table that consign supports without a migration.
 pub const CONTRACT_OUTBOX: &str = "CREATE TABLE outbox_event (
@@ -53,13 +55,6 @@ impl Bench {
         bench
     }
 
-    /// Like [`Bench::migrated`], plus the schema that ordered relays need.
-    pub async fn migrated_for_order(server: Server, payload: PayloadColumn) -> Self {
-        let bench = Self::new(server).await;
-        bench.migrate_for_order(payload).await;
-        bench
-    }
-
     pub async fn migrate(&self, payload: PayloadColumn) -> Vec<String> {
         self.schema(payload).apply().await.expect("the migration failed")
     }
@@ -79,24 +74,26 @@ impl Bench {
         // TLS is off because the handshake is most of the cost of a test. The timeout is long because sending 64 MiB on a
         // busy machine exceeds the default. TLS and the timeout have their own tests.
         let unit_timeout = Duration::from_secs(90);
-        Options {
-            encryption: Encryption::Off,
-            unit_timeout,
-            connect_timeout: PATIENCE,
-            ..Options::new(self.url())
-        }
+        let options = Options { unit_timeout, connect_timeout: PATIENCE, ..Options::new(self.url()) };
+        Options { encryption: Encryption::Off, ..options }
     }
 
     pub fn database(&self) -> Database {
         Database::open(&self.options()).expect("invalid database options")
     }
 
+    /// Opens connections whose sessions use the given time zone.
+    pub fn in_zone(&self, zone: &str) -> Database {
+        Database::open(&Options { time_zone: Some(zone.into()), ..self.options() })
+            .expect("invalid time zone")
+    }
+
     pub fn outbox(&self) -> Outbox {
-        Outbox::new(self.database(), OutboxMapping::default(), "relay-test")
+        outbox_on(self.database())
     }
 
     pub fn inbox(&self) -> Inbox {
-        Inbox::new(self.database(), MarkerMapping::default())
+        inbox_on(self.database())
     }
 
     /// Returns an outbox that connects through a proxy. TLS is off so that tests can count bytes.
@@ -134,6 +131,27 @@ impl Bench {
         .expect("cannot insert the event");
     }
 
+    /// Inserts an event, then changes it with the SQL `assignments`.
+    pub async fn insert_with(&self, id: &str, assignments: &str) {
+        self.insert(id).await;
+        self.run(&format!("UPDATE outbox_event SET {assignments} WHERE event_id = '{id}'")).await;
+    }
+
+    /// Inserts the events `event-0000`, `event-0001` and so on.
+    pub async fn fill(&self, count: usize) {
+        for number in 0..count {
+            self.insert(&format!("event-{number:04}")).await;
+        }
+    }
+
+    /// Appends an event through `outbox` and commits.
+    pub async fn append(&self, outbox: &Outbox, event: NewEvent) -> EventId {
+        let mut tx = self.begin().await;
+        let id = outbox.append(&mut tx, event).await.expect("cannot append the event");
+        tx.commit().await.expect("the commit failed");
+        id
+    }
+
     pub async fn status_of(&self, id: &str) -> String {
         let status = format!("SELECT status FROM outbox_event WHERE event_id = '{id}'");
         self.text(&status).await.expect("the event does not exist")
@@ -169,30 +187,19 @@ impl Bench {
     }
 }
 
-/// Returns a claim request for `limit` rows with a new lease token.
-pub fn request(limit: u32) -> ClaimRequest {
-    request_bytes(limit, 64 << 20)
-}
-
-pub fn request_bytes(limit: u32, bytes_max: usize) -> ClaimRequest {
-    ClaimRequest::new(limit, bytes_max, Duration::from_secs(30), random_bytes(), Monotonic::default())
-}
-
-pub async fn claim(outbox: &Outbox, limit: u32) -> Claimed {
+pub async fn claim(outbox: &impl OutboxStore, limit: u32) -> Claimed {
     outbox.claim(request(limit)).await.expect("the claim failed")
 }
 
-pub fn ids(claimed: &Claimed) -> Vec<&str> {
-    claimed.claims.iter().map(|claim| claim.event().id.as_str()).collect()
+pub fn dead(claims: Vec<Claim>, reason: &str) -> Vec<Settlement> {
+    claims.into_iter().map(|claim| claim.dead(reason)).collect()
 }
 
 pub fn released(claims: Vec<Claim>) -> Vec<Settlement> {
     claims.into_iter().map(|claim| claim.release(Duration::ZERO, "test")).collect()
 }
 
-pub async fn settle(outbox: &Outbox, settlements: Vec<Settlement>) -> Vec<Settled> {
-    outbox
-        .settle(&SettleBatch { settlements, repeat: false })
-        .await
-        .expect("cannot record the publish results")
+pub async fn settle(outbox: &impl OutboxStore, settlements: Vec<Settlement>) -> Vec<Settled> {
+    let batch = SettleBatch { settlements, repeat: false };
+    outbox.settle(&batch).await.expect("cannot record the publish results")
 }

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use consign_core::finding::{Finding, Severity};
 use consign_core::ports::{InboxStore, InboxTransaction, OutboxStore, ParkDelivery, Parking, StoreError};
-use consign_store::mapping::{MarkerMapping, OutboxMapping};
-use consign_store::mysql::{Database, Inbox, Options, Outbox, PayloadColumn};
+use consign_store::mysql::{Database, PayloadColumn};
 use sqlx::{AssertSqlSafe, raw_sql};
 
+use crate::findings::with_code;
 use crate::mysql::rewriting_proxy;
 use crate::mysql::server::{Bench, Server, claim, ids, request};
 use crate::operators::parked::{message, parked};
+use crate::site::{inbox_on, outbox_on};
 
 on_both_servers!(
     daylight_saving_time_is_reported_until_the_session_uses_utc,
@@ -21,11 +22,6 @@ on_both_servers!(
     a_proxy_that_resets_sessions_is_reported_until_it_is_removed,
     a_query_that_times_out_succeeds_with_the_index_that_migrate_adds,
 );
-
-fn in_zone(bench: &Bench, zone: &str) -> Database {
-    let options = Options { time_zone: Some(zone.into()), ..bench.options() };
-    Database::open(&options).expect("valid options")
-}
 
 /// A time zone with daylight saving time from April to September, 2020 to 2036. Servers ship without named
 /// zones.
@@ -46,10 +42,7 @@ async fn daylight_saving_time_is_reported_until_the_session_uses_utc(server: Ser
     if bench.number("SELECT COUNT(*) FROM mysql.time_zone_name WHERE Name = 'Consign/Summer'").await == 0 {
         raw_sql(ZONE).execute(&mut only).await.expect("the user may add a zone");
     }
-    let reported = async |zone| -> Vec<Finding> {
-        let findings = in_zone(&bench, zone).findings(0).await.expect("findings");
-        findings.into_iter().filter(|finding| finding.code == "session-summer-time").collect()
-    };
+    let reported = async |zone| with_code(bench.in_zone(zone).findings(0).await, "session-summer-time");
 
     let [finding] = &reported("Consign/Summer").await[..] else { panic!("expected one finding") };
 
@@ -67,18 +60,15 @@ async fn pending_events_keep_their_due_time_when_the_server_switches_to_utc(serv
     let (_, rest) = PAGE.split_once("```sql").expect("the page has its statements");
     let (switch, _) = rest.split_once("```").expect("the code block is closed");
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
-    let inbox = |zone| Inbox::new(in_zone(&bench, zone), MarkerMapping::default());
-    let outbox = |zone| Outbox::new(in_zone(&bench, zone), OutboxMapping::default(), "relay-test");
+    let inbox = |zone| inbox_on(bench.in_zone(zone));
+    let outbox = |zone| outbox_on(bench.in_zone(zone));
     let old = "SET time_zone = '+09:00'";
     let write = "INSERT INTO outbox_event (event_id, event_type, payload, status, available_at, created_at) VALUES
         ('due', 'T', '{}', 'NEW', NOW(6), NOW(6)), ('later', 'T', '{}', 'NEW', NOW(6) + INTERVAL 1 HOUR, NOW(6))";
     bench.run(&format!("{old}; {write}")).await;
     let [due, later] = ["due", "later"].map(message);
-    inbox("+09:00").park(&parked(&due)).await.expect("the message is parked");
-    inbox("+09:00")
-        .park(&ParkDelivery { delay: HOUR, ..parked(&later) })
-        .await
-        .expect("the message is parked");
+    inbox("+09:00").park(&parked(&due)).await.unwrap();
+    inbox("+09:00").park(&ParkDelivery { delay: HOUR, ..parked(&later) }).await.unwrap();
     assert!(
         claim(&outbox("+00:00"), 10).await.claims.is_empty(),
         "before the conversion the event is due nine hours late"
@@ -128,7 +118,7 @@ async fn statement_based_logging_is_reported_with_its_setting(server: Server) {
     };
     let database = rewriting_proxy::database(&bench, logs_statements).await;
 
-    let claimed = Outbox::new(database, OutboxMapping::default(), "relay-test").claim(request(10)).await;
+    let claimed = outbox_on(database).claim(request(10)).await;
 
     if keeps_log {
         let refused = claimed.expect_err("writes fail").to_string();
@@ -154,8 +144,7 @@ async fn server_findings_disappear_after_their_fix(server: Server) {
                 // The test server may have binary logging turned off.
                 facts.then(|| statement.replace("@@GLOBAL.log_bin", "1").replace(setting, value))
             };
-            let findings = rewriting_proxy::database(&bench, with).await.findings(0).await.expect("findings");
-            findings.into_iter().filter(|finding| finding.code == code).collect()
+            with_code(rewriting_proxy::database(&bench, with).await.findings(0).await, code)
         };
 
         let [finding] = &found(unusual).await[..] else {
@@ -173,14 +162,8 @@ async fn a_proxy_that_resets_sessions_is_reported_until_it_is_removed(server: Se
         let looks = statement.contains("AS isolation");
         looks.then(|| format!("SET SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE; {statement}"))
     };
-    let severity = async |database: Database| {
-        let findings = database.findings(0).await.expect("findings");
-        findings
-            .iter()
-            .find(|finding| finding.code == "session-isolation")
-            .expect("the finding exists")
-            .severity
-    };
+    let severity =
+        async |database: Database| with_code(database.findings(0).await, "session-isolation")[0].severity;
 
     assert_eq!(severity(rewriting_proxy::database(&bench, reset).await).await, Severity::Error);
     assert_eq!(severity(bench.database()).await, Severity::Fine);
@@ -203,12 +186,8 @@ async fn a_query_that_times_out_succeeds_with_the_index_that_migrate_adds(server
         let looks = statement.contains("AS looked_at");
         looks.then(|| statement.replacen("COUNT(*)", "sorted() + COUNT(*)", 1))
     };
-    let outbox =
-        Outbox::new(rewriting_proxy::database(&bench, slow).await, OutboxMapping::default(), "relay-test");
-    let severity = async || {
-        let findings = outbox.findings().await.expect("findings");
-        findings.iter().find(|finding| finding.code == "outbox-rows").expect("the finding exists").severity
-    };
+    let outbox = outbox_on(rewriting_proxy::database(&bench, slow).await);
+    let severity = async || with_code(outbox.findings().await, "outbox-rows")[0].severity;
     bench.run("ALTER TABLE outbox_event DROP KEY idx_pending").await;
 
     assert_eq!(severity().await, Severity::Warning);

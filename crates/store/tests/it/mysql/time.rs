@@ -5,10 +5,10 @@ use std::time::Duration;
 use consign_conformance::store::request::sweeping;
 use consign_core::event::NewEvent;
 use consign_core::ports::OutboxStore;
-use consign_store::mapping::OutboxMapping;
-use consign_store::mysql::{Database, Options, Outbox};
+use consign_store::mysql::{Database, Options};
 
 use crate::mysql::server::{Bench, Server, claim, ids};
+use crate::site::outbox_on;
 
 on_both_servers!(
     an_event_appended_in_any_time_zone_is_due_at_once,
@@ -19,19 +19,13 @@ on_both_servers!(
     the_session_uses_the_configured_time_zone,
 );
 
-fn in_zone(bench: &Bench, zone: &str) -> Outbox {
-    let options = Options { time_zone: Some(zone.into()), ..bench.options() };
-    let database = Database::open(&options).expect("valid options");
-    Outbox::new(database, OutboxMapping::default(), "relay-test")
-}
-
 /// `humanmade/Cavalcade#55` and `kestra-io/kestra#13006`: events run hours late if writer and reader use
 /// different zones.
 async fn an_event_appended_in_any_time_zone_is_due_at_once(server: Server) {
     for relay in [None, Some("-05:00"), Some("+13:00")] {
         for producer in ["+09:00", "-11:00", "+00:00"] {
             let bench = Bench::contract(server).await;
-            let outbox = relay.map_or_else(|| bench.outbox(), |zone| in_zone(&bench, zone));
+            let outbox = relay.map_or_else(|| bench.outbox(), |zone| outbox_on(bench.in_zone(zone)));
             let mut tx = bench.pool.begin().await.expect("a connection");
             let zone = format!("SET SESSION time_zone = '{producer}'");
             sqlx::raw_sql(sqlx::AssertSqlSafe(zone)).execute(&mut *tx).await.expect("a zone");
@@ -51,7 +45,7 @@ async fn rows_written_by_plain_sql_are_due_in_the_configured_time_zone(server: S
                  VALUES ('a', 'NEW', NOW(6), NOW(6))";
     bench.run(write).await;
 
-    let (west, same) = (in_zone(&bench, "-05:00"), in_zone(&bench, "+09:00"));
+    let (west, same) = (outbox_on(bench.in_zone("-05:00")), outbox_on(bench.in_zone("+09:00")));
 
     assert!(claim(&west, 10).await.claims.is_empty());
     assert_eq!(ids(&claim(&same, 10).await), ["a"]);
@@ -60,10 +54,8 @@ async fn rows_written_by_plain_sql_are_due_in_the_configured_time_zone(server: S
 async fn a_row_keeps_its_age_and_its_date_in_every_time_zone(server: Server) {
     let bench = Bench::contract(server).await;
     for zone in ["-05:00", "+13:00"] {
-        let outbox = in_zone(&bench, zone);
-        let mut tx = bench.pool.begin().await.expect("a connection");
-        outbox.append(&mut tx, NewEvent::new("T", 1, "{}")).await.expect("the event fits");
-        tx.commit().await.expect("the commit succeeds");
+        let outbox = outbox_on(bench.in_zone(zone));
+        bench.append(&outbox, NewEvent::new("T", 1, "{}")).await;
 
         let claimed = claim(&outbox, 1).await;
 
@@ -102,8 +94,7 @@ async fn a_time_zone_that_could_inject_sql_is_rejected(server: Server) {
 
 async fn the_session_uses_the_configured_time_zone(server: Server) {
     let bench = Bench::new(server).await;
-    let options = Options { time_zone: Some("+05:30".into()), ..bench.options() };
-    let database = Database::open(&options).expect("valid options");
+    let database = bench.in_zone("+05:30");
 
     let zone: String =
         sqlx::query_scalar("SELECT @@SESSION.time_zone").fetch_one(database.pool()).await.expect("a session");

@@ -1,19 +1,17 @@
 //! Conflicts: deliveries whose content differs from the operation already applied under their business key.
 
-use std::time::Duration;
-
 use consign_core::event::EventId;
 use consign_core::operation::Operation;
-use consign_core::ports::{InboxStore, InboxTransaction, Mark, ParkReason, Parking, StoreError};
+use consign_core::ports::{InboxStore, ParkReason, StoreError};
 use consign_store::Inbox;
 use consign_store::mapping::OutboxMapping;
 use consign_store::record::{ConflictFilter, LIST_PAYLOAD_BYTES};
 
 use super::{ada, audits, message};
+use crate::deliveries::mark;
 use crate::operation::{self, of_event};
+use crate::operators::parked::only_due;
 use crate::site::{Place, Site};
-
-const HOUR: Duration = Duration::from_hours(1);
 
 on_every_database!(
     a_conflict_is_shown_with_both_payloads,
@@ -32,12 +30,7 @@ fn paid(key: &str, event: &str, amount: i128) -> Operation {
 /// Applies one operation and records a conflicting delivery for its key.
 async fn conflict(inbox: &Inbox, body: Vec<u8>) {
     let (first, second) = (paid("order:1", "event-1", 100), paid("order:1", "event-2", 250));
-    let mut tx = inbox.begin().await.unwrap();
-    if tx.mark(&first).await.unwrap() == Mark::Inserted {
-        tx.commit().await.unwrap();
-    } else {
-        tx.rollback().await.unwrap();
-    }
+    mark(inbox, &first).await.unwrap();
     let existing = inbox.marker(&second).await.unwrap().unwrap();
     inbox.record_conflict(&second, &message("event-2", body), &existing).await.unwrap();
 }
@@ -131,9 +124,7 @@ async fn a_reprocessed_conflict_is_delivered_and_applied(place: Place) {
     assert_eq!(inbox.reprocess_conflict(1, &ada()).await, Ok(true));
 
     assert_eq!(inbox.marker(&paid("order:1", "event-2", 250)).await, Ok(None));
-    let [due] = &inbox.due("points-award", 10, HOUR).await.unwrap()[..] else {
-        panic!("expected one due delivery")
-    };
+    let due = only_due(&inbox).await;
     assert_eq!((due.reason, due.message.delivery_count), (ParkReason::Requeued, 1));
     assert_eq!((due.message.id.as_deref(), &due.message.body[..]), (Some("event-2"), &[1_u8, 2][..]));
     assert_eq!(

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use consign_core::delivery::Message;
 use consign_core::event::EventId;
-use consign_core::ports::{DeadDelivery, InboxStore, ParkReason, Parking};
+use consign_core::ports::{DeadDelivery, InboxStore, ParkReason};
 use consign_core::route::RouteTable;
 use consign_store::Inbox;
 use consign_store::destination::DestinationFilter;
 use consign_store::record::{DeadFilter, LIST_PAYLOAD_BYTES};
 
 use super::{ada, audits, message};
+use crate::operators::parked::only_due;
 use crate::site::{Place, Site};
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -43,9 +44,7 @@ async fn a_dead_delivery_is_kept_whole_and_requeued_once(place: Place) {
     assert_eq!(inbox.discard_dead_delivery(listed.id, &ada()).await, Ok(false));
     assert_eq!(inbox.requeue_dead_delivery(77, &ada()).await, Ok(false));
 
-    let [due] = &inbox.due("points-award", 10, HOUR).await.unwrap()[..] else {
-        panic!("expected one due delivery")
-    };
+    let due = only_due(&inbox).await;
     let Message { delivery_count, body, .. } = &due.message;
     assert_eq!((due.reason, *delivery_count, body.len()), (ParkReason::Requeued, 1, 100_000));
     assert_eq!(audits(&site).await.len(), 1);

@@ -6,7 +6,7 @@ use consign_conformance::waiting::eventually;
 use consign_core::delivery::Message;
 use consign_core::guard::Progress;
 use consign_core::ports::{
-    Advance, InboxStore, InboxTransaction, ParkDelivery, ParkReason, Parking, StoreError,
+    Advance, InboxStore, InboxTransaction, ParkDelivery, ParkReason, ParkedDelivery, Parking, StoreError,
 };
 use consign_store::{Backend, Inbox};
 
@@ -49,6 +49,12 @@ pub fn parked(message: &Message) -> ParkDelivery<'_> {
     }
 }
 
+/// Leases the only due delivery of `points-award`.
+pub async fn only_due<D: Backend>(inbox: &Inbox<D>) -> ParkedDelivery {
+    let [due] = inbox.due("points-award", 10, LEASE).await.unwrap().try_into().expect("one due delivery");
+    due
+}
+
 pub async fn advance<D: Backend>(inbox: &Inbox<D>, version: i64, first: bool) {
     let progress = Progress { version: Some(version), state: None };
     let mut tx = inbox.begin().await.unwrap();
@@ -70,9 +76,7 @@ async fn a_parked_message_comes_back_whole_and_once(place: Place) {
         );
     }
 
-    let [due] = &other.due("points-award", 10, LEASE).await.unwrap()[..] else {
-        panic!("expected one due delivery")
-    };
+    let due = only_due(&other).await;
 
     assert_eq!((due.reason, due.overdue), (ParkReason::Retry, true));
     let Message { id, message_type, headers, body, delivery_count, source, undecodable, .. } = &due.message;
@@ -93,18 +97,14 @@ async fn parking_again_replaces_and_ends_the_lease(place: Place) {
     let inbox = site.inbox().await;
     let message = message("event-1");
     inbox.park(&parked(&message)).await.unwrap();
-    let [first] = &inbox.due("points-award", 10, LEASE).await.unwrap()[..] else {
-        panic!("expected one due delivery")
-    };
+    let first = only_due(&inbox).await;
 
     inbox.park(&ParkDelivery { attempts: 4, delay: LEASE, ..parked(&message) }).await.unwrap();
     assert_eq!(inbox.unpark(first.id, &first.lease_token).await, Ok(false));
     assert!(inbox.due("points-award", 10, LEASE).await.unwrap().is_empty(), "not due yet");
 
     inbox.park(&ParkDelivery { attempts: 5, ..parked(&message) }).await.unwrap();
-    let [again] = &inbox.due("points-award", 10, LEASE).await.unwrap()[..] else {
-        panic!("expected one due delivery")
-    };
+    let again = only_due(&inbox).await;
     assert_eq!((again.id, again.message.delivery_count), (first.id, 6));
     assert_ne!(again.lease_token, first.lease_token);
     assert_eq!(site.number("SELECT COUNT(*) FROM consign_parked_delivery").await, 1);
@@ -204,9 +204,7 @@ async fn invalid_headers_make_the_message_undecodable(place: Place) {
     inbox.park(&parked(&message("event-1"))).await.unwrap();
     site.run("UPDATE consign_parked_delivery SET headers = '[1'").await;
 
-    let [due] = &inbox.due("points-award", 1, LEASE).await.unwrap()[..] else {
-        panic!("expected one due delivery")
-    };
+    let due = only_due(&inbox).await;
 
     assert!(due.message.undecodable.as_ref().is_some_and(|why| why.starts_with("headers: ")));
 }

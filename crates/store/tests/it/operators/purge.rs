@@ -93,16 +93,12 @@ async fn a_purge_stops_at_its_limit_and_the_next_one_continues(place: Place) {
 async fn a_purge_can_be_cancelled(place: Place) {
     let site = filled(place).await;
     let mut seen = Vec::new();
+    let two_pages = |report: &PurgeReport| {
+        seen.push(report.examined);
+        if seen.len() == 2 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    };
 
-    let stopped = site
-        .inbox()
-        .await
-        .purge_markers_while(&beyond_a_week(5), |report| {
-            seen.push(report.examined);
-            if seen.len() == 2 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-        })
-        .await
-        .unwrap();
+    let stopped = site.inbox().await.purge_markers_while(&beyond_a_week(5), two_pages).await.unwrap();
 
     assert_eq!((seen, stopped.examined, stopped.finished), (vec![5, 10], 10, false));
     let kept = site.number("SELECT COUNT(*) FROM consumed_operation").await;

@@ -106,9 +106,7 @@ async fn every_finished_attempt_is_logged_in_the_same_transaction(place: Place) 
         site.run("DELETE FROM outbox_event").await;
         let lease = Duration::from_secs(30);
         let outbox = site.outbox_keeping(Keeping { attempts, lease, ..Keeping::default() }).await;
-        for id in ["dead", "kept", "back", "swept", "refused"] {
-            site.insert(id).await;
-        }
+        site.insert_all(&["dead", "kept", "back", "swept", "refused"]).await;
         let mut claims = outbox.claim(request(5)).await.unwrap().claims;
         let mut take = |id: &str| {
             let at = claims.iter().position(|claim| claim.event().id.as_str() == id).unwrap();

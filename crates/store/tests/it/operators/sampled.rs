@@ -26,9 +26,7 @@ async fn rows_that_were_not_sent_are_counted_and_the_oldest_due_one_is_known(pla
             (outbox.oldest_pending().await, outbox.unsent().await),
             (Ok(None), Ok(UnsentRows::default()))
         );
-        for id in ["sent", "dead", "sending", "due", "later"] {
-            site.insert(id).await;
-        }
+        site.insert_all(&["sent", "dead", "sending", "due", "later"]).await;
         let (old, tomorrow) = (site.ago(HOUR), site.at(86_400_000));
         site.run(
             "UPDATE outbox_event SET status = UPPER(event_id) WHERE event_id IN ('sent', 'dead', 'sending')",
@@ -102,11 +100,10 @@ async fn deliveries_are_counted_by_consumer_until_they_are_resolved(place: Place
 
 async fn an_event_that_waits_for_its_retry_is_sampled_between_a_backlog_and_scheduled_events(place: Place) {
     let site = Site::migrated(place).await;
-    for id in
-        ["due-1", "due-2", "due-3", "due-4", "due-5", "failed", "later-1", "later-2", "later-3", "requeued"]
-    {
-        site.insert(id).await;
-    }
+    site.insert_all(&[
+        "due-1", "due-2", "due-3", "due-4", "due-5", "failed", "later-1", "later-2", "later-3", "requeued",
+    ])
+    .await;
     let (soon, tomorrow) = (site.at(3_600_000), site.at(86_400_000));
     site.run(&format!(
         "UPDATE outbox_event SET available_at = {tomorrow} WHERE event_id LIKE 'later%';
@@ -125,20 +122,10 @@ async fn an_event_that_waits_for_its_retry_is_sampled_between_a_backlog_and_sche
         .map(|event| (&*event.event_id, event.tried, event.last_error.as_deref()))
         .collect();
     seen.sort_unstable();
-    let plain = |id| (id, false, None);
-    let failed = ("failed", true, Some("full"));
-    assert_eq!(
-        seen,
-        [
-            plain("due-1"),
-            plain("due-2"),
-            plain("due-4"),
-            plain("due-5"),
-            failed,
-            plain("later-1"),
-            plain("requeued")
-        ]
-    );
+    let mut expected =
+        ["due-1", "due-2", "due-4", "due-5", "failed", "later-1", "requeued"].map(|id| (id, false, None));
+    expected[4] = ("failed", true, Some("full"));
+    assert_eq!(seen, expected);
     assert_eq!((some.truncated, all.truncated, all.events.len()), (true, false, 10));
 }
 

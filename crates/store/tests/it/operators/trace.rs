@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use consign_core::event::EventId;
 use consign_core::operation::{Comparison, Operation};
-use consign_core::ports::{DeadDelivery, InboxStore, ParkDelivery, ParkReason, Parking};
+use consign_core::ports::{DeadDelivery, InboxStore, ParkDelivery, Parking};
 use consign_store::trace::{SEARCHED_MAX, Sought, TracedDelivery, TracedKey};
 
-use super::message;
+use super::{message, parked};
 use crate::site::{Place, Site};
 
 on_every_database!(
@@ -95,16 +95,8 @@ async fn a_message_is_found_by_its_key_and_its_content(place: Place) {
     .await;
     let marker = inbox.marker(&first).await.unwrap().expect("the row exists");
     inbox.record_conflict(&other, &conflicting, &marker).await.unwrap();
-    let waiting = ParkDelivery {
-        consumer: CONSUMER,
-        business_key: None,
-        message: &parked,
-        reason: ParkReason::Retry,
-        detail: "no such account",
-        attempts: 3,
-        step: None,
-        delay: Duration::from_mins(1),
-    };
+    let waiting =
+        ParkDelivery { business_key: None, delay: Duration::from_mins(1), ..parked::parked(&parked) };
     inbox.park(&waiting).await.unwrap();
     let given_up =
         DeadDelivery { consumer: CONSUMER, business_key: None, message: &dead, reason: "too late" };

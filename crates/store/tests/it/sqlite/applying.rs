@@ -1,23 +1,16 @@
 //! Applying an operation in the caller's transaction.
 
+use std::time::Duration;
+
 use consign_conformance::waiting::drop_after;
 use consign_core::delivery::Message;
 use consign_core::inbox::ProcessError;
 use consign_core::ports::StoreError;
-use consign_store::sqlite::Inbox;
+use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
 use sqlx::{Sqlite, query};
 
 use crate::operation::{paid, step};
 use crate::sqlite::file::File;
-
-/// A file with one account, an inbox on it, and the caller's own way to write.
-async fn points() -> (File, Inbox) {
-    let file = File::migrated().await;
-    file.run("CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)").await;
-    file.run("INSERT INTO points_account VALUES (7, 0)").await;
-    let inbox = file.inbox().await;
-    (file, inbox)
-}
 
 async fn own(file: &File) -> sqlx::Transaction<'static, Sqlite> {
     file.pool.begin_with("BEGIN IMMEDIATE").await.expect("a transaction begins")
@@ -25,7 +18,8 @@ async fn own(file: &File) -> sqlx::Transaction<'static, Sqlite> {
 
 #[tokio::test]
 async fn an_operation_that_is_dropped_half_way_leaves_nothing_in_the_transaction() {
-    let (file, inbox) = points().await;
+    let file = File::migrated().await;
+    let inbox = file.inbox().await;
     let operation = step("step:1", 1);
     for polls in 0..40 {
         let mut tx = own(&file).await;
@@ -44,16 +38,11 @@ async fn an_operation_that_is_dropped_half_way_leaves_nothing_in_the_transaction
 
 #[tokio::test]
 async fn a_transaction_that_cannot_get_the_lock_is_contended() {
-    let (file, inbox) = points().await;
+    let file = File::migrated().await;
+    let inbox = file.inbox().await;
     let held = own(&file).await;
-    let database = file.database().await;
-    let pool = sqlx::SqlitePool::connect_with(
-        sqlx::sqlite::SqliteConnectOptions::new()
-            .filename(database.path())
-            .busy_timeout(std::time::Duration::ZERO),
-    )
-    .await
-    .unwrap();
+    let impatient = SqliteConnectOptions::new().filename(file.path()).busy_timeout(Duration::ZERO);
+    let pool = SqlitePool::connect_with(impatient).await.unwrap();
     let mut deferred = pool.begin().await.unwrap();
 
     let refused = inbox.apply(&mut deferred, &paid("order:1", 1), &Message::default()).await;

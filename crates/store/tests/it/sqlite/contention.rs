@@ -6,14 +6,13 @@ use std::time::Duration;
 use consign_conformance::store::request::{request, settle, sweeping};
 use consign_conformance::store::settlement::sent;
 use consign_conformance::waiting::within;
-use consign_core::event::NewEvent;
 use consign_core::ports::{InboxStore, InboxTransaction, OutboxStore, StoreError};
 use consign_store::mapping::OutboxMapping;
 use consign_store::sqlite::Outbox;
 use tokio::sync::Barrier;
 use tokio::task::JoinSet;
 
-use crate::sqlite::file::{File, PATIENCE};
+use crate::sqlite::file::{File, PATIENCE, produce};
 
 /// `Dictionarry-Hub/profilarr#519`, `vjt/grappa-irc#524`: eight relays claim and settle while a producer
 /// writes.
@@ -25,7 +24,7 @@ async fn relays_and_a_producer_never_meet_a_locked_database() {
     let barrier = Arc::new(Barrier::new(RELAYS + 1));
     let mut tasks = JoinSet::new();
     for _ in 0..RELAYS {
-        let outbox = Outbox::new(file.database_with(PATIENCE).await, OutboxMapping::default(), "relay");
+        let outbox = file.outbox().await;
         let (file, barrier) = (Arc::clone(&file), Arc::clone(&barrier));
         tasks.spawn(async move {
             barrier.wait().await;
@@ -35,14 +34,10 @@ async fn relays_and_a_producer_never_meet_a_locked_database() {
             }
         });
     }
-    let producer = Outbox::new(file.database_with(PATIENCE).await, OutboxMapping::default(), "producer");
+    let producer = file.outbox().await;
     tasks.spawn(async move {
         barrier.wait().await;
-        for _ in 0..EVENTS {
-            let mut tx = producer.database().begin().await.expect("a producer waits for its turn");
-            producer.append(&mut tx, NewEvent::new("OrderPaid", 1, "{}")).await.expect("the event fits");
-            tx.commit().await.expect("the transaction commits");
-        }
+        produce(producer, EVENTS).await;
     });
 
     within(PATIENCE, tasks.join_all()).await;

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use consign_core::event::NewEvent;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::sqlite::{Creation, Database, Inbox, Options, Outbox, Schema};
 use consign_testkit::sql::Sql;
@@ -46,13 +47,6 @@ impl File {
         file.schema().await.apply().await.expect("cannot create the tables");
         file.run("ALTER TABLE consumed_operation ADD user_id BIGINT; ALTER TABLE consumed_operation ADD amount BIGINT")
             .await;
-        file
-    }
-
-    /// Like [`File::migrated`], plus the index that ordered relays need.
-    pub async fn migrated_for_order() -> Self {
-        let file = Self::migrated().await;
-        file.schema().await.with_order().apply().await.expect("cannot create the index");
         file
     }
 
@@ -111,5 +105,14 @@ impl File {
         let begun = sqlx::raw_sql("BEGIN IMMEDIATE").execute(&mut connection).await;
         sqlx::Connection::close(connection).await.expect("cannot close the connection");
         begun.is_err()
+    }
+}
+
+/// Appends `count` events, each in a transaction of its own.
+pub async fn produce(outbox: Outbox, count: i64) {
+    for number in 0..count {
+        let mut tx = outbox.database().begin().await.expect("a producer waits for its turn");
+        outbox.append(&mut tx, NewEvent::new("OrderPaid", number, "{}")).await.expect("the event fits");
+        tx.commit().await.expect("the transaction commits");
     }
 }

@@ -15,6 +15,13 @@ fn severity(findings: &[Finding], code: &str) -> Option<Severity> {
     of(findings, code).iter().map(|finding| finding.severity).max()
 }
 
+/// Creates the minimal tables with `to` in place of `from` in their definition.
+async fn declared(from: &str, to: &str) -> File {
+    let file = File::empty().await;
+    file.run(&CONTRACT.replace(from, to)).await;
+    file
+}
+
 async fn now_micros(file: &File) -> i64 {
     file.number("SELECT CAST((julianday('now') - 2440587.5) * 86400000000 AS INTEGER)").await
 }
@@ -69,8 +76,7 @@ async fn missing_tables_and_columns_are_errors() {
     assert_eq!(severity(&findings, "marker-table-missing"), Some(Severity::Error));
     assert_eq!(of(&findings, "inbox-table-missing").len(), 5);
 
-    let lacking = File::empty().await;
-    lacking.run(&CONTRACT.replace("lease_token VARCHAR(64) NULL,", "")).await;
+    let lacking = declared("lease_token VARCHAR(64) NULL,", "").await;
     let findings = lacking.outbox().await.findings().await.unwrap();
     let [finding] = of(&findings, "outbox-column-missing")[..] else { panic!("{findings:#?}") };
     assert!(finding.text.contains("lease_token"), "{}", finding.text);
@@ -79,18 +85,14 @@ async fn missing_tables_and_columns_are_errors() {
 /// `unkeyed/unkey#4091`.
 #[tokio::test]
 async fn keys_that_compare_loosely_or_not_at_all_are_errors() {
-    let loose = File::empty().await;
-    loose
-        .run(&CONTRACT.replace("business_key VARCHAR(128)", "business_key VARCHAR(128) COLLATE NOCASE"))
-        .await;
-    assert_eq!(severity(&loose.inbox().await.findings().await.unwrap(), "marker-key"), Some(Severity::Error));
-
-    let open = File::empty().await;
-    open.run(
-        &CONTRACT.replace("PRIMARY KEY (consumer_name, business_key)", "UNIQUE (business_key, event_id)"),
-    )
-    .await;
-    assert_eq!(severity(&open.inbox().await.findings().await.unwrap(), "marker-key"), Some(Severity::Error));
+    for (from, to) in [
+        ("business_key VARCHAR(128)", "business_key VARCHAR(128) COLLATE NOCASE"),
+        ("PRIMARY KEY (consumer_name, business_key)", "UNIQUE (business_key, event_id)"),
+    ] {
+        let file = declared(from, to).await;
+        let findings = file.inbox().await.findings().await.unwrap();
+        assert_eq!(severity(&findings, "marker-key"), Some(Severity::Error), "{to}");
+    }
 }
 
 /// `humanmade/Cavalcade#55` and `Effect-TS/effect#8126`: timestamps in another time zone or format.

@@ -5,6 +5,7 @@ use consign_core::ports::{CommitError, InboxStore, InboxTransaction, Mark, Store
 use consign_core::value::Value;
 use consign_store::sqlite::Inbox;
 
+use crate::deliveries::mark;
 use crate::operation::compared_by;
 use crate::sqlite::file::File;
 
@@ -14,15 +15,7 @@ fn comparing(column: &str, value: Value) -> Operation {
 
 /// Inserts the marker, reads it back, and returns whether it matches the operation.
 async fn survives(inbox: &Inbox, operation: &Operation) -> Result<bool, StoreError> {
-    let mut tx = inbox.begin().await?;
-    match tx.mark(operation).await {
-        Ok(mark) => assert_eq!(mark, Mark::Inserted),
-        Err(error) => {
-            tx.rollback().await?;
-            return Err(error);
-        }
-    }
-    tx.commit().await.expect("the marker commits");
+    assert_eq!(mark(inbox, operation).await?, Mark::Inserted);
     let stored = inbox.marker(operation).await?.expect("the marker is there");
     Ok(operation.comparison.matches(&stored))
 }
@@ -60,42 +53,6 @@ async fn a_value_is_read_back_equal_or_is_rejected() {
         }
     }
     assert!(refused > 10, "numeric columns must reject text that looks like a number");
-}
-
-#[tokio::test]
-async fn a_comparison_column_the_table_lacks_is_named() {
-    let file = File::contract().await;
-    let inbox = file.inbox().await;
-    let mut tx = inbox.begin().await.unwrap();
-
-    let error = tx.mark(&comparing("colour", Value::Null)).await.unwrap_err();
-
-    assert!(matches!(&error, StoreError::Schema(text) if text.contains("colour")), "{error}");
-    tx.rollback().await.unwrap();
-}
-
-/// `unkeyed/unkey#4091`: a table that treats two keys as equal must not return the wrong marker.
-#[tokio::test]
-async fn a_marker_table_that_confuses_keys_is_an_error() {
-    let file = File::empty().await;
-    file.run(
-        "CREATE TABLE consumed_operation (consumer_name TEXT, business_key TEXT COLLATE NOCASE, event_id TEXT, \
-         amount BIGINT, PRIMARY KEY (consumer_name, business_key))",
-    )
-    .await;
-    let inbox = file.inbox().await;
-    let lower = comparing("amount", Value::Integer(1));
-    survives(&inbox, &lower).await.unwrap();
-
-    let upper = Operation { key: "ORDER:42:PAID".into(), ..lower };
-    let mut tx = inbox.begin().await.unwrap();
-    let refused = tx.mark(&upper).await.unwrap_err();
-    tx.rollback().await.unwrap();
-    let read = inbox.marker(&upper).await.unwrap_err();
-
-    for error in [refused, read] {
-        assert!(matches!(&error, StoreError::Data(text) if text.contains("BINARY")), "{error}");
-    }
 }
 
 /// SQLite keeps reporting the row count of the last write, so a SELECT must count its own rows.
@@ -170,17 +127,4 @@ async fn a_statement_that_ends_the_transaction_does_not_affect_later_ones() {
     assert!(matches!(&refused, Err(CommitError::RolledBack(StoreError::Data(_)))), "{refused:?}");
 
     assert!(survives(&inbox, &operation).await.unwrap());
-}
-
-#[tokio::test]
-async fn status_counts_markers_and_records() {
-    let file = File::migrated().await;
-    let inbox = file.inbox().await;
-    survives(&inbox, &comparing("amount", Value::Integer(1))).await.unwrap();
-
-    let status = inbox.status().await.unwrap();
-
-    assert_eq!((status.markers, status.conflicts, status.dead_deliveries), (Some(1), Some(0), Some(0)));
-    let empty = File::empty().await.inbox().await.status().await.unwrap();
-    assert_eq!((empty.markers, empty.conflicts, empty.dead_deliveries), (None, None, None));
 }

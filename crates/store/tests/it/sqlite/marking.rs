@@ -15,6 +15,12 @@ fn comparing(key: &str, columns: &[(&str, i128)]) -> Operation {
     compared_by(key, &columns)
 }
 
+async fn migrated() -> (File, Inbox) {
+    let file = File::migrated().await;
+    let inbox = file.inbox().await;
+    (file, inbox)
+}
+
 async fn apply(inbox: &Inbox, operations: &[&Operation]) {
     let mut tx = inbox.begin().await.unwrap();
     assert_eq!(tx.mark_all(operations).await, Ok(Mark::Inserted));
@@ -24,8 +30,7 @@ async fn apply(inbox: &Inbox, operations: &[&Operation]) {
 #[tokio::test]
 async fn any_number_of_markers_is_inserted_and_read_in_order() {
     for number in [1_usize, 2, 63, 64, 65, 200] {
-        let file = File::migrated().await;
-        let inbox = file.inbox().await;
+        let (_file, inbox) = migrated().await;
         let operations: Vec<_> = (0..number)
             .map(|at| comparing(&format!("key-{at:03}"), &[("amount", i128::try_from(at).unwrap())]))
             .collect();
@@ -46,8 +51,7 @@ async fn any_number_of_markers_is_inserted_and_read_in_order() {
 
 #[tokio::test]
 async fn one_duplicate_key_rolls_back_the_whole_insert() {
-    let file = File::migrated().await;
-    let inbox = file.inbox().await;
+    let (file, inbox) = migrated().await;
     let operations: Vec<_> =
         (0..100).map(|at| comparing(&format!("key-{at:03}"), &[("amount", 1)])).collect();
     let all: Vec<_> = operations.iter().collect();
@@ -63,8 +67,7 @@ async fn one_duplicate_key_rolls_back_the_whole_insert() {
 
 #[tokio::test]
 async fn operations_that_compare_differently_share_a_transaction() {
-    let file = File::migrated().await;
-    let inbox = file.inbox().await;
+    let (_file, inbox) = migrated().await;
     let print = Operation { comparison: Comparison::Fingerprint("a".repeat(64)), ..comparing("b", &[]) };
     let (amount, both) = (comparing("a", &[("amount", 1)]), comparing("c", &[("amount", 1), ("user_id", 2)]));
     let operations = [&amount, &print, &both];
@@ -79,8 +82,7 @@ async fn operations_that_compare_differently_share_a_transaction() {
 /// Adding a field to the comparison must not turn existing markers into conflicts.
 #[tokio::test]
 async fn a_marker_stores_its_comparison_version() {
-    let file = File::migrated().await;
-    let inbox = file.inbox().await;
+    let (_file, inbox) = migrated().await;
     let first = comparing("order:1", &[("amount", 100)]);
     apply(&inbox, &[&first]).await;
     let second = |key: &str, amount: i128| Operation {
@@ -122,8 +124,7 @@ async fn a_second_version_needs_its_column_and_finds_it_once_it_is_there() {
 
 #[tokio::test]
 async fn progress_is_kept_per_consumer_and_aggregate() {
-    let file = File::migrated().await;
-    let inbox = file.inbox().await;
+    let (_file, inbox) = migrated().await;
     let at = |version| Progress { version: Some(version), state: None };
     let paid = Progress { version: None, state: Some("PAID".into()) };
     let mut tx = inbox.begin().await.unwrap();
@@ -145,8 +146,7 @@ async fn progress_is_kept_per_consumer_and_aggregate() {
 
 #[tokio::test]
 async fn a_version_applied_concurrently_is_contended() {
-    let file = File::migrated().await;
-    let inbox = file.inbox().await;
+    let (file, inbox) = migrated().await;
     let first = [Advance { aggregate: "order:1", progress: Progress::default(), first: true }];
     let mut tx = inbox.begin().await.unwrap();
     tx.save_progress("a", &first).await.unwrap();
@@ -217,9 +217,8 @@ async fn a_handler_that_ends_the_transaction_is_detected() {
 
 #[tokio::test]
 async fn a_handler_may_use_a_nested_transaction() {
-    let file = File::migrated().await;
+    let (file, inbox) = migrated().await;
     file.run("CREATE TABLE item (id INTEGER PRIMARY KEY)").await;
-    let inbox = file.inbox().await;
     let mut tx = inbox.begin().await.unwrap();
     tx.mark(&comparing("order:1", &[("amount", 1)])).await.unwrap();
     let mut nested = sqlx::Connection::begin(&mut **tx.inner().await.unwrap()).await.unwrap();
@@ -237,11 +236,10 @@ fn declared(sql: &str) -> Statement {
 
 #[tokio::test]
 async fn a_statement_runs_once_for_each_operation() {
-    let file = File::migrated().await;
+    let (file, inbox) = migrated().await;
     file.run("CREATE TABLE account (id INTEGER PRIMARY KEY, points BIGINT NOT NULL, seen TEXT DEFAULT '')")
         .await;
     file.run("INSERT INTO account (id, points) VALUES (1, 0), (2, 0), (3, 0)").await;
-    let inbox = file.inbox().await;
     let statements = [
         "UPDATE account SET points = points + :amount, seen = seen || :amount || ';' WHERE id >= :id",
         "UPDATE account SET points = points + :amount, seen = seen || :amount || ';' WHERE id >= :id -- why not",
@@ -273,9 +271,8 @@ async fn a_statement_runs_once_for_each_operation() {
 
 #[tokio::test]
 async fn the_failing_operation_is_identified() {
-    let file = File::migrated().await;
+    let (file, inbox) = migrated().await;
     file.run("CREATE TABLE item (id INTEGER PRIMARY KEY, amount BIGINT NOT NULL)").await;
-    let inbox = file.inbox().await;
     for culprit in [0, 1, 15, 16, 20] {
         let mut values: Vec<_> = (0..21).map(|id| [Value::Integer(id), Value::Integer(1)]).collect();
         values[culprit][1] = Value::Null;

@@ -5,67 +5,35 @@ use consign_conformance::waiting::within;
 use consign_core::ports::{OutboxStore, StoreError};
 use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::sqlite::{Creation, Database, Options, Outbox};
-use tokio::task::JoinSet;
 
+use crate::site::in_parallel;
 use crate::sqlite::file::{File, PATIENCE};
 
 #[tokio::test]
-async fn a_missing_file_is_unavailable_and_named() {
+async fn a_missing_file_or_one_that_is_no_database_is_unavailable() {
     let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("missing.db");
+    std::fs::write(directory.path().join("letter.db"), "Dear reader, ".repeat(100)).unwrap();
+    for (name, cause) in [("missing.db", "missing.db"), ("letter.db", "not a database")] {
+        let error = Database::open(directory.path().join(name), Creation::Never).await.unwrap_err();
 
-    let error = Database::open(&path, Creation::Never).await.unwrap_err();
-
-    assert!(matches!(&error, StoreError::Unavailable(text) if text.contains("missing.db")), "{error}");
-    assert!(!path.exists());
-}
-
-#[tokio::test]
-async fn a_file_that_is_no_database_is_unavailable() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("letter.db");
-    std::fs::write(&path, "Dear reader, ".repeat(100)).unwrap();
-
-    let error = Database::open(&path, Creation::Never).await.unwrap_err();
-
-    assert!(matches!(&error, StoreError::Unavailable(text) if text.contains("not a database")), "{error}");
+        assert!(matches!(&error, StoreError::Unavailable(text) if text.contains(cause)), "{name}: {error}");
+    }
+    assert!(!directory.path().join("missing.db").exists());
 }
 
 /// When processes start together, one switches the new file to WAL mode and the others wait.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_file_can_be_opened_by_many_at_once() {
     let directory = tempfile::tempdir().unwrap();
-    let mut tasks = JoinSet::new();
-    for _ in 0..8 {
+    let openers = (0..8).map(|_| {
         let path = directory.path().join("new.db");
         let options = Options { creation: Creation::IfMissing, busy_timeout: PATIENCE, ..Options::default() };
-        tasks.spawn(async move { Database::open_with(path, options).await.map(drop) });
-    }
+        async move { Database::open_with(path, options).await.map(drop) }
+    });
 
-    let opened = within(PATIENCE, tasks.join_all()).await;
+    let opened = within(PATIENCE, in_parallel(openers)).await;
 
     assert!(opened.iter().all(Result::is_ok), "{opened:?}");
-}
-
-#[tokio::test]
-async fn a_missing_outbox_table_names_the_fix() {
-    let file = File::empty().await;
-
-    let error = file.outbox().await.claim(request(1)).await.unwrap_err();
-
-    assert!(matches!(&error, StoreError::Schema(text) if text.contains("consign migrate")), "{error}");
-}
-
-/// The table is inspected again after a schema error, so relays need no restart after `consign migrate`.
-#[tokio::test]
-async fn a_table_made_later_is_found() {
-    let file = File::empty().await;
-    let outbox = file.outbox().await;
-    assert!(outbox.claim(request(1)).await.is_err());
-
-    file.schema().await.apply().await.unwrap();
-
-    assert!(outbox.claim(request(1)).await.unwrap().claims.is_empty());
 }
 
 #[tokio::test]

@@ -9,7 +9,6 @@ use consign_conformance::store::request::{settle, sweeping};
 use consign_conformance::store::settlement::sent;
 use consign_conformance::waiting::eventually;
 use consign_core::delivery::{Delivery, Message};
-use consign_core::event::NewEvent;
 use consign_core::inbox::{Handler, HandlerError, Inbox as Process, Unit};
 use consign_core::lease::ClaimRequest;
 use consign_core::operation::Operation;
@@ -21,7 +20,7 @@ use consign_testkit::process::Process as Worker;
 use consign_testkit::random::{random_bytes, unique_suffix};
 
 use crate::operation::{NoReceipt, paid};
-use crate::sqlite::file::{File, PATIENCE};
+use crate::sqlite::file::{File, PATIENCE, produce};
 
 const ROLE: &str = "CONSIGN_TEST_SQLITE_ROLE";
 const PATH: &str = "CONSIGN_TEST_SQLITE_PATH";
@@ -127,14 +126,7 @@ async fn torture(file: &File, role: &str, progress: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn relays_that_are_killed_lose_no_event() {
     let file = File::migrated().await;
-    let producer = Outbox::new(file.database_with(PATIENCE).await, OutboxMapping::default(), "producer");
-    let producing = tokio::spawn(async move {
-        for number in 0..TOTAL {
-            let mut tx = producer.database().begin().await.expect("a transaction begins");
-            producer.append(&mut tx, NewEvent::new("OrderPaid", number, "{}")).await.expect("the event fits");
-            tx.commit().await.expect("the transaction commits");
-        }
-    });
+    let producing = tokio::spawn(produce(file.outbox().await, TOTAL));
 
     torture(&file, "relay", "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'").await;
     producing.await.expect("the producer finishes");
@@ -142,10 +134,7 @@ async fn relays_that_are_killed_lose_no_event() {
     let whole =
         "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT' AND lease_token IS NULL AND attempts >= 1";
     assert_eq!(file.number(whole).await, TOTAL);
-    assert_eq!(
-        file.number("SELECT COUNT(*) FROM pragma_integrity_check WHERE integrity_check = 'ok'").await,
-        1
-    );
+    assert_eq!(file.lines("PRAGMA integrity_check").await, ["ok"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -168,8 +157,5 @@ async fn kill_consumers(role: &str) {
     assert_eq!(file.number("SELECT points FROM points_account").await, TOTAL);
     let poison = format!("SELECT COUNT(*) FROM consumed_operation WHERE business_key = '{POISON}'");
     assert_eq!(file.number(&poison).await, 0);
-    assert_eq!(
-        file.number("SELECT COUNT(*) FROM pragma_integrity_check WHERE integrity_check = 'ok'").await,
-        1
-    );
+    assert_eq!(file.lines("PRAGMA integrity_check").await, ["ok"]);
 }

@@ -29,23 +29,17 @@ fn plain(name: &str) -> String {
 #[tokio::test]
 async fn every_file_can_be_explained_as_it_is() {
     let full = File::contract().await;
-    Schema::new(full.database().await)
-        .with_operations()
-        .with_effects()
-        .with_requests()
-        .apply()
-        .await
-        .unwrap();
+    let schema = Schema::new(full.database().await).with_operations().with_effects().with_requests();
+    schema.apply().await.unwrap();
     let empty = File::empty().await;
     for name in files() {
         let text = plain(&name);
         let creates = name.starts_with("create_");
         for statement in text.split(';').map(str::trim).filter(|statement| !statement.is_empty()) {
-            let file = if creates { &empty } else { &full };
             if creates {
-                file.run(statement).await;
+                empty.run(statement).await;
             } else {
-                file.run(&format!("EXPLAIN {statement}")).await;
+                full.run(&format!("EXPLAIN {statement}")).await;
             }
         }
     }
