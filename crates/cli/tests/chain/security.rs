@@ -78,7 +78,7 @@ mod hardening {
         let password = format!("{:?}", text(&file));
         let config = world.config().set("store.password_file", &password).write("consign.toml");
 
-        let found = finding(&config, "doctor reports the finding").expect("it is found");
+        let found = finding(&config, "secret-readable").expect("doctor reports the finding");
 
         let (command, _) = found["fix"].as_str().unwrap().split_once(';').unwrap();
         let followed = Command::new("sh").args(["-c", command]).status().unwrap();

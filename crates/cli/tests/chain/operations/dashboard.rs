@@ -200,7 +200,11 @@ async fn dead_deliveries_are_tried_and_then_requeued_in_steps(site: Site) {
     assert!(tried().await.contains("rolled back: statement 1 matched 0 rows"));
     site.run("INSERT INTO points_account VALUES (55, 0)").await;
     assert!(tried().await.contains("rolled back: the message would be applied"));
-    assert_eq!(client.post("/dead", "a discard must require a note").await.status(), 400, "it needs a note");
+    assert_eq!(
+        client.post("/dead", "action=discard&id=delivery:1").await.status(),
+        400,
+        "a discard must require a note"
+    );
     // No consumer is running, so the first requeued delivery is not applied.
     let task = press(&client, "requeue").await;
     site.until(OPEN, 2).await;

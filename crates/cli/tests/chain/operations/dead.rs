@@ -84,7 +84,7 @@ async fn a_dead_delivery_is_requeued_and_applied_once_its_account_exists(site: S
     assert_eq!((audit[0].0.as_str(), audit[0].2.as_str()), ("mei", "the account exists now"));
     let again = site.call(&["dead", "requeue", &id]);
     assert_eq!(again.code, 1, "{}", again.stderr);
-    assert!(again.stderr.contains("already already requeued at"), "{}", again.stderr);
+    assert!(again.stderr.contains("was already requeued at"), "{}", again.stderr);
     assert_eq!(site.audit().await.len(), 1);
     assert_eq!(site.points(77).await, 100);
     drain(everything).await;
@@ -101,7 +101,7 @@ async fn a_dead_delivery_is_discarded_and_stays_in_its_table(site: Site) {
     assert_eq!(site.audit().await[0].2, "TICKET-812");
     let requeue = site.call(&["dead", "requeue", &id]);
     assert_eq!(requeue.code, 1);
-    assert!(requeue.stderr.contains("already already discarded at"), "{}", requeue.stderr);
+    assert!(requeue.stderr.contains("was already discarded at"), "{}", requeue.stderr);
     assert_eq!(site.number("SELECT COUNT(*) FROM consign_parked_delivery").await, 0);
     drain(everything).await;
 }
