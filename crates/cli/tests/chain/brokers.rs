@@ -8,6 +8,7 @@ mod rabbitmq;
 mod rocketmq;
 mod routes;
 mod start;
+mod topology;
 
 use std::path::PathBuf;
 

@@ -6,46 +6,49 @@ pub const ALL: &[&str] = &[V3, V4, V43];
 pub const FROM_4: &[&str] = &[V4, V43];
 pub const BEFORE_43: &[&str] = &[V3, V4];
 
+#[derive(Default)]
 pub struct Advice {
     /// The finding code or, for an invalid config, the key that the error names.
     code: &'static str,
     on: &'static [&'static str],
     /// The topology that already exists on the broker. NAME is replaced by a unique name.
-    there: &'static str,
-    wrong: &'static str,
+    there: String,
+    wrong: String,
     /// Text that the fix must contain.
-    says: &'static str,
+    says: String,
     /// The objects that the fix says to delete.
     delete: &'static [&'static str],
     /// The topology after the fix.
-    right: &'static str,
+    right: String,
     /// Warnings that are expected to remain after the fix.
     chosen: &'static [&'static str],
 }
 
-/// Creates a case that is fixed by changing the config and applying the topology.
-pub const fn advice(
-    code: &'static str,
-    on: &'static [&'static str],
-    wrong: &'static str,
-    says: &'static str,
-    right: &'static str,
-) -> Advice {
-    Advice { code, on, there: "", wrong, says, delete: &[], right, chosen: &[] }
+/// Creates a case in which the topology `wrong` causes the finding `code` on the servers `on`.
+pub fn advice(code: &'static str, on: &'static [&'static str], wrong: String) -> Advice {
+    Advice { code, on, wrong, ..Advice::default() }
 }
 
 impl Advice {
+    /// Expects a fix that contains `says`, and follows it by applying the topology `right`.
+    pub fn fix(self, says: &str, right: String) -> Self {
+        Self { says: says.into(), right, ..self }
+    }
+
+    /// Like [`Advice::fix`], for a queue that already exists and that the fix must also say to delete.
+    pub fn fix_and_recreate(self, says: &str, right: String) -> Self {
+        let says = format!("{says}; if the queue exists, delete it when it is empty");
+        self.existing(&["NAME-tasks"]).fix(&says, right)
+    }
+
     /// Applies the wrong topology first, so that the fix must delete the objects in `delete`.
-    pub const fn existing(mut self, delete: &'static [&'static str]) -> Self {
-        self.there = self.wrong;
-        self.delete = delete;
-        self
+    pub fn existing(self, delete: &'static [&'static str]) -> Self {
+        Self { there: self.wrong.clone(), delete, ..self }
     }
 
     /// Applies the topology `there` first.
-    pub const fn beside(mut self, there: &'static str) -> Self {
-        self.there = there;
-        self
+    pub fn beside(self, there: String) -> Self {
+        Self { there, ..self }
     }
 
     pub const fn deleting(mut self, delete: &'static [&'static str]) -> Self {
@@ -66,12 +69,12 @@ impl Advice {
             failures.push(format!("{server} {} ({}): {what}: {seen}", self.code, self.says));
         };
         if !self.there.is_empty() {
-            let applied = site.force(self.there);
+            let applied = site.force(&self.there);
             if applied.code != 0 {
                 fail("cannot create the initial topology", applied.stderr);
             }
         }
-        let before = site.check(self.wrong);
+        let before = site.check(&self.wrong);
         let says = self.says.replace("NAME", &site.name);
         let told = if before.refusal.is_empty() {
             before.fixes(self.code).iter().any(|fix| fix.contains(&says))
@@ -84,11 +87,11 @@ impl Advice {
         for name in self.delete {
             site.delete(name).await;
         }
-        let applied = site.apply(self.right);
+        let applied = site.apply(&self.right);
         if applied.code != 0 {
             fail("cannot apply the fixed topology", applied.stderr);
         }
-        let after = site.check(self.right);
+        let after = site.check(&self.right);
         let new = |code: &&str| {
             *code == self.code || !(before.codes().contains(code) || self.chosen.contains(code))
         };

@@ -1,17 +1,14 @@
 //! `topology apply` creates nothing that `doctor` would report as an error.
 
+use super::topology::{exchange, tasks};
 use super::{Site, V3, V4};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_topology_with_errors_is_refused_and_nothing_of_it_is_created() {
     let bound = |kind: &str, key: &str| {
-        format!(
-            "exchange = {{ name = 'NAME-orders', type = '{kind}' }}\nqueue = [{{ name = 'NAME-tasks', bindings = ['{key}'] }}]"
-        )
+        exchange(&format!("type = '{kind}'")) + &tasks(&format!("bindings = ['{key}']"))
     };
-    let queue = |keys: &str| {
-        format!("exchange = {{ name = 'NAME-orders' }}\nqueue = [{{ name = 'NAME-tasks', {keys} }}]")
-    };
+    let queue = |keys: &str| exchange("") + &tasks(keys);
     for (server, topology, code) in [
         (V4, bound("headers", "CreditLimitReached"), "binding-key-ignored"),
         (V3, bound("direct", "order.*"), "binding-pattern-literal"),

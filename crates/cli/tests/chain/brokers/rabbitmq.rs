@@ -1,7 +1,7 @@
 //! Fixes for RabbitMQ connection failures, and for objects that other applications declared.
 
 use consign_amqp::{Connection, ExchangeDeclaration, FieldTable, QueueDeclaration};
-pub use consign_testkit::servers::closed_port;
+use consign_testkit::servers::closed_port;
 
 use super::{Site, V3, V4, V43};
 use crate::harness::environment;

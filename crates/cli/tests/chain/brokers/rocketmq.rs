@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use consign_rocketmq::TopicKind;
 use consign_rocketmq::admin::{Admin, AdminOptions, GroupConfig, TopicConfig};
+use consign_testkit::servers::closed_port;
 use tokio::time::{Instant, sleep};
 
-use super::rabbitmq::closed_port;
 use super::{Checked, Site};
 use crate::harness::environment;
 use crate::post::SOON;
