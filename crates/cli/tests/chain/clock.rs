@@ -69,13 +69,7 @@ impl Shifted {
 
 /// Returns a config that sweeps every second, with leases long enough for a slow machine.
 fn unhurried(world: &World) -> Config {
-    world
-        .config()
-        .set("relay.lease_seconds", "180")
-        .set("relay.publish_deadline_seconds", "150")
-        .set("relay.margin_seconds", "5")
-        .set("destination.main.queue.0.bindings", r#"["nothing"]"#)
-        .set("destination.main.queue.1.bindings", r#"["nothing"]"#)
+    world.config().lease(180, 150).set("relay.margin_seconds", "5").without_consumer_queues()
 }
 
 /// Inserts rows with expired leases, one at a time, until each relay has recovered at least one.
@@ -113,12 +107,10 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
     // connection open.
     let through = format!("{through}?heartbeat=60");
     let right = Shifted::start(&world, &library, "right", unhurried(&world).broker(through));
-    let connected = async || right.relay.log().contains("destination is available");
-    world.eventually(DEADLINE, "the relay is connected", connected).await;
+    right.relay.until_logged(DEADLINE, "destination is available").await;
     proxy.set(Direction::ToClient, Flow::Hold);
     world.insert_many(HELD).await;
-    let leased = async || world.count("SENDING").await == i64::from(HELD);
-    world.eventually(DEADLINE, "the relay with the correct clock holds its leases", leased).await;
+    world.until_status(DEADLINE, "SENDING", HELD).await;
     let held = format!(
         "SELECT SUM(CRC32(CONCAT(event_id, lease_token, locked_until))) FROM outbox_event
          WHERE status = 'SENDING' AND event_id <= 'e-{HELD:06}'"
@@ -158,8 +150,7 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
         true
     };
     world.eventually(DEADLINE, "every relay sends its share", shared).await;
-    let sent = async || world.is_sent(orders).await;
-    world.eventually(DEADLINE, "every row is SENT", sent).await;
+    world.until_sent(DEADLINE, orders).await;
 
     let copies = world.assert_sent(orders).await;
     assert_eq!(repeats(&copies), 0, "no event may be published twice");

@@ -1,11 +1,11 @@
 //! The command line: exit codes, error messages and their fixes, JSON output, and redaction of secrets.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use sqlx::AssertSqlSafe;
 
-use crate::harness::{Broker, Child, World, url};
+use crate::harness::{Broker, Child, World, assert_contains, url};
 use crate::post::{
     BY_ORDER, Ended, SOON, beginning, call, catch_all, cell, must, points_consumer, run, write,
 };
@@ -26,6 +26,11 @@ fn points(world: &World, broker: &str) -> String {
         catch_all(world, broker, ""),
         points_consumer(&format!("{name}-points"), BY_ORDER)
     )
+}
+
+/// Writes [`points`] for the default broker, and returns its path.
+fn points_config(world: &World) -> PathBuf {
+    write(world, "points.toml", &points(world, &url(Broker::RabbitMq)))
 }
 
 pub fn json(output: &Ended) -> Value {
@@ -96,56 +101,37 @@ async fn config_errors_are_reported_with_line_key_value_and_fix() {
             &["doctor"],
             &["topology", "check"],
         ] {
-            let output = run(command, &config);
-            assert_eq!(output.code, 2, "{command:?}: {}", output.stderr);
-            assert_eq!(output.stdout, "", "{command:?}");
             let place = format!("bad.toml:{line}: {key}: ");
-            assert!(output.stderr.contains(&place), "{place} is not in {}", output.stderr);
-            for word in words {
-                assert!(output.stderr.contains(word), "{word} is not in {}", output.stderr);
-            }
+            run(command, &config).assert_rejected(2, &[&[place.as_str()], words].concat());
         }
     }
     // All errors are reported in one run.
     let both =
         good.replace(SPANS, SHORT_LEASE).replace("destination = \"main\"\n", "destination = \"mian\"\n");
-    let output = run(&["relay"], &write(&world, "both.toml", &both));
-    assert_eq!(output.code, 2);
-    assert!(output.stderr.contains("2 problems"), "{}", output.stderr);
-    assert!(output.stderr.contains("lease of 6 s") && output.stderr.contains("mian"), "{}", output.stderr);
-    let missing = call(&["status", "--config", "nowhere.toml"]);
-    assert_eq!(missing.code, 2, "{}", missing.stderr);
-    assert!(missing.stderr.contains("nowhere.toml"), "{}", missing.stderr);
+    run(&["relay"], &write(&world, "both.toml", &both))
+        .assert_stderr(2, &["2 problems", "lease of 6 s", "mian"]);
+    call(&["status", "--config", "nowhere.toml"]).assert_stderr(2, &["nowhere.toml"]);
 }
 
 async fn schema(world: &World) -> Vec<String> {
     let columns = "SELECT CAST(CONCAT_WS(' ', table_name, column_name, column_type, is_nullable, collation_name) AS CHAR) \
                    FROM information_schema.columns WHERE table_schema = DATABASE() ORDER BY table_name, ordinal_position";
-    let mut schema: Vec<String> =
-        sqlx::query_scalar(AssertSqlSafe(columns)).fetch_all(&world.pool).await.unwrap();
     let indexes = "SELECT CAST(CONCAT_WS(' ', table_name, index_name, seq_in_index, column_name) AS CHAR) \
                    FROM information_schema.statistics WHERE table_schema = DATABASE() ORDER BY 1";
-    schema.extend(
-        sqlx::query_scalar::<_, String>(AssertSqlSafe(indexes)).fetch_all(&world.pool).await.unwrap(),
-    );
-    schema
+    [world.lines(columns).await, world.lines(indexes).await].concat()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn migrate_prints_what_it_would_run_and_changes_nothing() {
     let world = World::unmigrated().await;
-    let config = write(&world, "points.toml", &points(&world, &url(Broker::RabbitMq)));
+    let config = points_config(&world);
 
     // The minimal tables exist, so the migration only adds nullable columns.
     let before = schema(&world).await;
     let output = run(&["migrate", "--print"], &config);
     assert_eq!(output.code, 0, "{}", output.stderr);
     assert_eq!(schema(&world).await, before);
-    assert!(
-        output.stdout.contains("ALTER TABLE `outbox_event`") && output.stdout.contains("`last_error`"),
-        "{}",
-        output.stdout
-    );
+    assert_contains(&output.stdout, &["ALTER TABLE `outbox_event`", "`last_error`"]);
     assert!(!output.stdout.contains("NOT NULL DEFAULT 'NEW'"), "the table exists: {}", output.stdout);
 
     // Without the tables, the migration creates everything, including the comparison columns.
@@ -155,24 +141,20 @@ async fn migrate_prints_what_it_would_run_and_changes_nothing() {
     let output = run(&["migrate", "--print"], &config);
     assert_eq!(output.code, 0, "{}", output.stderr);
     assert_eq!(schema(&world).await, before);
-    for words in [
-        "CREATE TABLE `outbox_event`",
-        "CREATE TABLE `consumed_operation`",
-        "`consign_conflict`",
-        "`consign_dead_delivery`",
-        "`consign_attempt`",
-    ] {
-        assert!(output.stdout.contains(words), "{words} is not in {}", output.stdout);
-    }
+    assert_contains(
+        &output.stdout,
+        &[
+            "CREATE TABLE `outbox_event`",
+            "CREATE TABLE `consumed_operation`",
+            "`consign_conflict`",
+            "`consign_dead_delivery`",
+            "`consign_attempt`",
+        ],
+    );
+    let spaced = output.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
     for column in ["`user_id` BIGINT NULL", "`amount` BIGINT NULL"] {
-        let spaced = output.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
-        assert!(
-            spaced.contains(&format!(
-                "ALTER TABLE `consumed_operation` ALGORITHM = INSTANT, ADD COLUMN {column}"
-            )),
-            "{column}: {}",
-            output.stdout
-        );
+        let add = format!("ALTER TABLE `consumed_operation` ALGORITHM = INSTANT, ADD COLUMN {column}");
+        assert_contains(&spaced, &[&add]);
     }
 
     // The printed SQL must run unchanged.
@@ -184,7 +166,7 @@ async fn migrate_prints_what_it_would_run_and_changes_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn migrate_may_be_repeated_and_keeps_rows() {
     let world = World::unmigrated().await;
-    let config = write(&world, "points.toml", &points(&world, &url(Broker::RabbitMq)));
+    let config = points_config(&world);
     world.insert("e-1", "OrderPaid", "{\"orderId\": 1}").await;
     world
         .run("INSERT INTO consumed_operation (consumer_name, business_key, event_id) VALUES ('c', 'k', 'e')")
@@ -215,7 +197,7 @@ fn statements_of(readme: &str) -> String {
 async fn the_readme_sql_works_on_unmigrated_tables() {
     // Only the minimal tables exist, because no migration has run.
     let world = World::unmigrated().await;
-    let config = write(&world, "points.toml", &points(&world, &url(Broker::RabbitMq)));
+    let config = points_config(&world);
     must(&["topology", "apply"], &config);
     world.run("REPLACE INTO points_account (user_id, points) VALUES (7, 0)").await;
 
@@ -227,13 +209,8 @@ async fn the_readme_sql_works_on_unmigrated_tables() {
 
         sqlx::raw_sql(AssertSqlSafe(statements_of(readme))).execute(&world.pool).await.unwrap();
 
-        world
-            .eventually(SOON, "the points are awarded and the row is SENT", async || {
-                world.count("SENT").await == 1
-                    && world.number("SELECT points FROM points_account WHERE user_id = 7").await
-                        == before + 100
-            })
-            .await;
+        world.until(SOON, "SELECT points FROM points_account WHERE user_id = 7", before + 100).await;
+        world.until_sent(SOON, 1).await;
         let marker = cell(&world, "SELECT CONCAT_WS('|', m.consumer_name, m.user_id, m.amount) FROM consumed_operation m JOIN outbox_event e USING (event_id)").await;
         assert_eq!(marker, "points-award|7|100", "{readme}");
         assert_eq!(
@@ -250,7 +227,7 @@ async fn the_readme_sql_works_on_unmigrated_tables() {
 #[tokio::test(flavor = "multi_thread")]
 async fn status_counts_what_is_in_the_tables() {
     let world = World::migrated().await;
-    let config = write(&world, "points.toml", &points(&world, &url(Broker::RabbitMq)));
+    let config = points_config(&world);
     must(&["migrate"], &config);
     let rows = [("NEW", 3), ("SENDING", 2), ("SENT", 5), ("DEAD", 1), ("DISCARDED", 4)];
     for (status, count) in rows {
@@ -296,7 +273,7 @@ async fn status_counts_what_is_in_the_tables() {
     );
 
     let plain = run(&["status"], &config).stdout;
-    assert!(plain.contains("oldest_pending_seconds") && plain.contains("outbox"), "{plain}");
+    assert_contains(&plain, &["oldest_pending_seconds", "outbox"]);
     world.run("DELETE FROM outbox_event WHERE status IN ('NEW', 'SENDING')").await;
     assert_eq!(
         json(&run(&["status", "--json"], &config))["outbox"][0]["oldest_pending_seconds"],
@@ -321,9 +298,7 @@ async fn the_demo_applies_each_event_once_while_its_processes_are_killed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn usage_errors_exit_with_2_and_help_with_0() {
     for wrong in [&["publish"] as &[&str], &["status", "--jsno"], &["topology"], &["demo", "--events", "1"]] {
-        let output = call(wrong);
-        assert_eq!((output.code, output.stdout.as_str()), (2, ""), "{wrong:?}: {}", output.stderr);
-        assert!(output.stderr.contains("error"), "{}", output.stderr);
+        call(wrong).assert_rejected(2, &["error"]);
     }
     for help in [&["--help"] as &[&str], &["status", "--help"], &["--version"]] {
         let output = call(help);

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
-use crate::harness::{Broker, Child, World, url};
+use crate::harness::{Child, World};
+use crate::operations::on_both;
 use crate::operations::site::{Site, drain};
-use crate::post::{Post, SOON, catch_all, must, run, write};
+use crate::post::{SOON, prepare_relay, published_ids, run};
+
+on_both! { an_extra_unique_key_does_not_stop_the_consumer }
 
 /// A status column from an existing application, without the values DEAD and DISCARDED.
 const APPLICATION: &str = "ENUM('NEW','SENDING','SENT','FAILED') NOT NULL DEFAULT 'NEW'";
@@ -13,8 +16,7 @@ const APPLICATION: &str = "ENUM('NEW','SENDING','SENT','FAILED') NOT NULL DEFAUL
 async fn prepared(status: &str) -> (World, std::path::PathBuf) {
     let world = World::migrated().await;
     world.run(&format!("ALTER TABLE outbox_event MODIFY status {status}")).await;
-    let config = write(&world, "constraints.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));
-    must(&["topology", "apply"], &config);
+    let config = prepare_relay(&world, "");
     (world, config)
 }
 
@@ -33,15 +35,13 @@ async fn an_event_that_cannot_be_marked_dead_is_logged_and_blocks_no_other() {
 
     for number in 1..=3 {
         world.insert(&format!("good-{number}"), "OrderPaid", "{}").await;
-        world.eventually(SOON, "the next event is SENT", async || world.count("SENT").await == number).await;
+        world.until_sent(SOON, number).await;
     }
 
     assert!(relay.log().contains("Data truncated for column 'status'"), "{}", relay.log());
     let told = || relay.log().contains("lacks DEAD, DISCARDED") && relay.log().contains("ALTER TABLE");
     world.eventually(SOON, "the relay logs the cause", async || told()).await;
-    let doctor = run(&["doctor"], &config);
-    assert_eq!(doctor.code, 1);
-    assert!(doctor.stdout.contains("'FAILED','DEAD','DISCARDED'"), "{}", doctor.stdout);
+    run(&["doctor"], &config).assert_stdout(1, &["'FAILED','DEAD','DISCARDED'"]);
 }
 
 /// The test config limits the retry delay to one second. More duplicates than that allows would mean a busy
@@ -55,19 +55,15 @@ async fn an_event_that_cannot_be_marked_sent_is_not_published_at_full_speed() {
         world.insert(id, "OrderPaid", "{}").await;
     }
 
-    world
-        .eventually(SOON, "both events were retried", async || {
-            world.number("SELECT MIN(attempts) FROM outbox_event").await >= 4
-        })
-        .await;
+    world.until_at_least(SOON, "SELECT MIN(attempts) FROM outbox_event", 4).await;
 
-    let copies = Post::open(Broker::RabbitMq).await.take_all(&format!("{}-audit", world.name)).await.len();
+    let copies = published_ids(&world).await.len();
     let most = 2 * (started.elapsed() + Duration::from_secs(1)).as_secs() + 2;
     assert!((6..=most).contains(&(copies as u64)), "{copies} copies in {:?}", started.elapsed());
 }
 
 /// The marker table has an application-defined unique key in addition to consign's.
-async fn assert_only_the_violating_delivery_is_dead_lettered(site: Site) {
+async fn an_extra_unique_key_does_not_stop_the_consumer(site: Site) {
     site.run("CREATE UNIQUE INDEX uq_event ON consumed_operation (event_id)").await;
     site.run("INSERT INTO consumed_operation (consumer_name, business_key, event_id, applied_at) VALUES ('other', 'k', 'taken', {now})").await;
     let running = site.start();
@@ -84,16 +80,4 @@ async fn assert_only_the_violating_delivery_is_dead_lettered(site: Site) {
     )
     .await;
     drain(running).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_extra_unique_key_does_not_stop_the_consumer_on_mysql() {
-    let site = Site::on_mysql_and_rabbitmq().await;
-    assert_only_the_violating_delivery_is_dead_lettered(site).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_extra_unique_key_does_not_stop_the_consumer_on_sqlite() {
-    let site = Site::on_sqlite_and_embedded().await;
-    assert_only_the_violating_delivery_is_dead_lettered(site).await;
 }

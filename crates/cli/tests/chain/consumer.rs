@@ -79,20 +79,11 @@ impl Story {
         self.world.number(&format!("SELECT points FROM points_account WHERE user_id = {user}")).await
     }
 
-    /// Waits until the log contains `word` `count` times.
-    async fn wait_for_log(&self, child: &Child, word: &str, count: usize) {
-        let what = format!("the log contains {word} {count} times");
-        let wait_for_log = || mentions(&child.log(), word);
-        self.world.eventually(SOON, &what, async || wait_for_log() >= count).await;
-        assert_eq!(wait_for_log(), count, "{}", child.log());
-    }
-
     /// Waits until `count` deliveries are parked. They are dead-lettered only after another delivery has been
     /// applied.
     async fn refused(&self, count: usize) {
         let parked = "SELECT COUNT(*) FROM consign_parked_delivery";
-        let refused = async || self.world.number(parked).await >= i64::try_from(count).unwrap();
-        self.world.eventually(SOON, &format!("{count} deliveries are parked"), refused).await;
+        self.world.until_at_least(SOON, parked, i64::try_from(count).unwrap()).await;
     }
 
     /// Drains the consumers and asserts that every delivery was acknowledged.
@@ -120,17 +111,17 @@ async fn the_same_key_with_another_amount_is_one_recorded_conflict_whose_count_g
     let story = Story::new(COLUMNS, "").await;
     let consumer = story.consume();
     story.send("e-1", &paid(1, 7, 100)).await;
-    story.wait_for_log(&consumer, "processed=Applied", 1).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
 
     story.send("e-2", &paid(1, 7, 999)).await;
-    story.wait_for_log(&consumer, "processed=Conflict", 1).await;
+    consumer.until_lines(SOON, &["processed=Conflict"], 1).await;
     story.send("e-3", &paid(1, 7, 999)).await;
-    story.wait_for_log(&consumer, "processed=Conflict", 2).await;
+    consumer.until_lines(SOON, &["processed=Conflict"], 2).await;
     story.send("e-4", &paid(1, 7, 5)).await;
-    story.wait_for_log(&consumer, "processed=Conflict", 3).await;
+    consumer.until_lines(SOON, &["processed=Conflict"], 3).await;
     // The marker still holds the first content.
     story.send("e-5", &paid(1, 7, 100)).await;
-    story.wait_for_log(&consumer, "processed=Duplicate", 1).await;
+    consumer.until_lines(SOON, &["processed=Duplicate"], 1).await;
 
     let rows = "SELECT GROUP_CONCAT(CONCAT_WS('|', consumer_name, business_key, existing, comparison, existing_event_id, event_id, \
                 count) ORDER BY comparison SEPARATOR '\\n') FROM consign_conflict";
@@ -148,7 +139,7 @@ async fn the_same_content_with_a_new_id_or_formatting_is_a_duplicate() {
     let story = Story::new(COLUMNS, "").await;
     let consumer = story.consume();
     story.send("e-1", &paid(1, 7, 100)).await;
-    story.wait_for_log(&consumer, "processed=Applied", 1).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
 
     let spellings = [
         paid(1, 7, 100),
@@ -159,7 +150,7 @@ async fn the_same_content_with_a_new_id_or_formatting_is_a_duplicate() {
     for (copy, body) in spellings.iter().enumerate() {
         story.send(&format!("copy-{copy}"), body).await;
     }
-    story.wait_for_log(&consumer, "processed=Duplicate", spellings.len()).await;
+    consumer.until_lines(SOON, &["processed=Duplicate"], spellings.len()).await;
 
     assert_eq!(story.points(7).await, 100);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_conflict").await, 0);
@@ -173,14 +164,14 @@ async fn ids_above_two_to_the_53_that_differ_by_one_are_a_conflict() {
     let story = Story::new(COLUMNS, "").await;
     let consumer = story.consume();
     story.send("e-1", &paid(1, 9_007_199_254_740_993, 100)).await;
-    story.wait_for_log(&consumer, "processed=Applied", 1).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
 
     story.send("e-2", &paid(1, 9_007_199_254_740_992, 100)).await;
-    story.wait_for_log(&consumer, "processed=Conflict", 1).await;
+    consumer.until_lines(SOON, &["processed=Conflict"], 1).await;
     // As business keys, the two ids identify two orders.
     story.send("e-3", &paid(9_007_199_254_740_992, 7, 1)).await;
     story.send("e-4", &paid(9_007_199_254_740_993, 7, 1)).await;
-    story.wait_for_log(&consumer, "processed=Applied", 3).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 3).await;
 
     assert_eq!(story.points(9_007_199_254_740_993).await, 100);
     assert_eq!(story.points(9_007_199_254_740_992).await, 0);
@@ -237,13 +228,8 @@ async fn an_operation_that_changes_no_row_is_rolled_back_retried_and_dead_letter
     story.refused(1).await;
     story.send("e-2", &paid(2, 7, 100)).await;
 
-    story.wait_for_log(&consumer, "processed=Applied", 1).await;
-    story
-        .world
-        .eventually(SOON, "the delivery is dead-lettered", async || {
-            story.world.number("SELECT COUNT(*) FROM consign_dead_delivery").await == 1
-        })
-        .await;
+    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    story.world.until(SOON, "SELECT COUNT(*) FROM consign_dead_delivery", 1).await;
     assert_eq!(
         mentions(&consumer.log(), "failed and will be retried"),
         2,
@@ -268,7 +254,7 @@ async fn an_operation_that_changes_no_row_is_rolled_back_retried_and_dead_letter
     // Once the account exists, the same message can be sent again and is applied.
     story.world.run("INSERT INTO points_account (user_id, points) VALUES (77, 0)").await;
     story.send("e-1", &paid(1, 77, 100)).await;
-    story.wait_for_log(&consumer, "processed=Applied", 2).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 2).await;
     assert_eq!(story.points(77).await, 100);
     story.end(vec![consumer]).await;
 }
@@ -293,8 +279,8 @@ async fn dead_letters_reach_their_queue_with_reason_and_consumer_name() {
     }
     story.refused(spoiled.len()).await;
     story.send("good", &paid(5, 7, 100)).await;
-    story.wait_for_log(&consumer, "processed=Applied", 1).await;
-    story.wait_for_log(&consumer, "was dead-lettered;", spoiled.len()).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    consumer.until_lines(SOON, &["was dead-lettered;"], spoiled.len()).await;
 
     let dead = story.post.take_all(&story.queue("dead")).await;
     assert_eq!(dead.len(), spoiled.len());
@@ -328,8 +314,8 @@ async fn invalid_json_is_stored_in_the_table_without_a_dead_letter_queue() {
     story.refused(2).await;
     story.send("good", &paid(5, 7, 100)).await;
 
-    story.wait_for_log(&consumer, "processed=Applied", 1).await;
-    story.wait_for_log(&consumer, "was dead-lettered;", 2).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    consumer.until_lines(SOON, &["was dead-lettered;"], 2).await;
 
     let rows = "SELECT GROUP_CONCAT(CONCAT_WS('|', message_id, payload_bytes, IFNULL(business_key, '-')) ORDER BY message_id) FROM consign_dead_delivery";
     assert_eq!(cell(&story.world, rows).await, "broken|14|-,empty|0|-");
@@ -343,14 +329,14 @@ async fn a_fingerprint_detects_changed_content_and_ignores_formatting() {
     let story = Story::new("fingerprint = [\"user_id\", \"amount\"]", "").await;
     let consumer = story.consume();
     story.send("e-1", &paid(1, 7, 100)).await;
-    story.wait_for_log(&consumer, "processed=Applied", 1).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
 
     story.send("e-2", "{\"amount\":1.00e2,  \"userId\":7.0,\"orderId\":1}").await;
-    story.wait_for_log(&consumer, "processed=Duplicate", 1).await;
+    consumer.until_lines(SOON, &["processed=Duplicate"], 1).await;
     story.send("e-3", &paid(1, 7, 101)).await;
-    story.wait_for_log(&consumer, "processed=Conflict", 1).await;
+    consumer.until_lines(SOON, &["processed=Conflict"], 1).await;
     story.send("e-4", &paid(1, 9_007_199_254_740_993, 100)).await;
-    story.wait_for_log(&consumer, "processed=Conflict", 2).await;
+    consumer.until_lines(SOON, &["processed=Conflict"], 2).await;
 
     assert_eq!(story.points(7).await, 100);
     let marker = cell(
@@ -374,19 +360,19 @@ async fn each_consumer_has_its_own_markers_and_outcomes() {
     // Order 1 succeeds in both consumers. Order 2 has no account, so it gets an SMS but no points. Order 1
     // with another amount is a conflict for `points-award` and a duplicate for `sms`.
     world.insert("e-1", "OrderPaid", &paid(1, 7, 100)).await;
-    story.wait_for_log(&everything, "processed=Applied", 2).await;
+    everything.until_lines(SOON, &["processed=Applied"], 2).await;
     world.insert("e-2", "OrderPaid", &paid(2, 77, 100)).await;
     world.insert("e-3", "OrderPaid", &paid(1, 7, 5)).await;
-    story.wait_for_log(&everything, "processed=Applied", 3).await;
-    story.wait_for_log(&everything, "processed=Conflict", 1).await;
-    story.wait_for_log(&everything, "processed=Duplicate", 1).await;
+    everything.until_lines(SOON, &["processed=Applied"], 3).await;
+    everything.until_lines(SOON, &["processed=Conflict"], 1).await;
+    everything.until_lines(SOON, &["processed=Duplicate"], 1).await;
     // Once another order is applied, the failure is attributed to order 2 itself.
-    story.wait_for_log(&everything, "is not dead-lettered until another", 1).await;
+    everything.until_lines(SOON, &["is not dead-lettered until another"], 1).await;
     world.insert("e-4", "OrderPaid", &paid(3, 7, 1)).await;
-    story.wait_for_log(&everything, "was dead-lettered;", 1).await;
+    everything.until_lines(SOON, &["was dead-lettered;"], 1).await;
     // The other consumer and the relay may still be working.
-    story.wait_for_log(&everything, "processed=Applied", 5).await;
-    world.eventually(SOON, "every row is settled", async || world.is_sent(4).await).await;
+    everything.until_lines(SOON, &["processed=Applied"], 5).await;
+    world.until_sent(SOON, 4).await;
 
     assert_eq!(world.count("SENT").await, 4);
     assert_eq!(story.points(7).await, 101);

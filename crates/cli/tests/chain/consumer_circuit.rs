@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
+use crate::commands::json;
 use crate::harness::{Broker, Child, World, url};
 use crate::post::{Post, SOON, beginning, must, run, write};
 
@@ -77,17 +78,14 @@ impl Shop {
     /// Asserts that every order is eventually applied once.
     async fn recovers(&self) {
         self.until("all orders are applied", MESSAGES, ORDERS).await;
-        self.world
-            .eventually(SOON, "no delivery is parked", async || self.world.number(PARKED).await == 0)
-            .await;
+        self.world.until(SOON, PARKED, 0).await;
         let orders = "SELECT COUNT(DISTINCT order_id) FROM sms_message";
         let found = [MESSAGES, orders, DEAD].map(|query| self.world.number(query));
         assert_eq!(futures_util::future::join_all(found).await, [ORDERS, ORDERS, 0]);
     }
 
     fn held(&self) -> Value {
-        let status = run(&["status", "--json"], &self.config);
-        let status: Value = serde_json::from_str(&status.stdout).unwrap();
+        let status = json(&run(&["status", "--json"], &self.config));
         status["inbox"]["held_deliveries"].clone()
     }
 }
@@ -208,11 +206,7 @@ async fn a_marker_of_a_newer_release_is_left_to_that_release_and_stops_nothing()
     shop.until("the old release parks the duplicates", PARKED, 5).await;
     let _new = start();
 
-    shop.world
-        .eventually(SOON, "the new release processes the parked deliveries", async || {
-            shop.world.number(PARKED).await == 0
-        })
-        .await;
+    shop.world.until(SOON, PARKED, 0).await;
     let conflicts = "SELECT COUNT(*) FROM consign_conflict";
     let found = [MESSAGES, DEAD, conflicts].map(|query| shop.world.number(query));
     assert_eq!(futures_util::future::join_all(found).await, [8, 0, 0]);

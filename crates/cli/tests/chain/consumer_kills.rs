@@ -17,7 +17,7 @@ const CONSUMERS: usize = 4;
 const ACCOUNTS: u64 = 500;
 const AMOUNT: u64 = 5;
 
-/// What is sent, and what must come of it.
+/// The messages to send, and their expected results.
 #[derive(Default)]
 struct Traffic {
     messages: Vec<(String, String)>,
@@ -203,11 +203,8 @@ async fn randomly_killed_consumers_apply_each_order_once() {
         assert!(traffic.orders < planned + 1000, "the poison messages were never dead-lettered");
         let next = traffic.another();
         post.send_all(&queue, "OrderPaid", [next]).await;
-        let applied = async || {
-            world.number("SELECT COUNT(*) FROM consumed_operation").await
-                >= i64::try_from(traffic.orders).unwrap()
-        };
-        world.eventually(DEADLINE, "the additional order is applied", applied).await;
+        let orders = i64::try_from(traffic.orders).unwrap();
+        world.until_at_least(DEADLINE, "SELECT COUNT(*) FROM consumed_operation", orders).await;
     }
     for consumer in &mut consumers {
         consumer.drain(DEADLINE).await;

@@ -41,18 +41,6 @@ impl Story {
         self.post.send(&format!("{}-points", self.world.name), id, "OrderPaid", body).await;
     }
 
-    /// Waits until `count` log lines contain `word`.
-    async fn said(&self, child: &Child, word: &str, count: usize) {
-        self.wait_for_log_lines(child, &[word], count).await;
-    }
-
-    /// Waits until `count` log lines contain all `words`.
-    async fn wait_for_log_lines(&self, child: &Child, words: &[&str], count: usize) {
-        let said = || child.log().lines().filter(|line| words.iter().all(|word| line.contains(word))).count();
-        self.world.eventually(SOON, words[0], async || said() >= count).await;
-        assert_eq!(said(), count, "{}", child.log());
-    }
-
     async fn points(&self) -> i64 {
         self.world.number("SELECT points FROM points_account WHERE user_id = 7").await
     }
@@ -76,8 +64,8 @@ async fn a_schema_violation_is_dead_lettered_without_retries() {
     story.send("e-1", r#"{"orderId":1,"userId":7,"amount":1001}"#).await;
     story.send("e-2", r#"{"orderId":2,"userId":7,"amount":1000}"#).await;
 
-    story.said(&consumer, "processed=Applied", 1).await;
-    story.said(&consumer, "was dead-lettered;", 1).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    consumer.until_lines(SOON, &["was dead-lettered;"], 1).await;
     assert_eq!(
         cell(&story.world, "SELECT CONCAT_WS('|', message_id, reason) FROM consign_dead_delivery").await,
         "e-1|payload field /amount does not fit the schema: maximum failed, rule \"/properties/amount/maximum\""
@@ -105,11 +93,11 @@ async fn timestamps_are_compared_by_instant_at_the_column_precision() {
         |order: u32, at: &str| format!(r#"{{"orderId":{order},"userId":7,"amount":10,"paidAt":"{at}"}}"#);
 
     story.send("e-1", &paid(1, "2026-02-01T08:59:59.5+09:00")).await;
-    story.said(&consumer, "processed=Applied", 1).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
     story.send("e-2", &paid(1, "2026-01-31T23:59:59.500000Z")).await;
-    story.said(&consumer, "processed=Duplicate", 1).await;
+    consumer.until_lines(SOON, &["processed=Duplicate"], 1).await;
     story.send("e-3", &paid(1, "2026-01-31T23:59:59.500001Z")).await;
-    story.said(&consumer, "processed=Conflict", 1).await;
+    consumer.until_lines(SOON, &["processed=Conflict"], 1).await;
     assert_eq!(
         cell(&story.world, "SELECT CAST(paid_at AS CHAR) FROM consumed_operation").await,
         "2026-01-31 23:59:59.500000"
@@ -119,11 +107,11 @@ async fn timestamps_are_compared_by_instant_at_the_column_precision() {
     story.world.run("ALTER TABLE consumed_operation MODIFY paid_at DATETIME(3) NULL").await;
     let consumer = consume(&config);
     story.send("e-4", &paid(1, "2026-01-31T23:59:59.5Z")).await;
-    story.said(&consumer, "processed=Duplicate", 1).await;
+    consumer.until_lines(SOON, &["processed=Duplicate"], 1).await;
     story.send("e-5", &paid(2, "2026-01-31T23:59:59.9876Z")).await;
-    story.said(&consumer, "processed=Applied", 1).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
     story.send("e-6", &paid(2, "2026-01-31T23:59:59.9876543Z")).await;
-    story.said(&consumer, "processed=Duplicate", 2).await;
+    consumer.until_lines(SOON, &["processed=Duplicate"], 2).await;
     let kept = "SELECT CAST(paid_at AS CHAR) FROM consumed_operation WHERE business_key = 'order:2:paid'";
     assert_eq!(cell(&story.world, kept).await, "2026-01-31 23:59:59.987");
     assert_eq!(story.points().await, 20);
@@ -140,7 +128,7 @@ async fn old_markers_are_compared_by_their_own_comparison_version() {
     };
     let consumer = consume(&config);
     story.send("e-1", &paid(1, 7, 10)).await;
-    story.said(&consumer, "processed=Applied", 1).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
     drain(consumer).await;
 
     let grown = "compare = [\"user_id\", \"amount\"]\ncompare_version = 2\n\
@@ -148,13 +136,13 @@ async fn old_markers_are_compared_by_their_own_comparison_version() {
     let config = story.prepare(&format!("{KEY}\n{grown}"), "");
     let consumer = consume(&config);
     story.send("e-2", &paid(1, 7, 99)).await;
-    story.said(&consumer, "processed=Duplicate", 1).await;
+    consumer.until_lines(SOON, &["processed=Duplicate"], 1).await;
     story.send("e-3", &paid(1, 8, 10)).await;
-    story.said(&consumer, "processed=Conflict", 1).await;
+    consumer.until_lines(SOON, &["processed=Conflict"], 1).await;
     story.send("e-4", &paid(2, 7, 10)).await;
-    story.said(&consumer, "processed=Applied", 1).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
     story.send("e-5", &paid(2, 7, 99)).await;
-    story.said(&consumer, "processed=Conflict", 2).await;
+    consumer.until_lines(SOON, &["processed=Conflict"], 2).await;
     assert_eq!(story.points().await, 20);
     let versions =
         "SELECT GROUP_CONCAT(IFNULL(comparison_version, 1) ORDER BY business_key) FROM consumed_operation";
@@ -174,15 +162,15 @@ async fn a_guard_skips_old_versions_and_rejects_forbidden_states() {
     let moved = |state: &str| format!(r#"{{"orderId":1,"userId":7,"amount":1,"state":"{state}"}}"#);
 
     story.send("e-1", &moved("NEW")).await;
-    story.said(&consumer, "processed=Applied", 1).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
     story.send("e-2", &moved("PAID")).await;
-    story.said(&consumer, "processed=Applied", 2).await;
+    consumer.until_lines(SOON, &["processed=Applied"], 2).await;
     story.send("e-3", &moved("CANCELLED")).await;
     // The line is logged again at attempts 4, 8 and so on.
-    story.wait_for_log_lines(&consumer, &["is not dead-lettered until another", "attempt=2 "], 1).await;
+    consumer.until_lines(SOON, &["is not dead-lettered until another", "attempt=2 "], 1).await;
     let other = r#"{"orderId":2,"userId":7,"amount":1,"state":"NEW"}"#;
     story.send("e-4", other).await;
-    story.said(&consumer, "was dead-lettered;", 1).await;
+    consumer.until_lines(SOON, &["was dead-lettered;"], 1).await;
 
     assert_eq!(story.points().await, 3);
     assert_eq!(

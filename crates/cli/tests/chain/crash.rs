@@ -2,13 +2,16 @@
 //! applied once.
 
 use consign_testkit::random::{Random, random_bytes};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::harness::audit::{by_event, repeats};
-use crate::harness::{Child, World, require_failpoints};
+use crate::harness::{Child, Copy, World, require_failpoints};
+use crate::operations::on_both;
 use crate::operations::site::{Site, drain};
+
+on_both! { recovers_from_every_store_failpoint }
 
 const ORDERS: u32 = 30;
 const DEADLINE: Duration = Duration::from_mins(1);
@@ -16,97 +19,67 @@ const DEADLINE: Duration = Duration::from_mins(1);
 /// Returns a world with pending orders, and its config.
 async fn world_with_orders() -> (World, PathBuf) {
     require_failpoints();
-    let world = World::migrated().await;
-    let config = world.prepare(world.config());
+    let (world, config) = World::prepared().await;
     world.insert_many(ORDERS).await;
     (world, config)
 }
 
-/// Runs the program until it aborts at the failpoint `point`.
-async fn crash(command: &'static str, config: &Path, point: &str) {
-    Child::crash(command, config, point, DEADLINE).await;
+/// Like [`world_with_orders`], after a relay has aborted at the failpoint `point`.
+async fn crashed_relay(point: &str) -> (World, PathBuf) {
+    let (world, config) = world_with_orders().await;
+    Child::crash("relay", &config, &format!("{point}=abort"), DEADLINE).await;
+    (world, config)
 }
 
-/// Expires the leases and runs new processes until the work is done.
-async fn recover(world: &World, config: &Path) {
+/// Expires the leases, runs new processes until the work is done, and returns [`World::assert_whole`].
+async fn recover(world: &World, config: &Path) -> BTreeMap<String, Vec<Copy>> {
     world.pass_leases().await;
-    let _relay = Child::start("relay", config, &[]);
-    let _consumers = Child::start("consume", config, &[]);
+    let processes = ["relay", "consume"].map(|command| Child::start(command, config, &[]));
     world.eventually_finished(DEADLINE, ORDERS).await;
+    drop(processes);
+    world.assert_whole(ORDERS).await
 }
 
-/// The rows are claimed but not published, so each event is published once after its lease expires.
+/// The rows are claimed, but no byte has reached the broker. Each event is published once after its lease
+/// expires.
 #[tokio::test(flavor = "multi_thread")]
-async fn relay_crash_after_the_claim_causes_no_loss_or_duplicate() {
-    let (world, config) = world_with_orders().await;
+async fn relay_crash_before_publishing_causes_no_loss_or_duplicate() {
+    let crash_at = async |point| {
+        let (world, config) = crashed_relay(point).await;
 
-    crash("relay", &config, "claim.after_commit=abort").await;
-
-    assert_eq!(world.count("SENDING").await, i64::from(ORDERS));
-    assert_eq!(world.audit().await, []);
-    recover(&world, &config).await;
-    let copies = world.assert_whole(ORDERS).await;
-    assert_eq!(repeats(&copies), 0);
+        assert_eq!(world.count("SENDING").await, i64::from(ORDERS), "{point}");
+        assert_eq!(world.audit().await, [], "{point}");
+        assert_eq!(repeats(&recover(&world, &config).await), 0, "{point}");
+    };
+    tokio::join!(crash_at("claim.after_commit"), crash_at("publish.before_first_byte"));
 }
 
-/// The publishes have started, but no byte has reached the broker.
-#[tokio::test(flavor = "multi_thread")]
-async fn relay_crash_before_the_first_byte_causes_no_loss_or_duplicate() {
-    let (world, config) = world_with_orders().await;
-
-    crash("relay", &config, "publish.before_first_byte=abort").await;
-
-    assert_eq!(world.count("SENDING").await, i64::from(ORDERS));
-    assert_eq!(world.audit().await, []);
-    recover(&world, &config).await;
-    let copies = world.assert_whole(ORDERS).await;
-    assert_eq!(repeats(&copies), 0);
-}
-
-/// rabbitmq/rabbitmq-server#1399. Rows whose result was not recorded stay SENDING, and are published again
-/// under the same event ids.
-#[tokio::test(flavor = "multi_thread")]
-async fn relay_crash_after_a_confirm_republishes_the_same_events() {
-    let (world, config) = world_with_orders().await;
-
-    crash("relay", &config, "publish.after_outcome=abort").await;
-
-    assert_eq!(world.count("SENT").await, 0);
-    assert!(!world.audit().await.is_empty(), "a confirmed message is in its queues");
-    recover(&world, &config).await;
-    let copies = world.assert_whole(ORDERS).await;
-    assert!(repeats(&copies) > 0, "a confirmed event without a recorded result must be published again");
-}
-
-/// The relay crashes after it has collected the results and before it runs the UPDATE.
+/// rabbitmq/rabbitmq-server#1399. The relay crashes after a confirm, or after it has collected the results and
+/// before it runs the UPDATE. The rows stay SENDING, and are published again under the same event ids.
 #[tokio::test(flavor = "multi_thread")]
 async fn relay_crash_before_settling_republishes_the_same_events() {
-    let (world, config) = world_with_orders().await;
+    let crash_at = async |point| {
+        let (world, config) = crashed_relay(point).await;
 
-    crash("relay", &config, "settle.before_update=abort").await;
-
-    assert_eq!(world.count("SENT").await, 0);
-    let published: BTreeSet<String> = by_event(world.audit().await).into_keys().collect();
-    assert!(!published.is_empty(), "a confirmed message is in its queues");
-    recover(&world, &config).await;
-    let copies = world.assert_whole(ORDERS).await;
-    for id in published {
-        assert!(copies[&id].len() > 1, "{id} was never settled and is sent again");
-    }
+        assert_eq!(world.count("SENT").await, 0, "{point}");
+        let published = by_event(world.audit().await);
+        assert!(!published.is_empty(), "{point}: a confirmed message is in its queues");
+        let copies = recover(&world, &config).await;
+        for id in published.keys() {
+            assert!(copies[id].len() > 1, "{point}: {id} was never settled and is sent again");
+        }
+    };
+    tokio::join!(crash_at("publish.after_outcome"), crash_at("settle.before_update"));
 }
 
 /// A committed result is final, even if the relay never saw the commit return.
 #[tokio::test(flavor = "multi_thread")]
 async fn relay_crash_after_settling_does_not_republish_settled_events() {
-    let (world, config) = world_with_orders().await;
+    let (world, config) = crashed_relay("settle.after_commit").await;
 
-    crash("relay", &config, "settle.after_commit=abort").await;
-
-    let query = "SELECT event_id FROM outbox_event WHERE status = 'SENT'";
-    let settled: Vec<String> = sqlx::query_scalar(query).fetch_all(&world.pool).await.unwrap();
+    let settled = world.lines("SELECT event_id FROM outbox_event WHERE status = 'SENT'").await;
     assert!(!settled.is_empty(), "the settle committed");
-    recover(&world, &config).await;
-    let copies = world.assert_whole(ORDERS).await;
+    let copies = recover(&world, &config).await;
     for id in settled {
         assert_eq!(copies[&id].len(), 1, "{id} was settled");
     }
@@ -118,15 +91,14 @@ async fn consumer_crash_between_commit_and_ack_applies_each_effect_once() {
     let (world, config) = world_with_orders().await;
     let _relay = Child::start("relay", &config, &[]);
 
-    crash("consume", &config, "consume.after_commit=abort@5").await;
+    Child::crash("consume", &config, "consume.after_commit=abort@5", DEADLINE).await;
 
     let committed = world.number("SELECT COUNT(*) FROM consumed_operation").await;
     assert!(committed >= 5, "five operations committed before the crash, but there are {committed} markers");
     let mut second = Child::start("consume", &config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")]);
     world.eventually_finished(DEADLINE, ORDERS).await;
     // Wait for the log, because a duplicate changes no table and may arrive after the tables are complete.
-    let repeated = async || second.log().contains("processed=Duplicate");
-    world.eventually(DEADLINE, "a committed message is redelivered", repeated).await;
+    second.until_logged(DEADLINE, "processed=Duplicate").await;
     second.drain(DEADLINE).await;
     assert!(
         total(&second.log(), "duplicates") > 0,
@@ -145,7 +117,7 @@ fn total(log: &str, name: &str) -> u64 {
 }
 
 /// After a crash at any store failpoint, the next process must send every event and apply each one once.
-async fn crash_at_every_store_failpoint(site: Site) {
+async fn recovers_from_every_store_failpoint(site: Site) {
     require_failpoints();
     let expire = "UPDATE outbox_event SET locked_until = {long_ago} WHERE status = 'SENDING'";
     let mut orders = 0;
@@ -160,7 +132,7 @@ async fn crash_at_every_store_failpoint(site: Site) {
         );
         site.run(&had).await;
         site.run(expire).await;
-        crash("run", &site.config, &format!("{point}=abort")).await;
+        Child::crash("run", &site.config, &format!("{point}=abort"), DEADLINE).await;
     }
     site.run(expire).await;
 
@@ -171,18 +143,6 @@ async fn crash_at_every_store_failpoint(site: Site) {
     site.until("SELECT COUNT(*) FROM consumed_operation", orders).await;
     assert_eq!(site.points(7).await, orders * 10);
     drain(running).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn recovers_from_every_store_failpoint_on_mysql() {
-    let site = Site::on_mysql_and_rabbitmq().await;
-    crash_at_every_store_failpoint(site).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn recovers_from_every_store_failpoint_on_sqlite() {
-    let site = Site::on_sqlite_and_embedded().await;
-    crash_at_every_store_failpoint(site).await;
 }
 
 fn seed() -> u64 {
@@ -200,8 +160,7 @@ async fn five_hundred_purchases_survive_relays_and_consumers_that_are_killed_at_
     let seed = seed();
     println!("CONSIGN_TEST_SEED={seed}");
     let mut random = Random::new(seed);
-    let world = World::migrated().await;
-    let config = world.prepare(world.config());
+    let (world, config) = World::prepared().await;
     let commands = ["relay", "relay", "consume", "consume"];
     let mut children = commands.map(|command| Child::start(command, &config, &[]));
     for child in &mut children {

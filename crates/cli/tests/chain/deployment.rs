@@ -20,7 +20,7 @@ async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec
     set_up(&new);
     let old_relay = Child::start("relay", &old, &[]);
     world.insert("created", "OrderCreated", "{}").await;
-    world.eventually(SOON, "the old relay works", async || world.count("SENT").await == 1).await;
+    world.until_sent(SOON, 1).await;
 
     for step in 0..EVENTS / 30 {
         let row =
@@ -30,8 +30,7 @@ async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec
         world.run(&format!("INSERT INTO outbox_event ({columns}) VALUES {}", rows.join(", "))).await;
     }
 
-    let has_claimed = async || old_relay.log().contains("no route matches this event");
-    world.eventually(SOON, "the old relay has claimed an event of the new type", has_claimed).await;
+    old_relay.until_logged(SOON, "no route matches this event").await;
     let seldom = ["CONSIGN__RELAY__POLL_MIN_MILLISECONDS", "CONSIGN__RELAY__POLL_MAX_MILLISECONDS"]
         .map(|key| (key, "700"));
     let new_relay = Child::start("relay", &new, &seldom);
@@ -44,7 +43,7 @@ async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec
     // Roll back the deployment, which leaves only the old relay.
     drain(new_relay).await;
     world.insert("created-later", "OrderCreated", "{}").await;
-    world.eventually(SOON, "the old relay works again", async || world.count("SENT").await == 302).await;
+    world.until_sent(SOON, 302).await;
     drain(old_relay).await;
 
     let copies = world.audit().await;

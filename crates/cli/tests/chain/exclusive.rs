@@ -44,7 +44,7 @@ async fn a_rolling_change_to_exclusive_mode_and_back_causes_no_duplicates() {
         drain(relay).await;
     }
 
-    world.eventually(2 * SOON, "all events are SENT", async || world.count("SENT").await == 2000).await;
+    world.until_sent(2 * SOON, 2000).await;
     drain(competing).await;
     assert_eq!(world.audit().await.len(), 2000);
     assert!(!warns());
@@ -53,8 +53,7 @@ async fn a_rolling_change_to_exclusive_mode_and_back_causes_no_duplicates() {
 #[tokio::test(flavor = "multi_thread")]
 async fn events_of_a_killed_leader_are_republished_as_duplicates() {
     require_failpoints();
-    let world = World::migrated().await;
-    let config = world.prepare(world.config());
+    let (world, config) = World::prepared().await;
     world.insert_many(300).await;
     let dying =
         [exclusive(), vec![("CONSIGN_FAILPOINTS", "settle.after_update_before_commit=abort@3")]].concat();
@@ -70,7 +69,7 @@ async fn events_of_a_killed_leader_are_republished_as_duplicates() {
     let next = Child::start("relay", &config, &exclusive());
     world.run("UPDATE consign_partition SET lease_until = NOW(6)").await;
 
-    world.eventually(SOON, "all events are SENT", async || world.count("SENT").await == 300).await;
+    world.until_sent(SOON, 300).await;
     drain(next).await;
     let (copies, mut seen) = (world.audit().await, BTreeSet::new());
     assert!(copies.iter().all(|copy| seen.insert(&copy.event_id) || copy.is_marked_as_repeat()));

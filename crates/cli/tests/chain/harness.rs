@@ -136,6 +136,13 @@ impl World {
         Self::migrated_on(Broker::RabbitMq).await
     }
 
+    /// Like [`World::migrated`], and also prepares the default config.
+    pub async fn prepared() -> (Self, PathBuf) {
+        let world = Self::migrated().await;
+        let config = world.prepare(world.config());
+        (world, config)
+    }
+
     pub async fn migrated_on(broker: Broker) -> Self {
         let world = Self::new().await.on(broker);
         let config = world.config().write("migrate.toml");
@@ -289,6 +296,13 @@ impl World {
         tx.commit().await
     }
 
+    /// Calls [`World::purchase`] for each order, which must succeed.
+    pub async fn purchase_all(&self, orders: impl IntoIterator<Item = u32>) {
+        for order in orders {
+            self.purchase(order).await.unwrap();
+        }
+    }
+
     /// Expires the 60-second lease of every claimed row.
     pub async fn pass_leases(&self) {
         let pass = "UPDATE outbox_event SET locked_until = locked_until - INTERVAL 60 SECOND WHERE status = 'SENDING'";
@@ -299,7 +313,7 @@ impl World {
 
     /// Returns the number of outbox rows with this status.
     pub async fn count(&self, status: &str) -> i64 {
-        self.number(&format!("SELECT COUNT(*) FROM outbox_event WHERE status = '{status}'")).await
+        self.number(&count_query(status)).await
     }
 
     /// Returns the single value of a query, or 0 if it is NULL.
@@ -319,13 +333,33 @@ impl World {
         assert!(held.is_some(), "timed out after {deadline:?} waiting for: {what}");
     }
 
+    /// Waits until a query returns `wanted`.
+    pub async fn until(&self, deadline: Duration, query: &str, wanted: impl Into<i64>) {
+        let wanted = wanted.into();
+        let what = format!("{query} returns {wanted}");
+        self.eventually(deadline, &what, async || self.number(query).await == wanted).await;
+    }
+
+    /// Waits until a query returns `least` or more.
+    pub async fn until_at_least(&self, deadline: Duration, query: &str, least: impl Into<i64>) {
+        let least = least.into();
+        let what = format!("{query} returns at least {least}");
+        self.eventually(deadline, &what, async || self.number(query).await >= least).await;
+    }
+
+    /// Waits until exactly `rows` outbox rows have this status.
+    pub async fn until_status(&self, deadline: Duration, status: &str, rows: impl Into<i64>) {
+        self.until(deadline, &count_query(status), rows).await;
+    }
+
     /// Waits until exactly `rows` outbox rows are SENT.
     pub async fn until_sent(&self, deadline: Duration, rows: impl Into<i64>) {
-        let rows = rows.into();
-        self.eventually(deadline, &format!("{rows} rows are SENT"), async || {
-            self.count("SENT").await == rows
-        })
-        .await;
+        self.until_status(deadline, "SENT", rows).await;
+    }
+
+    /// Waits until more than `rows` outbox rows are SENT.
+    pub async fn until_sent_beyond(&self, deadline: Duration, rows: i64) {
+        self.until_at_least(deadline, &count_query("SENT"), rows + 1).await;
     }
 }
 
@@ -345,6 +379,18 @@ impl Drop for World {
             }
             connection.close(TIMEOUT).await;
         });
+    }
+}
+
+fn count_query(status: &str) -> String {
+    format!("SELECT COUNT(*) FROM outbox_event WHERE status = '{status}'")
+}
+
+/// Asserts that `text` contains each of `parts`.
+#[track_caller]
+pub fn assert_contains(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "{part:?} is missing in:\n{text}");
     }
 }
 

@@ -23,14 +23,12 @@ async fn withheld_confirms_cause_duplicates_that_are_applied_once() {
     // Keep the lease long. Otherwise a sweep could recover the rows before their unknown outcome is recorded.
     let [_, short_deadline] = HURRIED;
     let relay = Child::start("relay", &proxied, &[short_deadline]);
-    let connected = async || relay.log().contains("destination is available");
-    world.eventually(DEADLINE, "the relay is connected", connected).await;
+    relay.until_logged(DEADLINE, "destination is available").await;
 
     proxy.set(Direction::ToClient, Flow::Swallow);
     world.insert_many(ORDERS).await;
-    let doubted = "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE 'unknown%'";
-    let unknown = async || world.number(doubted).await == i64::from(ORDERS);
-    world.eventually(DEADLINE, "every publish has an unknown outcome", unknown).await;
+    let in_doubt = "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE 'unknown%'";
+    world.until(DEADLINE, in_doubt, ORDERS).await;
     assert_eq!(world.count("SENT").await, 0, "no row may be SENT without a confirm");
     let published = by_event(world.audit().await).len();
     assert!(published > 0, "the broker must have stored messages");
@@ -55,8 +53,7 @@ async fn connection_that_is_reset_under_load_loses_nothing() {
     let _relay = Child::start("relay", &proxied, &[]);
 
     for cut in 1..=CUTS {
-        let further = async || world.count("SENT").await > cut * 400;
-        world.eventually(DEADLINE, "the relay is busy", further).await;
+        world.until_sent_beyond(DEADLINE, cut * 400).await;
         proxy.cut(Cut::Reset);
     }
 
@@ -80,8 +77,7 @@ async fn broker_outage_counts_no_attempts() {
     let proxied = world.config().broker(through).write("proxied.toml");
     let chain = Child::start("run", &proxied, &[]);
     world.insert_many(ORDERS / 2).await;
-    let half = async || world.count("SENT").await == i64::from(ORDERS / 2);
-    world.eventually(DEADLINE, "the first half is SENT", half).await;
+    world.until_sent(DEADLINE, ORDERS / 2).await;
 
     let outages = || chain.log().matches("destination is unavailable").count();
     let before = outages();
@@ -90,9 +86,7 @@ async fn broker_outage_counts_no_attempts() {
     // Wait, because a publish that is alone on a failing connection may have caused the failure, and counts
     // as an attempt.
     world.eventually(DEADLINE, "the relay logs the outage", async || outages() > before).await;
-    for order in ORDERS / 2 + 1..=ORDERS {
-        world.purchase(order).await.unwrap();
-    }
+    world.purchase_all(ORDERS / 2 + 1..=ORDERS).await;
     let tried = async || proxy.refused() >= TRIES;
     world.eventually(DEADLINE, "the program keeps trying to connect", tried).await;
     assert_eq!(world.count("SENT").await, i64::from(ORDERS / 2));

@@ -4,33 +4,24 @@ use std::path::Path;
 use std::time::Duration;
 
 use consign_conformance::proxy::{Cut, Direction, Flow};
-use serde_json::Value;
 
 use crate::harness::audit::{by_event, repeats};
-use crate::harness::{Child, Config, World, succeed, text};
+use crate::harness::{Child, World};
+use crate::post::document;
 
 const DEADLINE: Duration = Duration::from_mins(1);
-
-/// Returns a config without consumer queues, which these tests would not read.
-fn unread(world: &World) -> Config {
-    world
-        .config()
-        .set("destination.main.queue.0.bindings", r#"["nothing"]"#)
-        .set("destination.main.queue.1.bindings", r#"["nothing"]"#)
-}
 
 /// dotnetcore/CAP#1257: several relays that start together share the rows and send each one once.
 #[tokio::test(flavor = "multi_thread")]
 async fn three_relays_send_twenty_thousand_rows_once_each() {
     const ROWS: u32 = 20_000;
     let world = World::migrated().await;
-    let config = world.prepare(unread(&world));
+    let config = world.prepare(world.config().without_consumer_queues());
     world.insert_many(ROWS).await;
 
     let relays = [(); 3].map(|()| Child::start("relay", &config, &[]));
 
-    let all_sent = async || world.is_sent(ROWS).await;
-    world.eventually(2 * DEADLINE, "every row is SENT", all_sent).await;
+    world.until_sent(2 * DEADLINE, ROWS).await;
     assert_eq!(world.number("SELECT COUNT(*) FROM outbox_event WHERE attempts = 1").await, i64::from(ROWS));
     let copies = world.assert_sent(ROWS).await;
     assert_eq!(repeats(&copies), 0);
@@ -39,14 +30,7 @@ async fn three_relays_send_twenty_thousand_rows_once_each() {
 
 /// Returns the number of fenced results that `status` reports.
 fn fenced(config: &Path) -> i64 {
-    let status = succeed(&["status", "--json", "--config", text(config)]);
-    let status: Value = serde_json::from_str(&status).unwrap();
-    status["outbox"][0]["fenced"].as_i64().unwrap()
-}
-
-async fn connected(world: &World, relay: &Child) {
-    let available = async || relay.log().contains("destination is available");
-    world.eventually(DEADLINE, "the relay is connected", available).await;
+    document(&["status"], config, 0)["outbox"][0]["fenced"].as_i64().unwrap()
 }
 
 /// xavierjohn/Trellis#644, aasmanj/altarwed#615. A relay is frozen with an unconfirmed publish until its
@@ -57,12 +41,10 @@ async fn relay_that_was_frozen_past_its_lease_is_fenced() {
     const SOME_BYTES: u64 = 150;
     let world = World::migrated().await;
     let (proxy, through) = world.proxy().await;
-    let times =
-        |config: Config| config.set("relay.lease_seconds", "8").set("relay.publish_deadline_seconds", "6");
     let direct = world.prepare(world.config());
-    let proxied = times(world.config()).broker(through).write("proxied.toml");
+    let proxied = world.config().lease(8, 6).broker(through).write("proxied.toml");
     let mut first = Child::start("relay", &proxied, &[]);
-    connected(&world, &first).await;
+    first.until_logged(DEADLINE, "destination is available").await;
 
     proxy.set(Direction::ToClient, Flow::Swallow);
     let before = proxy.bytes(Direction::ToServer);
@@ -75,8 +57,7 @@ async fn relay_that_was_frozen_past_its_lease_is_fenced() {
     world.eventually(DEADLINE, "the broker has the message", published).await;
     assert_eq!(world.count("SENDING").await, 1, "the confirm is withheld");
     let _second = Child::start("relay", &direct, &[]);
-    let taken_over = async || world.count("SENT").await == 1;
-    world.eventually(DEADLINE, "the second relay sends the row", taken_over).await;
+    world.until_sent(DEADLINE, 1).await;
     let row = "SELECT CONCAT(status, attempts, available_at, sent_at) FROM outbox_event";
     let left: String = sqlx::query_scalar(row).fetch_one(&world.pool).await.unwrap();
     proxy.heal();
@@ -98,18 +79,15 @@ async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
     let world = World::migrated().await;
     let (first_proxy, first_url) = world.proxy().await;
     let (second_proxy, second_url) = world.proxy().await;
-    let times = |config: Config, lease: &str, deadline: &str| {
-        config.set("relay.lease_seconds", lease).set("relay.publish_deadline_seconds", deadline)
-    };
     let direct = world.prepare(world.config());
     // The proxy also drops heartbeats, so a long interval keeps the connection open.
     let [first_url, second_url] = [first_url, second_url].map(|url| format!("{url}?heartbeat=60"));
-    let first_config = times(world.config(), "60", "40").broker(first_url).write("first.toml");
-    let second_config = times(world.config(), "120", "100").broker(second_url).write("second.toml");
+    let first_config = world.config().lease(60, 40).broker(first_url).write("first.toml");
+    let second_config = world.config().lease(120, 100).broker(second_url).write("second.toml");
     let first = Child::start("relay", &first_config, &[]);
     let mut second = Child::start("relay", &second_config, &[]);
-    connected(&world, &first).await;
-    connected(&world, &second).await;
+    first.until_logged(DEADLINE, "destination is available").await;
+    second.until_logged(DEADLINE, "destination is available").await;
     second.stop();
     first_proxy.set(Direction::ToClient, Flow::Swallow);
     second_proxy.set(Direction::ToClient, Flow::Swallow);
@@ -135,8 +113,7 @@ async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
     drop(first);
     second_proxy.heal();
     second_proxy.cut(Cut::Reset);
-    let sent = async || world.is_sent(1).await;
-    world.eventually(DEADLINE, "the second relay sends the row again, on a new connection", sent).await;
+    world.until_sent(DEADLINE, 1).await;
     second.drain(DEADLINE).await;
     world.assert_sent(1).await;
 }
@@ -147,24 +124,19 @@ async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
 async fn drained_relay_releases_its_rows_and_causes_no_duplicates() {
     const ROWS: u32 = 5_000;
     let world = World::migrated().await;
-    let config = world.prepare(unread(&world).set("relay.drain_seconds", "50"));
+    let config = world.prepare(world.config().without_consumer_queues().set("relay.drain_seconds", "50"));
     world.insert_many(ROWS).await;
     let mut relay = Child::start("relay", &config, &[]);
-    let busy = async || world.count("SENT").await > 300;
-    world.eventually(DEADLINE, "the relay is busy", busy).await;
+    world.until_sent_beyond(DEADLINE, 300).await;
 
-    relay.terminate();
-
-    let status = relay.wait(DEADLINE).await;
-    assert_eq!(status.code(), Some(0), "{}", relay.log());
+    relay.drain(DEADLINE).await;
     let (sent, left) = (world.count("SENT").await, world.count("NEW").await);
     assert!(left > 0, "the relay was stopped in the middle of its work");
     assert_eq!(sent + left, i64::from(ROWS), "every row is SENT or NEW");
     let published = by_event(world.audit().await).len();
     assert_eq!(i64::try_from(published).unwrap(), sent, "what was published was settled");
     let _next = Child::start("relay", &config, &[]);
-    let all_sent = async || world.is_sent(ROWS).await;
-    world.eventually(DEADLINE, "the next relay sends the rest", all_sent).await;
+    world.until_sent(DEADLINE, ROWS).await;
     let copies = world.assert_sent(ROWS).await;
     assert_eq!(repeats(&copies), 0);
 }
@@ -181,7 +153,7 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
     let through = format!("{through}?heartbeat=60");
     let proxied = world.config().set("relay.drain_seconds", "50").broker(through).write("proxied.toml");
     let mut relay = Child::start("relay", &proxied, &[("CONSIGN_LOG", "info,consign::signals=debug")]);
-    connected(&world, &relay).await;
+    relay.until_logged(DEADLINE, "destination is available").await;
     proxy.set(Direction::ToClient, Flow::Swallow);
     world.insert_many(ROWS).await;
     let published = async || !world.audit().await.is_empty();
@@ -215,7 +187,7 @@ async fn a_large_backlog_needs_less_than_64_mebibytes_of_memory() {
         "the backlog must be larger than the memory limit"
     );
     let world = World::migrated().await;
-    let config = world.prepare(unread(&world));
+    let config = world.prepare(world.config().without_consumer_queues());
     world
         .run(&format!(
             "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
@@ -229,8 +201,7 @@ async fn a_large_backlog_needs_less_than_64_mebibytes_of_memory() {
     let mut relay = Child::start("relay", &config, &[]);
 
     let sent = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
-    let busy = async || world.number(sent).await >= SENT;
-    world.eventually(2 * DEADLINE, "the relay has sent enough rows", busy).await;
+    world.until_at_least(2 * DEADLINE, sent, SENT).await;
 
     let peak = relay.peak_memory_kib();
     println!("{} of {ROWS} rows sent, {peak} KiB at most", world.number(sent).await);

@@ -3,7 +3,7 @@
 use consign_conformance::proxy::{Cut, Direction, Flow};
 use tokio::net::UnixDatagram;
 
-use crate::harness::{Child, World, consign, proxied, text};
+use crate::harness::{Child, World, assert_contains, consign, proxied, text};
 use crate::post::SOON;
 use crate::web::Client;
 
@@ -39,8 +39,7 @@ async fn metrics_count_sent_applied_and_dead_lettered_events() {
     let program = Child::start("run", &config, &[]);
 
     // A failure counts against a message only if others succeed afterwards, so wait until it is parked.
-    let is_parked = async || world.number("SELECT COUNT(*) FROM consign_parked_delivery").await == 1;
-    world.eventually(SOON, "the order without an account is parked", is_parked).await;
+    world.until(SOON, "SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
     world.insert_many(ORDERS).await;
     let address = Client::of(&program).await.address;
     let (sent, all) = (f64::from(ORDERS) + 1.0, f64::from(ORDERS));
@@ -186,8 +185,7 @@ async fn the_health_command_reports_the_state_of_a_running_process() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn systemd_is_notified_of_startup_reloads_and_shutdown() {
-    let world = World::migrated().await;
-    let config = world.prepare(world.config());
+    let (world, config) = World::prepared().await;
     let path = world.folder.path().join("notify.sock");
     let systemd = UnixDatagram::bind(&path).unwrap();
     let hear = async |wanted: &str| {
@@ -249,6 +247,6 @@ async fn an_address_in_use_is_reported_with_a_fix() {
 
     assert_eq!(second.wait(SOON).await.code(), Some(1));
     let log = second.log();
-    assert!(log.contains(&taken) && log.contains("CONSIGN__DASHBOARD__LISTEN"), "{log}");
+    assert_contains(&log, &[&taken, "CONSIGN__DASHBOARD__LISTEN"]);
     assert_eq!(world.count("SENDING").await, 0, "the process must not claim any row");
 }

@@ -14,9 +14,9 @@ async fn a_rebuild_is_announced_and_a_script_continues_unless_it_asks_for_an_onl
     let printed = run(&["migrate", "--print"], &config);
     let script = run(&["migrate"], &config);
 
-    assert!(refused.code == 1 && refused.stderr.contains("--yes"), "{}", refused.stderr);
+    refused.assert_stderr(1, &["--yes"]);
     assert!(printed.stdout.contains(&format!("-- Warning: {warning}")), "{}", printed.stdout);
-    assert!(script.code == 0 && script.stderr.contains(warning), "{}", script.stderr);
+    script.assert_stderr(0, &[warning]);
     assert_eq!(run(&["migrate", "--print"], &config).stdout, "");
 }
 
@@ -28,6 +28,6 @@ async fn a_row_size_error_is_not_reported_as_a_missing_setup() {
 
     let failed = run(&["migrate"], &config);
 
-    assert!(failed.code == 1 && failed.stderr.contains("ones to TEXT"), "{}", failed.stderr);
+    failed.assert_stderr(1, &["ones to TEXT"]);
     assert!(!failed.stderr.contains("not set up"), "{}", failed.stderr);
 }

@@ -14,8 +14,7 @@ fn ordered(world: &World) -> Config {
         .set("relay.mode", "\"ordered\"")
         .set("relay.partition_lease_seconds", "3")
         .set("relay.sweep_delay_seconds", "0")
-        .set("destination.main.queue.0.bindings", r#"["nothing"]"#)
-        .set("destination.main.queue.1.bindings", r#"["nothing"]"#)
+        .without_consumer_queues()
 }
 
 /// Prepares a config and creates the index that keeps ordered claims from scanning the whole table.
@@ -69,23 +68,18 @@ fn assert_duplicates_are_marked(copies: &[Copy]) {
     }
 }
 
-async fn sent_beyond(world: &World, rows: i64) {
-    let beyond = async || world.count("SENT").await > rows;
-    world.eventually(DEADLINE, "more rows are SENT", beyond).await;
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn order_survives_killed_relays() {
     const AGGREGATES: u32 = 40;
     const STEPS: u32 = 50;
     let world = World::migrated().await;
-    let short = ordered(&world).set("relay.lease_seconds", "5").set("relay.publish_deadline_seconds", "3");
+    let short = ordered(&world).lease(5, 3);
     let config = indexed(&world, short);
     insert_steps(&world, AGGREGATES, STEPS).await;
     let mut relays = start(&config, 2);
 
     for killed in 1..=3_i64 {
-        sent_beyond(&world, killed * 300).await;
+        world.until_sent_beyond(DEADLINE, killed * 300).await;
         let mut victim = relays.remove(0);
         victim.kill();
         relays.push(Child::start("relay", &config, &[]));
@@ -114,9 +108,9 @@ async fn order_survives_scaling_up_and_down() {
     insert_steps(&world, AGGREGATES, STEPS).await;
 
     let mut relays = start(&config, 2);
-    sent_beyond(&world, 300).await;
+    world.until_sent_beyond(DEADLINE, 300).await;
     relays.extend(start(&config, 2));
-    sent_beyond(&world, 900).await;
+    world.until_sent_beyond(DEADLINE, 900).await;
     // Wait for startup, because SIGTERM kills a process that has not yet installed its signal handler.
     for relay in &mut relays {
         relay.ready().await;
@@ -218,20 +212,15 @@ async fn the_unmigrated_table_is_ordered_by_creation() {
 async fn an_alter_table_in_the_middle_loses_nothing() {
     const ROWS: u32 = 10_000;
     let world = World::migrated().await;
-    let quiet = |config: Config| {
-        config
-            .set("destination.main.queue.0.bindings", r#"["nothing"]"#)
-            .set("destination.main.queue.1.bindings", r#"["nothing"]"#)
-    };
-    let config = world.prepare(quiet(world.config()));
+    let config = world.prepare(world.config().without_consumer_queues());
     world.insert_many(ROWS).await;
     let mut relay = Child::start("relay", &config, &[]);
 
-    sent_beyond(&world, 500).await;
+    world.until_sent_beyond(DEADLINE, 500).await;
     world.run("ALTER TABLE outbox_event ADD COLUMN note VARCHAR(10) NULL, ALGORITHM = COPY").await;
-    sent_beyond(&world, 2_000).await;
+    world.until_sent_beyond(DEADLINE, 2_000).await;
     world.run("ALTER TABLE outbox_event DROP COLUMN note, ALGORITHM = COPY").await;
-    sent_beyond(&world, 4_000).await;
+    world.until_sent_beyond(DEADLINE, 4_000).await;
     let rebuild = "DROP KEY idx_pending, ADD KEY idx_pending (status, available_at, event_id)";
     assert!(world.count("SENT").await < i64::from(ROWS), "the relay finished before the index was rebuilt");
     world.run(&format!("ALTER TABLE outbox_event {rebuild}")).await;

@@ -152,15 +152,48 @@ pub fn write(world: &World, file: &str, text: &str) -> PathBuf {
 
 /// The exit code and output of a command.
 pub struct Ended {
+    /// The arguments, for failure messages.
+    command: String,
     pub code: i32,
     pub stdout: String,
     pub stderr: String,
+}
+
+impl Ended {
+    /// Asserts the exit code, and that standard output contains each of `parts`.
+    #[track_caller]
+    pub fn assert_stdout(&self, code: i32, parts: &[&str]) {
+        self.assert_output(code, &self.stdout, parts);
+    }
+
+    /// Asserts the exit code, and that standard error contains each of `parts`.
+    #[track_caller]
+    pub fn assert_stderr(&self, code: i32, parts: &[&str]) {
+        self.assert_output(code, &self.stderr, parts);
+    }
+
+    /// Like [`Ended::assert_stderr`], and also asserts that standard output is empty.
+    #[track_caller]
+    pub fn assert_rejected(&self, code: i32, parts: &[&str]) {
+        self.assert_stderr(code, parts);
+        assert_eq!(self.stdout, "", "consign {}", self.command);
+    }
+
+    #[track_caller]
+    fn assert_output(&self, wanted: i32, text: &str, parts: &[&str]) {
+        let Self { command, code, stdout, stderr } = self;
+        assert_eq!(*code, wanted, "consign {command}:\n{stdout}{stderr}");
+        for part in parts {
+            assert!(text.contains(part), "{part:?} is missing after consign {command}:\n{stdout}{stderr}");
+        }
+    }
 }
 
 /// Runs a short command and waits for it to exit.
 pub fn call(arguments: &[&str]) -> Ended {
     let output = consign(arguments);
     Ended {
+        command: arguments.join(" "),
         code: output.status.code().expect("the command was killed by a signal"),
         stdout: String::from_utf8(output.stdout).unwrap(),
         stderr: String::from_utf8(output.stderr).unwrap(),
@@ -174,8 +207,7 @@ pub fn run(arguments: &[&str], config: &Path) -> Ended {
 
 /// Runs a short command that must succeed.
 pub fn must(arguments: &[&str], config: &Path) {
-    let ended = run(arguments, config);
-    assert_eq!(ended.code, 0, "{arguments:?}: {}{}", ended.stdout, ended.stderr);
+    run(arguments, config).assert_stdout(0, &[]);
 }
 
 /// Runs `migrate` and `topology apply`.
@@ -187,7 +219,7 @@ pub fn set_up(config: &Path) {
 /// Runs a command with `--json`, asserts its exit code, and returns the parsed output.
 pub fn document(arguments: &[&str], config: &Path, code: i32) -> Value {
     let ended = run(&[arguments, &["--json"]].concat(), config);
-    assert_eq!(ended.code, code, "{arguments:?}: {}{}", ended.stdout, ended.stderr);
+    ended.assert_stdout(code, &[]);
     crate::commands::json(&ended)
 }
 
@@ -223,6 +255,21 @@ pub fn catch_all(world: &World, broker: &str, extra: &str) -> String {
          [[route]]\nevent_type = \"*\"\ndestination = \"main\"\n",
         beginning(&world.store_url())
     )
+}
+
+/// Writes [`catch_all`] for the world's broker, declares its exchange and queue, and returns its path.
+pub fn prepare_relay(world: &World, extra: &str) -> PathBuf {
+    let config = write(world, "relay.toml", &catch_all(world, &harness::url(world.broker), extra));
+    must(&["topology", "apply"], &config);
+    config
+}
+
+/// Empties the queue of [`catch_all`] and returns the message ids, sorted.
+pub async fn published_ids(world: &World) -> Vec<String> {
+    let taken = Post::open(world.broker).await.take_all(&format!("{}-audit", world.name)).await;
+    let mut ids: Vec<String> = taken.into_iter().map(|taken| taken.id).collect();
+    ids.sort();
+    ids
 }
 
 /// Returns the text that a query selects, or an empty string for NULL.

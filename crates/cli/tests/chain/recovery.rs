@@ -9,7 +9,7 @@ use consign_conformance::proxy::{Cut, Direction, Flow};
 use sqlx::{AssertSqlSafe, MySql, Transaction};
 
 use crate::harness::audit::{by_event, repeats};
-use crate::harness::{Broker, Child, Config, World, url};
+use crate::harness::{Broker, Child, Config, World, assert_contains, url};
 use crate::post::Post;
 
 const DEADLINE: Duration = Duration::from_mins(1);
@@ -39,15 +39,14 @@ async fn hold_markers(world: &World, orders: RangeInclusive<u32>) -> Transaction
 async fn wait_until_blocked(world: &World) {
     // InnoDB's transaction view is not refreshed while it is polled. On MySQL,
     // `information_schema.processlist` fails with error 3854 if any statement contains binary values.
-    let version: String = sqlx::query_scalar("SELECT VERSION()").fetch_one(&world.pool).await.unwrap();
-    let schema = if version.contains("MariaDB") { "information_schema" } else { "performance_schema" };
+    let mariadb = world.lines("SELECT VERSION()").await[0].contains("MariaDB");
+    let schema = if mariadb { "information_schema" } else { "performance_schema" };
     let waiting = format!(
         "SELECT COUNT(*) FROM {schema}.processlist
          WHERE db = '{}' AND info LIKE 'UPDATE %points_account%'",
         world.name
     );
-    let waits = async || world.number(&waiting).await > 0;
-    world.eventually(DEADLINE, "a transaction waits for the accounts", waits).await;
+    world.until_at_least(DEADLINE, &waiting, 1).await;
 }
 
 async fn points(world: &World, user: u32) -> i64 {
@@ -69,8 +68,7 @@ fn drain_summary(consumer: &Child) -> String {
 /// commit, the retry would count as a duplicate and the change would be lost.
 #[tokio::test(flavor = "multi_thread")]
 async fn consumer_crash_before_the_commit_leaves_no_marker_and_is_retried() {
-    let world = World::migrated().await;
-    let config = world.prepare(world.config());
+    let (world, config) = World::prepared().await;
     let _relay = Child::start("relay", &config, &[]);
     let mut consumer = Child::start("consume", &config, &[]);
     let accounts = hold_accounts(&world).await;
@@ -101,18 +99,15 @@ async fn lost_ack_after_the_commit_causes_only_a_duplicate() {
     wait_until_blocked(&world).await;
 
     proxy.cut(Cut::Reset);
-    let noticed = async || consumer.log().contains("cannot consume");
-    world.eventually(DEADLINE, "the consumer logs that its channel is closed", noticed).await;
+    consumer.until_logged(DEADLINE, "cannot consume").await;
     accounts.rollback().await.unwrap();
 
-    let repeated = async || consumer.log().contains("processed=Duplicate");
-    world.eventually(DEADLINE, "the redelivery is a duplicate", repeated).await;
+    consumer.until_logged(DEADLINE, "processed=Duplicate").await;
     world.purchase(2).await.unwrap();
     world.eventually_finished(DEADLINE, 2).await;
     consumer.drain(DEADLINE).await;
     let drain_summary = drain_summary(&consumer);
-    assert!(drain_summary.contains("receipts_lost: 1"), "{drain_summary}");
-    assert!(drain_summary.contains("retried: 0") && drain_summary.contains("dead: 0"), "{drain_summary}");
+    assert_contains(&drain_summary, &["receipts_lost: 1", "retried: 0", "dead: 0"]);
     world.assert_whole(2).await;
     let post = Post::open(Broker::RabbitMq).await;
     assert_eq!(post.ready(&format!("{}-points", world.name)).await, 0, "every delivery was acknowledged");
@@ -122,8 +117,7 @@ async fn lost_ack_after_the_commit_causes_only_a_duplicate() {
 /// assigned before the commit, so a reader with a forward-only cursor skips a row that commits late.
 #[tokio::test(flavor = "multi_thread")]
 async fn row_that_is_committed_after_later_ones_were_sent_is_sent_too() {
-    let world = World::migrated().await;
-    let config = world.prepare(world.config());
+    let (world, config) = World::prepared().await;
     let _chain = Child::start("run", &config, &[]);
     let mut late = world.pool.begin().await.unwrap();
     sqlx::raw_sql(
@@ -133,11 +127,8 @@ async fn row_that_is_committed_after_later_ones_were_sent_is_sent_too() {
     .execute(&mut *late)
     .await
     .unwrap();
-    for order in 2..=20 {
-        world.purchase(order).await.unwrap();
-    }
-    let others = async || world.count("SENT").await == 19;
-    world.eventually(DEADLINE, "the later rows are SENT", others).await;
+    world.purchase_all(2..=20).await;
+    world.until_sent(DEADLINE, 19).await;
 
     late.commit().await.unwrap();
 
@@ -154,17 +145,11 @@ async fn drain_waits_for_confirms_that_come_late() {
     const LATE: Duration = Duration::from_secs(3);
     let world = World::migrated().await;
     let (proxy, through) = world.proxy().await;
-    let slow = |config: Config| {
-        config
-            .set("relay.lease_seconds", "40")
-            .set("relay.publish_deadline_seconds", "30")
-            .set("relay.drain_seconds", "30")
-    };
-    world.prepare(slow(world.config()));
-    let proxied = slow(world.config()).broker(format!("{through}?heartbeat=60")).write("proxied.toml");
+    let slow = world.config().lease(40, 30).set("relay.drain_seconds", "30");
+    world.prepare(slow.clone());
+    let proxied = slow.broker(format!("{through}?heartbeat=60")).write("proxied.toml");
     let mut relay = Child::start("relay", &proxied, &[]);
-    let connected = async || relay.log().contains("destination is available");
-    world.eventually(DEADLINE, "the relay is connected", connected).await;
+    relay.until_logged(DEADLINE, "destination is available").await;
     proxy.set(Direction::ToClient, Flow::Hold);
     world.insert_many(ROWS).await;
     let published = async || !world.audit().await.is_empty();
@@ -172,7 +157,7 @@ async fn drain_waits_for_confirms_that_come_late() {
     assert_eq!(world.count("SENT").await, 0, "no confirm has come yet");
 
     relay.terminate();
-    world.eventually(DEADLINE, "the relay drains", async || relay.log().contains("draining")).await;
+    relay.until_logged(DEADLINE, "draining").await;
     // A drain that did not wait for confirms would finish during this sleep.
     tokio::time::sleep(LATE).await;
     proxy.heal();
@@ -193,26 +178,17 @@ async fn drain_releases_unconfirmed_rows_at_its_deadline() {
     const ROWS: u32 = 50;
     let world = World::migrated().await;
     let (proxy, through) = world.proxy().await;
-    let patient = |config: Config| {
-        config
-            .set("relay.lease_seconds", "60")
-            .set("relay.publish_deadline_seconds", "50")
-            .set("relay.drain_seconds", "1")
-    };
-    let direct = world.prepare(patient(world.config()));
-    let proxied = patient(world.config()).broker(through).write("proxied.toml");
+    let patient = world.config().lease(60, 50).set("relay.drain_seconds", "1");
+    let direct = world.prepare(patient.clone());
+    let proxied = patient.broker(through).write("proxied.toml");
     let mut relay = Child::start("relay", &proxied, &[]);
-    let connected = async || relay.log().contains("destination is available");
-    world.eventually(DEADLINE, "the relay is connected", connected).await;
+    relay.until_logged(DEADLINE, "destination is available").await;
     proxy.set(Direction::ToClient, Flow::Swallow);
     world.insert_many(ROWS).await;
     let published = async || world.audit().await.len() == ROWS as usize;
     world.eventually(DEADLINE, "the broker has the messages", published).await;
 
-    relay.terminate();
-
-    let status = relay.wait(DEADLINE).await;
-    assert_eq!(status.code(), Some(0), "{}", relay.log());
+    relay.drain(DEADLINE).await;
     assert_eq!(world.count("NEW").await, i64::from(ROWS), "every row must be released, and none SENT");
     let _next = Child::start("run", &direct, &[]);
     world.eventually_finished(DEADLINE, ROWS).await;
@@ -225,8 +201,7 @@ async fn drain_releases_unconfirmed_rows_at_its_deadline() {
 #[tokio::test(flavor = "multi_thread")]
 async fn consumer_that_drains_commits_and_acknowledges_what_it_has_begun() {
     const ORDERS: u32 = 30;
-    let world = World::migrated().await;
-    let config = world.prepare(world.config());
+    let (world, config) = World::prepared().await;
     let mut consumer = Child::start("consume", &config, DEBUG_LOG);
     let accounts = hold_accounts(&world).await;
     world.insert_many(ORDERS).await;
@@ -234,14 +209,13 @@ async fn consumer_that_drains_commits_and_acknowledges_what_it_has_begun() {
     wait_until_blocked(&world).await;
 
     consumer.terminate();
-    let draining = async || consumer.log().contains("draining");
-    world.eventually(DEADLINE, "the consumer drains", draining).await;
+    consumer.until_logged(DEADLINE, "draining").await;
     assert!(consumer.is_running(), "the consumer must wait for its open transaction");
     accounts.rollback().await.unwrap();
 
     let status = consumer.wait(DEADLINE).await;
     assert_eq!(status.code(), Some(0), "{}", consumer.log());
-    world.eventually(DEADLINE, "every row is SENT", async || world.is_sent(ORDERS).await).await;
+    world.until_sent(DEADLINE, ORDERS).await;
     let post = Post::open(Broker::RabbitMq).await;
     let done = markers(&world).await;
     let queue = format!("{}-points", world.name);
@@ -268,7 +242,7 @@ async fn consumers_that_drain_under_load_cause_no_duplicates() {
     let config = world.prepare(config);
     world.insert_many(ORDERS).await;
     let _relay = Child::start("relay", &config, &[]);
-    world.eventually(DEADLINE, "every row is SENT", async || world.is_sent(ORDERS).await).await;
+    world.until_sent(DEADLINE, ORDERS).await;
     let post = Post::open(Broker::RabbitMq).await;
     let queue = format!("{}-points", world.name);
 
@@ -279,7 +253,7 @@ async fn consumers_that_drain_under_load_cause_no_duplicates() {
         let busy = async || markers(&world).await > before + 8;
         world.eventually(DEADLINE, "the consumer is busy", busy).await;
         consumer.terminate();
-        world.eventually(DEADLINE, "the consumer drains", async || consumer.log().contains("draining")).await;
+        consumer.until_logged(DEADLINE, "draining").await;
         rest.rollback().await.unwrap();
         assert!(consumer.wait(DEADLINE).await.success(), "{}", consumer.log());
 
@@ -335,8 +309,7 @@ async fn outage_of_one_broker_does_not_hold_up_the_rows_of_another() {
     }
 
     let created = "SELECT COUNT(*) FROM outbox_event WHERE event_type = 'OrderCreated' AND status = 'SENT'";
-    let through_second = async || world.number(created).await == i64::from(EACH);
-    world.eventually(DEADLINE, "the rows of the second broker are SENT", through_second).await;
+    world.until(DEADLINE, created, EACH).await;
     assert_eq!(
         world.count("SENT").await,
         i64::from(EACH),
@@ -344,7 +317,7 @@ async fn outage_of_one_broker_does_not_hold_up_the_rows_of_another() {
     );
     assert!(proxy.refused() > 0, "the relay tries to connect to the first broker");
     proxy.heal();
-    world.eventually(DEADLINE, "every row is SENT", async || world.is_sent(2 * EACH).await).await;
+    world.until_sent(DEADLINE, 2 * EACH).await;
     assert_eq!(
         world.number("SELECT MAX(attempts) FROM outbox_event").await,
         1,

@@ -5,13 +5,8 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::harness::{Child, World, succeed, text};
+use crate::harness::{Child, World, assert_contains, succeed, text};
 use crate::post::SOON;
-
-async fn logged(world: &World, relay: &Child, text: &str) {
-    let what = format!("the relay logs {text:?}");
-    world.eventually(SOON, &what, async || relay.log().contains(text)).await;
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_route_takes_effect_without_a_restart_and_nothing_is_lost_meanwhile() {
@@ -22,7 +17,7 @@ async fn a_new_route_takes_effect_without_a_restart_and_nothing_is_lost_meanwhil
     let mut relay = Child::start("relay", &config, &[]);
     relay.ready().await;
     world.insert("n-1", "OrderCreated", r#"{"orderId":1,"userId":7}"#).await;
-    logged(&world, &relay, "no route matches this event").await;
+    relay.until_logged(SOON, "no route matches this event").await;
 
     for reload in 0..RELOADS {
         for order in 0..ORDERS / RELOADS {
@@ -31,15 +26,14 @@ async fn a_new_route_takes_effect_without_a_restart_and_nothing_is_lost_meanwhil
         let window = 100 + reload;
         world.config().set("relay.window", &window.to_string()).write("consign.toml");
         relay.hang_up();
-        logged(&world, &relay, &format!("-> {window}")).await;
+        relay.until_logged(SOON, &format!("-> {window}")).await;
     }
     world.insert("n-2", "OrderCreated", r#"{"orderId":2,"userId":7}"#).await;
 
     world.until_sent(SOON, i64::from(ORDERS) + 2).await;
-    assert!(
-        relay.log().contains("reloaded: relay.window 256 -> 100, route[0].event_type \"OrderPaid\" -> \"*\""),
-        "{}",
-        relay.log()
+    assert_contains(
+        &relay.log(),
+        &["reloaded: relay.window 256 -> 100, route[0].event_type \"OrderPaid\" -> \"*\""],
     );
     let audit = world.audit().await;
     let ids: std::collections::BTreeSet<&str> = audit.iter().map(|copy| copy.event_id.as_str()).collect();
@@ -59,7 +53,7 @@ async fn a_running_relay_uses_what_a_migration_added_after_a_hangup() {
 
     succeed(&["migrate", "--config", text(&config)]);
     relay.hang_up();
-    logged(&world, &relay, "reloaded: nothing changed").await;
+    relay.until_logged(SOON, "reloaded: nothing changed").await;
     world.insert("e-2", "OrderPaid", r#"{"orderId":2,"userId":7}"#).await;
     world.until_sent(SOON, 2).await;
 
@@ -73,14 +67,13 @@ async fn a_running_relay_uses_what_a_migration_added_after_a_hangup() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rejected_reload_keeps_the_old_config() {
-    let world = World::migrated().await;
-    let config = world.prepare(world.config());
+    let (world, config) = World::prepared().await;
     let mut relay = Child::start("relay", &config, &[]);
     relay.ready().await;
 
     world.config().set("relay.window", "0").set("route.0.destination", "\"nowhere\"").write("consign.toml");
     relay.hang_up();
-    logged(&world, &relay, "reload rejected; keeping the old config").await;
+    relay.until_logged(SOON, "reload rejected; keeping the old config").await;
     let log = relay.log();
     assert!(log.contains("relay.window: 0 is out of range: use 1 to 100000"), "{log}");
     assert!(log.contains("route[0].destination: unknown name \"nowhere\""), "{log}");
@@ -88,7 +81,7 @@ async fn a_rejected_reload_keeps_the_old_config() {
     let elsewhere = world.config().set("relay.window", "9").set("relay.name", "\"other\"");
     elsewhere.broker("amqp://guest:s3cr3t@127.0.0.1:1/%2f").write("consign.toml");
     relay.hang_up();
-    logged(&world, &relay, "destination.main.url, relay.name cannot change while the process runs").await;
+    relay.until_logged(SOON, "destination.main.url, relay.name cannot change while the process runs").await;
     assert!(!relay.log().contains("s3cr3t") && !relay.log().contains("reloaded:"), "{}", relay.log());
 
     world.purchase(1).await.unwrap();
@@ -96,7 +89,7 @@ async fn a_rejected_reload_keeps_the_old_config() {
 
     world.config().write("consign.toml");
     relay.hang_up();
-    logged(&world, &relay, "reloaded: nothing changed").await;
+    relay.until_logged(SOON, "reloaded: nothing changed").await;
     assert!(relay.is_running());
 }
 

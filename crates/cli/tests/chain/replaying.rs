@@ -73,8 +73,7 @@ fn assert_plan(config: &Path, choice: [&str; 2], events: i64) {
 /// documented ways: after the last audit row, and after the last printed key.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_killed_replay_resumes_and_republishes_exactly_the_selected_events() {
-    let world = World::migrated().await;
-    let config = world.prepare(world.config());
+    let (world, config) = World::prepared().await;
     put_up_gates(&world).await;
     world.insert_many(CHOSEN + OTHERS).await;
     // Every fifth event is of another type.

@@ -6,7 +6,7 @@ use consign_conformance::proxy::{Cut, Direction, Flow};
 use serde_json::Value as Json;
 
 use crate::harness::rocketmq::{Site, entry};
-use crate::harness::{Child, environment, proxied, require_failpoints};
+use crate::harness::{Child, assert_contains, environment, proxied, require_failpoints};
 use crate::post::run;
 
 mod benches;
@@ -21,11 +21,6 @@ const SOON_AGAIN: [(&str, &str); 1] = [("CONSIGN__RELAY__SWEEP_DELAY_SECONDS", "
 
 fn event(order: u32) -> String {
     format!("e-{order:06}")
-}
-
-/// Runs the program until it aborts at the failpoint `point`.
-async fn crash(command: &'static str, site: &Site, point: &str) {
-    Child::crash(command, &site.config, point, DEADLINE).await;
 }
 
 /// Repeatedly sends SIGKILL to relays and consumers while purchases are being inserted.
@@ -64,7 +59,7 @@ async fn an_event_is_traced_to_its_place_in_the_topic_and_to_its_effects() {
     let site = Site::prepared().await;
     site.world.purchase(1).await.unwrap();
     let mut relay = Child::start("relay", &site.config, &[]);
-    site.world.eventually(DEADLINE, "the event is SENT", async || site.world.count("SENT").await == 1).await;
+    site.world.until_sent(DEADLINE, 1).await;
     relay.drain(DEADLINE).await;
     let trace = || run(&["trace", &event(1)], &site.config);
 
@@ -87,7 +82,7 @@ async fn a_relay_crash_after_a_confirm_resends_the_same_message_ids() {
     let site = Site::prepared().await;
     site.world.insert_many(ORDERS).await;
 
-    crash("relay", &site, "publish.after_outcome=abort").await;
+    Child::crash("relay", &site.config, "publish.after_outcome=abort", DEADLINE).await;
 
     assert_eq!(site.world.count("SENT").await, 0);
     site.world.pass_leases().await;
@@ -108,7 +103,7 @@ async fn a_consumer_crash_between_commit_and_ack_applies_each_effect_once() {
     let _relay = Child::start("relay", &site.config, &[]);
     site.world.insert_many(ORDERS).await;
 
-    crash("consume", &site, "consume.after_commit=abort@5").await;
+    Child::crash("consume", &site.config, "consume.after_commit=abort@5", DEADLINE).await;
 
     let committed = site.world.number("SELECT COUNT(*) FROM consumed_operation").await;
     assert!(committed >= 5, "expected five commits before the crash, found {committed}");
@@ -129,9 +124,10 @@ async fn one_process_runs_the_whole_chain_over_rocketmq() {
 
     site.world.eventually_finished(DEADLINE, ORDERS).await;
     whole.drain(DEADLINE).await;
-    for part in ["relay drained", "consumer drained", "stopped answering transaction checks"] {
-        assert!(whole.log().contains(part), "{part:?} is missing in {}", whole.log());
-    }
+    assert_contains(
+        &whole.log(),
+        &["relay drained", "consumer drained", "stopped answering transaction checks"],
+    );
     site.assert_whole(ORDERS).await;
     site.clean().await;
 }
@@ -155,12 +151,9 @@ async fn the_topology_is_checked_and_created() {
     assert_eq!(found.iter().filter(|code| *code == "topic-missing").count(), 3, "{found:?}");
     assert_eq!(found.iter().filter(|code| *code == "group-missing").count(), 2, "{found:?}");
     assert_eq!((first.code, second.code), (0, 0), "{} {}", first.stderr, second.stderr);
-    assert!(
-        first
-            .stderr
-            .contains("3 topics and 2 groups are as configured (newly created: 3 topics and 2 groups)"),
-        "{}",
-        first.stderr
+    assert_contains(
+        &first.stderr,
+        &["3 topics and 2 groups are as configured (newly created: 3 topics and 2 groups)"],
     );
     assert!(second.stderr.contains("newly created: 0 topics and 0 groups"), "{}", second.stderr);
     assert!(!made.iter().any(|code| code.ends_with("-missing")), "{made:?}");
@@ -177,10 +170,8 @@ async fn topology_commands_report_a_missing_name_server() {
     let check = run(&["topology", "check"], &site.config);
     let apply = run(&["topology", "apply"], &site.config);
 
-    assert_eq!(check.code, 0, "{}", check.stdout);
-    assert!(check.stdout.contains("no name server is configured"), "{}", check.stdout);
-    assert_eq!(apply.code, 1);
-    assert!(apply.stderr.contains("destination points has no name_servers: add them"), "{}", apply.stderr);
+    check.assert_stdout(0, &["no name server is configured"]);
+    apply.assert_stderr(1, &["destination points has no name_servers: add them"]);
 }
 
 /// A proxy acknowledges, for the whole group, messages that do not match a member's tags. Members with
@@ -202,9 +193,7 @@ async fn a_member_with_other_tags_does_not_join_its_group() {
 
     assert_eq!(ended.code(), Some(1), "{}", second.log());
     let log = second.log();
-    for part in ["cannot join group", "OrderPaid", "give this consumer a group of its own"] {
-        assert!(log.contains(part), "{part:?} is missing in {log}");
-    }
+    assert_contains(&log, &["cannot join group", "OrderPaid", "give this consumer a group of its own"]);
     assert!(!run(&["topology", "check", "--json"], &site.config).stdout.contains(CODE));
 
     // Follow the fix: after the first member stops, the second may join.
@@ -213,9 +202,7 @@ async fn a_member_with_other_tags_does_not_join_its_group() {
         .eventually(DEADLINE, "the broker has removed the first member", async || !reported().await)
         .await;
     let mut second = Child::start("consume", &other, &[]);
-    site.world
-        .eventually(DEADLINE, "the second member is running", async || second.log().contains("running"))
-        .await;
+    second.until_logged(DEADLINE, "running").await;
     second.drain(DEADLINE).await;
     site.clean().await;
 }
@@ -233,8 +220,7 @@ async fn sends_with_lost_responses_are_retried_and_applied_once() {
             .insert("url".into(), format!("{through}?access_points_only=true").into());
     });
     let relay = Child::start("relay", &relayed, &[]);
-    let available = async || relay.log().contains("destination is available");
-    site.world.eventually(DEADLINE, "the relay is connected", available).await;
+    relay.until_logged(DEADLINE, "destination is available").await;
 
     proxy.set(Direction::ToClient, Flow::Swallow);
     site.world.insert_many(ORDERS).await;
@@ -304,17 +290,12 @@ async fn messages_are_applied_once_when_receipt_handles_expire() {
 
     let _second = Child::start("consume", &consuming, &[]);
     // A lock wait on a marker proves that both consumers have the same order.
-    let waiting = async || site.world.number(&waits("consumed_operation")).await > 0;
-    site.world.eventually(DEADLINE, "the second consumer is blocked on the same order", waiting).await;
+    site.world.until_at_least(DEADLINE, &waits("consumed_operation"), 1).await;
     frozen.go_on();
 
     site.world.eventually_finished(DEADLINE, ORDERS).await;
-    frozen.terminate();
-    assert!(
-        frozen.wait(DEADLINE).await.success(),
-        "an expired handle must not be an error: {}",
-        frozen.log()
-    );
+    // An expired handle must not be an error.
+    frozen.drain(DEADLINE).await;
     site.assert_whole(ORDERS).await;
     site.clean().await;
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use serde_json::Value;
 
 use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, SOON, catch_all, must, run, write};
+use crate::post::{Post, SOON, catch_all, must, prepare_relay, run, write};
 
 const EVENTS: u32 = 300;
 
@@ -24,12 +24,6 @@ fn unbound(world: &World) -> PathBuf {
     config
 }
 
-async fn all_sent(world: &World) {
-    world
-        .eventually(SOON, "all events are SENT", async || world.count("SENT").await == i64::from(EVENTS))
-        .await;
-}
-
 fn stuck(config: &std::path::Path) -> Vec<Value> {
     let status: Value = serde_json::from_str(&run(&["status", "--json"], config).stdout).unwrap();
     status["stuck"].as_array().expect("a list").clone()
@@ -45,15 +39,12 @@ async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
     let short = [("CONSIGN__RELAY__LEASE_SECONDS", "10"), ("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "5")];
     let mut doomed = Child::start("relay", &config, &short);
     let _other = Child::start("relay", &config, &[]);
-    let told = async || doomed.log().contains("events of many aggregates are failing");
-    world.eventually(SOON, "the relay logs the systemic failure", told).await;
+    doomed.until_logged(SOON, "events of many aggregates are failing").await;
 
     doomed.kill();
     let _again = Child::start("relay", &config, &[]);
     let age = "SELECT TIMESTAMPDIFF(SECOND, MIN(began_at), UTC_TIMESTAMP(6)) FROM consign_trouble";
-    world
-        .eventually(SOON, "the failure has lasted long enough", async || world.number(age).await >= LASTS)
-        .await;
+    world.until_at_least(SOON, age, LASTS).await;
     // The killed relay's rows return when their leases expire. Keep the result, because a second query could
     // see a new claim.
     let mut stuck_now = Vec::new();
@@ -67,13 +58,12 @@ async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
     assert_eq!(stuck_now.len(), 1, "{stuck_now:?}");
     assert!(stuck_now[0]["paused"] == true && stuck_now[0]["waiting"].as_u64() > Some(200), "{stuck_now:?}");
     assert!(stuck_now[0]["reason"].as_str().unwrap().contains("312"), "{stuck_now:?}");
-    let doctor = run(&["doctor"], &config);
-    assert!(doctor.code == 1 && doctor.stdout.contains("[way-paused]"), "{}", doctor.stdout);
+    run(&["doctor"], &config).assert_stdout(1, &["[way-paused]"]);
 
     let name = &world.name;
     Post::open(Broker::RabbitMq).await.bind(&format!("{name}-audit"), name, "OrderPaid").await;
 
-    all_sent(&world).await;
+    world.until_sent(SOON, EVENTS).await;
     // A relay closes the shared circuit separately from settling the row, so wait.
     world.eventually(SOON, "no event is stuck", async || stuck(&config).is_empty()).await;
     assert!(!run(&["doctor"], &config).stdout.contains("way-paused"));
@@ -118,7 +108,7 @@ async fn each_relay_opens_its_own_circuit_on_unmigrated_tables() {
     assert_eq!(world.count("DEAD").await, 0);
     Post::open(Broker::RabbitMq).await.bind(&format!("{name}-audit"), name, "OrderPaid").await;
 
-    all_sent(&world).await;
+    world.until_sent(SOON, EVENTS).await;
 }
 
 /// Two releases run side by side, and the old release's route key no longer has a binding.
@@ -133,16 +123,11 @@ async fn a_relay_with_an_old_route_leaves_its_events_to_the_one_with_the_new_rou
     must(&["topology", "apply"], &new);
     let _old = Child::start("relay", &old, &[]);
     world.insert_many(EVENTS / 2).await;
-    world
-        .eventually(SOON, "the old route fails", async || {
-            world.number("SELECT COUNT(*) FROM consign_trouble WHERE paused_until IS NOT NULL").await == 1
-        })
-        .await;
+    world.until(SOON, "SELECT COUNT(*) FROM consign_trouble WHERE paused_until IS NOT NULL", 1).await;
 
     let _new = Child::start("relay", &new, &[]);
     // Either relay may claim a released event, and the old relay may win many times in a row.
-    let sent = async || world.count("SENT").await == i64::from(EVENTS / 2);
-    world.eventually(3 * SOON, "all events are SENT", sent).await;
+    world.until_sent(3 * SOON, EVENTS / 2).await;
 
     assert_eq!(world.count("DEAD").await, 0);
 }
@@ -151,9 +136,7 @@ async fn a_relay_with_an_old_route_leaves_its_events_to_the_one_with_the_new_rou
 async fn invalid_events_go_dead_while_the_others_are_sent() {
     const AT_FAULT: i64 = 20;
     let world = World::migrated().await;
-    let config =
-        write(&world, "limit.toml", &catch_all(&world, &url(Broker::RabbitMq), "message_bytes_max = 1000"));
-    must(&["topology", "apply"], &config);
+    let config = prepare_relay(&world, "message_bytes_max = 1000");
     world.insert_many(EVENTS).await;
     world
         .run(&format!(

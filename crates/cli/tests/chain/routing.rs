@@ -1,7 +1,9 @@
 //! Routing of events: bindings, exchanges, size limits, queue types, TLS, renamed tables and missing routes.
 
-use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, SOON, beginning, catch_all, cell, must, run, set_up, write};
+use crate::harness::{Broker, Child, World, assert_contains, environment, url};
+use crate::post::{
+    Post, SOON, beginning, catch_all, cell, must, prepare_relay, published_ids, run, set_up, write,
+};
 
 /// amqp-node/amqplib#115, jakubkulhan/bunny#25. RabbitMQ returns an unroutable message and then confirms it
 /// anyway.
@@ -17,25 +19,17 @@ async fn an_unroutable_event_is_not_sent_until_a_binding_exists() {
     world.insert("e-1", "OrderPaid", "{}").await;
 
     let relay = Child::start("relay", &config, &[]);
-    world
-        .eventually(SOON, "the broker returned the message twice", async || {
-            world.number("SELECT CAST(attempts AS SIGNED) FROM outbox_event").await >= 2
-        })
-        .await;
+    world.until_at_least(SOON, "SELECT CAST(attempts AS SIGNED) FROM outbox_event", 2).await;
 
     assert_eq!(world.count("SENT").await + world.count("DEAD").await, 0);
     let error = cell(&world, "SELECT last_error FROM outbox_event").await;
-    assert!(error.contains("312") && error.contains("OrderPaid"), "{error}");
+    assert_contains(&error, &["312", "OrderPaid"]);
     assert!(relay.log().contains("message was unroutable"), "{}", relay.log());
 
     post.bind(&format!("{name}-audit"), &name, "OrderPaid").await;
     world.until_sent(SOON, 1).await;
 
-    let queue = format!("{name}-audit");
-    assert_eq!(
-        post.take_all(&queue).await.iter().map(|taken| taken.id.as_str()).collect::<Vec<_>>(),
-        ["e-1"]
-    );
+    assert_eq!(published_ids(&world).await, ["e-1"]);
     drop(relay);
 }
 
@@ -63,16 +57,8 @@ async fn rows_for_a_missing_exchange_do_not_block_other_rows() {
 
     let relay = Child::start("relay", &config, &[]);
     world.until_sent(SOON, 35).await;
-    world
-        .eventually(SOON, "a row for the missing exchange was retried", async || {
-            world
-                .number(
-                    "SELECT CAST(MAX(attempts) AS SIGNED) FROM outbox_event WHERE destination = 'nowhere'",
-                )
-                .await
-                >= 2
-        })
-        .await;
+    let attempts = "SELECT MAX(attempts) FROM outbox_event WHERE destination = 'nowhere'";
+    world.until_at_least(SOON, attempts, 2).await;
     // An event inserted later is not blocked either.
     world.insert("late", "OrderPaid", "{}").await;
     world.until_sent(SOON, 36).await;
@@ -86,19 +72,14 @@ async fn rows_for_a_missing_exchange_do_not_block_other_rows() {
         })
         .await;
     drop(relay);
-    let post = Post::open(Broker::RabbitMq).await;
-    let queue = format!("{name}-audit");
-    assert_eq!(post.take_all(&queue).await.len(), 36, "each of the other events must be published once");
+    assert_eq!(published_ids(&world).await.len(), 36, "each of the other events must be published once");
 }
 
 /// rabbitmq/rabbitmq-server#1812, rebus-org/Rebus#173.
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_event_over_the_configured_size_limit_goes_dead() {
     let world = World::migrated().await;
-    let name = world.name.clone();
-    let config =
-        write(&world, "limit.toml", &catch_all(&world, &url(Broker::RabbitMq), "message_bytes_max = 1000"));
-    must(&["topology", "apply"], &config);
+    let config = prepare_relay(&world, "message_bytes_max = 1000");
     for row in 0..20 {
         let filler = "x".repeat(if row == 10 { 2000 } else { 10 });
         world.insert(&format!("e-{row:02}"), "OrderPaid", &format!("{{\"filler\": \"{filler}\"}}")).await;
@@ -106,26 +87,21 @@ async fn only_the_event_over_the_configured_size_limit_goes_dead() {
 
     let relay = Child::start("relay", &config, &[]);
     world.until_sent(SOON, 19).await;
-    world.eventually(SOON, "the oversized event is DEAD", async || world.count("DEAD").await == 1).await;
+    world.until_status(SOON, "DEAD", 1).await;
 
     let dead =
         cell(&world, "SELECT CONCAT(event_id, ' ', last_error) FROM outbox_event WHERE status = 'DEAD'")
             .await;
     assert!(dead.starts_with("e-10 ") && dead.contains("2014 bytes") && dead.contains("1000"), "{dead}");
     drop(relay);
-    let post = Post::open(Broker::RabbitMq).await;
-    let queue = format!("{name}-audit");
-    assert_eq!(post.take_all(&queue).await.len(), 19);
+    assert_eq!(published_ids(&world).await.len(), 19);
 }
 
 /// If the limit is not in the config, the broker closes the channel while other publishes are in flight.
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_event_over_the_brokers_size_limit_goes_dead() {
     let world = World::migrated().await.on(Broker::RabbitMq4);
-    let name = world.name.clone();
-    let broker = url(Broker::RabbitMq4);
-    let config = write(&world, "large.toml", &catch_all(&world, &broker, "message_bytes_max = 100000000"));
-    must(&["topology", "apply"], &config);
+    let config = prepare_relay(&world, "message_bytes_max = 100000000");
     for row in 0..20 {
         world.insert(&format!("e-{row:02}"), "OrderPaid", "{}").await;
     }
@@ -136,17 +112,14 @@ async fn only_the_event_over_the_brokers_size_limit_goes_dead() {
 
     let relay = Child::start("relay", &config, &[]);
     world.until_sent(SOON, 20).await;
-    world.eventually(SOON, "the oversized event is DEAD", async || world.count("DEAD").await == 1).await;
+    world.until_status(SOON, "DEAD", 1).await;
 
     let dead =
         cell(&world, "SELECT CONCAT(event_id, ' ', last_error) FROM outbox_event WHERE status = 'DEAD'")
             .await;
     assert!(dead.starts_with("large ") && dead.contains("406"), "{dead}");
     drop(relay);
-    let post = Post::open(Broker::RabbitMq4).await;
-    let queue = format!("{name}-audit");
-    let mut ids: Vec<String> = post.take_all(&queue).await.into_iter().map(|taken| taken.id).collect();
-    ids.sort();
+    let mut ids = published_ids(&world).await;
     // Events that were in flight when the channel closed may have been published twice.
     ids.dedup();
     assert_eq!(ids, (0..20).map(|row| format!("e-{row:02}")).collect::<Vec<_>>());
@@ -198,13 +171,9 @@ async fn classic_queues_quorum_queues_and_streams_of_both_brokers_take_every_row
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_are_sent_over_tls_with_a_configured_ca() {
-    let (Ok(broker), Ok(authority)) =
-        (std::env::var("CONSIGN_TEST_RABBITMQ4_TLS_URL"), std::env::var("CONSIGN_TEST_TLS_CA"))
-    else {
-        panic!("CONSIGN_TEST_RABBITMQ4_TLS_URL and CONSIGN_TEST_TLS_CA are set by cargo xtask test");
-    };
+    let broker = environment("CONSIGN_TEST_RABBITMQ4_TLS_URL");
+    let authority = environment("CONSIGN_TEST_TLS_CA");
     let world = World::unmigrated().await.on(Broker::RabbitMq4);
-    let name = world.name.clone();
     let trusted = catch_all(&world, &broker, &format!("tls_ca_file = \"{authority}\""));
     let config = write(&world, "tls.toml", &trusted);
     let stranger = write(&world, "stranger.toml", &catch_all(&world, &broker, ""));
@@ -212,16 +181,12 @@ async fn rows_are_sent_over_tls_with_a_configured_ca() {
     world.insert("e-1", "OrderPaid", "{}").await;
 
     // Without the CA file, the certificate is rejected.
-    let refused = run(&["topology", "apply"], &stranger);
-    assert_eq!(refused.code, 1, "{}", refused.stderr);
-    assert!(refused.stderr.contains("certificate"), "{}", refused.stderr);
+    run(&["topology", "apply"], &stranger).assert_stderr(1, &["certificate"]);
 
     let relay = Child::start("relay", &config, &[]);
     world.until_sent(SOON, 1).await;
     drop(relay);
-    let post = Post::open(Broker::RabbitMq4).await;
-    let queue = format!("{name}-audit");
-    assert_eq!(post.take_all(&queue).await.len(), 1);
+    assert_eq!(published_ids(&world).await.len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -256,12 +221,9 @@ async fn renamed_tables_and_columns_work_from_insert_to_effect() {
          ('e-1', 1, 'OrderPaid', '{\"orderId\": 1, \"userId\": 70, \"amount\": 30}', 'NEW', NOW(6), NOW(6))",
         )
         .await;
-    world
-        .eventually(SOON, "the event is applied and the row is SENT", async || {
-            world.number("SELECT COUNT(*) FROM order_messages WHERE state = 'SENT' AND owner IS NULL AND tries = 1").await == 1
-                && world.number("SELECT points FROM points_account WHERE user_id = 70").await == 35
-        })
-        .await;
+    let sent = "SELECT COUNT(*) FROM order_messages WHERE state = 'SENT' AND owner IS NULL AND tries = 1";
+    world.until(SOON, sent, 1).await;
+    world.until(SOON, "SELECT points FROM points_account WHERE user_id = 70", 35).await;
 
     let marker =
         self::cell(&world, "SELECT CONCAT_WS(' ', who, what, event_id, buyer, points) FROM done_operations")
@@ -283,15 +245,9 @@ async fn a_row_without_a_route_is_logged_and_sent_once_a_route_exists() {
 
     let mut relay = Child::start("relay", &narrow, &[]);
     world.until_sent(SOON, 1).await;
-    world
-        .eventually(SOON, "the relay logs the missing route", async || {
-            let log = relay.log();
-            log.contains("no route matches this event")
-                && log.contains("OrderRefunded")
-                && log.contains("[[route]]")
-        })
-        .await;
-    world.eventually(SOON, "the row is NEW again", async || world.count("NEW").await == 1).await;
+    relay.until_logged(SOON, "no route matches this event").await;
+    assert_contains(&relay.log(), &["OrderRefunded", "[[route]]"]);
+    world.until_status(SOON, "NEW", 1).await;
     let error = cell(&world, "SELECT last_error FROM outbox_event WHERE event_id = 'lost'").await;
     assert!(error.contains("no route matches event type \"OrderRefunded\""), "{error}");
     assert_eq!(world.count("DEAD").await, 0);

@@ -27,13 +27,7 @@ impl Held {
         let world = World::migrated().await;
         let (proxy, through) = world.proxy().await;
         // Use long leases, because an expired lease would cause a second attempt.
-        let config = world
-            .config()
-            .set("relay.lease_seconds", "90")
-            .set("relay.publish_deadline_seconds", "60")
-            .set("relay.margin_seconds", "5")
-            .set("destination.main.queue.0.bindings", r#"["nothing"]"#)
-            .set("destination.main.queue.1.bindings", r#"["nothing"]"#);
+        let config = world.config().lease(90, 60).set("relay.margin_seconds", "5").without_consumer_queues();
         world.prepare(config.clone());
         // The proxy also withholds heartbeats, so a long interval keeps the connection open.
         let through = format!("{through}?heartbeat=60");
@@ -46,8 +40,7 @@ impl Held {
             )
             .await;
         let relay = Child::start("relay", &proxied, &[]);
-        let connected = async || relay.log().contains("destination is available");
-        world.eventually(DEADLINE, "the relay is connected", connected).await;
+        relay.until_logged(DEADLINE, "destination is available").await;
         Self { relay, proxy, world, rows: 0 }
     }
 
@@ -58,11 +51,8 @@ impl Held {
         let first = self.rows + 1;
         self.rows += ROWS;
         let mut ids: Vec<String> = (first..=self.rows).map(id).collect();
-        for order in first..=self.rows {
-            self.world.purchase(order).await.unwrap();
-        }
-        let sending = async || self.world.count("SENDING").await == i64::from(ROWS);
-        self.world.eventually(DEADLINE, "every new row is SENDING", sending).await;
+        self.world.purchase_all(first..=self.rows).await;
+        self.world.until_status(DEADLINE, "SENDING", ROWS).await;
         let published = async || self.world.audit().await.len() == self.rows as usize;
         self.world.eventually(DEADLINE, "every new row is published", published).await;
         ids.reverse();
@@ -74,8 +64,7 @@ impl Held {
             "SELECT COUNT(*) FROM performance_schema.data_locks WHERE lock_status = 'WAITING' AND object_schema = '{}'",
             self.world.name
         );
-        let waiting = async || self.world.number(&waits).await > 0;
-        self.world.eventually(DEADLINE, "the relay waits for a lock", waiting).await;
+        self.world.until_at_least(DEADLINE, &waits, 1).await;
     }
 
     /// Waits until the relay has logged this MySQL error `times` times.
@@ -89,8 +78,7 @@ impl Held {
     }
 
     async fn all_sent(&self) {
-        let sent = async || self.world.is_sent(self.rows).await;
-        self.world.eventually(DEADLINE, "every row is SENT", sent).await;
+        self.world.until_sent(DEADLINE, self.rows).await;
     }
 
     /// Asserts that every event was published once, at its first attempt, and that the relay still runs.
@@ -207,8 +195,7 @@ async fn locked_rows_do_not_block_other_rows() {
     }
     held.relay.go_on();
 
-    let free_sent = async || held.world.count("SENT").await == i64::from(FREE);
-    held.world.eventually(DEADLINE, "every unlocked row is SENT", free_sent).await;
+    held.world.until_sent(DEADLINE, FREE).await;
     assert_eq!(held.world.count("NEW").await, i64::from(ROWS), "the locked rows must stay NEW");
     client.commit().await.unwrap();
 

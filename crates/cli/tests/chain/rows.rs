@@ -5,15 +5,8 @@ use std::collections::BTreeSet;
 
 use sqlx::Executor;
 
-use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, SOON, Taken, catch_all, cell, must, run, write};
-
-/// Writes a config and declares its exchange and audit queue.
-fn prepared(world: &World) -> std::path::PathBuf {
-    let config = write(world, "rows.toml", &catch_all(world, &url(Broker::RabbitMq), ""));
-    must(&["topology", "apply"], &config);
-    config
-}
+use crate::harness::{Broker, Child, World, assert_contains, url};
+use crate::post::{Post, SOON, Taken, catch_all, cell, prepare_relay, run, write};
 
 /// Waits until `sent` rows are SENT and `dead` rows are DEAD. Returns the published messages.
 async fn arrived(world: &World, sent: i64, dead: i64) -> Vec<Taken> {
@@ -38,7 +31,7 @@ async fn payload_as(world: &World, column: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payload_of_eight_mebibytes_arrives_whole() {
     let world = World::unmigrated().await;
-    let config = prepared(&world);
+    let config = prepare_relay(&world, "");
     let payload = format!("{{\"blob\": \"{}end\"}}", "0123456789abcdef".repeat(8 << 16));
     world.insert("large", "OrderPaid", &payload).await;
     world.insert("small", "OrderPaid", "{}").await;
@@ -54,7 +47,7 @@ async fn a_payload_of_eight_mebibytes_arrives_whole() {
 #[tokio::test(flavor = "multi_thread")]
 async fn nul_emoji_and_whole_numbers_up_to_64_bits_survive_a_json_column() {
     let world = World::unmigrated().await;
-    let config = prepared(&world);
+    let config = prepare_relay(&world, "");
     let payload = r#"{"id": 9007199254740993, "max": 18446744073709551615, "min": -9223372036854775808, "text": "a\u0000b😀"}"#;
     world.insert("odd", "OrderPaid", payload).await;
 
@@ -77,7 +70,7 @@ async fn text_and_blob_columns_keep_every_byte_and_doctor_warns_of_json() {
     for (column, kind) in [("LONGTEXT NOT NULL", "text"), ("LONGBLOB NOT NULL", "blob")] {
         let world = World::unmigrated().await;
         payload_as(&world, column).await;
-        let config = prepared(&world);
+        let config = prepare_relay(&world, "");
         world.insert("exact", "OrderPaid", EXACT).await;
         let doctor = run(&["doctor"], &config);
         assert!(!doctor.stdout.contains("outbox-payload-json"), "{}", doctor.stdout);
@@ -88,7 +81,7 @@ async fn text_and_blob_columns_keep_every_byte_and_doctor_warns_of_json() {
         assert_eq!(std::str::from_utf8(&taken[0].body).unwrap(), EXACT, "{kind}");
     }
     let world = World::unmigrated().await;
-    let config = prepared(&world);
+    let config = prepare_relay(&world, "");
     world.insert("rounded", "OrderPaid", EXACT).await;
 
     let doctor = run(&["doctor"], &config);
@@ -96,11 +89,7 @@ async fn text_and_blob_columns_keep_every_byte_and_doctor_warns_of_json() {
     let taken = arrived(&world, 1, 0).await;
 
     assert_eq!(doctor.code, 0, "a warning must not fail doctor: {}", doctor.stdout);
-    assert!(
-        doctor.stdout.contains("outbox-payload-json") && doctor.stdout.contains("LONGBLOB"),
-        "{}",
-        doctor.stdout
-    );
+    assert_contains(&doctor.stdout, &["outbox-payload-json", "LONGBLOB"]);
     let body = std::str::from_utf8(&taken[0].body).unwrap();
     assert!(
         !body.contains("0.1234567890123456789"),
@@ -111,7 +100,7 @@ async fn text_and_blob_columns_keep_every_byte_and_doctor_warns_of_json() {
 #[tokio::test(flavor = "multi_thread")]
 async fn ids_that_differ_in_case_or_a_space_at_the_end_are_different_events() {
     let world = World::migrated().await;
-    let config = prepared(&world);
+    let config = prepare_relay(&world, "");
     let ids = ["order-a", "order-A", "order-a ", "ORDER-A", "órder-a", " order-a"];
     for id in ids {
         world.insert(id, "OrderPaid", "{}").await;
@@ -129,7 +118,7 @@ async fn ids_that_differ_in_case_or_a_space_at_the_end_are_different_events() {
 async fn event_types_over_255_bytes_go_dead_with_a_reason() {
     let world = World::migrated().await;
     world.run("ALTER TABLE outbox_event MODIFY event_type VARCHAR(255) NOT NULL").await;
-    let config = prepared(&world);
+    let config = prepare_relay(&world, "");
     let long = "t".repeat(255);
     world.insert("empty", "", "{}").await;
     world.insert("long", &long, "{}").await;
@@ -151,7 +140,7 @@ async fn event_types_over_255_bytes_go_dead_with_a_reason() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_row_that_is_due_later_waits_for_its_time() {
     let world = World::migrated().await;
-    let config = prepared(&world);
+    let config = prepare_relay(&world, "");
     world.run(
         "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at) VALUES \
          ('later', 1, 'OrderPaid', '{}', 'NEW', NOW(6) + INTERVAL 3 SECOND, NOW(6)), \
@@ -177,7 +166,7 @@ async fn a_row_that_is_due_later_waits_for_its_time() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_in_the_producers_time_zone_sends_at_once_with_utc_timestamps() {
     let world = World::unmigrated().await;
-    let elsewhere = prepared(&world);
+    let elsewhere = prepare_relay(&world, "");
     let here = catch_all(&world, &url(Broker::RabbitMq), "").replacen(
         "[store]\n",
         "[store]\ntime_zone = \"+09:00\"\n",
@@ -199,7 +188,7 @@ async fn a_relay_in_the_producers_time_zone_sends_at_once_with_utc_timestamps() 
     // In the server's time zone the row is not due. Sending a later row proves that the relay has polled.
     world.insert("server", "OrderPaid", "{}").await;
     let mut default = Child::start("relay", &elsewhere, &[]);
-    world.eventually(SOON, "the other row is SENT", async || world.count("SENT").await == 1).await;
+    world.until_sent(SOON, 1).await;
     assert_eq!(cell(&world, "SELECT status FROM outbox_event WHERE event_id = 'tokyo'").await, "NEW");
     default.drain(SOON).await;
 
@@ -223,7 +212,7 @@ async fn null_and_empty_payloads_stay_distinct() {
     for column in ["LONGTEXT NULL", "LONGBLOB NULL", "JSON NULL"] {
         let world = World::migrated().await;
         payload_as(&world, column).await;
-        let config = prepared(&world);
+        let config = prepare_relay(&world, "");
         world.run(
             "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at) VALUES \
              ('null', 1, 'OrderPaid', NULL, 'NEW', NOW(6), NOW(6))",
@@ -247,7 +236,7 @@ async fn null_and_empty_payloads_stay_distinct() {
 async fn only_rows_with_invalid_headers_go_dead() {
     let world = World::migrated().await;
     world.run("ALTER TABLE outbox_event MODIFY headers LONGTEXT NULL").await;
-    let config = prepared(&world);
+    let config = prepare_relay(&world, "");
     let headers = [
         ("e-0", "{\"traceparent\": \"00-ab"),
         ("e-1", "{\"traceparent\": \"00-ab-cd-01\", \"n\": 1.50, \"yes\": true, \"no\": null}"),
@@ -276,29 +265,23 @@ async fn only_rows_with_invalid_headers_go_dead() {
     assert!(!dead.contains("e-3"), "an empty text means no headers: {dead}");
 }
 
-mod header_limits {
-    use super::*;
-
-    /// Rejecting such a row must not block the relay's task for minutes.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn only_the_row_with_too_many_headers_goes_dead() {
-        let world = World::migrated().await;
-        let config = prepared(&world);
-        for id in ["a", "crowded", "z"] {
-            world.insert(id, "OrderPaid", "{}").await;
-        }
-        let headers: Vec<String> = (0..100_000).map(|number| format!("\"h{number}\":\"\"")).collect();
-        let crowd = format!(
-            "UPDATE outbox_event SET headers = '{{{}}}' WHERE event_id = 'crowded'",
-            headers.join(",")
-        );
-        world.run(&crowd).await;
-
-        let _relay = Child::start("relay", &config, &[]);
-        let taken = arrived(&world, 2, 1).await;
-
-        assert_eq!(taken.len(), 2);
-        let reason = cell(&world, "SELECT last_error FROM outbox_event WHERE event_id = 'crowded'").await;
-        assert!(reason.contains("headers have"), "{reason}");
+/// Rejecting such a row must not block the relay's task for minutes.
+#[tokio::test(flavor = "multi_thread")]
+async fn only_the_row_with_too_many_headers_goes_dead() {
+    let world = World::migrated().await;
+    let config = prepare_relay(&world, "");
+    for id in ["a", "crowded", "z"] {
+        world.insert(id, "OrderPaid", "{}").await;
     }
+    let headers: Vec<String> = (0..100_000).map(|number| format!("\"h{number}\":\"\"")).collect();
+    let crowd =
+        format!("UPDATE outbox_event SET headers = '{{{}}}' WHERE event_id = 'crowded'", headers.join(","));
+    world.run(&crowd).await;
+
+    let _relay = Child::start("relay", &config, &[]);
+    let taken = arrived(&world, 2, 1).await;
+
+    assert_eq!(taken.len(), 2);
+    let reason = cell(&world, "SELECT last_error FROM outbox_event WHERE event_id = 'crowded'").await;
+    assert!(reason.contains("headers have"), "{reason}");
 }

@@ -1,275 +1,256 @@
 //! Insecure connections, readable secrets, log injection, memory limits and least-privilege accounts.
 
-mod hardening {
-    use std::fs::{Permissions, set_permissions, write};
-    use std::os::unix::fs::PermissionsExt;
-    use std::path::Path;
-    use std::process::Command;
+use std::fs::{Permissions, set_permissions, write};
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
 
-    use serde_json::Value;
-    use sqlx::AssertSqlSafe;
+use serde_json::Value;
 
-    use crate::harness::{AMOUNT, Broker, Child, World, environment, text, url};
-    use crate::metrics::{LISTEN, get, number};
-    use crate::post::{Post, SOON, must, run};
+use crate::commands::json;
+use crate::harness::{AMOUNT, Broker, Child, World, environment, text, url};
+use crate::metrics::{LISTEN, get, number};
+use crate::post::{Post, SOON, must, run};
 
-    fn finding(config: &Path, code: &str) -> Option<Value> {
-        let output = run(&["doctor", "--json"], config);
-        let document: Value = serde_json::from_str(&output.stdout)
-            .unwrap_or_else(|error| panic!("{error}: {}{}", output.stdout, output.stderr));
-        let findings = document["findings"].as_array().unwrap();
-        findings.iter().find(|finding| finding["code"] == code).cloned()
+fn finding(config: &Path, code: &str) -> Option<Value> {
+    let document = json(&run(&["doctor", "--json"], config));
+    let findings = document["findings"].as_array().unwrap();
+    findings.iter().find(|finding| finding["code"] == code).cloned()
+}
+
+fn severity(config: &Path, code: &str) -> Option<String> {
+    finding(config, code).map(|finding| finding["severity"].as_str().unwrap().to_owned())
+}
+
+/// 0.0.0.0 reaches this machine but does not count as a loopback address.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unverified_server_is_reported_until_the_fix_is_applied() {
+    const COMPLAINT: &str = "is not secure";
+    let world = World::migrated().await;
+    let server = environment("CONSIGN_TEST_MYSQL_TLS_URL").replacen("localhost", "0.0.0.0", 1);
+    let (server, _) = server.rsplit_once('/').unwrap();
+    let elsewhere = world.config().set("store.url", &format!("\"{server}/{}\"", world.name));
+    let config = world.prepare(elsewhere.clone());
+
+    assert_eq!(severity(&config, "session-encryption").as_deref(), Some("error"));
+    let mut relay = Child::start("relay", &config, &[]);
+    relay.ready().await;
+    assert_eq!(relay.log().matches(COMPLAINT).count(), 1);
+    relay.kill();
+
+    let authority = environment("CONSIGN_TEST_MYSQL_TLS_CA");
+    let verified = elsewhere.set("store.tls_ca_file", &format!("{authority:?}")).write("verified.toml");
+    assert_eq!(severity(&verified, "session-encryption").as_deref(), Some("fine"));
+    let mut relay = Child::start("relay", &verified, &[]);
+    relay.ready().await;
+    assert!(!relay.log().contains(COMPLAINT));
+}
+
+/// A line break in an id could forge a log line, and an escape character could control the terminal.
+#[tokio::test(flavor = "multi_thread")]
+async fn row_content_cannot_inject_log_lines_or_terminal_escapes() {
+    let world = World::migrated().await;
+    let config = world.prepare(world.config().set("route.0.event_type", "\"OrderPaid\""));
+    let id = "e-1\n2026-01-01T00:00:00Z ERROR consign: forged\u{1b}[2J\u{9b}2J\u{202e}";
+    world.insert(id, "Nowhere", "{}").await;
+
+    let relay = Child::start("relay", &config, &[]);
+    relay.until_logged(SOON, "no route").await;
+
+    let log = relay.log();
+    let hidden =
+        |character: &char| *character != '\n' && (character.is_control() || *character == '\u{202e}');
+    assert_eq!(log.chars().find(hidden), None, "{log}");
+    let about: Vec<&str> = log.lines().filter(|line| line.contains("forged")).collect();
+    assert!(matches!(about[..], [line] if line.contains(r"e-1\n2026")), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_world_readable_password_is_reported_until_the_file_mode_is_fixed() {
+    let world = World::migrated().await;
+    let file = world.folder.path().join("password");
+    write(&file, "word").unwrap();
+    set_permissions(&file, Permissions::from_mode(0o644)).unwrap();
+    set_permissions(world.folder.path(), Permissions::from_mode(0o755)).unwrap();
+    let password = format!("{:?}", text(&file));
+    let config = world.config().set("store.password_file", &password).write("consign.toml");
+
+    let found = finding(&config, "secret-readable").expect("doctor reports the finding");
+
+    let (command, _) = found["fix"].as_str().unwrap().split_once(';').unwrap();
+    let followed = Command::new("sh").args(["-c", command]).status().unwrap();
+    assert!(followed.success(), "{command}");
+    assert_eq!(finding(&config, "secret-readable"), None);
+}
+
+/// Without a limit in bytes, the consumer would hold up to 200 unacknowledged deliveries of any size.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backlog_of_long_messages_fits_into_the_memory() {
+    const MESSAGES: u32 = 75;
+    const MIB: usize = 1 << 20;
+    let world = World::migrated().await;
+    let limited = world.config().set("consumer.0.held_bytes", &(4 * MIB).to_string());
+    let config = world.prepare(limited);
+    let padding = "x".repeat(MIB);
+    let messages = (1..=MESSAGES).map(|order| {
+        let body = format!(r#"{{"orderId":{order},"userId":7,"amount":{AMOUNT},"padding":"{padding}"}}"#);
+        (format!("e-{order}"), body)
+    });
+    let queue = format!("{}-points", world.name);
+    Post::open(Broker::RabbitMq).await.send_all(&queue, "OrderPaid", messages).await;
+
+    let consumer = Child::start("consume", &config, &[]);
+    let points = i64::from(MESSAGES) * AMOUNT;
+    world.until(3 * SOON, "SELECT points FROM points_account WHERE user_id = 7", points).await;
+
+    // A test build uses about 50 MiB when idle.
+    let peak = consumer.peak_memory_kib() / 1024;
+    assert!(peak < 110, "{peak} MiB for a backlog of {MESSAGES} MiB");
+}
+
+/// Returns the statements of one SQL block of the security guide, with this world's database and account
+/// names.
+fn grants(page: &str, block: &str, world: &World) -> Vec<String> {
+    let (_, rest) = page.split_once(&format!("```sql {block}\n")).expect("the page has the block");
+    let (statements, _) = rest.split_once("```").unwrap();
+    let own = |line: &str| {
+        line.replace(" shop.", &format!(" {}.", world.name))
+            .replace("'consign_", &format!("'{}_", account(world)))
+    };
+    statements.lines().map(own).collect()
+}
+
+/// Returns a short prefix for account names, which MySQL limits to 32 characters.
+fn account(world: &World) -> &str {
+    &world.name[6..]
+}
+
+/// Returns the RabbitMQ permission patterns that the security guide lists for `who`, with this world's
+/// names.
+fn patterns(page: &str, who: &str, world: &World) -> [String; 3] {
+    let (_, rest) = page.split_once("\n## RabbitMQ\n").unwrap();
+    let row =
+        rest.lines().find(|line| line.starts_with(&format!("| `{who}` |"))).expect("the page has the row");
+    let cells: Vec<&str> = row.split('|').collect();
+    [cells[2], cells[3], cells[4]].map(|cell| cell.split('`').nth(1).unwrap().replace("points", &world.name))
+}
+
+/// Runs `rabbitmqctl` on the broker.
+fn control(broker: Broker, arguments: &[&str]) {
+    let node = match broker {
+        Broker::RabbitMq => "rabbitmq",
+        Broker::RabbitMq4 => "rabbitmq4",
+    };
+    consign_testkit::servers::services(&[&["ctl", node], arguments].concat(), &[]).unwrap();
+}
+
+/// A RabbitMQ user, which is deleted on drop.
+struct Account(Broker, String);
+
+impl Account {
+    fn add(broker: Broker, user: String, [configure, write, read]: [&str; 3]) -> Self {
+        control(broker, &["add_user", &user, "word"]);
+        let account = Self(broker, user);
+        control(broker, &["set_permissions", "-p", "/", &account.1, configure, write, read]);
+        account
     }
+}
 
-    fn severity(config: &Path, code: &str) -> Option<String> {
-        finding(config, code).map(|finding| finding["severity"].as_str().unwrap().to_owned())
+impl Drop for Account {
+    fn drop(&mut self) {
+        control(self.0, &["delete_user", &self.1]);
     }
+}
 
-    /// 0.0.0.0 reaches this machine but does not count as a loopback address.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn an_unverified_server_is_reported_until_the_fix_is_applied() {
-        const COMPLAINT: &str = "is not secure";
-        let world = World::migrated().await;
-        let server = environment("CONSIGN_TEST_MYSQL_TLS_URL").replacen("localhost", "0.0.0.0", 1);
-        let (server, _) = server.rsplit_once('/').unwrap();
-        let elsewhere = world.config().set("store.url", &format!("\"{server}/{}\"", world.name));
-        let config = world.prepare(elsewhere.clone());
-
-        assert_eq!(severity(&config, "session-encryption").as_deref(), Some("error"));
-        let mut relay = Child::start("relay", &config, &[]);
-        relay.ready().await;
-        assert_eq!(relay.log().matches(COMPLAINT).count(), 1);
-        relay.kill();
-
-        let authority = environment("CONSIGN_TEST_MYSQL_TLS_CA");
-        let verified = elsewhere.set("store.tls_ca_file", &format!("{authority:?}")).write("verified.toml");
-        assert_eq!(severity(&verified, "session-encryption").as_deref(), Some("fine"));
-        let mut relay = Child::start("relay", &verified, &[]);
-        relay.ready().await;
-        assert!(!relay.log().contains(COMPLAINT));
-    }
-
-    /// A line break in an id could forge a log line, and an escape character could control the terminal.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn row_content_cannot_inject_log_lines_or_terminal_escapes() {
-        let world = World::migrated().await;
-        let config = world.prepare(world.config().set("route.0.event_type", "\"OrderPaid\""));
-        let id = "e-1\n2026-01-01T00:00:00Z ERROR consign: forged\u{1b}[2J\u{9b}2J\u{202e}";
-        world.insert(id, "Nowhere", "{}").await;
-
-        let relay = Child::start("relay", &config, &[]);
-        world.eventually(SOON, "the relay logs the event", async || relay.log().contains("no route")).await;
-
-        let log = relay.log();
-        let hidden =
-            |character: &char| *character != '\n' && (character.is_control() || *character == '\u{202e}');
-        assert_eq!(log.chars().find(hidden), None, "{log}");
-        let about: Vec<&str> = log.lines().filter(|line| line.contains("forged")).collect();
-        assert!(matches!(about[..], [line] if line.contains(r"e-1\n2026")), "{log}");
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn a_world_readable_password_is_reported_until_the_file_mode_is_fixed() {
-        let world = World::migrated().await;
-        let file = world.folder.path().join("password");
-        write(&file, "word").unwrap();
-        set_permissions(&file, Permissions::from_mode(0o644)).unwrap();
-        set_permissions(world.folder.path(), Permissions::from_mode(0o755)).unwrap();
-        let password = format!("{:?}", text(&file));
-        let config = world.config().set("store.password_file", &password).write("consign.toml");
-
-        let found = finding(&config, "secret-readable").expect("doctor reports the finding");
-
-        let (command, _) = found["fix"].as_str().unwrap().split_once(';').unwrap();
-        let followed = Command::new("sh").args(["-c", command]).status().unwrap();
-        assert!(followed.success(), "{command}");
-        assert_eq!(finding(&config, "secret-readable"), None);
-    }
-
-    /// Without a limit in bytes, the consumer would hold up to 200 unacknowledged deliveries of any size.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn a_backlog_of_long_messages_fits_into_the_memory() {
-        const MESSAGES: u32 = 75;
-        const MIB: usize = 1 << 20;
-        let world = World::migrated().await;
-        let limited = world.config().set("consumer.0.held_bytes", &(4 * MIB).to_string());
-        let config = world.prepare(limited);
-        let padding = "x".repeat(MIB);
-        let messages = (1..=MESSAGES).map(|order| {
-            let body = format!(r#"{{"orderId":{order},"userId":7,"amount":{AMOUNT},"padding":"{padding}"}}"#);
-            (format!("e-{order}"), body)
-        });
-        let queue = format!("{}-points", world.name);
-        Post::open(Broker::RabbitMq).await.send_all(&queue, "OrderPaid", messages).await;
-
-        let consumer = Child::start("consume", &config, &[]);
-        let points = i64::from(MESSAGES) * AMOUNT;
-        let applied =
-            async || world.number("SELECT points FROM points_account WHERE user_id = 7").await == points;
-        world.eventually(3 * SOON, "every message was applied", applied).await;
-
-        // A test build uses about 50 MiB when idle.
-        let peak = consumer.peak_memory_kib() / 1024;
-        assert!(peak < 110, "{peak} MiB for a backlog of {MESSAGES} MiB");
-    }
-
-    /// Returns the statements of one SQL block of the security guide, with this world's database and account
-    /// names.
-    fn grants(page: &str, block: &str, world: &World) -> Vec<String> {
-        let (_, rest) = page.split_once(&format!("```sql {block}\n")).expect("the page has the block");
-        let (statements, _) = rest.split_once("```").unwrap();
-        let own = |line: &str| {
-            line.replace(" shop.", &format!(" {}.", world.name))
-                .replace("'consign_", &format!("'{}_", account(world)))
-        };
-        statements.lines().map(own).collect()
-    }
-
-    /// Returns a short prefix for account names, which MySQL limits to 32 characters.
-    fn account(world: &World) -> &str {
-        &world.name[6..]
-    }
-
-    /// Returns the RabbitMQ permission patterns that the security guide lists for `who`, with this world's
-    /// names.
-    fn patterns(page: &str, who: &str, world: &World) -> [String; 3] {
-        let (_, rest) = page.split_once("\n## RabbitMQ\n").unwrap();
-        let row = rest
-            .lines()
-            .find(|line| line.starts_with(&format!("| `{who}` |")))
-            .expect("the page has the row");
-        let cells: Vec<&str> = row.split('|').collect();
-        [cells[2], cells[3], cells[4]]
-            .map(|cell| cell.split('`').nth(1).unwrap().replace("points", &world.name))
-    }
-
-    /// Runs `rabbitmqctl` on the broker.
-    fn control(broker: Broker, arguments: &[&str]) {
-        let node = match broker {
-            Broker::RabbitMq => "rabbitmq",
-            Broker::RabbitMq4 => "rabbitmq4",
-        };
-        consign_testkit::servers::services(&[&["ctl", node], arguments].concat(), &[]).unwrap();
-    }
-
-    /// A RabbitMQ user, which is deleted on drop.
-    struct Account(Broker, String);
-
-    impl Account {
-        fn add(broker: Broker, user: String, [configure, write, read]: [&str; 3]) -> Self {
-            control(broker, &["add_user", &user, "word"]);
-            let account = Self(broker, user);
-            control(broker, &["set_permissions", "-p", "/", &account.1, configure, write, read]);
-            account
-        }
-    }
-
-    impl Drop for Account {
-        fn drop(&mut self) {
-            control(self.0, &["delete_user", &self.1]);
-        }
-    }
-
-    #[tokio::test(flavor = "multi_thread")]
-    async fn the_documented_privileges_are_sufficient() {
-        let page = include_str!("../../../../docs/operations/security.md");
-        let world = World::unmigrated().await;
-        let name = account(&world).to_owned();
-        let broker = url(Broker::RabbitMq);
-        let config = |role: &str| {
-            let store = world.store_url().replacen("root", &format!("{name}_{role}"), 1);
-            let broker = broker.replacen("guest:guest", &format!("{name}_{role}:word"), 1);
-            world
-                .config()
-                .raw(LISTEN)
-                .set("store.url", &format!("{store:?}"))
-                .broker(broker)
-                .write(&format!("{role}.toml"))
-        };
-        let run_all = async |statements: Vec<String>| {
-            for statement in statements {
-                sqlx::raw_sql(AssertSqlSafe(statement.clone()))
-                    .execute(&world.pool)
-                    .await
-                    .unwrap_or_else(|error| panic!("{statement}: {error}"));
-            }
-        };
-        world.prepare(world.config());
-        for role in ["migrate", "relay", "consume"] {
-            run_all(vec![format!("CREATE USER '{name}_{role}'@'%'")]).await;
-        }
-        run_all(grants(page, "migrate", &world)).await;
-        must(&["migrate"], &config("migrate"));
-        run_all(grants(page, "relay", &world)).await;
-        run_all(grants(page, "consume", &world)).await;
-        // Grant the privilege that the second consumer's statement needs.
-        run_all(vec![format!("GRANT INSERT ON {}.sms_message TO '{name}_consume'@'%'", world.name)]).await;
-        let _accounts = ["relay", "consume"].map(|role| {
-            let patterns = patterns(page, &format!("consign {role}"), &world);
-            Account::add(Broker::RabbitMq, format!("{name}_{role}"), patterns.each_ref().map(String::as_str))
-        });
-
-        let mut relay = Child::start("relay", &config("relay"), &[]);
-        let mut consumer = Child::start("consume", &config("consume"), &[]);
-        for order in 1..=20 {
-            world.purchase(order).await.unwrap();
-        }
-        let points = async || world.number("SELECT SUM(points) FROM points_account").await == 20 * AMOUNT;
-        world.eventually(SOON, "the points of every order are awarded", points).await;
-        world.eventually(SOON, "every event is SENT", async || world.count("SENT").await == 20).await;
-
-        for (process, series) in [
-            (&relay, "consign_outbox_events{outbox=\"outbox\",status=\"new\"}"),
-            (&consumer, "consign_inbox_open{consumer=\"sms\",kind=\"parked\"}"),
-            (&consumer, "consign_queue_messages{consumer=\"sms\"}"),
-        ] {
-            let address = crate::web::Client::of(process).await.address;
-            let known = async || number(&get(&address, "/metrics").await.1, series).is_some();
-            world.eventually(SOON, &format!("{series} is exported"), known).await;
-        }
-        for process in [&mut relay, &mut consumer] {
-            process.drain(SOON).await;
-            let log = process.log();
-            assert!(!log.contains("denied") && !log.contains(" ERROR "), "{log}");
-        }
-        for role in ["relay", "consume"] {
-            assert_eq!(severity(&config(role), "account-rights").as_deref(), Some("fine"), "{role}");
-        }
-        for role in ["migrate", "relay", "consume"] {
-            run_all(vec![format!("DROP USER '{name}_{role}'@'%'")]).await;
-        }
-    }
-
-    /// spring-projects/spring-amqp#3428, rabbitmq/rabbitmq-server#16272. Service accounts often cannot create
-    /// anything.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn accounts_that_may_create_nothing_are_enough_and_doctor_has_no_error() {
-        let world = World::migrated_on(Broker::RabbitMq4).await;
-        world.prepare(world.config());
-        let (name, user) = (&world.name, format!("{}_run", account(&world)));
+#[tokio::test(flavor = "multi_thread")]
+async fn the_documented_privileges_are_sufficient() {
+    let page = include_str!("../../../../docs/operations/security.md");
+    let world = World::unmigrated().await;
+    let name = account(&world).to_owned();
+    let broker = url(Broker::RabbitMq);
+    let config = |role: &str| {
+        let store = world.store_url().replacen("root", &format!("{name}_{role}"), 1);
+        let broker = broker.replacen("guest:guest", &format!("{name}_{role}:word"), 1);
         world
-            .run(&format!(
-                "CREATE USER '{user}'@'%'; GRANT SELECT, INSERT, UPDATE, DELETE ON {name}.* TO '{user}'@'%'"
-            ))
-            .await;
-        let own = format!("^{name}");
-        let _account = Account::add(Broker::RabbitMq4, user.clone(), ["^$", &own, &own]);
-        let store = world.store_url().replacen("root", &user, 1);
-        let broker = url(Broker::RabbitMq4).replacen("guest:guest", &format!("{user}:word"), 1);
-        let config =
-            world.config().set("store.url", &format!("{store:?}")).broker(broker).write("narrow.toml");
-
-        let doctor = run(&["doctor"], &config);
-        let mut everything = Child::start("run", &config, &[]);
-        for order in 1..=5 {
-            world.purchase(order).await.unwrap();
+            .config()
+            .raw(LISTEN)
+            .set("store.url", &format!("{store:?}"))
+            .broker(broker)
+            .write(&format!("{role}.toml"))
+    };
+    let run_all = async |statements: Vec<String>| {
+        for statement in statements {
+            world.run(&statement).await;
         }
-
-        let points = async || world.number("SELECT SUM(points) FROM points_account").await == 5 * AMOUNT;
-        world.eventually(SOON, "the points of every order are awarded", points).await;
-        world.eventually(SOON, "every event is SENT", async || world.count("SENT").await == 5).await;
-        everything.drain(SOON).await;
-        world.run(&format!("DROP USER '{user}'@'%'")).await;
-        assert_eq!(doctor.code, 0, "{}", doctor.stdout);
+    };
+    world.prepare(world.config());
+    for role in ["migrate", "relay", "consume"] {
+        run_all(vec![format!("CREATE USER '{name}_{role}'@'%'")]).await;
     }
+    run_all(grants(page, "migrate", &world)).await;
+    must(&["migrate"], &config("migrate"));
+    run_all(grants(page, "relay", &world)).await;
+    run_all(grants(page, "consume", &world)).await;
+    // Grant the privilege that the second consumer's statement needs.
+    run_all(vec![format!("GRANT INSERT ON {}.sms_message TO '{name}_consume'@'%'", world.name)]).await;
+    let _accounts = ["relay", "consume"].map(|role| {
+        let patterns = patterns(page, &format!("consign {role}"), &world);
+        Account::add(Broker::RabbitMq, format!("{name}_{role}"), patterns.each_ref().map(String::as_str))
+    });
+
+    let mut relay = Child::start("relay", &config("relay"), &[]);
+    let mut consumer = Child::start("consume", &config("consume"), &[]);
+    world.purchase_all(1..=20).await;
+    world.until(SOON, "SELECT SUM(points) FROM points_account", 20 * AMOUNT).await;
+    world.until_sent(SOON, 20).await;
+
+    for (process, series) in [
+        (&relay, "consign_outbox_events{outbox=\"outbox\",status=\"new\"}"),
+        (&consumer, "consign_inbox_open{consumer=\"sms\",kind=\"parked\"}"),
+        (&consumer, "consign_queue_messages{consumer=\"sms\"}"),
+    ] {
+        let address = crate::web::Client::of(process).await.address;
+        let known = async || number(&get(&address, "/metrics").await.1, series).is_some();
+        world.eventually(SOON, &format!("{series} is exported"), known).await;
+    }
+    for process in [&mut relay, &mut consumer] {
+        process.drain(SOON).await;
+        let log = process.log();
+        assert!(!log.contains("denied") && !log.contains(" ERROR "), "{log}");
+    }
+    for role in ["relay", "consume"] {
+        assert_eq!(severity(&config(role), "account-rights").as_deref(), Some("fine"), "{role}");
+    }
+    for role in ["migrate", "relay", "consume"] {
+        run_all(vec![format!("DROP USER '{name}_{role}'@'%'")]).await;
+    }
+}
+
+/// spring-projects/spring-amqp#3428, rabbitmq/rabbitmq-server#16272. Service accounts often cannot create
+/// anything.
+#[tokio::test(flavor = "multi_thread")]
+async fn accounts_that_may_create_nothing_are_enough_and_doctor_has_no_error() {
+    let world = World::migrated_on(Broker::RabbitMq4).await;
+    world.prepare(world.config());
+    let (name, user) = (&world.name, format!("{}_run", account(&world)));
+    world
+        .run(&format!(
+            "CREATE USER '{user}'@'%'; GRANT SELECT, INSERT, UPDATE, DELETE ON {name}.* TO '{user}'@'%'"
+        ))
+        .await;
+    let own = format!("^{name}");
+    let _account = Account::add(Broker::RabbitMq4, user.clone(), ["^$", &own, &own]);
+    let store = world.store_url().replacen("root", &user, 1);
+    let broker = url(Broker::RabbitMq4).replacen("guest:guest", &format!("{user}:word"), 1);
+    let config = world.config().set("store.url", &format!("{store:?}")).broker(broker).write("narrow.toml");
+
+    let doctor = run(&["doctor"], &config);
+    let mut everything = Child::start("run", &config, &[]);
+    world.purchase_all(1..=5).await;
+
+    world.until(SOON, "SELECT SUM(points) FROM points_account", 5 * AMOUNT).await;
+    world.until_sent(SOON, 5).await;
+    everything.drain(SOON).await;
+    world.run(&format!("DROP USER '{user}'@'%'")).await;
+    assert_eq!(doctor.code, 0, "{}", doctor.stdout);
 }

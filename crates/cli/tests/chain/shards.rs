@@ -4,6 +4,7 @@ use consign_conformance::proxy::Proxy;
 use consign_testkit::mysql::{Server, TestDatabase};
 use serde_json::Value;
 
+use crate::commands::json;
 use crate::harness::{Child, World, proxied, url};
 use crate::post::{SOON, catch_all, must, run, set_up, write};
 
@@ -71,8 +72,7 @@ async fn commands_and_one_relay_work_on_two_databases() {
 
     let ids = world.audit().await.into_iter().map(|copy| copy.event_id).collect::<Vec<_>>();
     assert!(ids.len() == 2 && ids.contains(&"order-1".into()) && ids.contains(&"bill-1".into()), "{ids:?}");
-    let status = run(&["status", "--json"], &config);
-    let status: Value = serde_json::from_str(&status.stdout).expect(&status.stderr);
+    let status = json(&run(&["status", "--json"], &config));
     assert_eq!((&status["outbox"][0]["sent"], &status["outbox"][0]["discarded"]), (&1.into(), &0.into()));
     assert_eq!((&status["outbox"][1]["sent"], &status["outbox"][1]["discarded"]), (&1.into(), &1.into()));
 }
@@ -90,11 +90,9 @@ async fn an_unavailable_database_blocks_only_its_own_events() {
 
         let mut relay = Child::start("relay", &config, &[]);
         world.insert("order-1", "OrderPaid", "{}").await;
-        world.eventually(SOON, "the order is SENT", async || world.count("SENT").await == 1).await;
-        let missed = async || relay.log().contains("the outbox's database is unavailable");
-        world.eventually(SOON, "the relay logs that the other database is unavailable", missed).await;
-        let status = run(&["status", "--json"], &config);
-        let told: Value = serde_json::from_str(&status.stdout).expect(&status.stderr);
+        world.until_sent(SOON, 1).await;
+        relay.until_logged(SOON, "the outbox's database is unavailable").await;
+        let told = json(&run(&["status", "--json"], &config));
         assert_eq!((&told["outbox"][0]["sent"], &told["outbox"][1]["sent"]), (&1.into(), &Value::Null));
         assert!(
             told["notes"][0].as_str().unwrap().contains("\"bills\": its database is unavailable"),

@@ -55,8 +55,7 @@ async fn a_charge_is_never_booked_as_a_refund_of_the_same_queue() {
     send(&world, &post, "ChargeCustomer", 0..10).await;
     send(&world, &post, "RefundCustomer", 10..13).await;
 
-    let markers = async || world.number("SELECT COUNT(*) FROM consumed_operation").await == 13;
-    world.eventually(SOON, "every message is applied", markers).await;
+    world.until(SOON, "SELECT COUNT(*) FROM consumed_operation", 13).await;
     assert_eq!(world.number(BALANCE).await, 70);
     billing.drain(SOON).await;
     assert_eq!(post.ready(&world.name).await, 0, "every message was acknowledged");
@@ -72,12 +71,7 @@ async fn consumers_of_one_queue_must_declare_distinct_event_types() {
     ] {
         let config = write(&world, "refused.toml", &config(&world, "", &consumers));
 
-        let ended = run(&["consume"], &config);
-
-        assert_eq!(ended.code, 2, "{}", ended.stderr);
-        for text in ["\"charge\"", "\"refund\"", wanted] {
-            assert!(ended.stderr.contains(text), "{text} is missing: {}", ended.stderr);
-        }
+        run(&["consume"], &config).assert_stderr(2, &["\"charge\"", "\"refund\"", wanted]);
     }
 }
 
@@ -120,7 +114,7 @@ async fn unhandled_events_are_dead_lettered_later_and_can_be_requeued() {
     let mut narrow = Child::start("consume", &short, &[]);
     send(&world, &post, "RefundCustomer", 0..1).await;
     let dead = "SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL";
-    world.eventually(SOON, "the event is dead-lettered", async || world.number(dead).await == 1).await;
+    world.until(SOON, dead, 1).await;
     narrow.drain(SOON).await;
     let listed = run(&["dead", "list", "--json"], &whole);
     assert!(listed.stdout.contains("RefundCustomer"), "{}{}", listed.stdout, listed.stderr);
@@ -129,7 +123,7 @@ async fn unhandled_events_are_dead_lettered_later_and_can_be_requeued() {
     must(&["dead", "requeue", &format!("delivery:{id}")], &whole);
     let mut both = Child::start("consume", &whole, &[]);
 
-    world.eventually(SOON, "the refund is applied", async || world.number(BALANCE).await == -10).await;
+    world.until(SOON, BALANCE, -10).await;
     both.drain(SOON).await;
     assert_eq!(world.number(dead).await, 0);
 }

@@ -13,12 +13,11 @@ async fn two_simultaneous_signals_start_one_drain() {
     let config = world.config().broker(through).write("twice.toml");
     must(&["topology", "apply"], &config);
     let mut relay = Child::start("relay", &config, &[]);
-    let connected = async || relay.log().contains("destination is available");
-    world.eventually(SOON, "the relay is connected", connected).await;
+    relay.until_logged(SOON, "destination is available").await;
     // An in-flight publish keeps the drain from finishing immediately.
     proxy.set(Direction::ToClient, Flow::Hold);
     world.insert("e-1", "OrderPaid", "{}").await;
-    world.eventually(SOON, "the event is SENDING", async || world.count("SENDING").await == 1).await;
+    world.until_status(SOON, "SENDING", 1).await;
 
     // Freeze the relay so that both signals arrive together. They must differ, because the kernel merges
     // equal signals.
@@ -27,7 +26,7 @@ async fn two_simultaneous_signals_start_one_drain() {
     relay.interrupt();
     relay.go_on();
 
-    world.eventually(SOON, "the relay drains", async || relay.log().contains("draining")).await;
+    relay.until_logged(SOON, "draining").await;
     proxy.heal();
     let status = relay.wait(SOON).await;
     assert_eq!(status.code(), Some(0), "{}", relay.log());

@@ -38,8 +38,7 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
             })
             .collect()
     };
-    let world = World::migrated().await;
-    let config = world.prepare(world.config());
+    let (world, config) = World::prepared().await;
     let contexts = [format!("00-{TRACE}-{SPAN}-01"), format!("00-{TRACE}-{SPAN}-00"), "not one".into()];
     world.insert_many(3).await;
     for (order, context) in (1..).zip(&contexts) {
@@ -96,10 +95,6 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
     assert_eq!(header("traceparent"), contexts);
     assert_eq!(header("tracestate"), ["a=b"; 3]);
     // Only one export failure is logged per minute, and on a slow machine the first may be a timeout.
-    world
-        .eventually(3 * SOON, "the export failure is logged", async || {
-            program.log().contains("it answered 503")
-        })
-        .await;
+    program.until_logged(3 * SOON, "it answered 503").await;
     assert!(!program.log().contains("cret"));
 }

@@ -8,7 +8,7 @@ use consign_amqp::{Properties, Publication, Verdict};
 use tokio::time::Instant;
 
 use crate::DEADLINE;
-use crate::harness::{Broker, Child, connect, text};
+use crate::harness::{Broker, Child, connect};
 use crate::servers::Scene;
 
 pub const REDIS: &str = "redis";
@@ -85,9 +85,7 @@ async fn flushed_corrupted_or_killed_filter_does_not_affect_results() {
 
     redis(&["FLUSHALL"]);
     repeat(&scene, 1..=100).await;
-    for order in first + 1..=SECOND {
-        world.purchase(order).await.unwrap();
-    }
+    world.purchase_all(first + 1..=SECOND).await;
     world.eventually_finished(DEADLINE, SECOND).await;
     let second = buy_until_remembered(&scene, SECOND).await;
     let corrupted = redis(&["EVAL", CORRUPT_ENTRIES, "0"]);
@@ -97,9 +95,7 @@ async fn flushed_corrupted_or_killed_filter_does_not_affect_results() {
     );
     repeat(&scene, 1..=second).await;
     scene.control(&["kill", REDIS]);
-    for order in second + 1..=ORDERS {
-        world.purchase(order).await.unwrap();
-    }
+    world.purchase_all(second + 1..=ORDERS).await;
     world.eventually_finished(DEADLINE, ORDERS).await;
     scene.control(&["up", REDIS]);
     repeat(&scene, 1..=100).await;
@@ -130,21 +126,18 @@ async fn database_that_turns_read_only_is_waited_for() {
     let config = world.prepare(world.config());
     world.insert_many(ORDERS).await;
     let mut relay = Child::start("relay", &config, &[]);
-    world.eventually(DEADLINE, "all events are SENT", async || world.is_sent(ORDERS).await).await;
+    world.until_sent(DEADLINE, ORDERS).await;
     relay.drain(DEADLINE).await;
     let mut consumers = Child::start("consume", &config, &[]);
-    let some = async || world.number("SELECT COUNT(*) FROM consumed_operation").await > 50;
-    world.eventually(DEADLINE, "consumers are busy", some).await;
+    world.until_at_least(DEADLINE, "SELECT COUNT(*) FROM consumed_operation", 51).await;
 
     world.run("SET GLOBAL super_read_only = 1").await;
     repeat(&scene, 1..=ORDERS).await;
-    let waits = async || consumers.log().contains("they stay unacknowledged and will be retried");
-    world.eventually(DEADLINE, "the consumers log that they will retry", waits).await;
+    consumers.until_logged(DEADLINE, "they stay unacknowledged and will be retried").await;
     world.run("SET GLOBAL super_read_only = 0; SET GLOBAL read_only = 0").await;
 
     world.eventually(DEADLINE, "everything is consumed", async || world.is_consumed(ORDERS).await).await;
-    consumers.terminate();
-    assert!(consumers.wait(DEADLINE).await.success(), "{}", text(&config));
+    consumers.drain(DEADLINE).await;
     for table in ["consign_dead_delivery", "consign_conflict"] {
         assert_eq!(world.number(&format!("SELECT COUNT(*) FROM {table}")).await, 0, "{table}");
     }

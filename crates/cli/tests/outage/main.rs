@@ -15,12 +15,22 @@ mod servers;
 
 use std::time::Duration;
 
-use harness::{Child, HURRIED};
+use harness::{Child, HURRIED, World};
 use servers::Scene;
 
 const DEADLINE: Duration = Duration::from_secs(90);
 const MYSQL: &str = "mysql";
 const RABBITMQ: &str = "rabbitmq4";
+
+/// Inserts a backlog of `orders`, starts a relay and consumers, and waits until more than `sent` rows are SENT.
+async fn under_load(world: &World, orders: u32, sent: i64, relay_environment: &[(&str, &str)]) -> [Child; 2] {
+    let config = world.prepare(world.config());
+    world.insert_many(orders).await;
+    let processes =
+        [Child::start("relay", &config, relay_environment), Child::start("consume", &config, &[])];
+    world.until_sent_beyond(DEADLINE, sent).await;
+    processes
+}
 
 /// rabbitmq/rabbitmq-server#23, amqp-rs/lapin#192. While the broker blocks publishers, the relay stops
 /// claiming. It must count no attempts, and resume as soon as the alarm clears.
@@ -42,27 +52,21 @@ async fn memory_alarm_pauses_the_relay_and_counts_no_attempts() {
     // The broker reports the alarm only after a publish. This row is alone, so the failure could be
     // attributed to it.
     world.purchase(BEFORE + 1).await.unwrap();
-    let blocked = async || chain.log().contains("blocked by the broker");
-    world.eventually(DEADLINE, "the broker blocks the relay", blocked).await;
-    for order in BEFORE + 2..ORDERS {
-        world.purchase(order).await.unwrap();
-    }
-    let waiting = async || world.count("NEW").await == i64::from(ORDERS - 1 - BEFORE);
-    world.eventually(DEADLINE, "every row was released", waiting).await;
+    chain.until_logged(DEADLINE, "blocked by the broker").await;
+    world.purchase_all(BEFORE + 2..ORDERS).await;
+    world.until_status(DEADLINE, "NEW", ORDERS - 1 - BEFORE).await;
     let claimed = "SELECT SUM(attempts) FROM outbox_event";
     let before = world.number(claimed).await;
     // Insert another row and give the relay time to claim it, which it must not do.
     world.purchase(ORDERS).await.unwrap();
     let due = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND available_at < NOW(6) - INTERVAL 2 SECOND";
-    let all_due = async || world.number(due).await == i64::from(ORDERS - BEFORE);
-    world.eventually(DEADLINE, "every row has been due for two seconds", all_due).await;
+    world.until(DEADLINE, due, ORDERS - BEFORE).await;
     assert_eq!(world.number(claimed).await, before, "no row may be claimed during the alarm");
     assert_eq!(world.count("SENT").await, i64::from(BEFORE));
 
     scene.calm();
 
-    let all_sent = async || world.is_sent(ORDERS).await;
-    world.eventually(RESUMES_WITHIN, "the relay resumes without a restart", all_sent).await;
+    world.until_sent(RESUMES_WITHIN, ORDERS).await;
     world.eventually_finished(DEADLINE, ORDERS).await;
     assert!(chain.is_running());
     assert_eq!(world.number("SELECT MAX(attempts) FROM outbox_event").await, 1);
@@ -76,23 +80,15 @@ async fn broker_that_is_killed_under_load_loses_nothing() {
     const ORDERS: u32 = WAITING + 50;
     let scene = Scene::set().await;
     let world = &scene.place;
-    let config = world.prepare(world.config());
-    world.insert_many(WAITING).await;
-    let mut relay = Child::start("relay", &config, &[]);
-    let mut consumers = Child::start("consume", &config, &[]);
-    let busy = async || world.count("SENT").await > 300;
-    world.eventually(DEADLINE, "the relay is busy", busy).await;
+    let [mut relay, mut consumers] = under_load(world, WAITING, 300, &[]).await;
 
     scene.control(&["kill", RABBITMQ]);
     assert!(
         world.count("SENT").await < i64::from(WAITING),
         "the broker must be killed before the work is finished"
     );
-    for order in WAITING + 1..=ORDERS {
-        world.purchase(order).await.unwrap();
-    }
-    let noticed = async || relay.log().contains("destination is unavailable");
-    world.eventually(DEADLINE, "the relay logs the outage", noticed).await;
+    world.purchase_all(WAITING + 1..=ORDERS).await;
+    relay.until_logged(DEADLINE, "destination is unavailable").await;
     scene.control(&["up", RABBITMQ]);
 
     world.eventually_finished(DEADLINE, ORDERS).await;
@@ -115,22 +111,15 @@ async fn broker_that_is_frozen_past_the_publish_deadline_loses_nothing() {
     const ORDERS: u32 = WAITING + 10;
     let scene = Scene::set().await;
     let world = &scene.place;
-    let config = world.prepare(world.config());
-    world.insert_many(WAITING).await;
     // Keep the lease long, because rows whose lease expired twice are published one at a time.
     let [_, short_deadline] = HURRIED;
-    let mut relay = Child::start("relay", &config, &[short_deadline]);
-    let mut consumers = Child::start("consume", &config, &[]);
-    let busy = async || world.count("SENT").await > 200;
-    world.eventually(DEADLINE, "the relay is busy", busy).await;
+    let [mut relay, mut consumers] = under_load(world, WAITING, 200, &[short_deadline]).await;
 
     scene.control(&["pause", RABBITMQ]);
     // Ensure that the relay publishes to the frozen broker, even if it has finished the backlog.
-    for order in WAITING + 1..=ORDERS {
-        world.purchase(order).await.unwrap();
-    }
-    let doubted = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_error LIKE 'unknown%'";
-    let unknown = async || world.number(doubted).await > 0 && world.count("SENDING").await == 0;
+    world.purchase_all(WAITING + 1..=ORDERS).await;
+    let in_doubt = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_error LIKE 'unknown%'";
+    let unknown = async || world.number(in_doubt).await > 0 && world.count("SENDING").await == 0;
     world.eventually(DEADLINE, "the in-flight publishes have an unknown outcome", unknown).await;
     scene.control(&["resume", RABBITMQ]);
 
@@ -146,12 +135,7 @@ async fn database_that_is_killed_under_load_loses_nothing() {
     const ORDERS: u32 = WAITING + 300;
     let scene = Scene::set().await;
     let world = &scene.place;
-    let config = world.prepare(world.config());
-    world.insert_many(WAITING).await;
-    let mut relay = Child::start("relay", &config, &[]);
-    let mut consumers = Child::start("consume", &config, &[]);
-    let busy = async || world.count("SENT").await > 200;
-    world.eventually(DEADLINE, "the relay is busy", busy).await;
+    let [mut relay, mut consumers] = under_load(world, WAITING, 200, &[]).await;
 
     let buyer = async {
         for order in WAITING + 1..=ORDERS {
@@ -160,11 +144,9 @@ async fn database_that_is_killed_under_load_loses_nothing() {
     };
     let outage = async {
         let bought = format!("SELECT COUNT(*) FROM purchase_order WHERE id > {WAITING}");
-        let some = async || world.number(&bought).await > 20;
-        world.eventually(DEADLINE, "purchases are being inserted", some).await;
+        world.until_at_least(DEADLINE, &bought, 21).await;
         scene.control_aside(&["kill", MYSQL]).await;
-        let noticed = async || relay.log().contains("database operation failed");
-        world.eventually(DEADLINE, "the relay logs the outage", noticed).await;
+        relay.until_logged(DEADLINE, "database operation failed").await;
         scene.control_aside(&["up", MYSQL]).await;
         // If a claim's COMMIT got no response, its rows wait until their lease expires.
         world.pass_leases().await;

@@ -45,8 +45,7 @@ fn start(config: &Path) -> [Child; 2] {
 async fn busy(site: &Site, waiting: u32) -> [Child; 2] {
     site.world.insert_many(waiting).await;
     let children = start(&site.config);
-    let busy = async || site.world.count("SENT").await > 100;
-    site.world.eventually(DEADLINE, "the relay is busy", busy).await;
+    site.world.until_sent_beyond(DEADLINE, 100).await;
     children
 }
 
@@ -106,18 +105,13 @@ async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
         "RocketMQ must be killed before the work is finished"
     );
     tear_a_record(&site.topic());
-    let noticed = async || relay.log().contains("destination is unavailable");
-    world.eventually(DEADLINE, "the relay logs the outage", noticed).await;
-    for order in WAITING + 1..=KILLED {
-        world.purchase(order).await.unwrap();
-    }
+    relay.until_logged(DEADLINE, "destination is unavailable").await;
+    world.purchase_all(WAITING + 1..=KILLED).await;
     scene.control_aside(&["up", ROCKETMQ]).await;
     world.eventually_finished(DEADLINE, KILLED).await;
     scene.control_aside(&["down", ROCKETMQ]).await;
     scene.control_aside(&["up", ROCKETMQ]).await;
-    for order in KILLED + 1..=ORDERS {
-        world.purchase(order).await.unwrap();
-    }
+    world.purchase_all(KILLED + 1..=ORDERS).await;
 
     world.eventually_finished(DEADLINE, ORDERS).await;
     assert!(relay.is_running() && consumers.is_running());
@@ -137,11 +131,9 @@ async fn rocketmq_that_is_frozen_past_the_publish_deadline_loses_nothing() {
 
     scene.control(&["pause", ROCKETMQ]);
     // Ensure that the relay sends to the frozen broker, even if it has finished the backlog.
-    for order in WAITING + 1..=ORDERS {
-        world.purchase(order).await.unwrap();
-    }
-    let doubted = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_error LIKE 'unknown%'";
-    let unknown = async || world.number(doubted).await > 0 && world.count("SENDING").await == 0;
+    world.purchase_all(WAITING + 1..=ORDERS).await;
+    let in_doubt = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_error LIKE 'unknown%'";
+    let unknown = async || world.number(in_doubt).await > 0 && world.count("SENDING").await == 0;
     world.eventually(DEADLINE, "the in-flight sends have an unknown outcome", unknown).await;
     scene.control(&["resume", ROCKETMQ]);
 
@@ -198,11 +190,11 @@ async fn wrong_credentials_are_rejected_and_unflushed_messages_are_resent_by_def
     drop((relay, consumers));
 
     let [mut relay, _consumers] = start(&site.config);
-    let doubted = "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%MASTER_PERSISTENCE_TIMEOUT%'";
+    let in_doubt = "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%MASTER_PERSISTENCE_TIMEOUT%'";
     let mut orders = ORDERS;
     // An idle disk may flush in time anyway. In that case, try again with another order.
     let doubt = async || {
-        let seen = world.number(doubted).await > 0;
+        let seen = world.number(in_doubt).await > 0;
         if !seen {
             orders += 1;
             world.purchase(orders).await.unwrap();

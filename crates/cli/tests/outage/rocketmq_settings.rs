@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::DEADLINE;
 use crate::harness::rocketmq::entry;
-use crate::harness::{Child, consign, text};
+use crate::harness::{Child, assert_contains, consign, text};
 use crate::servers::{FURTHER_PROXY, STRICT_ROCKETMQ, Scene, setting};
 
 /// Returns the JSON output of `topology check`.
@@ -116,6 +116,6 @@ async fn a_missing_proxy_sync_group_is_an_error_until_it_is_created() {
     site.admin.delete_topic(TOPIC).await.unwrap();
     site.admin.delete_group(&format!("CID_{TOPIC}")).await.unwrap();
     site.clean().await;
-    assert!(apart.contains(APART) && apart.contains("run consign topology apply"), "{apart}");
+    assert_contains(&apart, &[APART, "run consign topology apply"]);
     assert!(!mended.contains(APART), "{mended}");
 }

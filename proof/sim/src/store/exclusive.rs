@@ -28,7 +28,7 @@ pub enum Claimer {
 impl Claimer {
     /// Returns true if this relay may take rows, given the current leader's token.
     pub(super) fn may_take(self, owner: Option<u128>) -> bool {
-        owner.is_none_or(|token| [Self::Owner(token), Self::Old].contains(&self))
+        owner.is_none_or(|token| [Self::Leader(token), Self::Old].contains(&self))
     }
 }
 
@@ -78,7 +78,7 @@ impl SimStore {
         owner: &mut Leader,
         leader_token: u128,
     ) -> Option<Taken> {
-        let (now, token, by) = (self.clock(log.now), request.token().bits(), Claimer::Owner(leader_token));
+        let (now, token, by) = (self.clock(log.now), request.token().bits(), Claimer::Leader(leader_token));
         owner.sweep(log.now);
         for row in self.rows.iter().filter(|row| row.locked && self.is_due(row, now)) {
             if owner.is_free(&row.number.to_string()) {
@@ -120,7 +120,7 @@ impl SimStore {
                 log,
                 row.number,
                 (settlement.token().bits(), Duration::ZERO),
-                Claimer::Owner(leader_token),
+                Claimer::Leader(leader_token),
             );
         }
     }

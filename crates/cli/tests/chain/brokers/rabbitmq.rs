@@ -10,7 +10,7 @@ const ALL: [&str; 3] = [V3, V4, V43];
 /// A topology without a finding.
 const PLAIN: &str = r#"queue = [{ name = "NAME-tasks", delivery_limit = -1 }]"#;
 
-/// Each end of a connection names what to correct, in a check and where the topology is applied.
+/// Both `topology check` and `topology apply` name the fix for each kind of connection failure.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unreachable_broker_is_reached_after_the_fix() {
     let site = Site::on(V4);
@@ -31,7 +31,7 @@ async fn an_unreachable_broker_is_reached_after_the_fix() {
         let (checked, applied) = (site.check(&wrong), site.apply(&wrong));
 
         assert!(checked.fixes("broker-unreachable")[0].contains(says), "{:#?}", checked.troubles);
-        assert!(applied.code == 1 && applied.stderr.contains(says), "{}", applied.stderr);
+        applied.assert_stderr(1, &[says]);
     }
     assert_eq!(site.apply(PLAIN).code, 0);
     assert_eq!(site.check(PLAIN).codes(), Vec::<&str>::new());

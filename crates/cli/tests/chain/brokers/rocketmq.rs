@@ -194,12 +194,7 @@ async fn a_rejected_topic_is_created_after_the_fix() {
     let refused = site.apply(&mixed.replace("NAMESRV", &name_server()));
     site.made(FIFO).await;
 
-    assert_eq!(refused.code, 1);
-    assert!(
-        refused.stderr.contains("use a topic of another type, or set enableMixedMessageType=true"),
-        "{}",
-        refused.stderr
-    );
+    refused.assert_stderr(1, &["use a topic of another type, or set enableMixedMessageType=true"]);
     site.clean().await;
 }
 

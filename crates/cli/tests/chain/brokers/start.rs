@@ -19,7 +19,7 @@ async fn a_process_without_its_rabbitmq_topology_works_after_the_fix() {
     world.eventually(SOON, "the relay and the consumer log the fix", told).await;
     must(&["topology", "apply"], &config);
 
-    world.eventually(SOON, "the event is SENT", async || world.count("SENT").await == 1).await;
+    world.until_sent(SOON, 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -41,7 +41,7 @@ async fn a_process_without_its_rocketmq_topology_works_after_the_fix() {
     site.world.eventually(SOON, "the relay and the consumer log the fix", told).await;
     must(&["topology", "apply"], &site.config);
 
-    site.world.eventually(SOON, "the event is SENT", async || site.world.count("SENT").await == 1).await;
+    site.world.until_sent(SOON, 1).await;
     drop(process);
     site.clean().await;
 }

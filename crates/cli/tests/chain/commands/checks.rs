@@ -2,14 +2,14 @@
 
 use consign_amqp::{FieldTable, QueueDeclaration};
 
-use super::{findings, json, points};
-use crate::harness::{Broker, World, connect, url};
+use super::{findings, json, points, points_config};
+use crate::harness::{Broker, World, assert_contains, connect, url};
 use crate::post::{must, run, set_up, write};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn doctor_passes_a_correct_setup() {
     let world = World::migrated().await;
-    let config = write(&world, "points.toml", &points(&world, &url(Broker::RabbitMq)));
+    let config = points_config(&world);
     set_up(&config);
 
     let output = run(&["doctor", "--json"], &config);
@@ -28,9 +28,7 @@ async fn doctor_passes_a_correct_setup() {
     ] {
         assert_eq!(findings(&document, code)[0]["severity"], "fine", "{code}");
     }
-    let plain = run(&["doctor"], &config);
-    assert_eq!(plain.code, 0);
-    assert!(plain.stdout.contains("0 errors"), "{}", plain.stdout);
+    run(&["doctor"], &config).assert_stdout(0, &["0 errors"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -71,14 +69,14 @@ async fn doctor_reports_risks_of_loss_or_duplicates_with_fixes() {
     let plain = run(&["doctor"], &config);
     assert_eq!(plain.code, 1);
     assert!(plain.stdout.starts_with("error"), "errors must be listed first: {}", plain.stdout);
-    assert!(plain.stdout.contains("fix: ") && plain.stdout.contains("[outbox-index]"), "{}", plain.stdout);
+    assert_contains(&plain.stdout, &["fix: ", "[outbox-index]"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn topology_is_applied_checked_and_its_differences_are_named() {
     let world = World::unmigrated().await;
     let name = world.name.clone();
-    let config = write(&world, "points.toml", &points(&world, &url(Broker::RabbitMq)));
+    let config = points_config(&world);
 
     let before = run(&["topology", "check", "--json"], &config);
     assert_eq!(before.code, 3, "{}", before.stderr);
@@ -95,13 +93,8 @@ async fn topology_is_applied_checked_and_its_differences_are_named() {
     let channel = connection.open_channel().await.unwrap();
     let audit = format!("{name}-audit");
     channel.queue_delete(&audit, false, false).await.unwrap();
-    let missing = run(&["topology", "check"], &config);
-    assert_eq!(missing.code, 3, "{}{}", missing.stdout, missing.stderr);
-    assert!(
-        missing.stdout.contains(&format!("queue \"{audit}\"")) && missing.stdout.contains("[queue-missing]"),
-        "{}",
-        missing.stdout
-    );
+    run(&["topology", "check"], &config)
+        .assert_stdout(3, &[&format!("queue \"{audit}\""), "[queue-missing]"]);
 
     // A queue with the same name but other arguments is reported and not changed.
     let other =
@@ -111,8 +104,5 @@ async fn topology_is_applied_checked_and_its_differences_are_named() {
     assert_eq!(differs.code, 3);
     let finding = &findings(&json(&differs), "queue-differs")[0];
     assert!(finding["text"].as_str().unwrap().contains("x-max-length is 5"), "{finding}");
-    let apply = run(&["topology", "apply"], &config);
-    assert_eq!(apply.code, 1, "{}", apply.stderr);
-    assert!(apply.stderr.contains(&audit) && apply.stderr.contains("x-max-length"), "{}", apply.stderr);
-    assert!(apply.stderr.contains("write max_length = 5"), "{}", apply.stderr);
+    run(&["topology", "apply"], &config).assert_stderr(1, &[&audit, "x-max-length", "write max_length = 5"]);
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 use sqlx::{Connection, SqliteConnection};
 
 use super::{json, points};
-use crate::harness::{Broker, World, url};
+use crate::harness::{Broker, World, assert_contains, url};
 use crate::post::{Ended, must, run, set_up, write};
 
 const PAID: &str = r#"{"orderId":42,"userId":7,"amount":10}"#;
@@ -38,18 +38,9 @@ async fn check_passes_a_correct_setup_and_consumes_nothing() {
 
     assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
     let queue = format!("{}-points", world.name);
-    assert!(
-        output.stdout.contains(&format!("ok       points-award: reads queue {queue:?} on main\n")),
-        "{}",
-        output.stdout
-    );
-    assert!(
-        output
-            .stdout
-            .contains("ok       points-award statement 1: binds 2 values; rows expected: exactly 1\n"),
-        "{}",
-        output.stdout
-    );
+    let reads = format!("ok       points-award: reads queue {queue:?} on main\n");
+    let binds = "ok       points-award statement 1: binds 2 values; rows expected: exactly 1\n";
+    assert_contains(&output.stdout, &[&reads, binds]);
     assert_eq!(world.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
     let document = json(&run(&["consume", "--check", "--json"], &config));
     assert_eq!(document["errors"], 0);
@@ -94,10 +85,8 @@ async fn check_reports_consumer_errors_with_fixes() {
     }
     assert_eq!(line(&document, "points-award")["ok"], false);
     assert_eq!(line(&document, "points-award statement 2")["ok"], false);
-    let plain = run(&["consume", "--check"], &config);
-    assert_eq!(plain.code, 3);
-    assert!(plain.stdout.contains("error    points-award statement 2: "), "{}", plain.stdout);
-    assert!(plain.stdout.contains("\n         fix: "), "{}", plain.stdout);
+    run(&["consume", "--check"], &config)
+        .assert_stdout(3, &["error    points-award statement 2: ", "\n         fix: "]);
 }
 
 /// Brokers do not report their message size limit, so only a limit in the config can be checked.
@@ -304,9 +293,6 @@ async fn flags_that_make_no_sense_together_are_usage_errors() {
         (&["consume", "--dry-run", missing, "--consumer", "nobody"], 2, "one of points-award"),
         (&["consume", "--dry-run", missing], 1, "cannot read the message in"),
     ] {
-        let output = run(arguments, &config);
-
-        assert_eq!(output.code, code, "{arguments:?}: {}", output.stderr);
-        assert!(output.stderr.contains(text), "{arguments:?}: {}", output.stderr);
+        run(arguments, &config).assert_stderr(code, &[text]);
     }
 }

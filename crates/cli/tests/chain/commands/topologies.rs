@@ -1,110 +1,94 @@
 //! Topologies that other applications declared: all commands report the same findings, and the fixes work.
 
-mod external {
-    use std::path::PathBuf;
+use std::path::PathBuf;
 
-    use consign_amqp::{ExchangeDeclaration, FieldTable, QueueDeclaration};
-    use serde_json::Value;
+use consign_amqp::{ExchangeDeclaration, FieldTable, QueueDeclaration};
+use serde_json::Value;
 
-    use crate::commands::json;
-    use crate::harness::{Broker, World, connect, url};
-    use crate::post::{must, run, write};
+use crate::commands::json;
+use crate::harness::{Broker, World, assert_contains, connect, url};
+use crate::post::{must, run, write};
 
-    const CONSUMER: &str = r#"
-        [[consumer]]
-        name = "tasks"
-        source = "main"
-        queue = "QUEUE"
-        key = "task:{id}"
-        compare = []
-        bind.id = { pointer = "/id", type = "integer" }
-        [[consumer.statement]]
-        sql = "INSERT INTO sms_message (order_id, user_id, event_type) VALUES (:id, 1, 'task')"
-    "#;
+const CONSUMER: &str = r#"
+    [[consumer]]
+    name = "tasks"
+    source = "main"
+    queue = "QUEUE"
+    key = "task:{id}"
+    compare = []
+    bind.id = { pointer = "/id", type = "integer" }
+    [[consumer.statement]]
+    sql = "INSERT INTO sms_message (order_id, user_id, event_type) VALUES (:id, 1, 'task')"
+"#;
 
-    fn config(world: &World, destination: &str, rest: &str) -> PathBuf {
-        let text = format!(
-            "[store]\nurl = \"{}\"\n[destination.main]\ntype = \"rabbitmq\"\nurl = \"{}\"\n{destination}\n{rest}",
-            world.store_url(),
-            url(Broker::RabbitMq4)
-        );
-        write(world, "topology.toml", &text.replace("QUEUE", &format!("{}-points", world.name)))
+fn config(world: &World, destination: &str, rest: &str) -> PathBuf {
+    let text = format!(
+        "[store]\nurl = \"{}\"\n[destination.main]\ntype = \"rabbitmq\"\nurl = \"{}\"\n{destination}\n{rest}",
+        world.store_url(),
+        url(Broker::RabbitMq4)
+    );
+    write(world, "topology.toml", &text.replace("QUEUE", &format!("{}-points", world.name)))
+}
+
+/// Returns the error codes in the output of `doctor`, `topology check` or `consume --check`.
+fn errors(document: &Value) -> Vec<String> {
+    let lines = document["checks"].as_array().cloned().unwrap_or_else(|| vec![document.clone()]);
+    let findings = lines.iter().flat_map(|line| line["findings"].as_array().cloned().unwrap_or_default());
+    let errors = findings.filter(|finding| finding["severity"] == "error");
+    errors.map(|finding| finding["code"].as_str().unwrap().to_owned()).collect()
+}
+
+/// celery/kombu#824, MassTransit/MassTransit#3464, codalab/codabench#1473.
+#[tokio::test(flavor = "multi_thread")]
+async fn all_commands_agree_about_a_queue_with_arguments_and_its_fix_satisfies_them_all() {
+    let world = World::migrated_on(Broker::RabbitMq4).await;
+    let channel = connect(Broker::RabbitMq4).await.open_channel().await.unwrap();
+    let arguments = FieldTable::new().with("x-max-priority", 10);
+    let queue = format!("{}-points", world.name);
+    channel.queue_declare(&queue, &QueueDeclaration::durable(arguments)).await.unwrap();
+    let declared = |further: &str| {
+        config(&world, &format!("queue = [{{ name = \"QUEUE\", type = \"classic\"{further} }}]"), CONSUMER)
+    };
+    let looks: [&[&str]; 3] =
+        [&["doctor", "--json"], &["topology", "check", "--json"], &["consume", "--check", "--json"]];
+
+    let plain = declared("");
+    for look in looks {
+        let output = run(look, &plain);
+        assert_eq!(errors(&json(&output)), ["queue-differs"], "{look:?}: {}", output.stdout);
+        assert_contains(&output.stdout, &[r#"write arguments = { \"x-max-priority\" = 10 }"#]);
+        assert!(!output.stdout.contains("delete it"), "{}", output.stdout);
     }
+    run(&["topology", "apply"], &plain).assert_stderr(1, &[r#"write arguments = { "x-max-priority" = 10 }"#]);
 
-    /// Returns the error codes in the output of `doctor`, `topology check` or `consume --check`.
-    fn errors(document: &Value) -> Vec<String> {
-        let lines = document["checks"].as_array().cloned().unwrap_or_else(|| vec![document.clone()]);
-        let findings = lines.iter().flat_map(|line| line["findings"].as_array().cloned().unwrap_or_default());
-        let errors = findings.filter(|finding| finding["severity"] == "error");
-        errors.map(|finding| finding["code"].as_str().unwrap().to_owned()).collect()
-    }
-
-    /// celery/kombu#824, MassTransit/MassTransit#3464, codalab/codabench#1473.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn all_commands_agree_about_a_queue_with_arguments_and_its_fix_satisfies_them_all() {
-        let world = World::migrated_on(Broker::RabbitMq4).await;
-        let channel = connect(Broker::RabbitMq4).await.open_channel().await.unwrap();
-        let arguments = FieldTable::new().with("x-max-priority", 10);
-        let queue = format!("{}-points", world.name);
-        channel.queue_declare(&queue, &QueueDeclaration::durable(arguments)).await.unwrap();
-        let declared = |further: &str| {
-            config(
-                &world,
-                &format!("queue = [{{ name = \"QUEUE\", type = \"classic\"{further} }}]"),
-                CONSUMER,
-            )
-        };
-        let looks: [&[&str]; 3] =
-            [&["doctor", "--json"], &["topology", "check", "--json"], &["consume", "--check", "--json"]];
-
-        let plain = declared("");
+    for fix in [", arguments = { \"x-max-priority\" = 10 }", ", external = true"] {
+        let mended = declared(fix);
         for look in looks {
-            let output = run(look, &plain);
-            assert_eq!(errors(&json(&output)), ["queue-differs"], "{look:?}: {}", output.stdout);
-            assert!(
-                output.stdout.contains(r#"write arguments = { \"x-max-priority\" = 10 }"#),
-                "{}",
-                output.stdout
-            );
-            assert!(!output.stdout.contains("delete it"), "{}", output.stdout);
+            let output = run(look, &mended);
+            assert_eq!((errors(&json(&output)), output.code), (vec![], 0), "{look:?}: {}", output.stdout);
         }
-        let refused = run(&["topology", "apply"], &plain);
-        assert_eq!(refused.code, 1, "{}", refused.stderr);
-        assert!(
-            refused.stderr.contains(r#"write arguments = { "x-max-priority" = 10 }"#),
-            "{}",
-            refused.stderr
+        must(&["topology", "apply"], &mended);
+        let text = std::fs::read_to_string(&mended).unwrap();
+        must(
+            &["consume", "--check"],
+            &write(&world, "start.toml", &format!("{text}\n[setup]\non_start = true\n")),
         );
-
-        for fix in [", arguments = { \"x-max-priority\" = 10 }", ", external = true"] {
-            let mended = declared(fix);
-            for look in looks {
-                let output = run(look, &mended);
-                assert_eq!((errors(&json(&output)), output.code), (vec![], 0), "{look:?}: {}", output.stdout);
-            }
-            must(&["topology", "apply"], &mended);
-            let text = std::fs::read_to_string(&mended).unwrap();
-            must(
-                &["consume", "--check"],
-                &write(&world, "start.toml", &format!("{text}\n[setup]\non_start = true\n")),
-            );
-        }
     }
+}
 
-    /// Other teams own the queues, and possibly the exchange.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn doctor_has_no_queue_findings_for_a_service_that_only_publishes() {
-        let world = World::migrated_on(Broker::RabbitMq4).await;
-        let channel = connect(Broker::RabbitMq4).await.open_channel().await.unwrap();
-        let exchange = ExchangeDeclaration::durable("topic");
-        channel.exchange_declare(&world.name, &exchange).await.unwrap();
-        for external in ["", ", external = true"] {
-            let exchange = format!("exchange = {{ name = \"{}\"{external} }}", world.name);
-            let route = "[[route]]\nevent_type = \"*\"\ndestination = \"main\"\n";
+/// Other teams own the queues, and possibly the exchange.
+#[tokio::test(flavor = "multi_thread")]
+async fn doctor_has_no_queue_findings_for_a_service_that_only_publishes() {
+    let world = World::migrated_on(Broker::RabbitMq4).await;
+    let channel = connect(Broker::RabbitMq4).await.open_channel().await.unwrap();
+    let exchange = ExchangeDeclaration::durable("topic");
+    channel.exchange_declare(&world.name, &exchange).await.unwrap();
+    for external in ["", ", external = true"] {
+        let exchange = format!("exchange = {{ name = \"{}\"{external} }}", world.name);
+        let route = "[[route]]\nevent_type = \"*\"\ndestination = \"main\"\n";
 
-            let output = run(&["doctor", "--json"], &config(&world, &exchange, route));
+        let output = run(&["doctor", "--json"], &config(&world, &exchange, route));
 
-            assert_eq!(errors(&json(&output)), Vec::<String>::new(), "{}", output.stdout);
-        }
+        assert_eq!(errors(&json(&output)), Vec::<String>::new(), "{}", output.stdout);
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::net::TcpSocket;
 
-use super::{findings, json, points};
+use super::{findings, json, points, points_config};
 use crate::harness::{Broker, Child, World, proxied, url};
 use crate::post::{SOON, catch_all, must, run, write};
 
@@ -82,10 +82,7 @@ async fn an_unavailable_database_fails_the_command_with_a_clear_error() {
     let config = write(&world, "away.toml", &text);
 
     for command in [&["status"] as &[&str], &["status", "--json"], &["migrate"]] {
-        let output = run(command, &config);
-        assert_eq!(output.code, 1, "{command:?}: {}", output.stderr);
-        assert_eq!(output.stdout, "", "{command:?}");
-        assert!(output.stderr.contains("cannot connect to the store"), "{}", output.stderr);
+        run(command, &config).assert_rejected(1, &["cannot connect to the store"]);
     }
     // `doctor` continues with its other checks.
     let output = run(&["doctor", "--json"], &config);
@@ -96,24 +93,18 @@ async fn an_unavailable_database_fails_the_command_with_a_clear_error() {
     // A missing database, and then a missing table.
     let absent = points(&world, &url(Broker::RabbitMq))
         .replace(&world.store_url(), &format!("{}_absent", world.store_url()));
-    let output = run(&["status"], &write(&world, "absent.toml", &absent));
-    assert_eq!(output.code, 1);
-    assert!(output.stderr.contains(&format!("{}_absent", world.name)), "{}", output.stderr);
+    run(&["status"], &write(&world, "absent.toml", &absent))
+        .assert_stderr(1, &[&format!("{}_absent", world.name)]);
     world.run("DROP TABLE outbox_event").await;
-    let output = run(&["status"], &write(&world, "bare.toml", &points(&world, &url(Broker::RabbitMq))));
-    assert_eq!(output.code, 1);
-    assert!(
-        output.stderr.contains("outbox_event") && output.stderr.contains("consign migrate"),
-        "{}",
-        output.stderr
-    );
+    run(&["status"], &write(&world, "bare.toml", &points(&world, &url(Broker::RabbitMq))))
+        .assert_stderr(1, &["outbox_event", "consign migrate"]);
 }
 
 /// A locked table simulates a table that is too large to count, because both queries time out.
 #[tokio::test(flavor = "multi_thread")]
 async fn status_names_a_count_that_timed_out_and_shows_the_others() {
     let world = World::migrated().await;
-    let config = write(&world, "points.toml", &points(&world, &url(Broker::RabbitMq)));
+    let config = points_config(&world);
     must(&["migrate"], &config);
     world.insert("e-1", "OrderPaid", "{}").await;
     let mut holder = world.pool.acquire().await.unwrap();
@@ -139,20 +130,8 @@ async fn an_unavailable_broker_fails_checks_but_not_status() {
         write(&world, "away.toml", &points(&world, &format!("amqp://guest:guest@127.0.0.1:{port}/%2f")));
     must(&["migrate"], &config);
 
-    let check = run(&["topology", "check"], &config);
-    assert_eq!(check.code, 3, "{}", check.stderr);
-    assert!(
-        check.stdout.contains("[broker-unreachable]") && check.stdout.contains("fix: start the broker"),
-        "{}",
-        check.stdout
-    );
-    let apply = run(&["topology", "apply"], &config);
-    assert_eq!(apply.code, 1);
-    assert!(
-        apply.stderr.contains("destination main") && apply.stderr.contains("unavailable"),
-        "{}",
-        apply.stderr
-    );
+    run(&["topology", "check"], &config).assert_stdout(3, &["[broker-unreachable]", "fix: start the broker"]);
+    run(&["topology", "apply"], &config).assert_stderr(1, &["destination main", "unavailable"]);
     assert_eq!(run(&["doctor"], &config).code, 1);
     assert_eq!(run(&["status"], &config).code, 0, "status must not need the broker");
 }
@@ -194,7 +173,7 @@ async fn a_relay_logs_a_broker_outage_and_counts_no_attempts() {
     relay.drain(SOON).await;
 
     let relay = Child::start("relay", &there, &[]);
-    world.eventually(SOON, "every row is SENT", async || world.count("SENT").await == 5).await;
+    world.until_sent(SOON, 5).await;
     assert_eq!(world.number("SELECT CAST(MAX(attempts) AS SIGNED) FROM outbox_event").await, 1);
     drop(relay);
 }
@@ -229,5 +208,5 @@ async fn a_relay_waits_for_a_database_that_starts_late() {
     );
 
     store.heal();
-    world.eventually(SOON, "the row is SENT", async || world.count("SENT").await == 1).await;
+    world.until_sent(SOON, 1).await;
 }

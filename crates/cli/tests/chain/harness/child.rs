@@ -82,6 +82,19 @@ impl Child {
         assert!(self.wait(deadline).await.success(), "{}", self.log());
     }
 
+    /// Waits until the log contains `text`.
+    pub async fn until_logged(&self, deadline: Duration, text: &str) {
+        let logged = poll(deadline, 10 * QUICKLY, async || self.log().contains(text).then_some(())).await;
+        assert!(logged.is_some(), "consign did not log {text:?} within {deadline:?}");
+    }
+
+    /// Waits until `count` log lines contain all `parts`, and asserts that no more do.
+    pub async fn until_lines(&self, deadline: Duration, parts: &[&str], count: usize) {
+        let found = || self.log().lines().filter(|line| parts.iter().all(|part| line.contains(part))).count();
+        poll(deadline, 10 * QUICKLY, async || (found() >= count).then_some(())).await;
+        assert_eq!(found(), count, "log lines with {parts:?}:\n{}", self.log());
+    }
+
     /// Waits until the process logs that it is running.
     pub async fn ready(&mut self) {
         let started = poll(Duration::from_secs(20), QUICKLY, async || {

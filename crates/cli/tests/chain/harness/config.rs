@@ -98,11 +98,18 @@ key = "{{event_type}}"
         self
     }
 
-    /// Sets the type of every queue except the audit queue.
+    /// Unbinds the consumers' queues, for tests that would not read them.
     #[must_use]
-    pub fn queue_type(self, kind: &str) -> Self {
-        let kind = format!("{kind:?}");
-        (0..3).fold(self, |config, queue| config.set(&format!("destination.main.queue.{queue}.type"), &kind))
+    pub fn without_consumer_queues(self) -> Self {
+        self.set("destination.main.queue.0.bindings", r#"["nothing"]"#)
+            .set("destination.main.queue.1.bindings", r#"["nothing"]"#)
+    }
+
+    /// Sets the lease and the publish deadline, in seconds.
+    #[must_use]
+    pub fn lease(self, lease: u32, publish_deadline: u32) -> Self {
+        self.set("relay.lease_seconds", &lease.to_string())
+            .set("relay.publish_deadline_seconds", &publish_deadline.to_string())
     }
 
     /// Writes the file into the world's folder and returns its path.

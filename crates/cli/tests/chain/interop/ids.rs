@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, SOON, cell, must, run, write};
+use crate::harness::{Broker, Child, World, assert_contains, url};
+use crate::post::{SOON, cell, must, published_ids, run, write};
 
 /// The tables from the reports cited below.
 const TABLES: &str = "
@@ -73,7 +73,7 @@ async fn binary_and_integer_ids_are_published_and_accepted_in_text_form() {
     let refused = run(&["relay"], &undecided);
     let doctor = run(&["doctor"], &undecided).stdout;
     for said in [&refused.stderr, &doctor] {
-        assert!(said.contains("outbox_events.id") && said.contains("id_prefix = "), "{said}");
+        assert_contains(said, &["outbox_events.id", "id_prefix = "]);
     }
     assert_ne!(refused.code, 0);
 
@@ -81,10 +81,8 @@ async fn binary_and_integer_ids_are_published_and_accepted_in_text_form() {
     let relay = Child::start("relay", &config, &[]);
     let left = "SELECT (SELECT COUNT(*) FROM outbox WHERE status <> 'SENT')
                      + (SELECT COUNT(*) FROM outbox_events WHERE status <> 'SENT')";
-    world.eventually(SOON, "everything is sent", async || world.number(left).await == 0).await;
-    let post = Post::open(Broker::RabbitMq).await;
-    let queue = format!("{}-audit", world.name);
-    let arrived: BTreeSet<String> = post.take_all(&queue).await.into_iter().map(|taken| taken.id).collect();
+    world.until(SOON, left, 0).await;
+    let arrived = BTreeSet::from_iter(published_ids(&world).await);
     let orders = (1..=60).map(|number| format!("orders-{number}"));
     let reservations = ["0190a1b2-0000-7000-8000-000000000001", RESERVATION].map(str::to_owned);
     assert_eq!(arrived, orders.chain(reservations).collect());
@@ -108,7 +106,7 @@ async fn binary_and_integer_ids_are_published_and_accepted_in_text_form() {
     let mut again = BTreeSet::new();
     world
         .eventually(SOON, "the events are published again", async || {
-            again.extend(post.take_all(&queue).await.into_iter().map(|taken| taken.id));
+            again.extend(published_ids(&world).await);
             again.len() == 4
         })
         .await;

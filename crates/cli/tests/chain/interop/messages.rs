@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use crate::harness::{Broker, Child, World, url};
+use crate::harness::{Broker, Child, World, assert_contains, url};
 use crate::interop::producer;
 use crate::post::{SOON, beginning, cell, must, run, set_up, write};
 
@@ -89,8 +89,7 @@ async fn ordinary_messages_of_other_producers_are_applied_once_each() {
     for message in &messages {
         story.send(message).await;
     }
-    let orders = async || story.world.number("SELECT IFNULL(SUM(orders), 0) FROM balance").await;
-    story.world.eventually(SOON, "every message is applied", async || orders().await == 5).await;
+    story.world.until(SOON, "SELECT SUM(orders) FROM balance", 5).await;
 
     // The same events, with timestamps of a different precision.
     let copies = [
@@ -104,11 +103,7 @@ async fn ordinary_messages_of_other_producers_are_applied_once_each() {
         story.send(copy).await;
     }
 
-    let repeats = || consumer.log().matches("processed=Duplicate").count();
-    story
-        .world
-        .eventually(SOON, "every resent message is a duplicate", async || repeats() == copies.len())
-        .await;
+    consumer.until_lines(SOON, &["processed=Duplicate"], copies.len()).await;
     assert_eq!(story.world.number("SELECT amount FROM balance").await, 50);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_conflict").await, 0);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
@@ -133,23 +128,16 @@ async fn unreadable_messages_are_dead_lettered_with_a_specific_reason() {
     ];
     let mut consumer = story.start();
 
-    for (number, (body, name)) in cases.iter().enumerate() {
+    for (number, (body, name)) in (1..).zip(&cases) {
         let looked = story.dry_run(body);
         assert_eq!(looked["result"], "refused", "{looked}");
         assert!(looked["reason"].as_str().unwrap().contains(name), "{looked}");
         story.send(body).await;
-        let held = async || {
-            story.world.number("SELECT COUNT(*) FROM consign_parked_delivery WHERE reason = 'HELD'").await
-                == 1
-        };
-        story.world.eventually(SOON, "the unreadable message is parked", held).await;
-        story.send(&paid(u32::try_from(number).unwrap() + 10, "2026-11-30T08:15Z")).await;
+        let held = "SELECT COUNT(*) FROM consign_parked_delivery WHERE reason = 'HELD'";
+        story.world.until(SOON, held, 1).await;
+        story.send(&paid(number + 9, "2026-11-30T08:15Z")).await;
         let last = "SELECT reason FROM consign_dead_delivery ORDER BY id DESC LIMIT 1";
-        let dead = async || {
-            story.world.number("SELECT COUNT(*) FROM consign_dead_delivery").await
-                == i64::try_from(number + 1).unwrap()
-        };
-        story.world.eventually(SOON, name, dead).await;
+        story.world.until(SOON, "SELECT COUNT(*) FROM consign_dead_delivery", number).await;
         assert_eq!(cell(&story.world, last).await, looked["reason"].as_str().unwrap());
     }
 
@@ -168,8 +156,7 @@ async fn a_skipped_message_is_not_dead_lettered() {
     story.send(DELETED).await;
     story.send(&paid(2, "2026-11-30T08:15Z")).await;
 
-    let markers = async || story.world.number("SELECT COUNT(*) FROM consumed_operation").await == 2;
-    story.world.eventually(SOON, "both messages have a marker", markers).await;
+    story.world.until(SOON, "SELECT COUNT(*) FROM consumed_operation", 2).await;
     assert_eq!(story.world.number("SELECT SUM(orders) FROM balance").await, 1);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
     consumer.drain(SOON).await;
@@ -190,10 +177,7 @@ async fn an_ambiguous_row_count_is_reported_until_expect_rows_is_a_lower_bound()
 
     let found = check(&several);
 
-    assert!(
-        found.contains("[statement-row-count]") && found.contains("write expect_rows = \">=1\""),
-        "{found}"
-    );
+    assert_contains(&found, &["[statement-row-count]", "write expect_rows = \">=1\""]);
     let mended = check(&format!("{several}expect_rows = \">=1\"\n"));
     assert!(!mended.contains("statement-row-count"), "{mended}");
 }

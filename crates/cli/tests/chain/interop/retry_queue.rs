@@ -41,16 +41,12 @@ async fn failed_deliveries_are_parked_and_never_enter_the_retry_queue() {
     post.send(&tasks, "good", "OrderPaid", r#"{"orderId":2,"userId":7}"#).await;
 
     let waits = "SELECT COUNT(*) FROM consign_parked_delivery WHERE message_id = 'early'";
-    world.eventually(SOON, "the early message is parked", async || world.number(waits).await == 1).await;
+    world.until(SOON, waits, 1).await;
     world.run("INSERT INTO points_account VALUES (70, 0)").await;
     let points = "SELECT SUM(points) FROM points_account";
-    world
-        .eventually(SOON, "both valid messages are applied", async || world.number(points).await == 20)
-        .await;
+    world.until(SOON, points, 20).await;
     let dead = "SELECT COUNT(*) FROM consign_dead_delivery WHERE message_id = 'broken'";
-    world
-        .eventually(SOON, "the invalid message is dead-lettered", async || world.number(dead).await == 1)
-        .await;
+    world.until(SOON, dead, 1).await;
     consumer.drain(SOON).await;
     assert_eq!((post.ready(&tasks).await, post.ready(&waiting).await), (0, 0));
 }

@@ -1,9 +1,8 @@
 //! Outbox tables that an application created: custom statuses, a missing index, and partitions.
 
-use serde_json::Value;
-
+use crate::commands::json;
 use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, SOON, catch_all, must, run, write};
+use crate::post::{SOON, catch_all, must, prepare_relay, published_ids, run, write};
 
 /// An outbox like that of the Ghost blog platform, where waiting rows have the status `pending`.
 const GHOST: &str = "DROP TABLE outbox_event;
@@ -20,33 +19,28 @@ const GHOST: &str = "DROP TABLE outbox_event;
 async fn rows_with_a_custom_status_are_reported_until_it_is_mapped() {
     let world = World::unmigrated().await;
     world.run(GHOST).await;
-    let config = write(&world, "plain.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));
-    must(&["topology", "apply"], &config);
+    let config = prepare_relay(&world, "");
     let named = "no relay claims 1 row with the status \"pending\", which consign does not know; for example, event \"m-1\"";
 
     let relay = Child::start("relay", &config, &[]);
-    world
-        .eventually(SOON, "the relay logs the row", async || relay.log().contains("no relay claims 1 row"))
-        .await;
+    relay.until_logged(SOON, "no relay claims 1 row").await;
     drop(relay);
-    let status = run(&["status", "--json"], &config);
-    let document: Value = serde_json::from_str(&status.stdout).expect(&status.stderr);
+    let document = json(&run(&["status", "--json"], &config));
     let untaken = &document["outbox"][0]["untaken"][0];
     assert_eq!(
         (&untaken["rows"], &untaken["example"], &untaken["text"]),
         (&1.into(), &"m-1".into(), &named.into())
     );
     assert!(run(&["status"], &config).stdout.contains(named), "{}", run(&["status"], &config).stdout);
-    let doctor = run(&["doctor"], &config);
-    assert!(doctor.code == 1 && doctor.stdout.contains(named), "{}", doctor.stdout);
+    run(&["doctor"], &config).assert_stdout(1, &[named]);
 
     // Follow the fix of the finding.
     let mapped = catch_all(&world, &url(Broker::RabbitMq), "");
     let mapped = format!("{mapped}\n[[outbox]]\nstatuses = {{ NEW = \"pending\", SENT = \"done\" }}\n");
     let config = write(&world, "mapped.toml", &mapped);
     let _relay = Child::start("relay", &config, &[]);
-    world.eventually(SOON, "the row is done", async || world.count("done").await == 1).await;
-    assert_eq!(Post::open(Broker::RabbitMq).await.take_all(&format!("{}-audit", world.name)).await.len(), 1);
+    world.until_status(SOON, "done", 1).await;
+    assert_eq!(published_ids(&world).await.len(), 1);
     let doctor = run(&["doctor"], &config);
     assert!(doctor.code == 0 && !doctor.stdout.contains("no relay claims"), "{}", doctor.stdout);
 }
@@ -60,11 +54,7 @@ async fn a_relay_says_that_its_table_lacks_the_index() {
 
     let relay = Child::start("relay", &config, &[]);
 
-    world
-        .eventually(SOON, "the relay logs the missing index", async || {
-            relay.log().contains("no index on status")
-        })
-        .await;
+    relay.until_logged(SOON, "no index on status").await;
     assert!(relay.log().contains("run `consign migrate`"), "{}", relay.log());
 }
 
@@ -88,22 +78,17 @@ const PARTITIONED: &str = "DROP TABLE outbox_event;
 async fn a_partitioned_outbox_works_and_survives_a_dropped_partition() {
     let world = World::unmigrated().await;
     world.run(PARTITIONED).await;
-    let config = write(&world, "partitioned.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));
-    must(&["topology", "apply"], &config);
+    let config = prepare_relay(&world, "");
     must(&["migrate"], &config);
     let doctor = run(&["doctor"], &config);
     assert_eq!(doctor.code, 0, "{}", doctor.stdout);
     let relay = Child::start("relay", &config, &[]);
     world.insert("e-3", "OrderPaid", "{}").await;
-    world.eventually(SOON, "every partition is sent", async || world.count("SENT").await == 3).await;
+    world.until_sent(SOON, 3).await;
 
     world.run("ALTER TABLE outbox_event DROP PARTITION january").await;
     world.insert("e-4", "OrderPaid", "{}").await;
-    world.eventually(SOON, "the relay sends the next event", async || world.count("SENT").await == 3).await;
+    world.until_sent(SOON, 3).await;
 
-    let post = Post::open(Broker::RabbitMq).await;
-    let mut sent: Vec<_> =
-        post.take_all(&format!("{}-audit", world.name)).await.into_iter().map(|taken| taken.id).collect();
-    sent.sort();
-    assert_eq!(sent, ["e-1", "e-2", "e-3", "e-4"], "{}", relay.log());
+    assert_eq!(published_ids(&world).await, ["e-1", "e-2", "e-3", "e-4"], "{}", relay.log());
 }

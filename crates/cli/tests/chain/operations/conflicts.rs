@@ -1,6 +1,7 @@
 //! Listing, showing and resolving conflicts.
 
 use super::on_both;
+use super::reconcile::lines;
 use super::site::{Site, drain};
 use crate::harness::Child;
 
@@ -71,9 +72,7 @@ async fn a_conflict_is_listed_shown_and_kept_and_opens_again_with_the_same_conte
     let audit = site.audit().await;
     assert_eq!(audit.len(), 1, "{audit:?}");
     assert_eq!((audit[0].0.as_str(), audit[0].2.as_str()), ("mei", "typing error"));
-    let again = site.call(&["conflicts", "resolve", &id, "--keep"]);
-    assert_eq!(again.code, 1);
-    assert!(again.stderr.contains("already kept at"), "{}", again.stderr);
+    site.call(&["conflicts", "resolve", &id, "--keep"]).assert_stderr(1, &["already kept at"]);
     assert_eq!(site.audit().await.len(), 1, "resolving a conflict twice must not add an audit entry");
 
     site.pay("e-3", 1, 7, 999).await;
@@ -88,11 +87,8 @@ async fn a_reprocessed_conflict_is_applied_by_the_running_consumer_on_top_of_the
     let everything = conflict(&site).await;
     let id = site.json(&["conflicts", "list"])["conflicts"][0]["id"].to_string();
 
-    let ended =
-        site.call(&["conflicts", "resolve", &id, "--reprocess", "--actor", "mei", "--note", "both count"]);
-
-    assert_eq!(ended.code, 0, "{}", ended.stderr);
-    assert!(ended.stdout.contains("the first operation is not undone"), "{}", ended.stdout);
+    site.call(&["conflicts", "resolve", &id, "--reprocess", "--actor", "mei", "--note", "both count"])
+        .assert_stdout(0, &["the first operation is not undone"]);
     site.until("SELECT points FROM points_account WHERE user_id = 7", 1099).await;
     site.until("SELECT COUNT(*) FROM consign_parked_delivery", 0).await;
     assert_eq!(site.texts("SELECT event_id FROM consumed_operation").await, ["e-2"]);
@@ -143,9 +139,7 @@ async fn resolving_an_unknown_conflict_fails_and_changes_nothing(site: Site) {
     let error = missing["failed"][0]["error"].as_str().unwrap();
     assert!(error.contains("no conflict 41"), "{missing}");
     for wrong in ["abc", "0", "1.5", "99999999999999999999"] {
-        let ended = site.call(&["conflicts", "show", wrong]);
-        assert_eq!((ended.code, ended.stdout.as_str()), (1, ""), "{wrong}");
-        assert!(ended.stderr.contains("conflicts list"), "{}", ended.stderr);
+        site.call(&["conflicts", "show", wrong]).assert_rejected(1, &["conflicts list"]);
     }
     for incomplete in [
         &["conflicts", "resolve", "1"] as &[&str],
@@ -167,12 +161,7 @@ async fn the_list_filters_by_consumer_and_key_and_reports_truncation(site: Site)
 
     let keys = |arguments: &[&str]| -> (Vec<String>, bool) {
         let document = site.json(&[&["conflicts", "list"], arguments].concat());
-        let keys = document["conflicts"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .map(|conflict| conflict["key"].as_str().unwrap().into());
-        (keys.collect(), document["more"].as_bool().unwrap())
+        (lines(&document["conflicts"], &["key"]), document["more"].as_bool().unwrap())
     };
 
     assert_eq!(keys(&[]), (vec!["order:2:paid".into(), "order:1:paid".into()], false), "the newest first");

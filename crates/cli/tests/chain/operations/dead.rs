@@ -3,9 +3,10 @@
 use serde_json::{Value, json};
 
 use super::on_both;
+use super::reconcile::lines;
 use super::site::{Site, drain};
-use crate::harness::Child;
-use crate::post::{must, run};
+use crate::harness::{Child, assert_contains};
+use crate::post::{document, must, run};
 
 on_both! {
     a_dead_delivery_is_requeued_and_applied_once_its_account_exists
@@ -24,8 +25,8 @@ on_both! {
 }
 
 fn list(site: &Site, arguments: &[&str]) -> Vec<Value> {
-    let document = site.json(&[&["dead", "list"], arguments].concat());
-    document["dead"].as_array().unwrap_or_else(|| panic!("{document}")).clone()
+    let listed = site.json(&[&["dead", "list"], arguments].concat());
+    listed["dead"].as_array().unwrap_or_else(|| panic!("{listed}")).clone()
 }
 
 fn ids(site: &Site, arguments: &[&str]) -> Vec<String> {
@@ -82,9 +83,7 @@ async fn a_dead_delivery_is_requeued_and_applied_once_its_account_exists(site: S
     let audit = site.audit().await;
     assert_eq!(audit.len(), 1, "{audit:?}");
     assert_eq!((audit[0].0.as_str(), audit[0].2.as_str()), ("mei", "the account exists now"));
-    let again = site.call(&["dead", "requeue", &id]);
-    assert_eq!(again.code, 1, "{}", again.stderr);
-    assert!(again.stderr.contains("was already requeued at"), "{}", again.stderr);
+    site.call(&["dead", "requeue", &id]).assert_stderr(1, &["was already requeued at"]);
     assert_eq!(site.audit().await.len(), 1);
     assert_eq!(site.points(77).await, 100);
     drain(everything).await;
@@ -99,9 +98,7 @@ async fn a_dead_delivery_is_discarded_and_stays_in_its_table(site: Site) {
     assert!(ids(&site, &[]).is_empty());
     assert_eq!(site.json(&["dead", "show", &id])["dead"]["resolution"], "discarded");
     assert_eq!(site.audit().await[0].2, "TICKET-812");
-    let requeue = site.call(&["dead", "requeue", &id]);
-    assert_eq!(requeue.code, 1);
-    assert!(requeue.stderr.contains("was already discarded at"), "{}", requeue.stderr);
+    site.call(&["dead", "requeue", &id]).assert_stderr(1, &["was already discarded at"]);
     assert_eq!(site.number("SELECT COUNT(*) FROM consign_parked_delivery").await, 0);
     drain(everything).await;
 }
@@ -210,8 +207,7 @@ async fn filters_alone_choose_what_is_requeued_or_discarded(site: Site) {
     let requeued = site.call(&["dead", "requeue", "--type", "OrderCreated", "--rate", "100"]);
     let elapsed = started.elapsed();
 
-    assert_eq!(requeued.code, 0, "{}", requeued.stderr);
-    assert!(requeued.stderr.contains("requeued 30"), "{}", requeued.stderr);
+    requeued.assert_stderr(0, &["requeued 30"]);
     assert!(elapsed.as_millis() >= 200, "three batches of ten take two pauses: {elapsed:?}");
     let fresh = "SELECT COUNT(*) FROM outbox_event WHERE event_type = 'OrderCreated' AND status = 'NEW' \
                  AND attempts = 0 AND available_at <= {now}";
@@ -246,15 +242,8 @@ async fn the_destination_filter_follows_the_routes(site: Site) {
         )
     });
     let listed = |destination: &str| {
-        let listed = run(&["dead", "list", "--destination", destination, "--json"], &config);
-        let document: Value =
-            serde_json::from_str(&listed.stdout).unwrap_or_else(|_| panic!("{}", listed.stderr));
-        let mut ids: Vec<String> = document["dead"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .map(|letter| letter["event_id"].as_str().unwrap().to_owned())
-            .collect();
+        let listed = document(&["dead", "list", "--destination", destination], &config, 0);
+        let mut ids = lines(&listed["dead"], &["event_id"]);
         ids.sort();
         ids
     };
@@ -276,11 +265,9 @@ async fn dead_letters_at_a_broker_are_named_with_their_queue(site: Site) {
     let ended = run(&["dead", "list", "--json"], &config);
 
     assert_eq!(ended.code, 0, "{}", ended.stderr);
-    let document: Value = serde_json::from_str(&ended.stdout).unwrap();
-    let note = document["notes"][0].as_str().unwrap_or_else(|| panic!("{document}"));
-    for word in ["points-award", "\"main\"", "\"dead.points\"", "dead\""] {
-        assert!(note.contains(word), "{word}: {note}");
-    }
+    let listed: Value = serde_json::from_str(&ended.stdout).unwrap();
+    let note = listed["notes"][0].as_str().unwrap_or_else(|| panic!("{listed}"));
+    assert_contains(note, &["points-award", "\"main\"", "\"dead.points\"", "dead\""]);
     assert!(ended.stderr.contains("note: dead letters of consumer"), "{}", ended.stderr);
     let outbox = run(&["dead", "list", "--side", "outbox"], &config);
     assert!(
@@ -302,15 +289,10 @@ async fn outboxes_are_selected_by_name(site: Site) {
               VALUES ('e-1', 1, 'BillPaid', '{}', 'DEAD', 20, {now}, {now})")
         .await;
 
-    let listed = run(&["dead", "list", "--json"], &config);
-    let document: Value = serde_json::from_str(&listed.stdout).unwrap();
-    let mut names: Vec<&str> =
-        document["dead"].as_array().unwrap().iter().map(|letter| letter["id"].as_str().unwrap()).collect();
-    names.sort_unstable();
+    let mut names = lines(&document(&["dead", "list"], &config, 0)["dead"], &["id"]);
+    names.sort();
     assert_eq!(names, ["outbox/bills:e-1", "outbox/orders:e-1"]);
-    let ambiguous = run(&["dead", "requeue", "outbox:e-1"], &config);
-    assert_eq!(ambiguous.code, 1);
-    assert!(ambiguous.stderr.contains("orders, bills"), "{}", ambiguous.stderr);
+    run(&["dead", "requeue", "outbox:e-1"], &config).assert_stderr(1, &["orders, bills"]);
     must(&["dead", "requeue", "outbox/bills:e-1"], &config);
 
     assert_eq!(site.texts("SELECT status FROM bill_event").await, ["NEW"]);
@@ -322,18 +304,16 @@ async fn missing_tables_are_reported_and_the_rest_is_listed(site: Site) {
     site.run("DROP TABLE consign_dead_delivery").await;
     site.run("DROP TABLE consign_conflict").await;
 
-    let document = site.json(&["dead", "list"]);
-    assert_eq!(document["dead"][0]["id"], "outbox:e-1", "{document}");
-    let note = document["notes"][0].as_str().unwrap_or_else(|| panic!("{document}"));
-    assert!(note.contains("inbox") && note.contains("consign migrate"), "{note}");
+    let listed = site.json(&["dead", "list"]);
+    assert_eq!(listed["dead"][0]["id"], "outbox:e-1", "{listed}");
+    let note = listed["notes"][0].as_str().unwrap_or_else(|| panic!("{listed}"));
+    assert_contains(note, &["inbox", "consign migrate"]);
     for command in [
         &["dead", "list", "--side", "inbox"] as &[&str],
         &["dead", "show", "delivery:1"],
         &["conflicts", "list"],
     ] {
-        let ended = site.call(command);
-        assert_eq!((ended.code, ended.stdout.as_str()), (1, ""), "{command:?}");
-        assert!(ended.stderr.contains("consign migrate"), "{command:?}: {}", ended.stderr);
+        site.call(command).assert_rejected(1, &["consign migrate"]);
     }
 }
 
@@ -353,9 +333,7 @@ async fn invalid_names_and_filters_are_rejected_before_any_change(site: Site) {
         (&["dead", "list", "--older-than", "2"], 2, "30d"),
         (&["dead", "requeue", "--all", "--rate", "0/s"], 2, "50/s"),
     ] {
-        let ended = site.call(arguments);
-        assert_eq!((ended.code, ended.stdout.as_str()), (code, ""), "{arguments:?}: {}", ended.stderr);
-        assert!(ended.stderr.contains(word), "{arguments:?}: {}", ended.stderr);
+        site.call(arguments).assert_rejected(code, &[word]);
     }
 
     assert_eq!(site.texts("SELECT status FROM outbox_event").await, ["DEAD"]);
@@ -371,14 +349,10 @@ async fn requeuing_beyond_the_replay_horizon_needs_force(site: Site) {
     let dead = "SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD'";
 
     for chosen in [&["outbox:e-2", "outbox:e-1"][..], &["--type", "OrderPaid"], &["--all", "--yes"]] {
-        let refused = site.call(&[&["dead", "requeue"], chosen].concat());
-        assert_eq!((refused.code, refused.stdout.as_str()), (2, ""), "{chosen:?}: {}", refused.stderr);
-        for word in ["outbox:e-1", "replay_horizon_days is 7", "--force"] {
-            assert!(refused.stderr.contains(word), "{word}: {}", refused.stderr);
-        }
+        site.call(&[&["dead", "requeue"], chosen].concat())
+            .assert_rejected(2, &["outbox:e-1", "replay_horizon_days is 7", "--force"]);
     }
-    let plan = site.call(&["dead", "requeue", "--all"]);
-    assert!(plan.code == 0 && plan.stderr.contains("would be rejected"), "{}", plan.stderr);
+    site.call(&["dead", "requeue", "--all"]).assert_stderr(0, &["would be rejected"]);
     assert_eq!(site.number(dead).await, 2);
 
     site.json(&["dead", "requeue", "outbox:e-2"]);

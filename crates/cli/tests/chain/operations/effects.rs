@@ -10,7 +10,7 @@ use serde_json::json;
 use super::on_both;
 use super::site::{Site, drain};
 use super::trace::answered;
-use crate::harness::{Child, require_failpoints};
+use crate::harness::{Child, assert_contains, require_failpoints};
 use crate::post::{SOON, run};
 use crate::web::Client;
 
@@ -110,7 +110,7 @@ async fn a_provider_with_idempotency_keys_charges_once_under_every_fault(site: S
     let traced = answered(&["e-1"], &site.config, 0);
     assert_eq!(traced.code, 0, "{}{}", traced.stdout, traced.stderr);
     let trace = traced.stdout.parse::<serde_json::Value>().unwrap().to_string();
-    assert!(trace.contains("reference ch_") && trace.contains("follow-up Done"), "{trace}");
+    assert_contains(&trace, &["reference ch_", "follow-up Done"]);
 
     // Let the idempotency key of the remaining in-doubt call expire.
     site.run("UPDATE consign_effect_doubt SET doubtful_since = {long_ago}; UPDATE outbox_event SET status = 'NEW' WHERE event_id = 'e-12'").await;

@@ -34,10 +34,7 @@ async fn events_are_followed_into_the_database_of_another_service_from_either_en
         2,
     )
     .await;
-    erp.eventually(crate::post::SOON, "both events are applied", async || {
-        erp.number("SELECT COUNT(*) FROM purchase_order").await == 2
-    })
-    .await;
+    erp.until(crate::post::SOON, "SELECT COUNT(*) FROM purchase_order", 2).await;
     drop(processes);
     erp.run("DELETE FROM consumed_operation WHERE event_id = 'e-2'").await;
 

@@ -1,15 +1,11 @@
 //! Purging old markers, sent events and attempts. A marker is kept while a duplicate of its event can still
 //! arrive.
 
-use std::io::{BufRead, BufReader, Read};
-use std::process::{Command, Stdio};
-
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use super::on_both;
 use super::site::{Site, drain, numbers};
-use crate::harness::{self, Child};
+use crate::harness::Child;
 use crate::post::{must, run};
 
 on_both! {
@@ -24,16 +20,12 @@ on_both! {
 
 /// Inserts markers that are three months old.
 async fn old_markers(site: &Site, count: u32) {
-    for first in (0..count).step_by(500) {
-        let rows: Vec<String> = (first..count.min(first + 500))
-            .map(|number| format!("('points-award', 'order:{number}:old', 'e', {{long_ago}})"))
-            .collect();
-        site.run(&format!(
-            "INSERT INTO consumed_operation (consumer_name, business_key, event_id, applied_at) VALUES {}",
-            rows.join(", ")
-        ))
-        .await;
-    }
+    site.run(&format!(
+        "{} INSERT INTO consumed_operation (consumer_name, business_key, event_id, applied_at)
+         SELECT 'points-award', CONCAT('order:', n, ':old'), 'e', {{long_ago}} FROM numbers",
+        numbers(count)
+    ))
+    .await;
 }
 
 async fn markers_are_purged_only_beyond_the_horizon(site: Site) {
@@ -52,13 +44,10 @@ async fn markers_are_purged_only_beyond_the_horizon(site: Site) {
     old_markers(&site, 25).await;
 
     // The default replay horizon is a week.
-    let refused = site.call(&["purge", "--markers", "--older-than", "7d", "--yes"]);
-    assert_eq!((refused.code, refused.stdout.as_str()), (2, ""), "{}", refused.stderr);
-    for number in
-        ["604800 s", "604800 s of replay", "of publish retries", "of consumer retries", "--older-than 8d"]
-    {
-        assert!(refused.stderr.contains(number), "{number}: {}", refused.stderr);
-    }
+    site.call(&["purge", "--markers", "--older-than", "7d", "--yes"]).assert_rejected(
+        2,
+        &["604800 s", "604800 s of replay", "of publish retries", "of consumer retries", "--older-than 8d"],
+    );
     let plan = site.json(&["purge", "--markers", "--older-than", "30d"]);
     assert_eq!(
         (&plan["would_purge"], &plan["examined"], &plan["undated"]),
@@ -110,8 +99,7 @@ async fn restored_events_from_before_a_purge_wait_for_an_operator(site: Site) {
     assert!(waiting["example"].as_str().is_some_and(|id| id.starts_with("e-")), "{status}");
     let one = format!("delivery:{}", site.number("SELECT MIN(id) FROM consign_dead_delivery").await);
     for choice in [&[one.as_str()][..], &["--all", "--yes"], &["--reason", "marker purge"]] {
-        let refused = site.call(&[&["dead", "requeue"], choice].concat());
-        assert!(refused.code == 2 && refused.stderr.contains("--force"), "{choice:?}: {}", refused.stderr);
+        site.call(&[&["dead", "requeue"], choice].concat()).assert_stderr(2, &["--force"]);
     }
     must(&["dead", "requeue", &one, "--force"], &site.config);
     site.until(POINTS, 212).await;
@@ -124,12 +112,8 @@ async fn restored_events_from_before_a_purge_wait_for_an_operator(site: Site) {
 async fn purge_requires_a_target_and_an_age(site: Site) {
     old_markers(&site, 3).await;
 
-    let nothing = site.call(&["purge"]);
-    assert_eq!(nothing.code, 2);
-    assert!(nothing.stderr.contains("--markers"), "{}", nothing.stderr);
-    let ageless = site.call(&["purge", "--markers", "--yes"]);
-    assert_eq!(ageless.code, 2);
-    assert!(ageless.stderr.contains("retention_days"), "{}", ageless.stderr);
+    site.call(&["purge"]).assert_stderr(2, &["--markers"]);
+    site.call(&["purge", "--markers", "--yes"]).assert_stderr(2, &["retention_days"]);
 
     let config = site.config_with("kept.toml", |text| format!("{text}\n[inbox]\nretention_days = 30\n"));
     let plan = run(&["purge", "--markers"], &config);
@@ -145,65 +129,31 @@ async fn an_interrupted_purge_stops_between_batches_and_reports_progress(site: S
     // About 100 markers are purged before the signal. The rest keep the purge running even if the test
     // stalls.
     const MARKERS: u32 = 20_000;
-    site.run(&format!(
-        "{} INSERT INTO consumed_operation (consumer_name, business_key, event_id, applied_at)
-         SELECT 'points-award', CONCAT('order:', n, ':old'), 'e', {{long_ago}} FROM numbers",
-        numbers(MARKERS)
-    ))
-    .await;
-    let arguments = [
-        "purge",
-        "--markers",
-        "--older-than",
-        "30d",
-        "--batch",
-        "1",
-        "--yes",
-        "--json",
-        "--config",
-        harness::text(&site.config),
-    ];
-    let mut child = Command::new(env!("CARGO_BIN_EXE_consign"))
-        .args(arguments)
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut stderr = BufReader::new(child.stderr.take().unwrap());
-    let mut line = String::new();
-    while !line.contains("so far") {
-        line.clear();
-        assert_ne!(stderr.read_line(&mut line).unwrap(), 0, "the purge ended before it reported progress");
-    }
+    old_markers(&site, MARKERS).await;
+    let arguments = ["purge", "--markers", "--older-than", "30d", "--batch", "1", "--yes", "--json"];
 
-    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    let (_, output) = site.interrupt(&arguments, "so far");
 
-    let mut told = String::new();
-    stderr.read_to_string(&mut told).unwrap();
-    let output = child.wait_with_output().unwrap();
+    let stderr = String::from_utf8(output.stderr).unwrap();
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(output.status.code(), Some(1), "{told}");
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
     assert_eq!(document["finished"], false, "the purge must be interrupted: {document}");
     let left = site.number("SELECT COUNT(*) FROM consumed_operation").await;
     assert!(left > 0);
     assert_eq!(document["purged"], i64::from(MARKERS) - left, "{document}");
-    assert!(told.contains(&format!("stopped after {}", document["purged"])), "{told}");
+    assert!(stderr.contains(&format!("stopped after {}", document["purged"])), "{stderr}");
 }
 
 /// Inserts events that were sent three months ago.
 async fn old_sent_rows(site: &Site, count: u32) {
-    for first in (0..count).step_by(500) {
-        let rows: Vec<String> = (first..count.min(first + 500))
-            .map(|number| format!("('old-{number}', 1, 'OrderPaid', '{{}}', 'SENT', {{long_ago}}, {{long_ago}}, {{long_ago}})"))
-            .collect();
-        site.run(&format!(
-            "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at, \
-             sent_at) VALUES {}",
-            rows.join(", ")
-        ))
-        .await;
-    }
+    site.run(&format!(
+        "{} INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at,
+             created_at, sent_at)
+         SELECT CONCAT('old-', n), 1, 'OrderPaid', '{{}}', 'SENT', {{long_ago}}, {{long_ago}},
+             {{long_ago}} FROM numbers",
+        numbers(count)
+    ))
+    .await;
 }
 
 async fn purging_sent_rows_is_a_dry_run_until_confirmed(site: Site) {
@@ -220,9 +170,7 @@ async fn purging_sent_rows_is_a_dry_run_until_confirmed(site: Site) {
         (&["purge", "--sent", "--older-than", "6d", "--yes"], "replay_horizon_days is 7"),
         (&["purge", "--sent", "--markers", "--older-than", "30d"], "--markers"),
     ] {
-        let ended = site.call(arguments);
-        assert_eq!((ended.code, ended.stdout.as_str()), (2, ""), "{arguments:?}: {}", ended.stderr);
-        assert!(ended.stderr.contains(word), "{arguments:?}: {}", ended.stderr);
+        site.call(arguments).assert_rejected(2, &[word]);
     }
     let plan = site.json(&["purge", "--sent", "--older-than", "7d", "--dry-run"]);
     assert_eq!((&plan["would_purge"], &plan["purged"]), (&700.into(), &0.into()), "{plan}");

@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use super::on_both;
 use super::site::{Site, drain, numbers};
-use crate::harness::{Child, require_failpoints};
+use crate::harness::{Child, assert_contains, require_failpoints};
 use crate::metrics::LISTEN;
-use crate::post::SOON;
+use crate::post::{SOON, document};
 use crate::web::Client;
 
 on_both! {
@@ -36,10 +36,8 @@ right = { table = "points_account", key = "{user_id}", value = "points" }
 
 /// Runs `reconcile`, checks its exit code and returns its JSON output.
 pub fn reconcile(site: &Site, arguments: &str, code: i32) -> Value {
-    let ended = site
-        .call(&["reconcile", "--json"].into_iter().chain(arguments.split_whitespace()).collect::<Vec<_>>());
-    assert_eq!(ended.code, code, "{arguments}: {}{}", ended.stdout, ended.stderr);
-    serde_json::from_str(&ended.stdout).unwrap_or_else(|error| panic!("{error}: {}", ended.stderr))
+    let arguments: Vec<&str> = ["reconcile"].into_iter().chain(arguments.split_whitespace()).collect();
+    document(&arguments, &site.config, code)
 }
 
 pub fn counts(check: &Value) -> [u64; 6] {
@@ -235,10 +233,7 @@ async fn one_process_reconciles_and_all_report_the_result(site: Site) {
     for process in &processes {
         let found = "consign_reconcile_discrepancies{check=\"points-award\",kind=\"missing\"} 1";
         let metrics = Client::of(process).await.until("/metrics", found).await;
-        assert!(
-            metrics.contains("consign_reconcile_interval_seconds{check=\"points-award\"} 3600"),
-            "{metrics}"
-        );
+        assert_contains(&metrics, &["consign_reconcile_interval_seconds{check=\"points-award\"} 3600"]);
     }
     assert_eq!(site.number("SELECT COUNT(*) FROM consign_reconcile").await, 1);
 }
@@ -263,8 +258,7 @@ async fn a_run_killed_in_any_phase_resumes_with_the_same_result() {
         }
     }
     killed_at(&site, "reconcile.mid_walk", 1).await;
-    let other = site.call(&["reconcile", "--continue", "--grace", "1s"]);
-    assert!(other.code == 1 && other.stderr.contains("remove --continue"), "{}", other.stderr);
+    site.call(&["reconcile", "--continue", "--grace", "1s"]).assert_stderr(1, &["remove --continue"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,14 +1,9 @@
 //! Sent events are published again under the same event ids.
 
-use std::io::{BufRead, BufReader, Read};
-use std::process::{Command, Stdio};
-
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
 use super::on_both;
 use super::site::{Site, drain};
-use crate::harness;
 
 on_both! {
     a_confirmed_replay_republishes_events_under_their_ids
@@ -44,25 +39,14 @@ async fn a_confirmed_replay_republishes_events_under_their_ids(site: Site) {
     sent(&site, 25, "OrderCreated", "{now}").await;
     sent(&site, 5, "OrderPaid", "{now}").await;
 
-    let plan = site.json(&["replay", "--type", "OrderCreated", "--since", "1h", "--dry-run"]);
+    let chosen = ["replay", "--type", "OrderCreated", "--since", "1h"];
+    let plan = site.json(&[&chosen[..], &["--dry-run"]].concat());
     assert_eq!((&plan["events"], &plan["seconds"]), (&25.into(), &0.25.into()), "{plan}");
     assert_eq!((&plan["dated_by"], &plan["refused"]), (&"sent_at".into(), &json!(null)), "{plan}");
     assert!(plan["oldest"].as_str().unwrap() <= plan["newest"].as_str().unwrap(), "{plan}");
     assert_eq!(site.number(FRESH).await, 0, "a dry run must change nothing");
 
-    let done = site.json(&[
-        "replay",
-        "--type",
-        "OrderCreated",
-        "--since",
-        "1h",
-        "--rate",
-        "1000",
-        "--actor",
-        "mei",
-        "--note",
-        "T-1",
-    ]);
+    let done = site.json(&[&chosen[..], &["--rate", "1000", "--actor", "mei", "--note", "T-1"]].concat());
 
     assert_eq!((&done["replayed"], &done["finished"]), (&25.into(), &true.into()), "{done}");
     assert_eq!(site.number(FRESH).await, 25);
@@ -99,23 +83,13 @@ async fn events_are_selected_by_id_aggregate_and_date(site: Site) {
 async fn an_interrupted_replay_resumes_after_its_key_without_duplicates(site: Site) {
     const EVENTS: u32 = 400;
     sent(&site, EVENTS, "OrderCreated", "{now}").await;
-    let mut child = Command::new(env!("CARGO_BIN_EXE_consign"))
-        .args(["replay", "--type", "OrderCreated", "--since", "1h", "--rate", "20"])
-        .args(["--config", harness::text(&site.config)])
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut stderr = BufReader::new(child.stderr.take().unwrap());
     // Progress is printed after 2 s of a 20 s replay, so the signal arrives in time even on a slow machine.
-    let mut line = String::new();
-    stderr.read_line(&mut line).unwrap();
-    assert!(line.contains("--after"), "{line}");
-    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
-    let mut rest = String::new();
-    stderr.read_to_string(&mut rest).unwrap();
-    assert_eq!(child.wait().unwrap().code(), Some(1), "{rest}");
+    let (progress, output) =
+        site.interrupt(&["replay", "--type", "OrderCreated", "--since", "1h", "--rate", "20"], "\n");
+
+    let rest = String::from_utf8(output.stderr).unwrap();
+    assert!(progress.contains("--after"), "{progress}");
+    assert_eq!(output.status.code(), Some(1), "{rest}");
     let first = site.number(FRESH).await;
     assert!(first > 0 && first < i64::from(EVENTS), "{first}");
     assert!(rest.contains(&format!("stopped after {first} events")), "{rest}");
@@ -134,12 +108,8 @@ async fn an_interrupted_replay_resumes_after_its_key_without_duplicates(site: Si
 async fn replaying_beyond_the_horizon_needs_force(site: Site) {
     sent(&site, 3, "OrderCreated", "{long_ago}").await;
 
-    let refused = site.call(&["replay", "--type", "OrderCreated"]);
-
-    assert_eq!((refused.code, refused.stdout.as_str()), (2, ""), "{}", refused.stderr);
-    for word in ["is 90.0 days old", "replay_horizon_days is 7", "--force", "purged manually"] {
-        assert!(refused.stderr.contains(word), "{word}: {}", refused.stderr);
-    }
+    site.call(&["replay", "--type", "OrderCreated"])
+        .assert_rejected(2, &["is 90.0 days old", "replay_horizon_days is 7", "--force", "purged manually"]);
     let plan = site.json(&["replay", "--type", "OrderCreated", "--dry-run"]);
     assert!(plan["refused"].as_str().unwrap().contains("90.0 days"), "{plan}");
     assert_eq!((site.number(FRESH).await, site.audit().await.len()), (0, 0));
@@ -152,10 +122,8 @@ async fn sending_an_event_again_does_not_reset_its_age(site: Site) {
     sent(&site, 3, "OrderCreated", "{long_ago}").await;
     site.run("UPDATE outbox_event SET sent_at = {now}").await;
 
-    let refused = site.call(&["replay", "--type", "OrderCreated", "--since", "1h"]);
-
-    assert_eq!((refused.code, refused.stdout.as_str()), (2, ""), "{}", refused.stderr);
-    assert!(refused.stderr.contains("is 90.0 days old"), "{}", refused.stderr);
+    site.call(&["replay", "--type", "OrderCreated", "--since", "1h"])
+        .assert_rejected(2, &["is 90.0 days old"]);
     assert_eq!((site.number(FRESH).await, site.audit().await.len()), (0, 0));
 }
 
@@ -176,8 +144,7 @@ async fn an_unmigrated_table_selects_events_by_creation_time(site: Site) {
     .await;
 
     let plan = site.call(&["replay", "--type", "OrderCreated", "--since", "1h", "--dry-run"]);
-    assert_eq!(plan.code, 0, "{}", plan.stderr);
-    assert!(plan.stderr.contains("selected by created_at"), "{}", plan.stderr);
+    plan.assert_stderr(0, &["selected by created_at"]);
     assert!(plan.stdout.starts_with("2 events would be replayed"), "{}", plan.stdout);
     let one = site.json(&["replay", "--aggregate", "9007199254740993"]);
     assert_eq!(one["replayed"], 1, "a large id must not be rounded to a float: {one}");
@@ -196,9 +163,7 @@ async fn replay_requires_a_valid_selection(site: Site) {
         (&["replay", "--since", "2026-03-01T12:00:00Z"], "without an offset"),
         (&["replay", "--type", "OrderCreated", "--after", "41"], "FROM..UNTIL/POSITION"),
     ] {
-        let ended = site.call(arguments);
-        assert_eq!((ended.code, ended.stdout.as_str()), (2, ""), "{arguments:?}: {}", ended.stderr);
-        assert!(ended.stderr.contains(word), "{arguments:?}: {}", ended.stderr);
+        site.call(arguments).assert_rejected(2, &[word]);
     }
     assert_eq!(site.number(FRESH).await, 0);
 }

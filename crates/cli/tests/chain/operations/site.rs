@@ -1,8 +1,11 @@
 //! A fixture with one consumer that awards points, on MySQL with RabbitMQ or on SQLite with the embedded queue.
 
+use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
 
 use consign_testkit::sql::Sql;
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePool, SqlitePoolOptions};
 use tempfile::TempDir;
@@ -113,6 +116,22 @@ impl Site {
     /// Runs a short command, which may fail.
     pub fn call(&self, arguments: &[&str]) -> Ended {
         run(arguments, &self.config)
+    }
+
+    /// Runs a command and sends it SIGINT as soon as its standard error contains `progress`. Returns the
+    /// standard error up to that line, and the rest of the output.
+    pub fn interrupt(&self, arguments: &[&str], progress: &str) -> (String, Output) {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_consign"));
+        command.args(arguments).arg("--config").arg(&self.config).stdin(Stdio::null());
+        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let mut stderr = BufReader::new(child.stderr.take().unwrap());
+        let (mut before, mut after) = (String::new(), Vec::new());
+        while !before.contains(progress) {
+            assert_ne!(stderr.read_line(&mut before).unwrap(), 0, "no progress was reported: {before}");
+        }
+        kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+        stderr.read_to_end(&mut after).unwrap();
+        (before, Output { stderr: after, ..child.wait_with_output().unwrap() })
     }
 
     /// Returns the JSON output of a command that must succeed.

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::process::{Command, Stdio};
 
 use consign_testkit::waiting::{QUICKLY, poll};
-use serde_json::{Value, json};
+use serde_json::json;
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
 
 use super::on_both;
@@ -40,9 +40,7 @@ async fn one_relay_serves_two_outboxes_with_separate_counts(site: Site) {
     site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 3).await;
     site.until("SELECT COUNT(*) FROM bill_event WHERE status = 'SENT'", 1).await;
     drain(relay).await;
-    let status = run(&["status", "--json"], &config);
-    let document: Value =
-        serde_json::from_str(&status.stdout).unwrap_or_else(|_| panic!("{}", status.stderr));
+    let document = crate::commands::json(&run(&["status", "--json"], &config));
     for (outbox, (name, sent, fenced)) in [("orders", 3, 2), ("bills", 1, 0)].into_iter().enumerate() {
         let outbox = &document["outbox"][outbox];
         assert_eq!(outbox["name"], name, "{document}");
@@ -72,8 +70,7 @@ async fn outboxes_may_be_in_several_files() {
 
     site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
     until("the bill is SENT", || {
-        let status = run(&["status", "--json"], &config);
-        let document: Value = serde_json::from_str(&status.stdout).expect(&status.stderr);
+        let document = crate::commands::json(&run(&["status", "--json"], &config));
         document["outbox"][1]["sent"] == 1
     })
     .await;

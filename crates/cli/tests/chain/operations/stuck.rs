@@ -156,7 +156,7 @@ async fn an_event_is_reported_while_its_broker_is_down_no_relay_runs_or_no_queue
     assert_eq!(severities(&config, "events-failing"), ["error"]);
     Post::open(Broker::RabbitMq).await.bind(&format!("{}-audit", world.name), &world.name, "OrderPaid").await;
 
-    world.eventually(SOON, "the event is SENT", async || world.count("SENT").await == 1).await;
+    world.until_sent(SOON, 1).await;
     assert!(!run(&["doctor"], &config).stdout.contains("[events-"));
 }
 

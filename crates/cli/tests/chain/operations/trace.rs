@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::on_both;
 use super::site::{Site, drain};
-use crate::harness::{Broker, Child, World, proxied, url};
+use crate::harness::{Broker, Child, World, assert_contains, proxied, url};
 use crate::post::{Ended, SOON, must, run};
 
 on_both! {
@@ -33,15 +33,19 @@ struct Traced {
 
 impl Traced {
     fn new(ended: &Ended) -> Self {
-        let document = serde_json::from_str(&ended.stdout)
-            .unwrap_or_else(|error| panic!("{error}: {}{}", ended.stdout, ended.stderr));
-        Self { code: ended.code, document }
+        Self { code: ended.code, document: crate::commands::json(ended) }
     }
 
     fn facts(&self) -> Vec<String> {
         let facts = self.document["facts"].as_array().expect("a list");
         let word = |fact: &Value, name: &str| fact[name].as_str().expect("text").to_owned();
         facts.iter().map(|fact| format!("{} {}", word(fact, "handoff"), word(fact, "evidence"))).collect()
+    }
+
+    #[track_caller]
+    fn assert_facts(&self, code: i32, facts: &[&str]) {
+        assert_eq!(self.facts(), facts, "{}", self.document);
+        assert_eq!(self.code, code, "{}", self.document);
     }
 
     fn reasons(&self) -> Vec<&str> {
@@ -87,21 +91,12 @@ async fn an_event_is_followed_from_its_row_to_its_effect(site: Site) {
     let by_key = trace(&site, &["order:42:paid"]);
     let plain = site.call(&["trace", "e-42"]);
 
-    assert_eq!(
-        (before.code, before.facts()),
-        (3, vec!["intent recorded".to_owned(), "broker missing".to_owned(), "effect missing".to_owned(),])
-    );
-    assert_eq!(
-        (after.code, after.facts()),
-        (0, vec!["intent recorded".to_owned(), "broker proved".to_owned(), "effect proved".to_owned(),])
-    );
+    before.assert_facts(3, &["intent recorded", "broker missing", "effect missing"]);
+    after.assert_facts(0, &["intent recorded", "broker proved", "effect proved"]);
     assert_eq!(after.reasons(), [OTHERS]);
     assert_eq!(after.text("points-award"), "order:42:paid was applied by this event: user_id=7, amount=100");
     assert_eq!(by_key.document, after.document);
-    assert_eq!(plain.code, 0);
-    for word in ["STEP", "order:42:paid was applied by this event", "not known: "] {
-        assert!(plain.stdout.contains(word), "{word}: {}", plain.stdout);
-    }
+    plain.assert_stdout(0, &["STEP", "order:42:paid was applied by this event", "not known: "]);
     drain(everything).await;
 }
 
@@ -123,7 +118,7 @@ async fn a_duplicate_and_a_conflict_name_the_applied_event(site: Site) {
     assert!(repeat.text("points-award").starts_with("a duplicate of e-1"), "{}", repeat.document);
     assert_eq!(conflict.code, 3);
     let text = conflict.text("points-award");
-    assert!(text.contains("applied by e-1") && text.contains("conflicts show 1"), "{text}");
+    assert_contains(text, &["applied by e-1", "conflicts show 1"]);
     assert_eq!((kept.code, kept.facts()[2].as_str()), (0, "effect recorded"));
     drain(everything).await;
 }
@@ -183,10 +178,7 @@ async fn an_unknown_event_lists_the_searched_sources_and_their_retention(site: S
     let deleted = Traced::new(&answered(&["e-404"], &deleting, 0));
 
     for traced in [&kept, &deleted] {
-        assert_eq!(
-            (traced.code, traced.facts()),
-            (3, vec!["intent missing".to_owned(), "effect missing".to_owned(),])
-        );
+        traced.assert_facts(3, &["intent missing", "effect missing"]);
     }
     assert!(kept.text("outbox").contains("purge --sent"), "{}", kept.document);
     assert!(deleted.text("outbox").contains("on_sent = \"delete\""), "{}", deleted.document);
@@ -205,15 +197,9 @@ async fn a_purged_row_leaves_its_attempts_and_its_key(site: Site) {
     site.run("DELETE FROM consign_attempt").await;
     let by_key = trace(&site, &["order:1:paid"]);
 
-    assert_eq!(
-        (by_id.code, by_id.facts()),
-        (3, vec!["intent unknown".to_owned(), "broker proved".to_owned(), "effect unknown".to_owned(),])
-    );
+    by_id.assert_facts(3, &["intent unknown", "broker proved", "effect unknown"]);
     assert_eq!(by_id.reasons(), ["row_gone", "row_gone"]);
-    assert_eq!(
-        (by_key.code, by_key.facts()),
-        (3, vec!["intent unknown".to_owned(), "effect proved".to_owned(),])
-    );
+    by_key.assert_facts(3, &["intent unknown", "effect proved"]);
     assert_eq!(by_key.document["facts"][1]["event"], "e-1");
 }
 
@@ -277,7 +263,7 @@ async fn ids_match_exactly_and_aggregates_show_their_newest_events(site: Site) {
         facts.iter().filter(|fact| fact["handoff"] == "intent").count()
     };
     assert_eq!((events(&newest), newest.reasons()), (20, vec!["not_searched"]));
-    assert_eq!((none.code, none.facts()), (3, vec!["intent missing".to_owned()]));
+    none.assert_facts(3, &["intent missing"]);
     for wrong in [&["trace"] as &[&str], &["trace", "e-1", "--aggregate", "1"]] {
         assert_eq!(site.call(wrong).code, 2, "{wrong:?}");
     }
@@ -287,7 +273,7 @@ async fn ids_match_exactly_and_aggregates_show_their_newest_events(site: Site) {
 async fn sent(world: &World, config: &Path) {
     world.insert("e-1", "OrderPaid", "{\"orderId\":1,\"userId\":7,\"amount\":10}").await;
     let mut relay = Child::start("relay", config, &[]);
-    world.eventually(SOON, "the event is SENT", async || world.count("SENT").await == 1).await;
+    world.until_sent(SOON, 1).await;
     relay.drain(SOON).await;
 }
 
@@ -304,8 +290,7 @@ async fn tables_without_the_optional_columns_are_read_with_select_alone() {
 
     let waiting = Traced::new(&answered(&["e-1"], &reading, 0));
     let mut consumers = Child::start("consume", &config, &[]);
-    let applied = async || world.number("SELECT COUNT(*) FROM consumed_operation").await == 2;
-    world.eventually(SOON, "both consumers have applied the event", applied).await;
+    world.until(SOON, "SELECT COUNT(*) FROM consumed_operation", 2).await;
     consumers.drain(SOON).await;
     let done = Traced::new(&answered(&["e-1"], &reading, 0));
     world.run(&format!("DROP USER '{user}'@'%'")).await;
@@ -322,8 +307,7 @@ async fn tables_without_the_optional_columns_are_read_with_select_alone() {
 /// Each source fails independently, and no failure blocks the trace.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failing_source_is_unknown_and_does_not_hide_the_others() {
-    let world = World::migrated().await;
-    let config = world.prepare(world.config());
+    let (world, config) = World::prepared().await;
     sent(&world, &config).await;
     let (proxy, through) = proxied(&url(Broker::RabbitMq)).await;
     proxy.refuse();

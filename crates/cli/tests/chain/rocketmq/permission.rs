@@ -26,12 +26,6 @@ async fn at_work(site: &Site, orders: u32) -> [Child; 2] {
     children
 }
 
-async fn buy(site: &Site, orders: std::ops::RangeInclusive<u32>) {
-    for order in orders {
-        site.world.purchase(order).await.unwrap();
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn events_wait_for_write_permission_without_counting_attempts() {
     const FIRST: u32 = 20;
@@ -40,7 +34,7 @@ async fn events_wait_for_write_permission_without_counting_attempts() {
     let [mut relay, mut consumers] = at_work(&site, FIRST).await;
 
     permit(&site, READ).await;
-    buy(&site, FIRST + 1..=ORDERS).await;
+    site.world.purchase_all(FIRST + 1..=ORDERS).await;
     let forbidden =
         "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND LOWER(last_error) LIKE '%forbidden%'";
     let refused = async || site.world.number(forbidden).await > 0 && site.world.count("SENDING").await == 0;
@@ -63,11 +57,9 @@ async fn consumers_resume_when_read_permission_is_restored() {
     let [mut relay, mut consumers] = at_work(&site, FIRST).await;
 
     permit(&site, WRITE).await;
-    buy(&site, FIRST + 1..=ORDERS).await;
-    let sent = async || site.world.is_sent(ORDERS).await;
-    site.world.eventually(DEADLINE, "the relay keeps sending", sent).await;
-    let told = async || consumers.log().contains("cannot receive messages");
-    site.world.eventually(DEADLINE, "the consumers log that they cannot receive", told).await;
+    site.world.purchase_all(FIRST + 1..=ORDERS).await;
+    site.world.until_sent(DEADLINE, ORDERS).await;
+    consumers.until_logged(DEADLINE, "cannot receive messages").await;
     assert!(!site.world.is_consumed(ORDERS).await, "the topic must not be readable");
     permit(&site, READ | WRITE).await;
 

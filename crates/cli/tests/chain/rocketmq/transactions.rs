@@ -59,8 +59,7 @@ async fn answering_with(change: impl FnOnce(&mut Table)) -> Site {
 /// seconds.
 async fn answering_relay(site: &Site) -> Child {
     let relay = Child::start("relay", &site.config, &[]);
-    let answers = async || relay.log().contains("answering transaction checks");
-    site.world.eventually(DEADLINE, "the relay answers check-backs", answers).await;
+    relay.until_logged(DEADLINE, "answering transaction checks").await;
     relay
 }
 
@@ -275,8 +274,7 @@ async fn a_check_back_decides_nothing_while_an_open_transaction_holds_its_marker
          WHERE lock_status = 'WAITING' AND object_schema = '{}' AND object_name = 'consign_transaction'",
         site.world.name
     );
-    let waiting = async || site.world.number(&waits).await > 0;
-    site.world.eventually(DEADLINE, "a check-back waits for the marker", waiting).await;
+    site.world.until_at_least(DEADLINE, &waits, 1).await;
     assert_eq!(site.copies_in(&topic(&site.world.name), marked.key().as_str()).await, 0);
     let sent = marked.commit(tx).await.unwrap();
 
