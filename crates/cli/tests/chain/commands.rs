@@ -67,7 +67,7 @@ async fn config_errors_are_reported_with_line_key_value_and_fix() {
             "/%2f\"\nexchange",
             "/%2f?hearbeat=5\"\nexchange",
             "destination.main.url",
-            &["unknown key", "heartbeat"],
+            &["unknown query parameter", "heartbeat"],
         ),
         (
             "destination = \"main\"\n",
