@@ -1,7 +1,7 @@
 //! Fixes for RabbitMQ connection failures, and for objects that other applications declared.
 
 use consign_amqp::{Connection, ExchangeDeclaration, FieldTable, QueueDeclaration};
-pub use consign_testkit::servers::closed_port;
+use consign_testkit::servers::closed_port;
 
 use super::{Site, V3, V4, V43};
 use crate::harness::environment;
@@ -10,7 +10,7 @@ const ALL: [&str; 3] = [V3, V4, V43];
 /// A topology without a finding.
 const PLAIN: &str = r#"queue = [{ name = "NAME-tasks", delivery_limit = -1 }]"#;
 
-/// Both checking and applying the topology must name the fix for each kind of connection failure.
+/// Both `topology check` and `topology apply` name the fix for each kind of connection failure.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unreachable_broker_is_reached_after_the_fix() {
     let site = Site::on(V4);
@@ -31,7 +31,7 @@ async fn an_unreachable_broker_is_reached_after_the_fix() {
         let (checked, applied) = (site.check(&wrong), site.apply(&wrong));
 
         assert!(checked.fixes("broker-unreachable")[0].contains(says), "{:#?}", checked.troubles);
-        assert!(applied.code == 1 && applied.stderr.contains(says), "{}", applied.stderr);
+        applied.assert_stderr(1, &[says]);
     }
     assert_eq!(site.apply(PLAIN).code, 0);
     assert_eq!(site.check(PLAIN).codes(), Vec::<&str>::new());

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use consign_rocketmq::TopicKind;
 use consign_rocketmq::admin::{Admin, AdminOptions, GroupConfig, TopicConfig};
+use consign_testkit::servers::closed_port;
 use tokio::time::{Instant, sleep};
 
-use super::rabbitmq::closed_port;
 use super::{Checked, Site};
 use crate::harness::environment;
 use crate::post::SOON;
@@ -192,12 +192,7 @@ async fn a_rejected_topic_is_created_after_the_fix() {
     let refused = site.apply(&mixed.replace("NAMESRV", &name_server()));
     site.made(FIFO).await;
 
-    assert_eq!(refused.code, 1);
-    assert!(
-        refused.stderr.contains("use a topic of another type, or set enableMixedMessageType=true"),
-        "{}",
-        refused.stderr
-    );
+    refused.assert_stderr(1, &["use a topic of another type, or set enableMixedMessageType=true"]);
     site.clean().await;
 }
 
