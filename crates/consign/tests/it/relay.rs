@@ -116,13 +116,18 @@ impl Running {
     }
 }
 
+/// Advances the paused clock and runs the timers that fall due. No real time passes.
+async fn advance(duration: Duration) {
+    sleep(duration).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn an_idle_relay_claims_about_once_a_second() {
     let running = Running::start(Semaphore::MAX_PERMITS / 2);
-    sleep(Duration::from_secs(10)).await;
+    advance(Duration::from_secs(10)).await;
     let before = running.claims();
 
-    sleep(Duration::from_mins(1)).await;
+    advance(Duration::from_mins(1)).await;
 
     let claims = running.claims() - before;
     assert!((55..=61).contains(&claims), "{claims} claims in a minute");
@@ -149,7 +154,7 @@ async fn many_wake_ups_during_a_claim_cause_one_more_claim() {
     for _ in 0..10_000 {
         running.wakeup.wake();
     }
-    sleep(Duration::from_secs(1)).await;
+    advance(Duration::from_secs(1)).await;
     assert_eq!(running.claims(), 1, "only one claim may run at a time");
     let started = Instant::now();
 
