@@ -36,6 +36,8 @@ pub use shared::{SharedQueue, SharedSource, UnhandledPolicy};
 
 // Earlier names, kept so that existing programs compile.
 #[doc(hidden)]
+pub use self::DuplicateFilter as RepeatFilter;
+#[doc(hidden)]
 pub use self::UnhandledPolicy as Strays;
 
 /// Converts a message into an operation (its business key and content) and the handler that applies it.

@@ -170,7 +170,7 @@ async fn wrong_credentials_are_rejected_and_unflushed_messages_are_resent_by_def
         let output = consign(&[command, &["--config", text(&stranger)]].concat());
         let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert_eq!(output.status.code(), Some(code), "{command:?}: {said}");
-        assert!(said.contains("refused") && !said.contains(SECRET), "{command:?}: {said}");
+        assert!(said.contains("rejected the request") && !said.contains(SECRET), "{command:?}: {said}");
     }
     let [mut relay, mut consumers] = start(&stranger);
     let unauthorized = |child: &Child| child.log().contains("UNAUTHORIZED");
