@@ -19,7 +19,7 @@ mod guard;
 mod sharing;
 mod source;
 
-pub use sharing::strays;
+pub use sharing::unhandled_name;
 
 /// Just under 4 GiB, which exceeds the message size limit of every broker.
 const HELD_BYTES_MAX: usize = u32::MAX as usize;

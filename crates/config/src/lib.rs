@@ -55,7 +55,10 @@ mod written;
 
 pub use attempts::AttemptConfig;
 pub use checker::Environment;
-pub use consumer::{ConsumerConfig, OnConflict, strays};
+pub use consumer::{ConsumerConfig, OnConflict, unhandled_name};
+// An earlier name, kept so that existing programs compile.
+#[doc(hidden)]
+pub use consumer::unhandled_name as strays;
 pub use dashboard::{DashboardConfig, Permission, ProxyConfig, PublicUrl, Token};
 pub use destination::{
     DestinationConfig, EmbeddedConfig, GroupConfig, RabbitMqConfig, RocketMqConfig, TlsFiles,

@@ -242,9 +242,9 @@ where
                 "the destination did not accept this event; it is retried, and becomes a dead letter if it keeps \
                  failing while other events succeed. Other events of this type are not logged for a minute"
             ),
-            Report::Paused(way, why) => tracing::error!(
+            Report::Paused(route, why) => tracing::error!(
                 outbox,
-                way = route_name(way),
+                way = route_name(route),
                 why = without_body(why),
                 "route paused because events of many aggregates are failing; one event at a time is retried, \
                  and publishing resumes automatically once you fix the destination or the route; see \
@@ -257,9 +257,9 @@ where
                 "many events cannot be read and none has been sent since, so they stay in the outbox; check \
                  the column mapping in the config. Other unreadable events are not logged for a minute"
             ),
-            Report::Resumed(way) => tracing::info!(
+            Report::Resumed(route) => tracing::info!(
                 outbox,
-                way = route_name(way),
+                way = route_name(route),
                 "route resumed: its events are being published again"
             ),
             Report::CircuitOpened(destination, why) => {

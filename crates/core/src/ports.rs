@@ -370,15 +370,15 @@ pub trait Parking: Send + Sync {
         async { Ok(false) }
     }
 
-    /// Moves unhandled messages of these types, parked under the name `strays`, to `consumer` and makes them
+    /// Moves unhandled messages of these types, parked under the name `unhandled`, to `consumer` and makes them
     /// due. Skips leased rows and messages that are already parked for that consumer. Optional.
     fn adopt(
         &self,
-        strays: &str,
+        unhandled: &str,
         consumer: &str,
         event_types: &[String],
     ) -> impl Future<Output = Result<(), StoreError>> + Send {
-        let _ = (strays, consumer, event_types);
+        let _ = (unhandled, consumer, event_types);
         async { Ok(()) }
     }
 }

@@ -11,7 +11,7 @@ use consign::metrics::catalog::{
 use consign::metrics::{Gauge, Metric};
 use consign::partitions::RelayOutbox;
 use consign_config::parts::{AnyQueueCounter, Broker};
-use consign_config::{Config, strays};
+use consign_config::{Config, unhandled_name};
 use consign_core::ports::StoreError;
 use consign_operations::stuck::{self, Cause};
 use consign_store::status::{OpenDeliveries, UnsentRows};
@@ -168,7 +168,7 @@ fn consumers(config: &Config) -> Vec<String> {
     let names = config.consumers.iter().map(|consumer| consumer.consumer.name().to_owned());
     let choosing = config.consumers.iter().filter(|consumer| !consumer.events.is_empty());
     let mut names: Vec<String> =
-        names.chain(choosing.map(|consumer| strays(&consumer.source, &consumer.queue))).collect();
+        names.chain(choosing.map(|consumer| unhandled_name(&consumer.source, &consumer.queue))).collect();
     names.sort_unstable();
     names.dedup();
     names

@@ -16,7 +16,7 @@ use crate::outbox::status::{waiting_for, waiting_types};
 use crate::session::{Bind, Row, Session, query};
 use crate::settling::{count, micros};
 use crate::sql::{
-    OUTBOX_WAITING, TROUBLE_FAILED, TROUBLE_FORGET, TROUBLE_PROBE, TROUBLE_SELECT, TROUBLE_SUCCEEDED,
+    OUTBOX_WAITING, SYSTEMIC_FAILED, SYSTEMIC_PROBE, SYSTEMIC_PURGE, SYSTEMIC_SELECT, SYSTEMIC_SUCCEEDED,
 };
 use crate::status::route_name;
 use crate::text::Text;
@@ -39,7 +39,7 @@ pub(crate) async fn share(
     let unit = database.transact(purpose, move |session| {
         async move {
             let mut probes = Vec::new();
-            query(&session.own(TROUBLE_FORGET)).bind(&owner).execute(session).await.map_err(migrated)?;
+            query(&session.own(SYSTEMIC_PURGE)).bind(&owner).execute(session).await.map_err(migrated)?;
             for note in &notes {
                 if write(session, &owner, note, started).await.map_err(migrated)? {
                     probes.push(note.scope());
@@ -69,18 +69,18 @@ async fn write(
         SystemicFailureNote::Failed { scope, ago, reason, pause } => {
             let pause = pause.map_or(Bind::Null, |pause| Bind::After(micros(pause)));
             let reason = cut(reason, REASON_BYTES_MAX);
-            let insert = query(&session.own(TROUBLE_FAILED)).bind(owner).bind(scope).bind(reason);
+            let insert = query(&session.own(SYSTEMIC_FAILED)).bind(owner).bind(scope).bind(reason);
             insert.bind(since(*ago)).bind(pause).execute(session).await?;
             Ok(false)
         }
         SystemicFailureNote::Succeeded { scope, ago } => {
             let update =
-                query(&session.own(TROUBLE_SUCCEEDED)).bind_all([since(*ago), since(*ago), since(*ago)]);
+                query(&session.own(SYSTEMIC_SUCCEEDED)).bind_all([since(*ago), since(*ago), since(*ago)]);
             update.bind(owner).bind(scope).execute(session).await?;
             Ok(false)
         }
         SystemicFailureNote::Probe { scope, lease } => {
-            let update = query(&session.own(TROUBLE_PROBE)).bind(Bind::After(micros(*lease)));
+            let update = query(&session.own(SYSTEMIC_PROBE)).bind(Bind::After(micros(*lease)));
             Ok(update.bind(owner).bind(scope).execute(session).await? == 1)
         }
     }
@@ -158,7 +158,7 @@ fn finding(failure: &SystemicFailure) -> Finding {
 }
 
 async fn known(session: &mut Session<'_>, owner: &str) -> Result<Vec<SystemicFailure>, UnitError> {
-    let select = query(&session.own(TROUBLE_SELECT)).bind(owner);
+    let select = query(&session.own(SYSTEMIC_SELECT)).bind(owner);
     let rows = select.fetch_all(session).await.map_err(migrated)?;
     Ok(rows.iter().map(failure).collect::<Result<_, _>>()?)
 }

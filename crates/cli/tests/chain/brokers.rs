@@ -114,7 +114,7 @@ impl Site {
 /// The result of `topology check` or `doctor`.
 struct Checked {
     /// The errors and warnings from the JSON output.
-    troubles: Vec<Value>,
+    problems: Vec<Value>,
     /// The error message if the config was rejected, and otherwise empty.
     refusal: String,
 }
@@ -123,20 +123,20 @@ impl Checked {
     fn of(output: &Ended) -> Self {
         const INVALID_CONFIG: i32 = 2;
         if output.code == INVALID_CONFIG {
-            return Self { troubles: Vec::new(), refusal: output.stderr.clone() };
+            return Self { problems: Vec::new(), refusal: output.stderr.clone() };
         }
-        let mut troubles = json(output)["findings"].as_array().unwrap().clone();
-        troubles.retain(|finding| finding["severity"] != "fine");
-        Self { troubles, refusal: String::new() }
+        let mut problems = json(output)["findings"].as_array().unwrap().clone();
+        problems.retain(|finding| finding["severity"] != "fine");
+        Self { problems, refusal: String::new() }
     }
 
     fn codes(&self) -> Vec<&str> {
-        self.troubles.iter().map(|finding| finding["code"].as_str().unwrap()).collect()
+        self.problems.iter().map(|finding| finding["code"].as_str().unwrap()).collect()
     }
 
     /// Returns the fix of every finding with this code.
     fn fixes(&self, code: &str) -> Vec<&str> {
-        let found = self.troubles.iter().filter(|finding| finding["code"] == code);
+        let found = self.problems.iter().filter(|finding| finding["code"] == code);
         found.map(|finding| finding["fix"].as_str().unwrap()).collect()
     }
 }

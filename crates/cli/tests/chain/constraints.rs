@@ -38,8 +38,8 @@ async fn an_event_that_cannot_be_marked_dead_is_logged_and_blocks_no_other() {
     }
 
     assert!(relay.log().contains("Data truncated for column 'status'"), "{}", relay.log());
-    let told = || relay.log().contains("lacks DEAD, DISCARDED") && relay.log().contains("ALTER TABLE");
-    world.eventually(SOON, "the relay logs the cause", async || told()).await;
+    let logged = || relay.log().contains("lacks DEAD, DISCARDED") && relay.log().contains("ALTER TABLE");
+    world.eventually(SOON, "the relay logs the cause", async || logged()).await;
     run(&["doctor"], &config).assert_stdout(1, &["'FAILED','DEAD','DISCARDED'"]);
 }
 

@@ -140,8 +140,8 @@ async fn a_consumer_without_its_broker_or_queue_is_not_ready() {
     let address = Client::of(&program).await.address;
     let unready = async |text: &str| {
         let what = format!("unready for {text:?}");
-        let told = (503, text.to_owned());
-        world.eventually(SOON, &what, async || get(&address, "/readyz").await == told).await;
+        let expected = (503, text.to_owned());
+        world.eventually(SOON, &what, async || get(&address, "/readyz").await == expected).await;
     };
     unready("queue of sms: does not exist\n").await;
     broker.refuse();

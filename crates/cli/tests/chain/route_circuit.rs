@@ -48,7 +48,7 @@ async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
     let mut stuck_now = Vec::new();
     let back = async || {
         stuck_now = stuck(&config);
-        stuck_now.iter().any(|way| way["waiting"].as_u64() > Some(200))
+        stuck_now.iter().any(|route| route["waiting"].as_u64() > Some(200))
     };
     world.eventually(SOON, "most events are waiting", back).await;
 
@@ -76,11 +76,11 @@ async fn a_single_failing_event_is_reported_until_it_is_discarded() {
     let _relay = Child::start("relay", &config, &[]);
     let doctor = || run(&["doctor"], &config).stdout;
     let mut said = String::new();
-    let told = async || {
+    let reported = async || {
         said = doctor();
         said.contains("[event-unjudged]")
     };
-    world.eventually(SOON, "the stuck event is reported", told).await;
+    world.eventually(SOON, "the stuck event is reported", reported).await;
     assert!(said.contains("`consign dead discard outbox:EVENT_ID`"), "{said}");
 
     // The relay keeps retrying the event, and may hold its lease right now.
@@ -98,8 +98,8 @@ async fn each_relay_opens_its_own_circuit_on_unmigrated_tables() {
     let config = unbound(&world);
     world.insert_many(EVENTS).await;
     let relays = [(); 2].map(|()| Child::start("relay", &config, &[]));
-    let told = async || relays.iter().all(|relay| relay.log().contains("route paused"));
-    world.eventually(SOON, "both relays log the open circuit", told).await;
+    let reported = async || relays.iter().all(|relay| relay.log().contains("route paused"));
+    world.eventually(SOON, "both relays log the open circuit", reported).await;
 
     let name = &world.name;
     assert_eq!(world.count("DEAD").await, 0);

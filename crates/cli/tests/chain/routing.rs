@@ -174,12 +174,12 @@ async fn rows_are_sent_over_tls_with_a_configured_ca() {
     let world = World::unmigrated().await.on(Broker::RabbitMq4);
     let trusted = catch_all(&world, &broker, &format!("tls_ca_file = \"{authority}\""));
     let config = write(&world, "tls.toml", &trusted);
-    let stranger = write(&world, "stranger.toml", &catch_all(&world, &broker, ""));
+    let untrusted = write(&world, "rejected.toml", &catch_all(&world, &broker, ""));
     must(&["topology", "apply"], &config);
     world.insert("e-1", "OrderPaid", "{}").await;
 
     // Without the CA file, the certificate is rejected.
-    run(&["topology", "apply"], &stranger).assert_stderr(1, &["certificate"]);
+    run(&["topology", "apply"], &untrusted).assert_stderr(1, &["certificate"]);
 
     let relay = Child::start("relay", &config, &[]);
     world.until_sent(SOON, 1).await;

@@ -91,11 +91,11 @@ async fn an_unavailable_database_blocks_only_its_own_events() {
         world.insert("order-1", "OrderPaid", "{}").await;
         world.until_sent(SOON, 1).await;
         relay.until_logged(SOON, "the outbox's database is unavailable").await;
-        let told = json(&run(&["status", "--json"], &config));
-        assert_eq!((&told["outbox"][0]["sent"], &told["outbox"][1]["sent"]), (&1.into(), &Value::Null));
+        let printed = json(&run(&["status", "--json"], &config));
+        assert_eq!((&printed["outbox"][0]["sent"], &printed["outbox"][1]["sent"]), (&1.into(), &Value::Null));
         assert!(
-            told["notes"][0].as_str().unwrap().contains("\"bills\": its database is unavailable"),
-            "{told}"
+            printed["notes"][0].as_str().unwrap().contains("\"bills\": its database is unavailable"),
+            "{printed}"
         );
         let doctor = run(&["doctor"], &config);
         assert_eq!(doctor.code, 1, "{}", doctor.stdout);

@@ -27,7 +27,7 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
             let _ = stream.write_all(b"HTTP/1.1 503 Busy\r\ncontent-length: 0\r\n\r\n").await;
         }
     });
-    let told = |path: &str, pointer: &str| -> Vec<Value> {
+    let received = |path: &str, pointer: &str| -> Vec<Value> {
         let heard = heard.lock().unwrap();
         let requests = heard.iter().filter(|it| {
             it.head.starts_with(&format!("POST /otlp/{path} ")) && it.header("key") == "se cret"
@@ -57,16 +57,18 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
     let program = Child::start("run", &config, &environment);
 
     world.eventually_finished(SOON, 3).await;
-    let spans = || told("v1/traces", "/resourceSpans/0/scopeSpans/0/spans");
+    let spans = || received("v1/traces", "/resourceSpans/0/scopeSpans/0/spans");
     let counts_all = |metric: &Value| {
         metric["name"] == "consign_event_delay_seconds"
             && metric["histogram"]["dataPoints"][0]["count"] == "3"
     };
-    let is_told = async || {
+    let has_received = async || {
         spans().len() >= 3
-            && told("of-its-own?tenant=7", "/resourceMetrics/0/scopeMetrics/0/metrics").iter().any(counts_all)
+            && received("of-its-own?tenant=7", "/resourceMetrics/0/scopeMetrics/0/metrics")
+                .iter()
+                .any(counts_all)
     };
-    world.eventually(SOON, "the collector receives data (needs the feature otel)", is_told).await;
+    world.eventually(SOON, "the collector receives data (needs the feature otel)", has_received).await;
     let mut names: Vec<String> =
         spans().iter().map(|span| span["name"].as_str().unwrap().to_owned()).collect();
     names.sort();

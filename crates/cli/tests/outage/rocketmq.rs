@@ -155,7 +155,7 @@ async fn wrong_credentials_are_rejected_and_unflushed_messages_are_resent_by_def
     const SECRET: &str = "mistaken-secret";
     let scene = Scene::over_strict_rocketmq(hurry).await;
     let (site, world) = (&scene.place, &scene.place.world);
-    let stranger = altered(site, "stranger.toml", |points| {
+    let wrong_password = altered(site, "rejected.toml", |points| {
         let url = points["url"].as_str().unwrap();
         let (account, place) = url.split_once('@').unwrap();
         let (user, _) = account.rsplit_once(':').unwrap();
@@ -167,12 +167,15 @@ async fn wrong_credentials_are_rejected_and_unflushed_messages_are_resent_by_def
     world.insert_many(ORDERS).await;
 
     for (command, code) in [(&["topology", "check"][..], 3), (&["doctor"], 1)] {
-        let output = consign(&[command, &["--config", text(&stranger)]].concat());
-        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert_eq!(output.status.code(), Some(code), "{command:?}: {said}");
-        assert!(said.contains("rejected the request") && !said.contains(SECRET), "{command:?}: {said}");
+        let output = consign(&[command, &["--config", text(&wrong_password)]].concat());
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_eq!(output.status.code(), Some(code), "{command:?}: {printed}");
+        assert!(
+            printed.contains("rejected the request") && !printed.contains(SECRET),
+            "{command:?}: {printed}"
+        );
     }
-    let [mut relay, mut consumers] = start(&stranger);
+    let [mut relay, mut consumers] = start(&wrong_password);
     let unauthorized = |child: &Child| child.log().contains("UNAUTHORIZED");
     let turned_away = async || unauthorized(&relay) && unauthorized(&consumers);
     world.eventually(DEADLINE, "the relay and the consumers are rejected", turned_away).await;

@@ -13,7 +13,7 @@ const PARKING_NAME_MAX: usize = 128;
 
 /// Returns the name under which a queue's unhandled messages are parked. It contains a slash, so it cannot
 /// collide with a consumer name.
-pub fn strays(source: &DestinationName, queue: &str) -> String {
+pub fn unhandled_name(source: &DestinationName, queue: &str) -> String {
     format!("{source}/{queue}")
 }
 
@@ -45,7 +45,7 @@ fn check_events(checker: &mut Checker<'_>, key: &str, consumer: &RawConsumer) {
     }
     let queue = consumer.queue.as_ref().or(consumer.group.as_ref());
     if let (Some(source), Some(queue), false) = (&consumer.source, queue, consumer.events.is_empty()) {
-        let length = strays(&DestinationName::new(source.as_str()), queue).chars().count();
+        let length = unhandled_name(&DestinationName::new(source.as_str()), queue).chars().count();
         if length > PARKING_NAME_MAX {
             let text = format!(
                 "when events is set, the source and queue names together may have at most {} characters, \

@@ -191,14 +191,14 @@ where
     }
 
     async fn end(&self, key: &TransactionKey, (half, end): Ended<H::Half>) -> Result<(), EndLost> {
-        let told = self.shared.broker.end(half, end).await;
-        if let Err(error) = &told {
+        let result = self.shared.broker.end(half, end).await;
+        if let Err(error) = &result {
             tracing::warn!(
                 transaction = %key, %error,
                 "cannot report the transaction's result to the broker; a check-back will resolve it"
             );
         }
-        told
+        result
     }
 }
 

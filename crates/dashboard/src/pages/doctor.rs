@@ -20,15 +20,15 @@ const FRESH: Duration = Duration::from_mins(1);
 
 #[derive(Clone, Default)]
 pub struct Inspection {
-    is_under_way: bool,
+    is_running: bool,
     /// The end time and result of the last inspection.
     last: Option<(Instant, Result<Vec<Finding>, String>)>,
 }
 
 pub fn show(visit: &Visit<'_>) -> Reply {
-    let Inspection { is_under_way, last } = renewed(visit, &visit.site.inspection);
+    let Inspection { is_running, last } = renewed(visit, &visit.site.inspection);
     let content = html! {
-        @if is_under_way { p.notice { (visit.say("Checking the servers…", "正在检查各服务器。")) } }
+        @if is_running { p.notice { (visit.say("Checking the servers…", "正在检查各服务器。")) } }
         @if let Some((ended, found)) = last {
             @let age = duration(ended.elapsed().as_secs_f64());
             p.quiet { (visit.say(format!("Checked {age} ago."), format!("{age} 前的结果。"))) }
@@ -40,19 +40,18 @@ pub fn show(visit: &Visit<'_>) -> Reply {
         (command(visit, &["doctor"]))
     };
     let page = frame::page(visit, visit.say("Doctor", "诊断"), &content);
-    if is_under_way { page.with(REFRESH, "1") } else { page }
+    if is_running { page.with(REFRESH, "1") } else { page }
 }
 
 /// Starts a new inspection if the last one is stale, and returns the current state.
 fn renewed(visit: &Visit<'_>, shared: &Arc<Mutex<Inspection>>) -> Inspection {
     let mut inspection = lock(shared);
-    if !inspection.is_under_way && inspection.last.as_ref().is_none_or(|(ended, _)| ended.elapsed() >= FRESH)
-    {
-        inspection.is_under_way = true;
+    if !inspection.is_running && inspection.last.as_ref().is_none_or(|(ended, _)| ended.elapsed() >= FRESH) {
+        inspection.is_running = true;
         let (config, shared) = (visit.site.dashboard.latest_config(), Arc::clone(shared));
         tokio::spawn(async move {
             let found = findings(&config).await.map_err(|error| format!("{error:#}"));
-            *lock(&shared) = Inspection { is_under_way: false, last: Some((Instant::now(), found)) };
+            *lock(&shared) = Inspection { is_running: false, last: Some((Instant::now(), found)) };
         });
     }
     inspection.clone()

@@ -147,8 +147,8 @@ async fn demoted_primary_causes_a_reconnect() {
     let operation = points("order-1", "1");
     assert!(works(&filter, &operation).await);
     let mut connection = connect(&server.url()).await;
-    let nobody = redis::cmd("REPLICAOF").arg("127.0.0.1").arg("1").to_owned();
-    let () = nobody.query_async(&mut connection).await.unwrap();
+    let make_replica = redis::cmd("REPLICAOF").arg("127.0.0.1").arg("1").to_owned();
+    let () = make_replica.query_async(&mut connection).await.unwrap();
     let before = connections(&mut connection).await;
 
     remember(&filter, &[points("order-2", "2")]).await;

@@ -13,7 +13,7 @@ use crate::mapping::{Identifier, OutboxMapping};
 use crate::outbox::prepared::Prepared;
 use crate::session::{Bind, Session, query};
 use crate::settling::micros;
-use crate::sql::{DOUBT_DEPART, EFFECT_ADOPT};
+use crate::sql::{EFFECT_ADOPT, IN_DOUBT_INSERT};
 use crate::statement::padded;
 use crate::text::Text;
 use crate::unit::UnitError;
@@ -54,7 +54,7 @@ pub(super) async fn depart(
 }
 
 async fn insert(session: &mut Session<'_>, tables: Tables<'_>, calls: &[Call]) -> Result<(), sqlx::Error> {
-    let mut insert = query(&session.own_list_where(DOUBT_DEPART, calls.len(), tables.word()));
+    let mut insert = query(&session.own_list_where(IN_DOUBT_INSERT, calls.len(), tables.word()));
     for Call { copy, request } in padded(calls) {
         insert = insert.bind(&copy.id).bind(tables.outbox).bind(copy.destination.as_str());
         insert = insert.bind(&copy.token).bind(Bind::After(micros(copy.within)));
@@ -93,7 +93,7 @@ async fn depart_reused(
     };
     if let Some(conflict) = rejection {
         if call.owns_doubt(&known) {
-            tables.delete(session, Table::Doubts, &[id]).await?;
+            tables.delete(session, Table::InDoubt, &[id]).await?;
         }
         return Ok(Err(conflict));
     }
@@ -116,7 +116,7 @@ async fn adopt(
 ) -> Result<bool, UnitError> {
     for other in known.others.get(call.id()).into_iter().flatten() {
         if is_former_name(session, tables, call, other).await? {
-            tables.delete(session, Table::Doubts, &[call.id()]).await?;
+            tables.delete(session, Table::InDoubt, &[call.id()]).await?;
             for table in Table::BOTH {
                 let update = query(&session.own_where(EFFECT_ADOPT, table.word())).bind(tables.outbox);
                 update.bind(call.id()).bind(&other.outbox).execute(session).await?;

@@ -16,7 +16,7 @@ use crate::failure::migrated;
 use crate::outbox::Outbox;
 use crate::session::{Bind, Query, query};
 use crate::settling::micros;
-use crate::sql::{DOUBT_AGAIN, DOUBT_LAND};
+use crate::sql::{IN_DOUBT_ATTEMPT_ENDED, IN_DOUBT_RETRY};
 use crate::text::Text;
 
 /// Maximum number of calls per INSERT, so that the statement fits one packet.
@@ -116,12 +116,13 @@ impl InDoubtLog for InDoubtTable {
 
     async fn depart_again(&self, copy: &Departure, last: &str) -> Result<bool, StoreError> {
         let update =
-            query(&Text::own(self.outbox.dialect(), DOUBT_AGAIN)).bind(Bind::After(micros(copy.within)));
+            query(&Text::own(self.outbox.dialect(), IN_DOUBT_RETRY)).bind(Bind::After(micros(copy.within)));
         self.change(update.bind(&copy.token), copy, last).await
     }
 
     async fn land(&self, copy: &Departure, cleared: bool) -> Result<(), StoreError> {
-        let update = query(&Text::own_where(self.outbox.dialect(), DOUBT_LAND, [("cleared", cleared)]));
+        let update =
+            query(&Text::own_where(self.outbox.dialect(), IN_DOUBT_ATTEMPT_ENDED, [("cleared", cleared)]));
         self.change(update, copy, &copy.token).await.map(drop)
     }
 }

@@ -22,7 +22,9 @@ use crate::record::Audit;
 use crate::record::draft::AuditDraft;
 use crate::session::{Bind, Row, Session, query};
 use crate::settling::{count, micros};
-use crate::sql::{DOUBT_SELECT, EFFECT_COUNT, EVENTS_STANDING, RESULT_PAGE, RESULT_RESOLVE, RESULT_SELECT};
+use crate::sql::{
+    EFFECT_COUNT, EVENTS_STANDING, IN_DOUBT_SELECT, RESULT_PAGE, RESULT_RESOLVE, RESULT_SELECT,
+};
 use crate::statement::{LIST_MAX, padded};
 use crate::text::{ListText, Text};
 use crate::unit::UnitError;
@@ -90,7 +92,7 @@ impl<D: Backend> Outbox<D> {
         let (doubtful, doubled) = self.store().list(counts, read).await?.pop().unwrap_or_default();
         let mut open = OpenEffects { doubtful, doubled, ..OpenEffects::default() };
         if limit > 0 {
-            let doubts = listed(DOUBT_SELECT).bind(outbox).bind(destination).bind(ago()).bind(limit);
+            let doubts = listed(IN_DOUBT_SELECT).bind(outbox).bind(destination).bind(ago()).bind(limit);
             open.doubts = self.store().list(doubts, InDoubtRecord::read).await?;
             let doubles = listed(RESULT_SELECT).bind(outbox).bind(true).bind(destination).bind(limit);
             open.doubles = self.store().list(doubles, ResultRecord::read).await?;
@@ -201,7 +203,7 @@ impl CallUpdate {
                 results::record(session, tables, &[ending], Detail::Full).await.map_err(migrated)?;
             }
             Self::Discarded if result_table_exists(session).await? => {
-                tables.delete(session, Table::Doubts, &ids).await?;
+                tables.delete(session, Table::InDoubt, &ids).await?;
             }
             Self::Resolved(_) | Self::Discarded => {}
             Self::Renewed => {

@@ -16,7 +16,7 @@ use crate::outbox::prepared::Prepared;
 use crate::packet;
 use crate::session::{Bind, Session, query};
 use crate::settling::micros;
-use crate::sql::{DOUBT_HEAR, EFFECT_DOUBLE, RESULT_INSERT};
+use crate::sql::{EFFECT_DOUBLE, IN_DOUBT_LATE_RESPONSE, RESULT_INSERT};
 use crate::unit::UnitError;
 
 /// The provider responses in a batch, each with its index and whether it finishes its event.
@@ -67,7 +67,7 @@ pub(super) async fn save_response(
     ending: &Ending,
 ) -> Result<(), sqlx::Error> {
     if ending.conclusive {
-        bind_answer(query(&session.own_where(DOUBT_HEAR, tables.word())), &ending.answer)
+        bind_answer(query(&session.own_where(IN_DOUBT_LATE_RESPONSE, tables.word())), &ending.answer)
             .bind(&ending.event.id)
             .bind(tables.outbox)
             .bind_all(digest(tables, ending))
@@ -145,7 +145,7 @@ pub(super) async fn record(
             compare(session, tables, Table::Results, ending, late).await?;
         }
     }
-    tables.delete(session, Table::Doubts, &cleared).await?;
+    tables.delete(session, Table::InDoubt, &cleared).await?;
     append(session, tables.prepared, follow_ups).await
 }
 

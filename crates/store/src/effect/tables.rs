@@ -18,8 +18,8 @@ use crate::mapping::{Identifier, Names, OutboxMapping};
 use crate::outbox::prepared::Prepared;
 use crate::session::{Row, Session, query};
 use crate::sql::{
-    CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT, DOUBT_RENEW, DOUBT_SELECT, EFFECT_DELETE,
-    EXTEND_CONSIGN_EFFECT, RESULT_SELECT,
+    CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT, EFFECT_DELETE, EXTEND_CONSIGN_EFFECT,
+    IN_DOUBT_NEW_KEY, IN_DOUBT_SELECT, RESULT_SELECT,
 };
 use crate::statement::padded;
 use crate::text::taken;
@@ -34,20 +34,20 @@ const DROP_ID_INDEX: &str = "DROP INDEX IF EXISTS \"consign_effect_doubt_id\"";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Table {
-    Doubts,
+    InDoubt,
     Results,
 }
 
 impl Table {
-    pub(super) const BOTH: [Self; 2] = [Self::Doubts, Self::Results];
+    pub(super) const BOTH: [Self; 2] = [Self::InDoubt, Self::Results];
 
     pub(super) fn word(self) -> [(&'static str, bool); 1] {
-        [("doubt", self == Self::Doubts)]
+        [("doubt", self == Self::InDoubt)]
     }
 
     const fn name(self) -> &'static str {
         match self {
-            Self::Doubts => "consign_effect_doubt",
+            Self::InDoubt => "consign_effect_doubt",
             Self::Results => "consign_effect_result",
         }
     }
@@ -194,7 +194,7 @@ impl<'p> Tables<'p> {
     ) -> Result<Known, sqlx::Error> {
         let mut known = Known::default();
         for list in lists(ids) {
-            for (table, file) in Table::BOTH.into_iter().zip([DOUBT_SELECT, RESULT_SELECT]) {
+            for (table, file) in Table::BOTH.into_iter().zip([IN_DOUBT_SELECT, RESULT_SELECT]) {
                 let words = [("locked", locked), ("digest", self.migrated)];
                 let select = query(&session.own_list_where(file, list.len(), words));
                 for row in select.bind_all(padded(list)).fetch_all(session).await? {
@@ -215,7 +215,7 @@ impl<'p> Tables<'p> {
         };
         if origin.outbox != self.outbox {
             known.others.entry(id).or_default().push(origin);
-        } else if table == Table::Doubts {
+        } else if table == Table::InDoubt {
             known.records.doubts.insert(id.clone(), InDoubtRecord::read(row)?);
             known.doubts.insert(id, origin);
         } else {
@@ -243,7 +243,7 @@ impl<'p> Tables<'p> {
         for table in Table::BOTH {
             self.delete(session, table, &[id]).await?;
         }
-        let insert = query(&session.own(DOUBT_RENEW)).bind(id).bind(self.outbox);
+        let insert = query(&session.own(IN_DOUBT_NEW_KEY)).bind(id).bind(self.outbox);
         insert.bind(Uuid::new_v4().to_string()).execute(session).await.map(drop)
     }
 

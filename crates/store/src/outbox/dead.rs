@@ -18,7 +18,7 @@ use crate::record::{DeadEvent, DeadFilter, LIST_PAYLOAD_BYTES};
 use crate::session::{Bind, Row, Session, query};
 use crate::settling::count;
 use crate::settling::micros;
-use crate::sql::{ATTEMPT_DOUBTS, DEAD_EVENT_SELECT};
+use crate::sql::{ATTEMPTS_UNKNOWN, DEAD_EVENT_SELECT};
 use crate::statement::{lists, padded};
 use crate::text::{ListText, Text, taken};
 use crate::unit::UnitError;
@@ -43,7 +43,7 @@ impl<D: Backend> Outbox<D> {
         let reading = self.store().read(move |session| {
             async move {
                 let dialect = session.dialect();
-                let texts = ListText::rendered(dialect, &dialect.rendering(), ATTEMPT_DOUBTS);
+                let texts = ListText::rendered(dialect, &dialect.rendering(), ATTEMPTS_UNKNOWN);
                 let mut maybe_sent = BTreeSet::new();
                 for list in lists(&ids) {
                     let select = query(texts.sized(list.len())).bind_all(padded(list));

@@ -189,8 +189,8 @@ pub(crate) async fn waiting_types(
 }
 
 /// Counts the waiting events of a route, which is named by destination, event type and route key.
-pub(crate) fn waiting_for(way: &str, types: &[(String, u64)]) -> u64 {
-    let rest = way.split_once(' ').map_or("", |(_, rest)| rest);
+pub(crate) fn waiting_for(route: &str, types: &[(String, u64)]) -> u64 {
+    let rest = route.split_once(' ').map_or("", |(_, rest)| rest);
     let takes = |event_type: &str| rest.strip_prefix(event_type).is_some_and(|key| key.starts_with(' '));
     types.iter().filter(|(event_type, _)| takes(event_type)).map(|(_, waiting)| waiting).sum()
 }

@@ -164,10 +164,10 @@ async fn the_check_back_budget_is_read_from_the_broker() {
 #[tokio::test]
 async fn an_unreachable_cluster_is_one_finding() {
     let address = format!("127.0.0.1:{}", consign_testkit::servers::closed_port());
-    let nobody = Admin::new(AdminOptions::new(&address).unwrap());
+    let unreachable = Admin::new(AdminOptions::new(&address).unwrap());
 
-    let findings = topology().check(&nobody).await;
-    let error = topology().apply(&nobody).await.unwrap_err();
+    let findings = topology().check(&unreachable).await;
+    let error = topology().apply(&unreachable).await.unwrap_err();
 
     let found: Vec<_> = findings.iter().map(|finding| (finding.code, finding.severity)).collect();
     assert_eq!(found, [("broker-unreachable", Severity::Error)]);

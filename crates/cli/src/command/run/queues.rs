@@ -10,7 +10,7 @@ use consign_store::Inbox;
 use tokio::task::JoinSet;
 
 use consign_config::parts::{Broker, running};
-use consign_config::{Config, ConsumerConfig, strays};
+use consign_config::{Config, ConsumerConfig, unhandled_name};
 
 /// Opens every consumer's source. Consumers that filter by event type share one reader task in `sharing`.
 pub async fn open<'a>(
@@ -33,8 +33,9 @@ pub async fn open<'a>(
     for ((source, queue), consumers) in shared {
         let prefetch = consumers.iter().fold(0_u16, |sum, consumer| sum.saturating_add(consumer.prefetch));
         let whole = ConsumerConfig { prefetch, ..consumers[0].clone() };
-        let strays = UnhandledPolicy { name: strays(source, queue), patience: config.inbox.stray_patience };
-        let mut queue = SharedQueue::new(broker.source(config, &whole).await?, store.clone(), strays, clock);
+        let policy =
+            UnhandledPolicy { name: unhandled_name(source, queue), patience: config.inbox.stray_patience };
+        let mut queue = SharedQueue::new(broker.source(config, &whole).await?, store.clone(), policy, clock);
         for consumer in consumers {
             let part = queue.part(consumer.consumer.name(), &consumer.events, prefetch);
             sources.push((consumer, AnySource::Shared(part)));

@@ -73,13 +73,13 @@ impl Advice {
         }
         let before = site.check(&self.wrong);
         let says = self.says.replace("NAME", &site.name);
-        let told = if before.refusal.is_empty() {
+        let reported = if before.refusal.is_empty() {
             before.fixes(self.code).iter().any(|fix| fix.contains(&says))
         } else {
             before.refusal.contains(self.code) && before.refusal.contains(&says)
         };
-        if !told {
-            fail("the expected fix is not reported", format!("{:#?}{}", before.troubles, before.refusal));
+        if !reported {
+            fail("the expected fix is not reported", format!("{:#?}{}", before.problems, before.refusal));
         }
         for name in self.delete {
             site.delete(name).await;
@@ -93,7 +93,7 @@ impl Advice {
             *code == self.code || !(before.codes().contains(code) || self.chosen.contains(code))
         };
         if !after.refusal.is_empty() || after.codes().iter().any(new) {
-            fail("unexpected findings after the fix", format!("{:#?}{}", after.troubles, after.refusal));
+            fail("unexpected findings after the fix", format!("{:#?}{}", after.problems, after.refusal));
         }
         for name in ["NAME-tasks", "NAME-other", "NAME-orders", "NAME-dead"] {
             site.delete(name).await;

@@ -20,7 +20,7 @@ async fn a_queue_file_is_opened_after_the_fix() {
         assert!(
             checked.fixes("queue-file-unavailable")[0].starts_with(FIX),
             "{path}: {:#?}",
-            checked.troubles
+            checked.problems
         );
         assert!(applied.code == 1 && applied.stderr.contains(FIX), "{path}: {}", applied.stderr);
     }

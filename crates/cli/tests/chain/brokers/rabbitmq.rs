@@ -17,11 +17,11 @@ async fn an_unreachable_broker_is_reached_after_the_fix() {
     let (scheme_and_user, address) = site.url.split_once('@').unwrap();
     let (host, _) = address.split_once('/').unwrap();
     let closed = format!("{scheme_and_user}@127.0.0.1:{}/%2f", closed_port());
-    let stranger = format!("amqp://guest:wrong@{host}/%2f");
+    let wrong_password = format!("amqp://guest:wrong@{host}/%2f");
     let nowhere = format!("{scheme_and_user}@{host}/nowhere");
     let cases = [
         (closed, "start the broker, or correct its address"),
-        (stranger, "correct the user or the password"),
+        (wrong_password, "correct the user or the password"),
         (nowhere, "create the virtual host or correct its name"),
         (site.url.replace("amqp://", "amqps://"), "or use the broker's TLS port"),
     ];
@@ -30,7 +30,7 @@ async fn an_unreachable_broker_is_reached_after_the_fix() {
 
         let (checked, applied) = (site.check(&wrong), site.apply(&wrong));
 
-        assert!(checked.fixes("broker-unreachable")[0].contains(says), "{:#?}", checked.troubles);
+        assert!(checked.fixes("broker-unreachable")[0].contains(says), "{:#?}", checked.problems);
         applied.assert_stderr(1, &[says]);
     }
     assert_eq!(site.apply(PLAIN).code, 0);
@@ -88,7 +88,7 @@ async fn queues_of_other_programs_can_be_used_after_the_fix() {
         let shared = site.check(external);
         let fleeting = site.check(r#"queue = [{ name = "NAME-tasks", type = "classic" }]"#);
 
-        assert!(exclusive.fixes("queue-exclusive")[0].contains(FIX), "{server}: {:#?}", exclusive.troubles);
+        assert!(exclusive.fixes("queue-exclusive")[0].contains(FIX), "{server}: {:#?}", exclusive.problems);
         assert!(refused.stderr.contains(FIX), "{server}: {}", refused.stderr);
         assert_eq!(shared.codes(), Vec::<&str>::new(), "{server}");
         assert!(fleeting.fixes("queue-differs")[0].starts_with("set external = true"), "{server}");
@@ -98,7 +98,7 @@ async fn queues_of_other_programs_can_be_used_after_the_fix() {
         let theirs = site.check(&format!("queue = [{{ name = \"{named}\", external = true }}]"));
 
         let fixes = reserved.fixes("not-comparable");
-        assert!(fixes[0].contains("set external = true"), "{server}: {:#?}", reserved.troubles);
+        assert!(fixes[0].contains("set external = true"), "{server}: {:#?}", reserved.problems);
         assert_eq!(theirs.codes(), Vec::<&str>::new(), "{server}");
         site.delete("NAME-tasks").await;
         channel.queue_delete(&named, false, false).await.unwrap();

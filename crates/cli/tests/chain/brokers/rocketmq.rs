@@ -57,7 +57,7 @@ impl Site {
     async fn settled(&self, text: &str) {
         let end = Instant::now() + SOON;
         while !self.codes(text).is_empty() {
-            assert!(Instant::now() < end, "{:#?}", self.look(text).troubles);
+            assert!(Instant::now() < end, "{:#?}", self.look(text).problems);
             sleep(std::time::Duration::from_millis(100)).await;
         }
     }
@@ -81,28 +81,28 @@ async fn mqadmin(fix: &str) {
     let command = fix.split_once("mqadmin ").unwrap_or_else(|| panic!("no command: {fix}")).1;
     let mut words = command.split_whitespace();
     let name = words.next().unwrap();
-    let mut told = BTreeMap::new();
+    let mut options = BTreeMap::new();
     while let (Some(option), Some(value)) = (words.next(), words.next()) {
-        told.insert(option, value);
+        options.insert(option, value);
     }
-    let number = |option, default| told.get(option).map_or(default, |value: &&str| value.parse().unwrap());
-    let is = |option, default| told.get(option).map_or(default, |value: &&str| *value == "true");
-    let broker = told["-b"];
+    let number = |option, default| options.get(option).map_or(default, |value: &&str| value.parse().unwrap());
+    let is = |option, default| options.get(option).map_or(default, |value: &&str| *value == "true");
+    let broker = options["-b"];
     match name {
         "updateSubGroup" => {
             let group = GroupConfig {
                 enabled: is("-s", true),
-                ..GroupConfig::new(told["-g"], is("-o", false), number("-r", 16))
+                ..GroupConfig::new(options["-g"], is("-o", false), number("-r", 16))
             };
             admin().put_group(broker, &group).await.unwrap();
         }
         "updateTopic" => {
-            let kind = told.get("-a").map(|attribute| attribute.strip_prefix("+message.type=").unwrap());
+            let kind = options.get("-a").map(|attribute| attribute.strip_prefix("+message.type=").unwrap());
             let topic = TopicConfig {
                 read_queues: number("-r", 8),
                 write_queues: number("-w", 8),
                 permission: number("-p", 6),
-                ..TopicConfig::new(told["-t"], &TopicKind::new(kind.unwrap_or("NORMAL")), 8)
+                ..TopicConfig::new(options["-t"], &TopicKind::new(kind.unwrap_or("NORMAL")), 8)
             };
             admin().put_topic(broker, &topic).await.unwrap();
         }
@@ -119,7 +119,7 @@ async fn topics_and_groups_are_made_as_the_fix_says() {
 
     for code in ["topic-missing", "topic-not-routed", "group-missing"] {
         let fixes = before.fixes(code);
-        assert!(fixes[0].starts_with("run consign topology apply"), "{code}: {:#?}", before.troubles);
+        assert!(fixes[0].starts_with("run consign topology apply"), "{code}: {:#?}", before.problems);
     }
     site.clean().await;
 }
@@ -211,10 +211,10 @@ async fn fixes_make_the_cluster_visible_and_reachable() {
 
     site.made(FIFO).await;
     let hidden = site.look(FIFO);
-    let told = site.look(&format!("remoting_endpoints = [\"{proxy}\"]\n{FIFO}"));
+    let with_endpoint = site.look(&format!("remoting_endpoints = [\"{proxy}\"]\n{FIFO}"));
     let fix = hidden.fixes("group-members-hidden")[0];
     assert!(fix.starts_with("set remoting_endpoints to the remoting port of every proxy"), "{fix}");
-    assert_eq!(told.fixes("group-members-hidden"), Vec::<&str>::new());
+    assert_eq!(with_endpoint.fixes("group-members-hidden"), Vec::<&str>::new());
     site.clean().await;
 }
 
@@ -279,7 +279,7 @@ async fn fixes_correct_rocketmq_config_errors() {
         assert!(
             fixes.first().is_some_and(|fix| fix.contains(says)),
             "{:#?}{}",
-            before.troubles,
+            before.problems,
             before.refusal
         );
         assert_eq!((after.fixes(code), after.refusal.as_str()), (vec![], ""));

@@ -11,12 +11,12 @@ async fn a_process_without_its_rabbitmq_topology_works_after_the_fix() {
     world.purchase(1).await.unwrap();
 
     let process = Child::start("run", &config, &[]);
-    let told = async || {
+    let logged = async || {
         let log = process.log();
         log.contains("add the binding or correct the route, then run `consign topology apply`")
             && log.contains("run consign topology apply, or let the queue's owner create it")
     };
-    world.eventually(SOON, "the relay and the consumer log the fix", told).await;
+    world.eventually(SOON, "the relay and the consumer log the fix", logged).await;
     must(&["topology", "apply"], &config);
 
     world.until_sent(SOON, 1).await;
@@ -32,13 +32,13 @@ async fn a_process_without_its_rocketmq_topology_works_after_the_fix() {
     site.world.purchase(1).await.unwrap();
 
     let process = Child::start("run", &site.config, &[]);
-    let told = async || {
+    let logged = async || {
         let log = process.log();
         ["cannot receive messages", "destination is unavailable"]
             .iter()
             .all(|what| log.lines().any(|line| line.contains(what) && line.contains(FIX)))
     };
-    site.world.eventually(SOON, "the relay and the consumer log the fix", told).await;
+    site.world.eventually(SOON, "the relay and the consumer log the fix", logged).await;
     must(&["topology", "apply"], &site.config);
 
     site.world.until_sent(SOON, 1).await;

@@ -73,24 +73,24 @@ fn bearing(client: &Client, token: &str) -> Client {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_checks_the_token_and_the_origin() {
-    let (site, program, stranger) =
+    let (site, program, anonymous) =
         eventful("proxy = { from = [\"127.0.0.2\"], operators = [\"sre\"] }").await;
-    let pretender = stranger
+    let pretender = anonymous
         .with("x-forwarded-user", "mei")
         .with("x-forwarded-groups", "sre")
         .with("cookie", "consign_session=9999999999.AA");
-    let viewer = bearing(&stranger, VIEWER);
+    let viewer = bearing(&anonymous, VIEWER);
     let entered =
-        stranger.on_a_page().post("/login", &format!("token={OPERATOR}&next=//elsewhere.test")).await;
+        anonymous.on_a_page().post("/login", &format!("token={OPERATOR}&next=//elsewhere.test")).await;
     assert_eq!((entered.status(), entered.header("location")), (303, "/elsewhere.test"));
-    let operator = stranger.with("cookie", entered.header("set-cookie").split(';').next().unwrap());
+    let operator = anonymous.with("cookie", entered.header("set-cookie").split(';').next().unwrap());
 
     // The metrics appear only after the first database sample.
     viewer.until("/metrics", "consign_store_up").await;
     for path in PAGES.into_iter().chain(["/live", "/metrics"]) {
         let seen = viewer.get(path).await;
         assert_eq!(
-            [stranger.get(path).await.status(), pretender.get(path).await.status(), seen.status()],
+            [anonymous.get(path).await.status(), pretender.get(path).await.status(), seen.status()],
             [401, 401, 200],
             "{path}"
         );
@@ -112,7 +112,7 @@ async fn every_route_checks_the_token_and_the_origin() {
             assert_eq!(client.post(path, form).await.status(), status, "{path}");
         }
     }
-    let wrong = bearing(&stranger, "the-token-of-nobody");
+    let wrong = bearing(&anonymous, "the-token-of-nobody");
     let routes = PAGES
         .map(|path| ("GET", path, ""))
         .into_iter()

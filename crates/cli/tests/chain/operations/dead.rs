@@ -378,8 +378,8 @@ async fn operators_are_warned_that_an_event_may_have_been_sent(site: Site) {
     let requeued = site.call(&["dead", "requeue", "outbox:e-1", "outbox:e-3"]);
     let discarded = site.call(&["dead", "discard", "outbox:e-2"]);
 
-    let told = |line: Option<&str>| line.unwrap().contains("may already have reached its consumers");
+    let warns = |line: Option<&str>| line.unwrap().contains("may already have reached its consumers");
     let mut lines = requeued.stdout.lines();
-    assert_eq!((told(lines.next()), told(lines.next())), (true, false), "{}", requeued.stdout);
-    assert!(told(discarded.stdout.lines().next()), "{}", discarded.stdout);
+    assert_eq!((warns(lines.next()), warns(lines.next())), (true, false), "{}", requeued.stdout);
+    assert!(warns(discarded.stdout.lines().next()), "{}", discarded.stdout);
 }

@@ -78,15 +78,16 @@ async fn outboxes_may_be_in_several_files() {
 }
 
 async fn watch_continues_after_a_table_was_missing(site: Site) {
-    let (told, failed) = (site.config.with_file_name("told"), site.config.with_file_name("failed"));
+    let (printed, failed) = (site.config.with_file_name("told"), site.config.with_file_name("failed"));
     let mut watch = Command::new(env!("CARGO_BIN_EXE_consign"))
         .args(["status", "--watch", "--json", "--config", text(&site.config)])
         .stdin(Stdio::null())
-        .stdout(File::create(&told).unwrap())
+        .stdout(File::create(&printed).unwrap())
         .stderr(File::create(&failed).unwrap())
         .spawn()
         .unwrap();
-    let documents = || std::fs::read_to_string(&told).unwrap().matches("\"oldest_pending_seconds\"").count();
+    let documents =
+        || std::fs::read_to_string(&printed).unwrap().matches("\"oldest_pending_seconds\"").count();
     let failures = || std::fs::read_to_string(&failed).unwrap().matches("trying again").count();
     until("the first status", || documents() > 0).await;
 

@@ -49,7 +49,7 @@ async fn a_call_is_recorded_whatever_the_response_contains(place: Place) {
 
     // The provider's response, then the expected follow-up reference, follow-up response and result
     // reference.
-    for (id, (reference, request_id, body), (told, answer, recorded)) in [
+    for (id, (reference, request_id, body), (reported, answer, recorded)) in [
         ("emoji", ("re_🎉", "r", emoji), ("\"re_🎉\"", r#"{"body":"Thanks 🎉"}"#, "re_🎉")),
         ("long-body", ("re_1", "r", &long), ("\"re_1\"", "null", "re_1")),
         ("long-reference", (&long, "r", "1"), ("null", "null", &long[..255])),
@@ -71,7 +71,7 @@ async fn a_call_is_recorded_whatever_the_response_contains(place: Place) {
         let follow_up = Json::parse(follow_up[0].as_bytes()).unwrap();
         assert_eq!(
             ["/reference", "/answer"].map(|at| follow_up.pointer(at).unwrap().canonical()),
-            [told, answer],
+            [reported, answer],
             "{id}"
         );
         let result =

@@ -152,9 +152,9 @@ impl Shop {
     async fn assert_confirmed(&self, numbers: [usize; 2]) {
         for id in events(&self.names(numbers)) {
             let attempts = self.outbox.attempts(&id, 9).await.unwrap().unwrap();
-            let told: Vec<_> =
+            let logged: Vec<_> =
                 attempts.iter().map(|one| (&*one.outcome, &*one.relay, one.took.is_some())).collect();
-            assert_eq!(told, [("confirmed", "relay-test", true)], "{:?} {id}", self.form);
+            assert_eq!(logged, [("confirmed", "relay-test", true)], "{:?} {id}", self.form);
         }
     }
 
@@ -287,11 +287,11 @@ async fn the_event_lifecycle_works_with_every_id_type(place: Place) {
         assert_eq!(listed, shop.names(4..=5), "{form:?}");
         let shown = outbox.dead_event(&EventId::stored(listed[0].as_str())).await.unwrap().unwrap();
         assert_eq!((shown.event_id.as_str(), shown.status.as_str()), (listed[0].as_str(), "DEAD"));
-        for stranger in ["4", "e-1", "", "orders-", "orders-x", "0190a1b2-c3d4-7e5f-8000"] {
+        for malformed in ["4", "e-1", "", "orders-", "orders-x", "0190a1b2-c3d4-7e5f-8000"] {
             assert_eq!(
-                outbox.dead_event(&EventId::stored(stranger)).await,
+                outbox.dead_event(&EventId::stored(malformed)).await,
                 Ok(None),
-                "{form:?} {stranger:?}"
+                "{form:?} {malformed:?}"
             );
         }
         let ids = events(&listed);
@@ -378,8 +378,10 @@ async fn producers_append_under_any_kind_of_id(place: Place) {
         let taken = append(&shop, vec![paid().with_id(chosen.clone())]).await;
         assert_eq!(taken, Err(AppendError::Duplicate(chosen)), "{form:?}");
         if form != Form::Char {
-            let stranger = append(&shop, vec![paid().with_id(EventId::stored("e-1"))]).await.unwrap_err();
-            let AppendError::Unfit { field: "event_id", problem } = &stranger else { panic!("{stranger:?}") };
+            let malformed = append(&shop, vec![paid().with_id(EventId::stored("e-1"))]).await.unwrap_err();
+            let AppendError::Unfit { field: "event_id", problem } = &malformed else {
+                panic!("{malformed:?}")
+            };
             assert!(problem.starts_with("\"e-1\" is not "), "{problem}");
         }
     }

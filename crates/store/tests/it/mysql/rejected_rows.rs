@@ -51,8 +51,9 @@ async fn the_callers_transaction_gets_an_error_that_names_the_violated_key(serve
     let free = inbox.apply(&mut tx, &award("points", "c", "e3"), &Message::default()).await;
 
     assert!(matches!(&event, Err(ProcessError::Handler(reason)) if reason.contains("uq_event")), "{event:?}");
-    let told = matches!(&aggregate, Err(ProcessError::Handler(reason)) if reason.contains("uq_aggregate"));
-    assert!(told, "{aggregate:?}");
+    let reported =
+        matches!(&aggregate, Err(ProcessError::Handler(reason)) if reason.contains("uq_aggregate"));
+    assert!(reported, "{aggregate:?}");
     assert_eq!(free, Ok(Processed::Applied));
 }
 

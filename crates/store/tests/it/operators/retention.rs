@@ -153,13 +153,13 @@ async fn a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log(s
             outbox.settle(&SettleBatch { settlements, repeat: false }).await,
             Ok(vec![Settled::Applied])
         );
-        let told = outbox.attempts(&EventId::stored(id), 9).await.unwrap().unwrap();
+        let logged = outbox.attempts(&EventId::stored(id), 9).await.unwrap().unwrap();
         assert!(
-            told.iter().all(|one| (&*one.outcome, &*one.relay) == ("confirmed", "relay-test")),
-            "{told:?}"
+            logged.iter().all(|one| (&*one.outcome, &*one.relay) == ("confirmed", "relay-test")),
+            "{logged:?}"
         );
-        assert!(told.is_sorted_by(|newer, older| newer.recorded_at >= older.recorded_at), "{told:?}");
-        (told.len(), site.number("SELECT COUNT(*) FROM consign_attempt").await)
+        assert!(logged.is_sorted_by(|newer, older| newer.recorded_at >= older.recorded_at), "{logged:?}");
+        (logged.len(), site.number("SELECT COUNT(*) FROM consign_attempt").await)
     };
 
     site.insert("kept").await;

@@ -200,9 +200,9 @@ async fn a_handler_that_ends_the_transaction_is_detected() {
 
         let ended = tx.commit().await;
 
-        let told =
+        let reported =
             matches!(&ended, Err(CommitError::RolledBack(StoreError::Data(text))) if text.contains("itself"));
-        assert!(told, "{ending:?}: {ended:?}");
+        assert!(reported, "{ending:?}: {ended:?}");
         assert_eq!(refused, ending[0].starts_with("INSERT"), "{ending:?}");
         assert!(!file.is_locked().await, "{ending:?}");
         assert_eq!(
