@@ -9,12 +9,11 @@ mod orders;
 mod processes;
 mod world;
 
-use std::io::{IsTerminal, Write};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
-use consign_operations::output::{self, Exit};
+use consign_operations::output::{self, Exit, Progress};
 
 use audit::Audit;
 use orders::{OrderService, Purchases};
@@ -122,7 +121,7 @@ async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) 
         }
     });
     let mut plan = KillPlan::new(arguments.seed);
-    let mut progress = Progress::new();
+    let mut progress = Progress::start();
     let mut deadline = None;
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -135,7 +134,14 @@ async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) 
                 processes.kill(kind, &mut plan, world).await?;
             }
         }
-        progress.show(made, seen, processes);
+        progress.update(|| {
+            let (relays, consumers) = (processes.kills(Kind::Relay), processes.kills(Kind::Consumer));
+            let world::Counts { sent, undelivered, applied, .. } = seen;
+            format!(
+                "produced {made}  sent {sent}  undelivered {undelivered}  applied {applied}  \
+                 kills {relays} relay, {consumers} consumer"
+            )
+        });
         if !producer.is_finished() {
             continue;
         }
@@ -147,12 +153,10 @@ async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) 
                     processes.kill(kind, &mut plan, world).await?;
                 }
             }
-            progress.end();
             producer.await.context("the order service panicked")??;
             return Ok(true);
         }
         if Instant::now() > by {
-            progress.end();
             if !producer.await.context("the order service panicked").is_ok_and(|made| made.is_ok()) {
                 bail!("the order service failed");
             }
@@ -164,42 +168,4 @@ async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) 
 #[expect(clippy::cast_precision_loss, reason = "event counts of a demo stay below 2^52")]
 fn share(done: u64, goal: u64) -> f64 {
     done as f64 / goal as f64
-}
-
-/// Progress on stderr: one updating line on a terminal, otherwise one line per second.
-struct Progress {
-    terminal: bool,
-    last: Option<Instant>,
-}
-
-impl Progress {
-    fn new() -> Self {
-        Self { terminal: std::io::stderr().is_terminal(), last: None }
-    }
-
-    fn show(&mut self, produced: u64, seen: world::Counts, processes: &Processes) {
-        let pause = if self.terminal { Duration::from_millis(100) } else { Duration::from_secs(1) };
-        if self.last.is_some_and(|last| last.elapsed() < pause) {
-            return;
-        }
-        self.last = Some(Instant::now());
-        let line = format!(
-            "produced {produced}  sent {}  undelivered {}  applied {}  kills {} relay, {} consumer",
-            seen.sent,
-            seen.undelivered,
-            seen.applied,
-            processes.kills(Kind::Relay),
-            processes.kills(Kind::Consumer),
-        );
-        let mut stderr = std::io::stderr().lock();
-        // The demo continues even if stderr is closed.
-        let _ =
-            if self.terminal { write!(stderr, "\r\x1b[2K{line}") } else { writeln!(stderr, "demo: {line}") };
-    }
-
-    fn end(&self) {
-        if self.terminal {
-            eprintln!();
-        }
-    }
 }

@@ -22,7 +22,7 @@ pub fn listens() -> bool {
 
 /// Reports the health of the process for as long as it runs. Startup waits for the database, so each report
 /// before readiness extends systemd's start timeout. A stuck process stops feeding the watchdog.
-pub async fn tell_health(dashboard: Arc<Dashboard>, mut shutdown: Shutdown) {
+pub async fn report_health(dashboard: Arc<Dashboard>, mut shutdown: Shutdown) {
     let every = sd_notify::watchdog_enabled().map_or(REPORT_INTERVAL, |limit| REPORT_INTERVAL.min(limit / 3));
     let mut ticks = interval(every.max(Duration::from_millis(1)));
     let (mut has_started, mut is_stopping) = (false, false);

@@ -109,6 +109,7 @@ pub fn print_note(text: impl fmt::Display) {
 fn remark(kind: &str, text: impl fmt::Display) {
     let text = text.to_string();
     let lines: Vec<String> = text.split('\n').map(printable).collect();
+    progress::erase();
     eprintln!("{kind}: {}", lines.join("\n"));
 }
 
@@ -132,11 +133,13 @@ pub fn write_json(out: &mut impl Write, value: &impl Serialize) -> io::Result<()
 }
 
 pub fn print_json(value: &impl Serialize) -> io::Result<()> {
+    progress::erase();
     write_json(&mut io::stdout().lock(), value)
 }
 
 /// Prints text on stdout. Unlike `print!`, returns an error if stdout is closed, for example by a pager.
 pub fn print(text: impl fmt::Display) -> io::Result<()> {
+    progress::erase();
     let mut out = io::stdout().lock();
     write!(out, "{text}")?;
     out.flush()

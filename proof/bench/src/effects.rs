@@ -141,7 +141,7 @@ impl Bench<'_> {
             more(each).await?;
             relay.kill().await?;
             kills += 1;
-            progress.tell(|| format!("/{path}: {kills} relays killed"));
+            progress.update(|| format!("/{path}: {kills} relays killed"));
             relay = RelayProcess::with_sections(self.config, &sections)?;
         }
         more(1).await?;

@@ -38,7 +38,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let mut tasks = JoinSet::new();
     dashboard.listen(&mut tasks).await?;
     if supervisor::listens() {
-        tasks.spawn(supervisor::tell_health(Arc::clone(&dashboard), shutdown.clone()));
+        tasks.spawn(supervisor::report_health(Arc::clone(&dashboard), shutdown.clone()));
     }
     let RelayConfig { settings, partitions, name, .. } = &config.relay;
     let mut outboxes = Vec::new();

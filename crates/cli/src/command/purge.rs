@@ -1,13 +1,12 @@
 //! `consign purge`: deletes old markers (here), sent events (`sent`) and idempotent API records (`answers`).
 
-use std::io::IsTerminal;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
 use consign::shutdown::shutdown;
 use consign_config::{Config, ConfigArguments, parts};
 use consign_operations::age;
-use consign_operations::output::{self, Exit};
+use consign_operations::output::{self, Exit, Progress};
 use consign_store::diagnostic::counted;
 use consign_store::record::{PurgeMarkers, PurgePlan, PurgeReport};
 use futures_util::FutureExt;
@@ -145,9 +144,16 @@ async fn purge(config: &Config, purge: &PurgeMarkers, json: bool) -> anyhow::Res
     let store = parts::open_store(config).await?;
     let (trigger, stop) = shutdown();
     signals::watch_between_steps(trigger)?;
-    let progress = Progress::new();
+    let mut progress = Progress::start();
     let observe = |report: &PurgeReport| {
-        progress.print(report);
+        let line =
+            || format!("purged {} so far, examined {}", counted(report.purged, "marker"), report.examined);
+        // Report every hundred batches, however fast they are, and in between if they are slow.
+        if report.pages > 0 && report.pages.is_multiple_of(100) {
+            progress.show(line());
+        } else {
+            progress.update(line);
+        }
         match stop.clone().requested().now_or_never() {
             Some(()) => ControlFlow::Break(()),
             None => ControlFlow::Continue(()),
@@ -184,22 +190,5 @@ fn warn_undated(undated: u64) {
             "skipped {} without applied_at: markers from before that column existed are never purged",
             counted(undated, "marker")
         );
-    }
-}
-
-/// Prints progress on stderr after a fixed number of batches.
-struct Progress {
-    every: u64,
-}
-
-impl Progress {
-    fn new() -> Self {
-        Self { every: if std::io::stderr().is_terminal() { 10 } else { 100 } }
-    }
-
-    fn print(&self, report: &PurgeReport) {
-        if report.pages > 0 && report.pages.is_multiple_of(self.every) {
-            eprintln!("purged {} so far, examined {}", counted(report.purged, "marker"), report.examined);
-        }
     }
 }

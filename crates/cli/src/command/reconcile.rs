@@ -79,7 +79,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         return Ok(Exit::Fine);
     }
     let progress = Mutex::new(Progress::start());
-    let on_progress = |line| progress.lock().unwrap_or_else(PoisonError::into_inner).tell(|| line);
+    let on_progress = |line| progress.lock().unwrap_or_else(PoisonError::into_inner).update(|| line);
     let reconciler = Reconciler::open(&config, options, &on_progress).await;
     let (trigger, mut stop) = shutdown();
     signals::watch_between_steps(trigger)?;

@@ -272,7 +272,7 @@ impl Replay {
             if self.pace.is_stopped() {
                 return Ok(None);
             }
-            progress.tell(|| format!("counting: {} so far", counted(plan.events, "event")));
+            progress.update(|| format!("counting: {} so far", counted(plan.events, "event")));
             after = page.last;
         }
     }
@@ -294,7 +294,7 @@ impl Replay {
                 done.replayed += replayed.len() as u64;
                 done.passed_over += (ids.len() - replayed.len()) as u64;
                 done.key = batch.last().map(|event| self.window.key(&event.position));
-                progress.tell(|| {
+                progress.update(|| {
                     let key = done.key.as_deref().unwrap_or_default();
                     format!("replayed {} of {} so far; --after {key}", done.replayed, plan.events)
                 });

@@ -91,7 +91,7 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     let mut monitoring = JoinSet::new();
     dashboard.listen(&mut monitoring).await?;
     if supervisor::listens() {
-        monitoring.spawn(supervisor::tell_health(Arc::clone(&dashboard), controls.shutdown.clone()));
+        monitoring.spawn(supervisor::report_health(Arc::clone(&dashboard), controls.shutdown.clone()));
     }
     let clock = ProcessClock::start();
     let opening = opening::open(&config, role, controls.shutdown.clone(), &dashboard);

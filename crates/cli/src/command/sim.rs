@@ -70,7 +70,7 @@ fn seeds(range: Range<u64>, threads: usize, json: bool) -> anyhow::Result<Exit> 
     let report = run_range(range, threads, &|seeds| {
         let done = done.fetch_add(seeds, Ordering::Relaxed) + seeds;
         if let Ok(mut progress) = progress.lock() {
-            progress.tell(|| format!("{done} of {all} seeds"));
+            progress.update(|| format!("{done} of {all} seeds"));
         }
     });
     let took = began.elapsed();

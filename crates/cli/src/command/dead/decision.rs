@@ -81,7 +81,7 @@ pub async fn decide_all(
             if !usable {
                 break 'pages End::StoreUnavailable;
             }
-            progress.tell(|| format!("{} {} so far", verb.done(), decisions.count()));
+            progress.update(|| format!("{} {} so far", verb.done(), decisions.count()));
         }
     };
     finish(verb, decisions, &end)

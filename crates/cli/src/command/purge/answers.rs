@@ -24,7 +24,7 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Exit>
         let step = once.forget(arguments.batch).await?;
         all = Forgotten { answers: all.answers + step.answers, markers: all.markers + step.markers };
         finished = step.answers.max(step.markers) < u64::from(arguments.batch);
-        progress.tell(|| {
+        progress.update(|| {
             format!("purged {} and {} so far", counted(all.answers, "answer"), counted(all.markers, "marker"))
         });
     }

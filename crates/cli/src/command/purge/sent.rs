@@ -127,7 +127,7 @@ async fn walk(
         if pace.is_stopped() {
             return Ok(false);
         }
-        progress.tell(|| {
+        progress.update(|| {
             format!("purged {} so far, examined {}", counted(totals.purged, "sent row"), totals.examined)
         });
     }
