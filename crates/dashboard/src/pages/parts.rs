@@ -39,13 +39,19 @@ pub fn text<'t>(stored: impl Into<Option<&'t str>>) -> Markup {
     html! { (stored.into().map_or_else(|| "–".into(), printable)) }
 }
 
-/// Renders a message like [`text`], with each pair of backticks as inline code.
+/// Renders a message like [`text`], with each `consign` command in backticks as inline code. Other backticks
+/// are kept, because they may quote an identifier in SQL that an operator copies.
 pub fn prose(message: &str) -> Markup {
-    let parts: Vec<&str> = message.split('`').collect();
-    if parts.len().is_multiple_of(2) {
-        return text(message);
+    let mut pieces = message.split("`consign ");
+    html! {
+        (text(pieces.next()))
+        @for piece in pieces {
+            @match piece.split_once('`') {
+                Some((command, rest)) => { code { "consign " (text(command)) } (text(rest)) }
+                None => { "`consign " (text(piece)) }
+            }
+        }
     }
-    html! { @for (index, part) in parts.into_iter().enumerate() { @if index % 2 == 1 { code { (text(part)) } } @else { (text(part)) } } }
 }
 
 /// Renders a database timestamp without its fraction of a second.
@@ -152,9 +158,14 @@ mod tests {
     }
 
     #[test]
-    fn paired_backticks_become_code_and_markup_stays_escaped() {
-        assert_eq!(prose("run `a <b>` <i>").into_string(), "run <code>a &lt;b&gt;</code> &lt;i&gt;");
-        assert_eq!(prose("a ` b").into_string(), "a ` b");
+    fn only_commands_lose_their_backticks_and_markup_stays_escaped() {
+        for (message, html) in [
+            ("run `consign <b>` <i>", "run <code>consign &lt;b&gt;</code> &lt;i&gt;"),
+            ("ALTER TABLE `a-b`, or `consign migrate`", "ALTER TABLE `a-b`, or <code>consign migrate</code>"),
+            ("a `consign b", "a `consign b"),
+        ] {
+            assert_eq!(prose(message).into_string(), html);
+        }
     }
 
     #[test]
