@@ -1,7 +1,8 @@
-# MySQL and RabbitMQ for trying consign out with a container engine. Tests do not need it: see CONTRIBUTING.md.
+# Servers for trying consign out with a container engine. Tests do not need them: see CONTRIBUTING.md.
 #
 #   docker compose up --wait
 #   mysql://root@127.0.0.1:3306/consign        amqp://guest:guest@127.0.0.1:5672/%2f
+#   postgres://postgres@127.0.0.1:5432/consign
 #   RabbitMQ management: http://127.0.0.1:15672 (guest, guest)
 
 services:
@@ -18,6 +19,21 @@ services:
     healthcheck:
       # Check over TCP, because the temporary server that initialises the data listens only on a Unix socket.
       test: ["CMD", "mysqladmin", "ping", "--host=127.0.0.1", "--user=root", "--silent"]
+      interval: 2s
+      timeout: 5s
+      retries: 60
+
+  postgres:
+    image: postgres:17
+    environment:
+      POSTGRES_HOST_AUTH_METHOD: trust
+      POSTGRES_DB: consign
+    ports:
+      - "127.0.0.1:5432:5432"
+    volumes:
+      - postgres:/var/lib/postgresql/data
+    healthcheck:
+      test: ["CMD", "pg_isready", "--host=127.0.0.1", "--username=postgres"]
       interval: 2s
       timeout: 5s
       retries: 60
@@ -39,4 +55,5 @@ services:
 
 volumes:
   mysql:
+  postgres:
   rabbitmq:

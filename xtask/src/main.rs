@@ -26,16 +26,17 @@ usage: cargo xtask <command>
   services kill NAME...        SIGKILL the server and its children; `up` restarts it with its data
   services pause NAME...       suspend every process of the server with SIGSTOP
   services resume NAME...      resume a paused server with SIGCONT
+  services promote             kill postgres, and promote postgres-replica on its port
   services status [--json]     show the state, port and version of each server
   services urls                print the URLs of running servers as NAME=value lines
   services fetch [NAME...]     download and unpack without starting
   services wipe NAME...        stop the server and delete its data, but keep its programs
-  services ctl NAME ARG...     run rabbitmqctl against a RabbitMQ node
-        NAME: mysql mariadb postgres redis nats rabbitmq rabbitmq4 rabbitmq4b rabbitmq43
+  services ctl NAME ARG...     run psql against PostgreSQL, or rabbitmqctl against a RabbitMQ node
+        NAME: mysql mariadb postgres pgbouncer postgres-replica redis nats rabbitmq rabbitmq4 rabbitmq4b rabbitmq43
         rabbitmq-cluster (the nodes rabbitmqc1 rabbitmqc2 rabbitmqc3)
         rocketmq rocketmqsync (replication always times out) rocketmqflush (disk flushes time out)
         rocketmqproxy (an additional proxy for rocketmq, in cluster mode)
-        `up` and `fetch` default to: mysql mariadb rabbitmq rabbitmq4
+        `up` and `fetch` default to: mysql mariadb postgres pgbouncer rabbitmq rabbitmq4
 
   test [--only STEP]... [--keep] [-- ARG...]
         start the servers and run the steps fmt, tidy, deny, clippy, features, test, browser, sim, torture;

@@ -9,7 +9,7 @@
 //!   locks.
 //! - [`archive`], [`maven`], [`cache`], [`program`] and [`relocation`] turn packages into runnable programs.
 //! - [`server`] starts and stops servers, using [`process`] and [`probe`] to check their state.
-//! - [`database`], [`rabbitmq`], [`rocketmq`] and [`certificate`] configure each kind of server.
+//! - [`database`], [`postgres`], [`rabbitmq`], [`rocketmq`] and [`certificate`] configure the servers.
 
 pub mod archive;
 mod cache;
@@ -18,6 +18,7 @@ mod certificate;
 mod database;
 pub mod host;
 mod maven;
+mod postgres;
 mod probe;
 mod process;
 pub mod program;
@@ -44,7 +45,9 @@ pub fn progress(message: &str) {
 
 pub fn run(words: &[&str]) -> Result<ExitCode> {
     let Some((&action, names)) = words.split_first() else {
-        eprintln!("xtask: `services` needs a command: up down kill pause resume status urls fetch wipe ctl");
+        eprintln!(
+            "xtask: `services` needs a command: up down kill pause resume promote status urls fetch wipe ctl"
+        );
         return Ok(ExitCode::from(2));
     };
     let site = Site::from_environment()?;
@@ -65,6 +68,8 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         "kill" => each(&named(names)?, |service| server::kill(&site, service)),
         "pause" => each(&named(names)?, |service| server::pause(&site, service)),
         "resume" => each(&named(names)?, |service| server::resume(&site, service)),
+        "promote" if names.is_empty() => server::promote(&site).map(|()| ExitCode::SUCCESS)?,
+        "promote" => bail!("`services promote` takes no arguments"),
         "wipe" => each(&named(names)?, |service| server::wipe(&site, service)),
         "status" => status(&site, names)?,
         "urls" => urls(&site, &or(parse(names)?, &Service::ALL)),
@@ -166,7 +171,7 @@ fn status(site: &Site, words: &[&str]) -> Result<ExitCode> {
             let version = version.unwrap_or_else(|| "-".into());
             let pid = pid.map_or_else(|| "-".into(), |pid| pid.to_string());
             println!(
-                "{:<11} {state:<7} pid {pid:<8} port {:<6} {version}",
+                "{:<16} {state:<7} pid {pid:<8} port {:<6} {version}",
                 service.name(),
                 service.port(site.port_base)
             );
@@ -188,7 +193,7 @@ fn status(site: &Site, words: &[&str]) -> Result<ExitCode> {
 
 fn control(site: &Site, words: &[&str]) -> Result<ExitCode> {
     let Some((&name, arguments)) = words.split_first() else {
-        bail!("`services ctl` needs the name of a RabbitMQ node and a rabbitmqctl command");
+        bail!("`services ctl` needs a service name, and arguments for psql or rabbitmqctl");
     };
     let succeeded = server::control(site, Service::from_name(name)?, arguments)?;
     Ok(if succeeded { ExitCode::SUCCESS } else { ExitCode::FAILURE })

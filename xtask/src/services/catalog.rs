@@ -9,7 +9,12 @@ pub enum Service {
     Mysql,
     /// MariaDB, without TLS.
     Mariadb,
+    /// PostgreSQL, with TLS.
     Postgres,
+    /// PgBouncer in transaction mode, in front of `postgres`.
+    Pgbouncer,
+    /// A synchronous standby of `postgres`, which is copied again at every start.
+    PostgresReplica,
     /// Redis, with a TLS listener. Persistence is off because it is used as a cache.
     Redis,
     Nats,
@@ -98,7 +103,8 @@ static MYSQL: Package = Package {
 };
 // mariadb-install-db needs my_print_defaults, which is in the client package.
 static MARIADB: Package = unpinned("mariadb", "bookworm", &["mariadb-server-core", "mariadb-client-core"]);
-static POSTGRES: Package = unpinned("postgres", "bookworm", &["postgresql-15"]);
+static POSTGRES: Package = unpinned("postgres17", "trixie", &["postgresql-17"]);
+static PGBOUNCER: Package = unpinned("pgbouncer", "trixie", &["pgbouncer"]);
 static REDIS: Package = unpinned("redis", "bookworm", &["redis-server", "redis-tools"]);
 static NATS: Package = unpinned("nats", "bookworm", &["nats-server"]);
 static RABBITMQ: Package = unpinned("rabbitmq", "bookworm", &["rabbitmq-server"]);
@@ -139,10 +145,12 @@ impl RocketmqPorts {
 }
 
 impl Service {
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 18] = [
         Self::Mysql,
         Self::Mariadb,
         Self::Postgres,
+        Self::Pgbouncer,
+        Self::PostgresReplica,
         Self::Redis,
         Self::Nats,
         Self::Rabbitmq,
@@ -161,7 +169,8 @@ impl Service {
     pub const CLUSTER: [Self; 3] = [Self::Rabbitmqc1, Self::Rabbitmqc2, Self::Rabbitmqc3];
 
     /// The services that `up` and `fetch` use by default.
-    pub const USUAL: [Self; 4] = [Self::Mysql, Self::Mariadb, Self::Rabbitmq, Self::Rabbitmq4];
+    pub const USUAL: [Self; 6] =
+        [Self::Mysql, Self::Mariadb, Self::Postgres, Self::Pgbouncer, Self::Rabbitmq, Self::Rabbitmq4];
 
     pub fn from_name(name: &str) -> Result<Self> {
         let found = Self::ALL.into_iter().find(|service| service.name() == name);
@@ -177,6 +186,8 @@ impl Service {
             Self::Mysql => "mysql",
             Self::Mariadb => "mariadb",
             Self::Postgres => "postgres",
+            Self::Pgbouncer => "pgbouncer",
+            Self::PostgresReplica => "postgres-replica",
             Self::Redis => "redis",
             Self::Nats => "nats",
             Self::Rabbitmq => "rabbitmq",
@@ -197,7 +208,8 @@ impl Service {
         match self {
             Self::Mysql => &MYSQL,
             Self::Mariadb => &MARIADB,
-            Self::Postgres => &POSTGRES,
+            Self::Postgres | Self::PostgresReplica => &POSTGRES,
+            Self::Pgbouncer => &PGBOUNCER,
             Self::Redis => &REDIS,
             Self::Nats => &NATS,
             Self::Rabbitmq => &RABBITMQ,
@@ -223,6 +235,11 @@ impl Service {
         (self == Self::Rocketmqproxy).then_some(Self::Rocketmq)
     }
 
+    /// Returns the service that must run before this one starts.
+    pub fn upstream(self) -> Option<Self> {
+        matches!(self, Self::Pgbouncer | Self::PostgresReplica).then_some(Self::Postgres).or(self.backend())
+    }
+
     /// Returns the node whose cluster this node joins.
     pub fn joins(self) -> Option<Self> {
         match self {
@@ -239,6 +256,8 @@ impl Service {
             Self::Mariadb => 7,
             Self::Nats => 22,
             Self::Postgres => 32,
+            Self::Pgbouncer => 33,
+            Self::PostgresReplica => 34,
             Self::Rabbitmq => 72,
             Self::Rabbitmq4 => 74,
             Self::Rabbitmq4b => 75,
@@ -292,8 +311,8 @@ impl Service {
     pub fn tls_port(self, base: u16) -> Option<u16> {
         match self {
             Self::Redis | Self::Rabbitmq4 => Some(self.port(base) + 400),
-            // MySQL negotiates TLS in its protocol, and the RocketMQ proxy detects TLS from the first bytes.
-            Self::Mysql | Self::Rocketmq => Some(self.port(base)),
+            // The databases negotiate TLS in their protocols, and the RocketMQ proxy detects it.
+            Self::Mysql | Self::Postgres | Self::Rocketmq => Some(self.port(base)),
             _ => None,
         }
     }
@@ -302,7 +321,9 @@ impl Service {
         let port = self.port(base);
         match self {
             Self::Mysql | Self::Mariadb => format!("mysql://root@127.0.0.1:{port}/mysql"),
-            Self::Postgres => format!("postgres://postgres@127.0.0.1:{port}/postgres"),
+            Self::Postgres | Self::Pgbouncer | Self::PostgresReplica => {
+                format!("postgres://postgres@127.0.0.1:{port}/postgres")
+            }
             Self::Redis => format!("redis://127.0.0.1:{port}/"),
             Self::Nats => format!("nats://127.0.0.1:{port}"),
             Self::Rabbitmq
@@ -328,6 +349,7 @@ impl Service {
         let port = self.tls_port(base)?;
         Some(match self {
             Self::Mysql => format!("mysql://root@localhost:{port}/mysql"),
+            Self::Postgres => format!("postgres://postgres@localhost:{port}/postgres"),
             Self::Redis => format!("rediss://localhost:{port}/"),
             Self::Rocketmq => format!("rocketmqs://localhost:{port}"),
             _ => format!("amqps://guest:guest@localhost:{port}/%2f"),
@@ -336,7 +358,7 @@ impl Service {
 
     /// Returns the name of the environment variable for [`Service::url`].
     pub fn url_variable(self) -> String {
-        format!("CONSIGN_TEST_{}_URL", self.name().to_uppercase())
+        format!("CONSIGN_TEST_{}_URL", self.name().to_uppercase().replace('-', "_"))
     }
 
     /// Returns the name of the environment variable for [`Service::tls_url`].

@@ -1,14 +1,12 @@
-//! Commands that initialise and start MySQL, MariaDB, PostgreSQL, Redis and NATS.
+//! Commands that initialise and start MySQL, MariaDB, Redis and NATS.
 
 use std::path::Path;
 use std::process::Command;
 
 use super::catalog::Service;
-use super::certificate;
 use super::program::Program;
 use super::site::Site;
-
-const POSTGRES_BIN: &str = "usr/lib/postgresql/15/bin";
+use super::{certificate, postgres};
 
 /// Returns the command that initialises the data folder, if the service needs one.
 pub fn initialisation(site: &Site, service: Service, program: &Program) -> Option<Command> {
@@ -36,22 +34,11 @@ pub fn initialisation(site: &Site, service: Service, program: &Program) -> Optio
             ]);
             Some(command)
         }
-        Service::Postgres => {
-            let mut command = site.command(program.path(POSTGRES_BIN).join("initdb"), service);
-            command.args([
-                "-U",
-                "postgres",
-                "-A",
-                "trust",
-                "-E",
-                "UTF8",
-                "--locale=C.UTF-8",
-                "--no-instructions",
-            ]);
-            command.arg("-D").arg(data).arg("-L").arg(program.path("usr/share/postgresql/15"));
-            Some(command)
+        Service::Postgres | Service::PostgresReplica => {
+            Some(postgres::initialisation(site, service, program))
         }
-        Service::Redis
+        Service::Pgbouncer
+        | Service::Redis
         | Service::Nats
         | Service::Rabbitmq
         | Service::Rabbitmq4
@@ -89,15 +76,6 @@ pub fn mariadb(site: &Site, program: &Program) -> Command {
     mysql_paths(&mut command, program, &site.data(Service::Mariadb).join("data"));
     command.arg(option("plugin-dir", &program.path("usr/lib/mysql/plugin")));
     mysql_service(&mut command, site, Service::Mariadb);
-    command
-}
-
-pub fn postgres(site: &Site, program: &Program) -> Command {
-    let mut command = site.command(program.path(POSTGRES_BIN).join("postgres"), Service::Postgres);
-    let library = format!("dynamic_library_path={}", program.path("usr/lib/postgresql/15/lib").display());
-    command.arg("-D").arg(site.data(Service::Postgres).join("data"));
-    command.args(["-h", "127.0.0.1", "-p", &Service::Postgres.port(site.port_base).to_string()]);
-    command.args(["-c", "unix_socket_directories=", "-c", &library]);
     command
 }
 

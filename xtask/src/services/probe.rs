@@ -19,7 +19,9 @@ pub fn answers(service: Service, base: u16) -> bool {
         // The server sends first: length, sequence number, then protocol version 10, or 255 for an error.
         Service::Mysql | Service::Mariadb => exchange(port, b"", 5).is_some_and(|bytes| bytes[4] == 10),
         // Send a protocol 3.0 startup message. A reply of `R` requests or grants authentication.
-        Service::Postgres => exchange(port, POSTGRES_STARTUP, 1).is_some_and(|bytes| bytes == b"R"),
+        Service::Postgres | Service::Pgbouncer | Service::PostgresReplica => {
+            exchange(port, POSTGRES_STARTUP, 1).is_some_and(|bytes| bytes == b"R")
+        }
         Service::Redis => {
             exchange(port, b"PING\r\n", 5).is_some_and(|bytes| bytes == b"+PONG")
                 && service.tls_port(base).is_none_or(|port| connect(port).is_some())

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io::{Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ use super::catalog::Service;
 use super::process::{Leader, POLL_INTERVAL, until};
 use super::program::{self, Program};
 use super::site::Site;
-use super::{certificate, database, probe, progress, rabbitmq, rocketmq};
+use super::{certificate, database, postgres, probe, progress, rabbitmq, rocketmq};
 
 /// Maximum wait for a server to exit or for a port to become free.
 const END_LIMIT: Duration = Duration::from_secs(30);
@@ -82,14 +82,17 @@ pub fn up(site: &Site, service: Service) -> Result<UpResult> {
     if service.rocketmq_ports(site.port_base).is_some() {
         rocketmq::ensure_disk_space(site)?;
     }
-    if let Some(backend) = service.backend() {
-        // This cannot deadlock, because the backend never waits for another service's lock.
-        up(site, backend)?;
+    if let Some(upstream) = service.upstream() {
+        // This cannot deadlock, because the upstream service never waits for another service's lock.
+        up(site, upstream)?;
     }
     let before = Instant::now();
     initialise(site, service, &program)?;
     let initialised = Instant::now();
     start(site, service, &program)?;
+    if service == Service::PostgresReplica {
+        postgres::wait_for_replica(site, true)?;
+    }
     if let Some(first) = service.joins() {
         join_cluster(site, service, first, &program)?;
     }
@@ -121,9 +124,33 @@ pub fn kill(site: &Site, service: Service) -> Result<()> {
     };
     leader.kill()?;
     fs::remove_file(pid_file(site, service))?;
+    release_primary(site, service);
     wait_for_ports(site, service)?;
     progress(&format!("{}: killed", service.name()));
     Ok(())
+}
+
+/// Fails over: kills PostgreSQL, discards its data, moves the replica to its port and promotes it there.
+/// Clients keep their URL and briefly reach a read-only standby, as when a provider moves a DNS name.
+pub fn promote(site: &Site) -> Result<()> {
+    running(site, Service::PostgresReplica)?;
+    kill(site, Service::Postgres)?;
+    down(site, Service::PostgresReplica)?;
+    let data = site.data(Service::Postgres).join("data");
+    fs::remove_dir_all(&data)?;
+    fs::rename(site.data(Service::PostgresReplica).join("data"), data)?;
+    up(site, Service::Postgres)?;
+    ensure!(postgres::query(site, &["SELECT pg_promote()"])? == "t", "postgres: the promotion timed out");
+    progress("postgres: replaced by its promoted replica");
+    Ok(())
+}
+
+/// Stops the primary's commits from waiting for a replica that has exited.
+fn release_primary(site: &Site, exited: Service) {
+    if exited == Service::PostgresReplica {
+        // This fails if the primary is down, and then `prepare` removes the setting.
+        let _ = postgres::wait_for_replica(site, false);
+    }
 }
 
 /// Suspends all of the server's processes. Connections stay open but get no replies.
@@ -158,10 +185,21 @@ pub fn wipe(site: &Site, service: Service) -> Result<()> {
     Ok(())
 }
 
-/// Runs `rabbitmqctl` with this process's standard streams. Returns true on success.
+/// Runs `psql` or `rabbitmqctl` with this process's standard streams. Returns true on success.
 pub fn control(site: &Site, service: Service, arguments: &[&str]) -> Result<bool> {
-    ensure!(service.is_rabbitmq(), "`ctl` works only for RabbitMQ nodes, not for {}", service.name());
     running(site, service)?;
+    if service.upstream().unwrap_or(service) == Service::Postgres {
+        return Ok(postgres::psql(site, service)?
+            .args(arguments)
+            .stdin(Stdio::inherit())
+            .status()?
+            .success());
+    }
+    ensure!(
+        service.is_rabbitmq(),
+        "`ctl` works only for PostgreSQL and RabbitMQ, not for {}",
+        service.name()
+    );
     let program = program::fetch(site, service.package())?;
     Ok(rabbitmq::control(site, service, &program, arguments)?.status()?.success())
 }
@@ -175,7 +213,7 @@ fn running(site: &Site, service: Service) -> Result<Leader> {
 fn initialise(site: &Site, service: Service, program: &Program) -> Result<()> {
     let data = site.data(service);
     let done = data.join(".init");
-    if done.is_file() {
+    if done.is_file() && service != Service::PostgresReplica {
         return Ok(());
     }
     if data.exists() {
@@ -236,6 +274,10 @@ fn prepare(site: &Site, service: Service) -> Result<()> {
     if let Some(backend) = service.backend() {
         rocketmq::configure_proxy(site, service, backend)?;
     }
+    if service == Service::Postgres && leader(site, Service::PostgresReplica).is_none() {
+        // This file holds the replication settings.
+        fs::write(site.data(service).join("data/postgresql.auto.conf"), "")?;
+    }
     // Remove stale lock files, whose pid may be a zombie or reused and would look like a running server.
     for left_behind in ["postmaster.pid", "mysqld.sock.lock"] {
         let file = site.data(service).join("data").join(left_behind);
@@ -250,7 +292,8 @@ fn command(site: &Site, service: Service, program: &Program) -> Result<Command> 
     Ok(match service {
         Service::Mysql => database::mysql(site, program),
         Service::Mariadb => database::mariadb(site, program),
-        Service::Postgres => database::postgres(site, program),
+        Service::Postgres | Service::PostgresReplica => postgres::server(site, service, program)?,
+        Service::Pgbouncer => postgres::pgbouncer(site, program)?,
         Service::Redis => database::redis(site, program),
         Service::Nats => database::nats(site, program),
         Service::Rabbitmq
@@ -331,9 +374,9 @@ fn end(site: &Site, service: Service) -> Result<()> {
         leader.signal_all(Signal::CONT)?;
         match service {
             // PostgreSQL waits for its clients after SIGTERM, but not after SIGINT.
-            Service::Postgres => leader.signal_leader(Signal::INT),
-            // A standalone proxy has no state and needs half a minute for a graceful stop.
-            _ if service.backend().is_some() => leader.signal_leader(Signal::KILL),
+            Service::Postgres | Service::PostgresReplica => leader.signal_leader(Signal::INT),
+            // Proxies have no state, and a graceful stop takes half a minute or waits for clients.
+            _ if service.upstream().is_some() => leader.signal_leader(Signal::KILL),
             // Signal both the name server and the broker.
             _ if service.is_rocketmq() => leader.signal_all(Signal::TERM)?,
             _ => leader.signal_leader(Signal::TERM),
@@ -347,6 +390,7 @@ fn end(site: &Site, service: Service) -> Result<()> {
             leader.kill()?;
         }
         fs::remove_file(pid_file(site, service))?;
+        release_primary(site, service);
         progress(&format!("{}: down ({:.1} s)", service.name(), started.elapsed().as_secs_f64()));
     }
     if let Some(port) = service.epmd_port(site.port_base).filter(|&port| !probe::is_free(port)) {
@@ -402,7 +446,8 @@ fn unstartable(command: &Command) -> String {
 }
 
 fn mentions_port_in_use(log: &str) -> bool {
-    log.contains("already in use") || log.contains("eaddrinuse")
+    // The backends of a killed PostgreSQL may hold its shared memory a moment longer, like a port.
+    log.contains("already in use") || log.contains("still in use") || log.contains("eaddrinuse")
 }
 
 /// Returns the last lines of the log after `offset`.

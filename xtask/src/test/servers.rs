@@ -12,9 +12,11 @@ use crate::services::site::{FLUSH, Site};
 use crate::services::{self, progress};
 use crate::workspace;
 
-const SERVICES: [Service; 8] = [
+const SERVICES: [Service; 10] = [
     Service::Mysql,
     Service::Mariadb,
+    Service::Postgres,
+    Service::Pgbouncer,
     Service::Redis,
     Service::Rabbitmq,
     Service::Rabbitmq4,
@@ -43,11 +45,11 @@ impl Servers {
         self.variables.extend(site.variables());
         // Tests that restart a server need this setting too.
         self.set(FLUSH, "never".into());
-        // Start a standalone proxy after its backend, and only if this run starts that backend.
+        // Start a proxy or pooler after its backend, and only if this run starts that backend.
         let (proxies, others): (Vec<_>, Vec<_>) = SERVICES
             .into_iter()
-            .filter(|&service| !is_given(service) && !service.backend().is_some_and(is_given))
-            .partition(|service| service.backend().is_some());
+            .filter(|&service| !is_given(service) && !service.upstream().is_some_and(is_given))
+            .partition(|service| service.upstream().is_some());
         let mut outcomes = start_in_parallel(site, &others);
         outcomes.extend(start_in_parallel(site, &proxies));
         for service in SERVICES.into_iter().filter(|&service| is_given(service)) {
