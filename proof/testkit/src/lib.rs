@@ -1,7 +1,7 @@
 //! Fixtures that the tests of all crates share.
 //!
 //! - [`servers`]: the URLs of the test servers, and commands that control those servers.
-//! - `mysql` and `sql` (feature `sql`): a temporary database for each test, and queries for assertions.
+//! - `mysql`, `postgres` and `sql` (feature `sql`): a temporary database for each test, and queries for assertions.
 //! - [`process`]: child processes that are killed when dropped.
 //! - [`proxy`]: a TCP proxy that injects network faults.
 //! - [`waiting`]: waiting for a condition, with a deadline.
@@ -12,6 +12,8 @@
 
 #[cfg(feature = "sql")]
 pub mod mysql;
+#[cfg(feature = "sql")]
+pub mod postgres;
 pub mod process;
 pub mod proxy;
 pub mod random;

@@ -50,7 +50,7 @@ pub fn with_address(url: &str, address: impl Display) -> String {
     format!("{before}{address}{after}")
 }
 
-/// Replaces the database name in a MySQL URL.
+/// Replaces the database name in a MySQL or PostgreSQL URL.
 pub fn with_database(url: &str, name: &str) -> String {
     let (before, host, _) = split(url);
     format!("{before}{host}/{name}")

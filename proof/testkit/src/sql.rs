@@ -1,8 +1,9 @@
-//! Queries for test setup and assertions, on MySQL or SQLite.
+//! Queries for test setup and assertions, on MySQL, PostgreSQL or SQLite.
 
 use std::time::Duration;
 
-use sqlx::{AssertSqlSafe, MySqlPool, Row, SqlitePool, raw_sql};
+use sqlx::postgres::PgRow;
+use sqlx::{AssertSqlSafe, MySqlPool, PgPool, Row, SqlitePool, raw_sql};
 
 use crate::waiting::{QUICKLY, poll};
 
@@ -11,6 +12,8 @@ use crate::waiting::{QUICKLY, poll};
 pub enum Sql {
     /// A MySQL or MariaDB database.
     MySql(MySqlPool),
+    /// A PostgreSQL database.
+    Postgres(PgPool),
     /// A SQLite file.
     Sqlite(SqlitePool),
 }
@@ -21,6 +24,7 @@ impl Sql {
         let statements = raw_sql(AssertSqlSafe(sql));
         let affected = match self {
             Self::MySql(pool) => statements.execute(pool).await.map(|done| done.rows_affected()),
+            Self::Postgres(pool) => statements.execute(pool).await.map(|done| done.rows_affected()),
             Self::Sqlite(pool) => statements.execute(pool).await.map(|done| done.rows_affected()),
         };
         affected.map_err(|error| error.to_string())
@@ -31,7 +35,7 @@ impl Sql {
         self.attempt(sql).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
     }
 
-    /// Returns all rows of a query, with every value as text.
+    /// Returns all rows of a query, with every value as text. Booleans are 0 or 1 on every database.
     pub async fn rows(&self, sql: &str) -> Vec<Vec<Option<String>>> {
         fn cells<R: Row>(row: &R) -> Vec<Option<String>>
         where
@@ -42,9 +46,20 @@ impl Sql {
                 .map(|column| row.try_get_unchecked(column).expect("a value is not UTF-8"))
                 .collect()
         }
+        fn like_mysql(row: &PgRow) -> Vec<Option<String>> {
+            let convert = |(column, text)| match (row.try_get::<bool, _>(column), row.try_get(column)) {
+                (Ok(flag), _) => Some(u8::from(flag).to_string()),
+                (_, Ok(bytes)) => Some(String::from_utf8(bytes).expect("a value is not UTF-8")),
+                _ => text,
+            };
+            cells(row).into_iter().enumerate().map(convert).collect()
+        }
         let query = raw_sql(AssertSqlSafe(sql));
         let rows = match self {
             Self::MySql(pool) => query.fetch_all(pool).await.map(|rows| rows.iter().map(cells).collect()),
+            Self::Postgres(pool) => {
+                query.fetch_all(pool).await.map(|rows| rows.iter().map(like_mysql).collect())
+            }
             Self::Sqlite(pool) => query.fetch_all(pool).await.map(|rows| rows.iter().map(cells).collect()),
         };
         rows.unwrap_or_else(|error| panic!("{sql}: {error}"))
@@ -59,7 +74,11 @@ impl Sql {
 
     /// Returns the single value of a query as text, or `None` if it is NULL or there is no row.
     pub async fn text(&self, sql: &str) -> Option<String> {
-        self.rows(&format!("SELECT CAST(({sql}) AS CHAR)")).await.remove(0).remove(0)
+        let value = match self {
+            Self::Postgres(_) => format!("({sql})"),
+            Self::MySql(_) | Self::Sqlite(_) => format!("CAST(({sql}) AS CHAR)"),
+        };
+        self.rows(&format!("SELECT {value}")).await.remove(0).remove(0)
     }
 
     /// Returns the single value of a query, which must be an integer.
@@ -71,6 +90,14 @@ impl Sql {
 
     /// Returns the single value of a query cast to an integer, or 0 if it is NULL or there is no row.
     pub async fn number_or_zero(&self, sql: &str) -> i64 {
+        if let Self::Postgres(_) = self {
+            // PostgreSQL has no cast that accepts both booleans and fractions.
+            let text = self.text(sql).await.unwrap_or_else(|| "0".into());
+            let Ok(number) = text.parse() else {
+                return self.number(&format!("SELECT ({sql})::numeric::bigint")).await;
+            };
+            return number;
+        }
         self.number(&format!("SELECT COALESCE(CAST(({sql}) AS SIGNED INTEGER), 0)")).await
     }
 

@@ -200,6 +200,7 @@ impl Site {
     pub fn now(&self) -> &'static str {
         match &self.sql {
             Sql::MySql(_) => "NOW(6)",
+            Sql::Postgres(_) => "now()",
             Sql::Sqlite(_) => "strftime('%Y-%m-%d %H:%M:%f000', 'now')",
         }
     }
@@ -208,6 +209,7 @@ impl Site {
     pub async fn run(&self, statements: &str) {
         let long_ago = match &self.sql {
             Sql::MySql(_) => "(NOW(6) - INTERVAL 90 DAY)",
+            Sql::Postgres(_) => "(now() - INTERVAL '90 days')",
             Sql::Sqlite(_) => "strftime('%Y-%m-%d %H:%M:%f000', 'now', '-90 days')",
         };
         self.sql.run(&statements.replace("{now}", self.now()).replace("{long_ago}", long_ago)).await;
