@@ -10,10 +10,10 @@ use consign_core::effect::{Answer, InDoubtCall, LearntBy, Verdict, key_of};
 use consign_core::event::EventId;
 use consign_core::route::DestinationName;
 
-use crate::diagnostic::cut;
-use crate::packet;
-use crate::session::{Query, Row};
-use crate::settling::count;
+use crate::driver::session::{Query, Row};
+use crate::outbox::settling::count;
+use crate::statement::packet;
+use crate::table::diagnostic::cut;
 
 mod before_call;
 pub(crate) mod follow_up;

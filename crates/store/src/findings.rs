@@ -4,21 +4,18 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::database::Database;
+use crate::driver::database::Database;
+use crate::driver::session::{Query, Row, Session};
+use crate::driver::unit::{Pending, UnitError};
 use crate::inbox::held;
-use crate::introspection::catalog::{self, index_on, own_columns};
-use crate::introspection::{Column, TableShape};
-use crate::mapping::{
+use crate::outbox::systemic_failures;
+use crate::schema::{CONFLICT_ADDED, DEAD_DELIVERY_ADDED, OUTBOX_CONTENT, PENDING_INDEX};
+use crate::table::introspection::Index;
+use crate::table::introspection::catalog::{self, index_on, own_columns};
+use crate::table::introspection::{Column, TableShape};
+use crate::table::mapping::{
     Identifier, MARKER_OPTIONAL, MarkerMapping, OUTBOX_OPTIONAL, OUTBOX_REQUIRED, OutboxMapping,
 };
-#[cfg(feature = "mysql")]
-use crate::mysql;
-use crate::schema::{CONFLICT_ADDED, DEAD_DELIVERY_ADDED, OUTBOX_CONTENT, PENDING_INDEX};
-use crate::session::{Query, Row, Session};
-#[cfg(feature = "sqlite")]
-use crate::sqlite;
-use crate::systemic_failures;
-use crate::unit::UnitError;
 
 mod duplicate_ids;
 mod headers;
@@ -119,14 +116,7 @@ async fn outbox_findings(
     findings.extend(mutable_columns::columns(session, mapping, &shape).await?);
     findings.extend(headers::unreadable(session, mapping, &shape).await?);
     findings.extend(systemic_failures::findings(session, mapping, &shape).await?);
-    findings.extend(match session {
-        #[cfg(feature = "mysql")]
-        Session::MySql(connection) => {
-            mysql::findings::outbox(connection, mapping, &shape, index.is_some()).await?
-        }
-        #[cfg(feature = "sqlite")]
-        Session::Sqlite(connection) => sqlite::findings::outbox(connection, mapping, &shape).await?,
-    });
+    findings.extend(session.outbox(mapping, &shape, index.is_some()).await?);
     findings.extend(rows(session, mapping, &shape).await?);
     Ok(findings)
 }
@@ -204,15 +194,8 @@ async fn inbox_findings(
                 ));
             }
         }
-        let indexes = catalog::indexes(session, table).await?;
-        findings.extend(match session {
-            #[cfg(feature = "mysql")]
-            Session::MySql(connection) => {
-                mysql::findings::markers(connection, mapping, &shape, &indexes).await?
-            }
-            #[cfg(feature = "sqlite")]
-            Session::Sqlite(_) => sqlite::findings::markers(mapping, &shape, &indexes),
-        });
+        let indexes = session.indexes(table).await?;
+        findings.extend(session.markers(mapping, &shape, &indexes).await?);
     } else {
         let text = "the table does not exist";
         findings.push(Finding::error("marker-table-missing", table.as_str(), text, MIGRATE));
@@ -273,4 +256,28 @@ async fn own_table(
 
 pub(crate) fn subject(table: &Identifier, column: &Column) -> String {
     format!("{table}.{}", column.name)
+}
+
+/// The checks of `consign doctor` that depend on the database.
+pub(crate) trait Checks {
+    /// Checks an outbox table. `indexed` means that it has the index on pending rows.
+    fn outbox<'a>(
+        &'a mut self,
+        mapping: &'a OutboxMapping,
+        shape: &'a TableShape,
+        indexed: bool,
+    ) -> Pending<'a, Vec<Finding>>;
+
+    /// Checks a marker table.
+    fn markers<'a>(
+        &'a mut self,
+        mapping: &'a MarkerMapping,
+        shape: &'a TableShape,
+        indexes: &'a [Index],
+    ) -> Pending<'a, Vec<Finding>>;
+
+    /// Reports a column whose comparisons would merge different aggregates into one.
+    fn aggregate_column(&self, _table: &Identifier, _column: &Column) -> Option<Finding> {
+        None
+    }
 }

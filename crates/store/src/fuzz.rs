@@ -3,8 +3,8 @@
 use consign_core::event::Headers;
 use seeded_fuzz::run;
 
-use crate::mapping::Identifier;
-use crate::{diagnostic, headers};
+use crate::table::mapping::Identifier;
+use crate::table::{diagnostic, headers};
 
 /// An accepted identifier cannot escape from its quotes.
 #[test]

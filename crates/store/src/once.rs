@@ -14,16 +14,17 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::append::AppendError;
-use crate::database::{Backend, Database, Live, Purpose};
-use crate::failure::{is_duplicate, migrated, store_error};
-use crate::session::{Bind, Query, Row, Session, query};
-use crate::settling::{count, micros};
+use crate::driver::SqlxBackend;
+use crate::driver::database::{Backend, Database, Live, Purpose};
+use crate::driver::failure::{is_duplicate, migrated, store_error};
+use crate::driver::session::{Bind, Query, Row, Session, query};
+use crate::driver::unit::{UnitError, shielded};
+use crate::outbox::settling::{count, micros};
 use crate::sql::{
     REQUEST_ANSWER, REQUEST_COUNT, REQUEST_FORGET, REQUEST_INSERT, REQUEST_SELECT, TRANSACTION_NOW,
 };
-use crate::text::Text;
-use crate::unit::{UnitError, shielded};
+use crate::statement::text::Text;
+use crate::table::append::AppendError;
 
 /// How often a duplicate request checks whether the original has finished.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -105,12 +106,7 @@ impl<D: Backend> Once<D> {
     /// Creates the store in the business database, which needs the table from
     /// [`Schema::with_requests`](crate::Schema::with_requests). Requires a tokio runtime.
     pub fn new(database: D, settings: OnceSettings) -> Self {
-        let database = match database.into() {
-            #[cfg(feature = "mysql")]
-            Database::MySql(server) => server.for_requests(settings.connections, settings.silent_max).into(),
-            #[cfg(feature = "sqlite")]
-            Database::Sqlite(file) => Database::Sqlite(file),
-        };
+        let database = database.into().driver().for_requests(settings.connections, settings.silent_max);
         let [select, insert, answer] = [REQUEST_SELECT, REQUEST_INSERT, REQUEST_ANSWER]
             .map(|file| Text::own(Database::dialect(&database), file));
         Self {
@@ -236,26 +232,12 @@ fn silent() -> StoreError {
     StoreError::Unavailable("the database did not respond in time".into())
 }
 
-/// Implements `tx` for one dialect's sqlx transaction type.
-macro_rules! handlers {
-    ($backend:ty, $database:ty, $live:ident) => {
-        impl Run<$backend> {
-            /// Returns the business transaction. Do not commit it; call [`Run::finish`] instead.
-            pub fn tx(&mut self) -> &mut sqlx::Transaction<'static, $database> {
-                match &mut self.live {
-                    Live::$live(live) => live,
-                    #[cfg(all(feature = "mysql", feature = "sqlite"))]
-                    _ => unreachable!("the transaction has the dialect of its store"),
-                }
-            }
-        }
-    };
+impl<D: SqlxBackend> Run<D> {
+    /// Returns the business transaction. Do not commit it; call [`Run::finish`] instead.
+    pub fn tx(&mut self) -> &mut sqlx::Transaction<'static, D::Sqlx> {
+        self.live.sqlx::<D>()
+    }
 }
-
-#[cfg(feature = "mysql")]
-handlers!(crate::mysql::Database, sqlx::MySql, MySql);
-#[cfg(feature = "sqlite")]
-handlers!(crate::sqlite::Database, sqlx::Sqlite, Sqlite);
 
 impl<D: Backend> Run<D> {
     /// Stores the response and commits, after which the response may be sent. Dropping the future does not

@@ -10,18 +10,17 @@ use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
 
-use crate::cache::Cached;
-use crate::database::{Backend, Database, Purpose};
-use crate::dialect::Dialect;
+use crate::driver::database::{Backend, Database, Purpose};
+use crate::driver::dialect::Dialect;
+use crate::driver::session::query;
 use crate::findings;
-use crate::introspection::TableShape;
-use crate::mapping::OutboxMapping;
+use crate::operators::retention::Keeping;
 use crate::outbox::bookmark::Bookmark;
 use crate::outbox::prepared::Prepared;
-use crate::retention::Keeping;
-use crate::session::query;
-use crate::systemic_failures;
-use crate::text::Text;
+use crate::statement::text::Text;
+use crate::table::cache::Cached;
+use crate::table::introspection::TableShape;
+use crate::table::mapping::OutboxMapping;
 
 pub(crate) mod append;
 pub(crate) mod attempts;
@@ -33,13 +32,19 @@ pub(crate) mod duplicate_ids;
 pub(crate) mod exclusive;
 mod leader_lease;
 mod list;
+pub mod order;
+pub(crate) mod ordered;
 pub(crate) mod prepared;
+pub(crate) mod rejected_rows;
 mod replay;
 mod retention;
+pub mod row;
 mod sample;
 mod settle;
+pub mod settling;
 pub(crate) mod status;
 mod sweep;
+pub(crate) mod systemic_failures;
 mod trace;
 mod walk;
 
@@ -176,7 +181,7 @@ impl<D: Backend> Outbox<D> {
     /// Polls without a lock whether `select` finds a row, so that an idle relay does not lock a whole SQLite
     /// file. The next poll sees any row that this one misses.
     pub(crate) async fn is_worth_locking(&self, select: &Text) -> Result<bool, StoreError> {
-        if !self.dialect().locks_all() {
+        if !self.dialect().locks_all {
             return Ok(true);
         }
         let select = select.clone();

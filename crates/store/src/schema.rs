@@ -5,20 +5,15 @@ use std::collections::BTreeSet;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::database::{Backend, Database};
-use crate::dialect::Dialect;
+use crate::driver::database::{Backend, Database};
+use crate::driver::dialect::Dialect;
+use crate::driver::session::Session;
+use crate::driver::unit::{UnitError, shielded};
 use crate::findings::remedy;
-use crate::introspection::DELAY_COLUMN;
-use crate::introspection::catalog::{self, index_on, own_columns};
-use crate::mapping::{
-    ComparisonColumn, Identifier, MARKER_OPTIONAL, MarkerMapping, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED,
-    OutboxMapping,
-};
-use crate::order::{index_holds_type, index_word};
-use crate::ordered::aggregate_index;
 use crate::outbox::attempts::INLINE_COLUMNS;
+use crate::outbox::order::{index_holds_type, index_word};
+use crate::outbox::ordered::aggregate_index;
 use crate::outbox::prepared::PADDING_COLUMN;
-use crate::session::Session;
 use crate::sql::{
     ADD_COMPARISON_COLUMN, CREATE_CONSIGN_ATTEMPT, CREATE_CONSIGN_AUDIT, CREATE_CONSIGN_CONFLICT,
     CREATE_CONSIGN_DEAD_DELIVERY, CREATE_CONSIGN_DISCREPANCY, CREATE_CONSIGN_IDEMPOTENCY,
@@ -28,8 +23,13 @@ use crate::sql::{
     EXTEND_CONSIGN_CONFLICT, EXTEND_CONSIGN_DEAD_DELIVERY, EXTEND_CONSUMED_OPERATION, EXTEND_OUTBOX_EVENT,
     File,
 };
-use crate::text::taken;
-use crate::unit::{UnitError, shielded};
+use crate::statement::text::taken;
+use crate::table::introspection::DELAY_COLUMN;
+use crate::table::introspection::catalog::{self, index_on, own_columns};
+use crate::table::mapping::{
+    ComparisonColumn, Identifier, MARKER_OPTIONAL, MarkerMapping, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED,
+    OutboxMapping,
+};
 
 mod notes;
 mod steps;
@@ -94,7 +94,16 @@ impl Schema<Database> {
 }
 
 #[cfg(feature = "mysql")]
-impl Schema<crate::mysql::Database> {
+impl Schema<crate::driver::mysql::Database> {
+    /// Adds the outbox table and the attempt log.
+    #[must_use]
+    pub fn with_outbox(self, mapping: OutboxMapping, payload: PayloadColumn) -> Self {
+        self.with_events(mapping, payload)
+    }
+}
+
+#[cfg(feature = "postgres")]
+impl Schema<crate::driver::postgres::Database> {
     /// Adds the outbox table and the attempt log.
     #[must_use]
     pub fn with_outbox(self, mapping: OutboxMapping, payload: PayloadColumn) -> Self {
@@ -103,7 +112,7 @@ impl Schema<crate::mysql::Database> {
 }
 
 #[cfg(feature = "sqlite")]
-impl Schema<crate::sqlite::Database> {
+impl Schema<crate::driver::sqlite::Database> {
     /// Adds the outbox table and the attempt log.
     #[must_use]
     pub fn with_outbox(self, mapping: OutboxMapping) -> Self {
@@ -246,7 +255,7 @@ impl Tables {
             statements.extend(self.missing_outbox(session, mapping).await?);
             let started = (ATTEMPT_ADDED.as_slice(), CREATE_CONSIGN_ATTEMPT, EXTEND_CONSIGN_ATTEMPT);
             statements.extend(record_table(session, "consign_attempt", started).await?);
-            if !session.dialect().locks_all() {
+            if !session.dialect().locks_all {
                 statements.extend(own_table(session, "consign_partition", CREATE_CONSIGN_PARTITION).await?);
                 statements.extend(own_table(session, "consign_relay", CREATE_CONSIGN_RELAY).await?);
             }
@@ -336,7 +345,7 @@ impl Tables {
         if index.is_none() && !gains_columns && wanted.all(|&column| present.contains(column)) {
             return Ok(Vec::new());
         }
-        let indexes = catalog::indexes(session, table).await?;
+        let indexes = session.indexes(table).await?;
         for name in ["idx_pending", "idx_aggregate"] {
             let called = names.get(name).map_or(name, Identifier::as_str);
             if indexes.iter().all(|index| !index.name.eq_ignore_ascii_case(called)) {
@@ -344,7 +353,7 @@ impl Tables {
             }
             // Another index has this name, and the application may need it. MySQL claims name their index.
             match dialect {
-                Dialect::MySql => {
+                Dialect::MySql | Dialect::Postgres => {
                     present.insert(format!("{name}_taken"));
                 }
                 Dialect::Sqlite => {
@@ -429,7 +438,7 @@ async fn record_table(
 async fn own_table(session: &mut Session<'_>, table: &str, file: File) -> Result<Option<String>, UnitError> {
     let table = Identifier::table(table).expect("the constant is a valid table name");
     let exists = catalog::exists(session, &table).await?;
-    Ok((!exists).then(|| session.own(file).as_str().to_owned()))
+    Ok((!exists).then(|| session.own(file).sql()))
 }
 
 fn require_columns(table: &Identifier, lacking: &[&str]) -> Result<(), StoreError> {

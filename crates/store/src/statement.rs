@@ -1,28 +1,31 @@
-//! Renders the SQL templates for a table's actual names and columns.
-//!
-//! Every template runs unchanged in an SQL client against the standard tables, because its directives are
-//! comments. A condition names a column or another *template flag*. MySQL needs a space after `--`.
+//! Renders the SQL templates for a database and for a table's actual names and columns.
 //!
 //! ```text
-//! -- ? sent_at: , `sent_at` = NOW(6)    a line for tables that have the column sent_at
-//! -- ? !sent_at: …                      a line for tables that lack it
-//! `payload` JSON, -- ? !longblob        a conditional line that an SQL client also runs
-//! -- * comparison: , `comparison`       a line for each name of a list
-//! -- @row … -- @end                     lines for each row of a multi-row INSERT, joined by commas
-//! -- @row UNION ALL … -- @end           the same, joined by these words
-//! IN (?)                                as many placeholders as the list is long
+//! "status", 'NEW'                   a standard name or status, which the config may map to another
+//! :token                            a named parameter
+//! IN (:ids)                         a list of any length, which is one parameter
+//! @now, @after(@now, :lease)        a macro, which each database spells in its own way (`sql/macros.sql`)
+//! -- ? sent_at: , "sent_at" = @now  a line for tables that have the column, or if a flag of that name is set
+//! -- ? !sent_at: …                  a line for tables that lack it
+//! "payload" JSON, -- ? !longblob    the same, with the condition last
+//! -- * comparison: , "comparison"   a line for each name of a list
+//! -- @row … -- @end                 lines for each item of the lists that they use, joined by commas
+//! -- @row UNION ALL … -- @end       the same, joined by these words
 //! ```
 //!
-//! Quoted identifiers and status literals such as `'NEW'` are replaced token by token in one pass. Other
-//! strings and comments are never changed, and a substituted name is never replaced again.
+//! Names and statuses are replaced token by token in one pass. Other strings are never changed, and a
+//! substituted name is never replaced again. `consign sql` prints the results.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::mapping::{Identifier, Names, STATUSES};
+use crate::statement::macros::Macros;
+use crate::table::mapping::{Identifier, Names, STATUSES};
 
-/// Maximum length of an `IN` list, which keeps a list of ids below 12 KiB. A larger packet is delayed by
-/// about 40 ms (measured: claims and settles of 500 rows took half as long in lists of 128 as in lists of
-/// 512).
+pub(crate) mod macros;
+pub(crate) mod packet;
+pub(crate) mod text;
+
+/// Maximum length of an `IN` list in a database without arrays, which limits its prepared statements.
 pub const LIST_MAX: usize = 128;
 
 /// Splits `items` into lists of at most [`LIST_MAX`].
@@ -45,6 +48,7 @@ pub fn padded<T>(items: &[T]) -> impl Iterator<Item = &T> {
 #[derive(Clone, Debug)]
 pub struct Rendering<'a> {
     quote: char,
+    macros: Option<&'a Macros>,
     names: Option<&'a Names>,
     present: Option<&'a BTreeSet<String>>,
     lists: BTreeMap<&'a str, Vec<&'a Identifier>>,
@@ -52,44 +56,49 @@ pub struct Rendering<'a> {
     placeholders: usize,
 }
 
-/// A parsed template that lacks only its list lengths, so that it can be sized many times.
+/// A parsed template that lacks only its parameters, so that it can be sized many times.
 #[derive(Debug, Default)]
-pub(crate) struct Draft {
-    text: String,
-    /// The repeated parts, each with its offset in `text`.
-    repeats: Vec<(usize, Repeat)>,
-}
+pub(crate) struct Draft(pub(crate) Vec<Part>);
 
 #[derive(Debug)]
-enum Repeat {
-    Placeholder,
-    Row { section: Draft, joiner: String },
+pub(crate) enum Part {
+    Sql(String),
+    /// `:name`.
+    Value(String),
+    /// `IN (:name)`. The name is empty for `IN (?)`.
+    List(String),
+    Row {
+        section: Draft,
+        joiner: String,
+    },
 }
 
 impl Draft {
-    /// Returns the statement with `rows` rows, and `placeholders` placeholders in each list.
+    /// Returns the statement with `rows` rows, and `placeholders` placeholders in each `IN (?)`.
     pub(crate) fn sized(&self, rows: usize, placeholders: usize) -> String {
-        let mut out = self.filled(rows, placeholders);
-        out.truncate(out.trim_end().trim_end_matches(';').len());
-        out
+        let part = |part: &Part| match part {
+            Part::Sql(sql) => sql.clone(),
+            Part::Value(name) => format!(":{name}"),
+            Part::List(name) if name.is_empty() => format!("IN ({})", joined("?", ", ", placeholders)),
+            Part::List(name) => format!("IN (:{name})"),
+            Part::Row { section, joiner } => joined(&section.sized(rows, placeholders), joiner, rows),
+        };
+        self.0.iter().map(part).collect()
     }
 
-    fn filled(&self, rows: usize, placeholders: usize) -> String {
-        let (mut out, mut from) = (String::new(), 0);
-        for (at, repeat) in &self.repeats {
-            out.push_str(&self.text[from..*at]);
-            from = *at;
-            out.push_str(&match repeat {
-                Repeat::Placeholder => joined("?", ", ", placeholders),
-                Repeat::Row { section, joiner } => joined(&section.filled(rows, placeholders), joiner, rows),
-            });
+    /// Returns the last run of plain SQL, for appending.
+    fn sql(&mut self) -> &mut String {
+        if !matches!(self.0.last(), Some(Part::Sql(_))) {
+            self.0.push(Part::Sql(String::new()));
         }
-        out + &self.text[from..]
+        let Some(Part::Sql(sql)) = self.0.last_mut() else { unreachable!("the last part is SQL") };
+        sql
     }
+}
 
-    fn repeat(&mut self, repeat: Repeat) {
-        self.repeats.push((self.text.len(), repeat));
-    }
+/// Splits `text` after its leading name, which may be empty.
+fn split_name(text: &str) -> (&str, &str) {
+    text.split_at(text.find(|next| !matches!(next, 'a'..='z' | '0'..='9' | '_')).unwrap_or(text.len()))
 }
 
 fn joined(item: &str, joiner: &str, times: usize) -> String {
@@ -101,7 +110,21 @@ fn joined(item: &str, joiner: &str, times: usize) -> String {
 impl<'a> Rendering<'a> {
     /// Creates options that rename nothing. `quote` is the character that quotes identifiers.
     pub fn new(quote: char) -> Self {
-        Self { quote, names: None, present: None, lists: BTreeMap::new(), rows: 1, placeholders: 1 }
+        Self {
+            quote,
+            macros: None,
+            names: None,
+            present: None,
+            lists: BTreeMap::new(),
+            rows: 1,
+            placeholders: 1,
+        }
+    }
+
+    /// Expands `macros`, and accepts `"` as the quote of identifiers in every dialect.
+    pub(crate) const fn macros(mut self, macros: &'a Macros) -> Self {
+        self.macros = Some(macros);
+        self
     }
 
     /// Replaces quoted standard names with the names in `names`.
@@ -140,7 +163,8 @@ impl<'a> Rendering<'a> {
     }
 
     pub fn render(&self, text: &str) -> String {
-        self.draft(text).sized(self.rows, self.placeholders)
+        let sql = self.draft(text).sized(self.rows, self.placeholders);
+        sql.trim_end().trim_end_matches(';').to_owned()
     }
 
     /// Renders everything except the list lengths.
@@ -157,21 +181,23 @@ impl<'a> Rendering<'a> {
             } else if trimmed == "-- @end" {
                 let (section, joiner) = row.take().unwrap_or_default();
                 // Skip a row section whose lines are all excluded by their conditions.
-                if !section.text.is_empty() {
-                    out.repeat(Repeat::Row { section, joiner });
+                if !section.0.is_empty() {
+                    out.0.push(Part::Row { section, joiner });
                 }
             } else {
-                self.line(line, row.as_mut().map_or(&mut out, |(section, _)| section));
+                self.line(line, None, row.as_mut().map_or(&mut out, |(section, _)| section));
             }
         }
+        let end = out.sql();
+        end.truncate(end.trim_end().trim_end_matches(';').len());
         out
     }
 
-    fn line(&self, line: &str, out: &mut Draft) {
+    fn line(&self, line: &str, item: Option<(&str, &Identifier)>, out: &mut Draft) {
         let trimmed = line.trim_start();
         if let Some((condition, rest)) = directive(trimmed, "-- ?") {
             if self.holds(condition) {
-                self.tokens(rest, None, out);
+                self.tokens(rest, item, out);
             }
         } else if let Some((list, rest)) = directive(trimmed, "-- *") {
             for item in self.lists.get(list).into_iter().flatten() {
@@ -181,10 +207,10 @@ impl<'a> Rendering<'a> {
             // An ordinary comment or an empty line.
         } else if let Some((line, condition)) = line.rsplit_once("-- ? ") {
             if self.holds(condition.trim()) {
-                self.tokens(line, None, out);
+                self.tokens(line, item, out);
             }
         } else {
-            self.tokens(line, None, out);
+            self.tokens(line, item, out);
         }
     }
 
@@ -196,49 +222,77 @@ impl<'a> Rendering<'a> {
             .all(|word| word.strip_prefix('!').map_or_else(|| has(word), |column| !has(column)))
     }
 
-    /// Copies one line, replacing quoted identifiers. No string or comment in a template spans lines.
+    /// Copies one line. No string, comment or macro call in a template spans lines.
     fn tokens(&self, line: &str, item: Option<(&str, &Identifier)>, out: &mut Draft) {
+        let is_quote = |next: char| next == self.quote || next == '"' && self.macros.is_some();
         let mut rest = line;
-        while let Some(next) = rest.chars().next() {
-            let length = if next == self.quote || next == '\'' {
+        while let Some(next) = rest.chars().next().filter(|_| !rest.starts_with("--")) {
+            if let Some(after) = self.placeholder(rest, item, out) {
+                rest = after;
+                continue;
+            }
+            let length = if is_quote(next) || next == '\'' {
                 1 + rest[1..].find(next).map_or(rest.len() - 1, |at| at + 1)
-            } else if rest.starts_with("--") {
-                rest.len()
-            } else if rest.starts_with("/*") {
+            } else if rest.starts_with("/*") && (self.macros.is_none() || !rest.starts_with("/*+")) {
                 rest.find("*/").map_or(rest.len(), |at| at + 2)
-            } else if rest.starts_with("IN (?)") {
-                "IN (?)".len()
+            } else if rest.starts_with("::") || rest.starts_with("@@") {
+                2
             } else {
-                // Copy up to the next byte that can start one of the tokens above.
-                let begins =
-                    |&byte: &u8| matches!(byte, b'\'' | b'-' | b'/' | b'I') || char::from(byte) == self.quote;
-                rest.as_bytes()[1..].iter().position(begins).map_or(rest.len(), |at| at + 1)
+                // Copy up to the next character that can start another kind of token.
+                let begins = |&(_, next): &(usize, char)| "'-/I:@".contains(next) || is_quote(next);
+                rest.char_indices().skip(1).find(begins).map_or(rest.len(), |(at, _)| at)
             };
             let (token, after) = rest.split_at(length);
             rest = after;
-            if next == self.quote {
-                self.identifier(token, item, &mut out.text);
+            if is_quote(next) {
+                self.identifier(token.trim_matches(next), item, out.sql());
             } else if next == '\'' {
-                self.text(token, &mut out.text);
-            } else if token == "IN (?)" {
-                out.text.push_str("IN (");
-                out.repeat(Repeat::Placeholder);
-                out.text.push(')');
-            } else if !token.starts_with("--") {
-                out.text.push_str(token);
+                self.text(token, out.sql());
+            } else {
+                out.sql().push_str(token);
             }
         }
-        out.text.push('\n');
+        out.sql().push('\n');
     }
 
-    fn identifier(&self, token: &str, item: Option<(&str, &Identifier)>, out: &mut String) {
-        let name = token.trim_matches(self.quote);
+    /// Copies the parameter or macro at the start of `text`, if there is one, and returns the rest.
+    fn placeholder<'t>(
+        &self,
+        text: &'t str,
+        item: Option<(&str, &Identifier)>,
+        out: &mut Draft,
+    ) -> Option<&'t str> {
+        if let Some(call) = text.strip_prefix('@') {
+            let (body, rest) = self.macros?.expand(call)?;
+            let before = (out.sql().len(), out.0.len());
+            body.lines().for_each(|line| self.line(line, item, out));
+            if (out.sql().len(), out.0.len()) != before {
+                // The call's line continues after the body's last line.
+                out.sql().pop();
+            }
+            return Some(rest);
+        }
+        let (part, rest) = if let Some(rest) = text.strip_prefix("IN (?)") {
+            (Part::List(String::new()), rest)
+        } else if let Some((name, rest)) = text.strip_prefix("IN (:").map(split_name) {
+            (Part::List(name.into()), rest.strip_prefix(')')?)
+        } else {
+            let (name, rest) = text.strip_prefix(':').map(split_name).filter(|(name, _)| !name.is_empty())?;
+            // In the line of a `-- *` list, each name has its own parameter.
+            let own = item.filter(|(list, _)| *list == name).map(|(_, item)| format!("{name}.{item}"));
+            (Part::Value(own.unwrap_or_else(|| name.into())), rest)
+        };
+        out.0.push(part);
+        Some(rest)
+    }
+
+    fn identifier(&self, name: &str, item: Option<(&str, &Identifier)>, out: &mut String) {
         let replaced = item
             .and_then(|(list, item)| (list == name).then_some(item))
             .or_else(|| self.names.and_then(|names| names.get(name)));
         match replaced {
             Some(identifier) => out.push_str(&identifier.quoted(self.quote)),
-            None => out.push_str(token),
+            None => out.extend([self.quote].into_iter().chain(name.chars()).chain([self.quote])),
         }
     }
 
@@ -262,7 +316,7 @@ fn directive<'l>(line: &'l str, mark: &str) -> Option<(&'l str, &'l str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::mapping::{OutboxMapping, Statuses};
+    use crate::table::mapping::{OutboxMapping, Statuses};
 
     fn one_line(text: &str) -> String {
         text.split_whitespace().collect::<Vec<_>>().join(" ")
@@ -361,6 +415,19 @@ mod tests {
         assert_eq!(one_line(&draft.sized(2, 2)), "SELECT 1 k IN (?, ?) OR k IN (?, ?)");
         assert_eq!(one_line(&draft.sized(1, 1)), "SELECT 1 k IN (?)");
         assert_eq!(one_line(&draft.sized(0, 1)), "SELECT 1");
+    }
+
+    #[test]
+    fn macros_nest_and_may_have_conditional_lines() {
+        let macros = Macros::parse([
+            "\n-- @define now\nnow()\n-- @define pair(a, b)\nf({a}, {b}\n-- ? extra: , 1\n)\n-- @define hint(a)\n",
+            "\n-- @define now\nNOW(6)\n",
+        ]);
+
+        let sql =
+            Rendering::new('`').macros(&macros).render("@hint(x)@pair(g(\"a\", ','), @now, :b) @@c d::text");
+
+        assert_eq!(one_line(&sql), "f(g(`a`, ','), NOW(6), :b ) @@c d::text");
     }
 
     #[test]

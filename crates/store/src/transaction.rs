@@ -8,9 +8,8 @@ use consign_core::ports::{CommitError, Mark, StoreError};
 use consign_core::transaction::marker::{Marker, MarkerStore, Pause, Unconfirmed};
 use consign_core::transaction::message::{TransactionKey, TransactionMessage};
 
-use crate::headers;
+use crate::table::headers;
 
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
 pub(crate) mod markers;
 
 /// Writes markers in a producer's own sqlx transaction on the same database.

@@ -7,16 +7,16 @@ use consign_failpoint as failpoint;
 
 use super::EffectRecords;
 use super::tables::{Known, Origin, Table, Tables};
-use crate::dialect::Dialect;
-use crate::introspection::catalog;
-use crate::mapping::{Identifier, OutboxMapping};
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Bind, Session, query};
+use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
-use crate::session::{Bind, Session, query};
-use crate::settling::micros;
+use crate::outbox::settling::micros;
 use crate::sql::{EFFECT_ADOPT, IN_DOUBT_INSERT};
 use crate::statement::padded;
-use crate::text::Text;
-use crate::unit::UnitError;
+use crate::statement::text::Text;
+use crate::table::introspection::catalog;
+use crate::table::mapping::{Identifier, OutboxMapping};
 
 /// A call about to start. Without a fingerprint, any record with its outbox and event id counts as a match.
 #[derive(Clone, Debug)]
@@ -138,8 +138,11 @@ async fn is_former_name(
     let own = &tables.prepared.names[OutboxMapping::TABLE];
     if named.local().eq_ignore_ascii_case(own.local()) {
         let current: Option<String> = match session.dialect() {
-            Dialect::MySql => {
-                query(&Text::written(Dialect::MySql, "SELECT DATABASE()")).fetch_one(session).await?.get(0)?
+            Dialect::MySql | Dialect::Postgres => {
+                query(&Text::written(session.dialect(), "SELECT DATABASE()"))
+                    .fetch_one(session)
+                    .await?
+                    .get(0)?
             }
             Dialect::Sqlite => None,
         };

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use consign_core::effect::{Answer, Ending};
 use consign_core::event::NewEvent;
 
-use crate::introspection::Column;
+use crate::table::introspection::Column;
 
 /// How much of a provider's response a settle writes. A rejected settle is retried at the next level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -11,13 +11,13 @@ use tokio::sync::{mpsc, oneshot};
 use super::before_call::{Call, Departed, depart};
 use super::results;
 use super::tables::Tables;
-use crate::database::{Backend, Purpose};
-use crate::failure::migrated;
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::failure::migrated;
+use crate::driver::session::{Bind, Query, query};
 use crate::outbox::Outbox;
-use crate::session::{Bind, Query, query};
-use crate::settling::micros;
+use crate::outbox::settling::micros;
 use crate::sql::{IN_DOUBT_ATTEMPT_ENDED, IN_DOUBT_RETRY};
-use crate::text::Text;
+use crate::statement::text::Text;
 
 /// Maximum number of calls per INSERT, so that the statement fits one packet.
 const BATCH_MAX: usize = 64;

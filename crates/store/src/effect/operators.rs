@@ -11,23 +11,23 @@ use futures_util::FutureExt;
 use super::follow_up::Detail;
 use super::tables::{Known, Table, Tables};
 use super::{EffectRecords, InDoubtRecord, ResultRecord, results};
-use crate::audit;
-use crate::database::{Backend, Purpose};
-use crate::failure::migrated;
-use crate::introspection::catalog;
-use crate::mapping::{Identifier, OutboxMapping};
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::failure::migrated;
+use crate::driver::session::{Bind, Row, Session, query};
+use crate::driver::unit::UnitError;
+use crate::operators::audit;
+use crate::operators::record::Audit;
+use crate::operators::record::draft::AuditDraft;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::record::Audit;
-use crate::record::draft::AuditDraft;
-use crate::session::{Bind, Row, Session, query};
-use crate::settling::{count, micros};
+use crate::outbox::settling::{count, micros};
 use crate::sql::{
     EFFECT_COUNT, EVENTS_STANDING, IN_DOUBT_SELECT, RESULT_PAGE, RESULT_RESOLVE, RESULT_SELECT,
 };
+use crate::statement::text::{ListText, Text};
 use crate::statement::{LIST_MAX, padded};
-use crate::text::{ListText, Text};
-use crate::unit::UnitError;
+use crate::table::introspection::catalog;
+use crate::table::mapping::{Identifier, OutboxMapping};
 
 /// The HTTP calls to one destination that need an operator's attention.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

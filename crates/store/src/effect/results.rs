@@ -10,14 +10,14 @@ use consign_core::settle::{SettleBatch, Settled, Transition};
 use super::follow_up::Detail;
 use super::tables::{Table, Tables};
 use super::{EffectRecords, bind_answer, name};
-use crate::append::AppendError;
+use crate::driver::session::{Bind, Session, query};
+use crate::driver::unit::UnitError;
 use crate::outbox::append::Appending;
 use crate::outbox::prepared::Prepared;
-use crate::packet;
-use crate::session::{Bind, Session, query};
-use crate::settling::micros;
+use crate::outbox::settling::micros;
 use crate::sql::{EFFECT_DOUBLE, IN_DOUBT_LATE_RESPONSE, RESULT_INSERT};
-use crate::unit::UnitError;
+use crate::statement::packet;
+use crate::table::append::AppendError;
 
 /// The provider responses in a batch, each with its index and whether it finishes its event.
 #[derive(Debug)]

@@ -12,18 +12,18 @@ use consign_core::route::DestinationName;
 use uuid::Uuid;
 
 use super::{EffectRecords, InDoubtRecord, ResultRecord, lists};
-use crate::dialect::Dialect;
-use crate::introspection::catalog::own_columns;
-use crate::mapping::{Identifier, Names, OutboxMapping};
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Row, Session, query};
+use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
-use crate::session::{Row, Session, query};
 use crate::sql::{
     CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT, EFFECT_DELETE, EXTEND_CONSIGN_EFFECT,
     IN_DOUBT_NEW_KEY, IN_DOUBT_SELECT, RESULT_SELECT,
 };
 use crate::statement::padded;
-use crate::text::taken;
-use crate::unit::UnitError;
+use crate::statement::text::taken;
+use crate::table::introspection::catalog::own_columns;
+use crate::table::mapping::{Identifier, Names, OutboxMapping};
 
 /// How often a running relay checks whether outdated tables have been migrated.
 const LAYOUT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -64,7 +64,7 @@ pub(crate) async fn migration(session: &mut Session<'_>) -> Result<Vec<String>, 
     for (table, file) in
         Table::BOTH.into_iter().zip([CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT])
     {
-        let create = session.own(file).as_str().to_owned();
+        let create = session.own(file).sql();
         let name = Identifier::table(table.name()).expect("the constant is a valid table name");
         let names = Names::from([(Table::Results.name(), name)]);
         let extend = |restore| {
@@ -73,7 +73,7 @@ pub(crate) async fn migration(session: &mut Session<'_>) -> Result<Vec<String>, 
         };
         match (table.is_migrated(session).await?, dialect) {
             (None, _) => statements.push(create),
-            (Some(false), Dialect::MySql) => statements.push(extend(false)),
+            (Some(false), Dialect::MySql | Dialect::Postgres) => statements.push(extend(false)),
             (Some(false), Dialect::Sqlite) => {
                 statements.push([extend(false), create, extend(true)].join(";\n"));
             }

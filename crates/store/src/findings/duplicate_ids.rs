@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 
 use consign_core::finding::Finding;
 
-use crate::dialect::Dialect;
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Session, query};
+use crate::driver::unit::UnitError;
 use crate::findings::{ids, sampled, subject};
-use crate::introspection::{TableShape, catalog};
-use crate::mapping::OutboxMapping;
+use crate::operators::status::{UNTAKEN_MAX, UntakenRows};
 use crate::outbox::duplicate_ids::NAMED_MAX;
-use crate::session::{Session, query};
 use crate::sql::REPEATED_IDS;
-use crate::status::{UNTAKEN_MAX, UntakenRows};
-use crate::text::Text;
-use crate::unit::UnitError;
+use crate::statement::text::Text;
+use crate::table::introspection::{TableShape, catalog};
+use crate::table::mapping::OutboxMapping;
 
 /// Maximum number of rows searched for duplicate ids.
 const SAMPLE: u32 = 10_000;
@@ -28,7 +28,7 @@ pub(super) async fn key(
     }
     let repeated = repeated(session, mapping, shape, true).await?;
     let (dialect, table) = (session.dialect(), mapping.table());
-    let (quoted, id) = (table.quoted(dialect.quote()), mapping.names()["event_id"].quoted(dialect.quote()));
+    let (quoted, id) = (table.quoted(dialect.quote), mapping.names()["event_id"].quoted(dialect.quote));
     let mut text =
         "the column has no unique key of its own, so duplicate ids are possible: relays do not publish \
          unsent rows that share an id"
@@ -39,7 +39,7 @@ pub(super) async fn key(
     let subject = subject(table, &shape.columns["event_id"]);
     Ok(Some(match dialect {
         // Every unique key of a partitioned table must contain the partitioning columns.
-        Dialect::MySql => Finding::warning(
+        Dialect::MySql | Dialect::Postgres => Finding::warning(
             "outbox-key",
             subject,
             text,

@@ -2,15 +2,15 @@
 
 use consign_core::finding::Finding;
 
+use crate::driver::session::{Session, query};
+use crate::driver::unit::UnitError;
 use crate::findings::{ids, sampled, subject};
-use crate::headers;
-use crate::introspection::TableShape;
-use crate::mapping::OutboxMapping;
-use crate::session::{Session, query};
+use crate::operators::status::UNTAKEN_MAX;
 use crate::sql::WAITING_HEADERS;
-use crate::status::UNTAKEN_MAX;
-use crate::text::Text;
-use crate::unit::UnitError;
+use crate::statement::text::Text;
+use crate::table::headers;
+use crate::table::introspection::TableShape;
+use crate::table::mapping::OutboxMapping;
 
 /// Checks the headers of the next [`UNTAKEN_MAX`] waiting rows.
 pub(super) async fn unreadable(

@@ -3,15 +3,15 @@
 use consign_core::finding::Finding;
 use uuid::Uuid;
 
-use crate::dialect::Dialect;
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Session, query};
+use crate::driver::unit::UnitError;
 use crate::findings::subject;
-use crate::ids::{IdKind, IdSettings, Ids};
-use crate::introspection::{Column, ColumnKind, TableShape};
-use crate::mapping::{Identifier, OutboxMapping};
-use crate::session::{Session, query};
 use crate::sql::REPLAY_PAGE;
-use crate::text::Text;
-use crate::unit::UnitError;
+use crate::statement::text::Text;
+use crate::table::ids::{IdKind, IdSettings, Ids};
+use crate::table::introspection::{Column, ColumnKind, TableShape};
+use crate::table::mapping::{Identifier, OutboxMapping};
 
 /// Returns the id format of the table with an optional warning, or an error finding if the ids are unusable.
 pub(crate) fn read(
@@ -85,7 +85,7 @@ fn with_text(dialect: Dialect, mapping: &OutboxMapping, column: &Column) -> Stri
     if dialect == Dialect::Sqlite {
         return "copy the rows into a table whose id column is TEXT, BLOB or INTEGER".into();
     }
-    let quoted = |name: &Identifier| name.quoted(dialect.quote());
+    let quoted = |name: &Identifier| name.quoted(dialect.quote);
     let names = mapping.names();
     let (status, due) = (quoted(&names["status"]), quoted(&names["available_at"]));
     let id = quoted(&names["event_id"]);

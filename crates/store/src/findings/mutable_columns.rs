@@ -5,12 +5,12 @@
 
 use consign_core::finding::Finding;
 
+use crate::driver::session::Session;
+use crate::driver::unit::UnitError;
 use crate::findings::{status_column, subject};
-use crate::introspection::{TableShape, catalog};
-use crate::mapping::OutboxMapping;
-use crate::session::Session;
 use crate::sql::INTROSPECT_UPDATE_TRIGGERS;
-use crate::unit::UnitError;
+use crate::table::introspection::{TableShape, catalog};
+use crate::table::mapping::OutboxMapping;
 
 const WRITTEN_BY_RELAYS: [&str; 8] = [
     "status",

@@ -2,10 +2,10 @@
 
 use consign_core::finding::Finding;
 
-use crate::introspection::catalog;
-use crate::mapping::Identifier;
-use crate::session::Session;
-use crate::unit::UnitError;
+use crate::driver::session::Session;
+use crate::driver::unit::UnitError;
+use crate::table::introspection::catalog;
+use crate::table::mapping::Identifier;
 
 /// Reports a configured `schema.table` if the database has a table with exactly that name, including the dot.
 pub(crate) async fn dotted(

@@ -5,9 +5,9 @@ use std::ops::RangeInclusive;
 use consign_core::finding::Finding;
 
 use crate::findings::subject;
-use crate::introspection::{Column, ColumnKind, TableShape};
-use crate::mapping::{Identifier, OutboxMapping, STATUSES};
 use crate::schema::STATUS_LENGTH;
+use crate::table::introspection::{Column, ColumnKind, TableShape};
+use crate::table::mapping::{Identifier, OutboxMapping, STATUSES};
 
 /// MySQL's identifier quote. These checks do not apply to SQLite.
 const QUOTE: char = '`';

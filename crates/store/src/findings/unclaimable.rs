@@ -2,17 +2,17 @@
 
 use consign_core::finding::Finding;
 
-use crate::dialect::Dialect;
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Session, query};
+use crate::driver::unit::UnitError;
 use crate::findings::{duplicate_ids, status_column, subject};
-use crate::ids::IdKind;
-use crate::introspection::TableShape;
-use crate::mapping::OutboxMapping;
-use crate::session::{Session, query};
-use crate::settling::count;
+use crate::operators::status::{UNTAKEN_MAX, UntakenRows};
+use crate::outbox::settling::count;
 use crate::sql::{File, UNTAKEN_ROWS, UNTAKEN_WORD};
-use crate::status::{UNTAKEN_MAX, UntakenRows};
-use crate::text::Text;
-use crate::unit::UnitError;
+use crate::statement::text::Text;
+use crate::table::ids::IdKind;
+use crate::table::introspection::TableShape;
+use crate::table::mapping::OutboxMapping;
 
 /// Maximum number of distinct status values that are examined.
 const STATUS_VALUES_MAX: usize = 32;
@@ -136,7 +136,7 @@ impl Search<'_, '_> {
         let new = self.mapping.statuses().word("NEW");
         let [status, available_at, event_id] =
             ["status", "available_at", "event_id"].map(|column| self.quoted(column));
-        let table = self.mapping.table().quoted(self.session.dialect().quote());
+        let table = self.mapping.table().quoted(self.session.dialect().quote);
         let sqlite = self.session.dialect() == Dialect::Sqlite;
         // The fix also sets a column default, so that future rows can be claimed.
         let default = |column: &str, value: &str| {
@@ -201,7 +201,7 @@ impl Search<'_, '_> {
         let sqlite = self.session.dialect() == Dialect::Sqlite;
         let [status, due, created] =
             ["status", "available_at", "created_at"].map(|column| self.quoted(column));
-        let table = self.mapping.table().quoted(self.session.dialect().quote());
+        let table = self.mapping.table().quoted(self.session.dialect().quote);
         let waiting = format!("{status} = '{}'", self.mapping.statuses().word("NEW"));
         let (now, tomorrow) = if sqlite {
             ("strftime('%Y-%m-%d %H:%M:%f000', 'now')", "strftime('%Y-%m-%d %H:%M:%f000', 'now', '+1 day')")
@@ -301,6 +301,6 @@ impl Search<'_, '_> {
     }
 
     fn quoted(&self, column: &str) -> String {
-        self.mapping.names()[column].quoted(self.session.dialect().quote())
+        self.mapping.names()[column].quoted(self.session.dialect().quote)
     }
 }

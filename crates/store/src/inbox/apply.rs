@@ -7,22 +7,22 @@ use consign_core::operation::Operation;
 use consign_core::ports::{Advance, StoreError};
 use futures_util::FutureExt;
 
-use crate::database::Backend;
-use crate::diagnostic::explain_unexpected_key;
-use crate::failure;
+use crate::driver::failure;
+use crate::driver::session::Session;
+use crate::driver::unit::UnitError;
+use crate::driver::{Backend, SqlxBackend};
 use crate::inbox::marker::Prepared;
 use crate::inbox::progress::Wanted;
 use crate::inbox::{Inbox, record};
-use crate::record::draft::ConflictDraft;
-use crate::session::Session;
-use crate::unit::UnitError;
+use crate::operators::record::draft::ConflictDraft;
+use crate::table::diagnostic::explain_unexpected_key;
 
 const BEGIN: &str = "SAVEPOINT consign_operation";
 const KEEP: &str = "RELEASE SAVEPOINT consign_operation";
 const UNDO: &str = "ROLLBACK TO SAVEPOINT consign_operation";
 
 #[cfg(feature = "mysql")]
-impl Inbox<crate::mysql::Database> {
+impl Inbox<crate::driver::mysql::Database> {
     /// Records an operation's marker in the caller's transaction, for applications that run their own
     /// consumer loop.
     ///
@@ -49,19 +49,32 @@ impl Inbox<crate::mysql::Database> {
         operation: &Operation,
         message: &Message,
     ) -> Result<Processed, ProcessError> {
-        self.apply_in(&mut Session::MySql(tx), operation, message).await
+        self.apply_in(&mut self.database().session(tx), operation, message).await
+    }
+}
+
+#[cfg(feature = "postgres")]
+impl Inbox<crate::driver::postgres::Database> {
+    /// TRANSITIONAL: one generic `apply` replaces the three.
+    pub async fn apply(
+        &self,
+        tx: &mut sqlx::Transaction<'_, sqlx::Postgres>,
+        operation: &Operation,
+        message: &Message,
+    ) -> Result<Processed, ProcessError> {
+        self.apply_in(&mut self.database().session(tx), operation, message).await
     }
 }
 
 #[cfg(feature = "sqlite")]
-impl Inbox<crate::sqlite::Database> {
+impl Inbox<crate::driver::sqlite::Database> {
     /// Records an operation's marker in the caller's transaction, for applications that run their own
     /// consumer loop.
     ///
     /// Make the business change in the same transaction if and only if the result is [`Processed::Applied`].
     /// For every result, acknowledge the message only after the commit. A [`Processed::Conflict`] is recorded
     /// in the same transaction. A savepoint keeps the transaction usable after a duplicate key or a failed
-    /// guard. Start the transaction with [`Database::begin`](crate::sqlite::Database::begin) or
+    /// guard. Start the transaction with [`Database::begin`](crate::driver::sqlite::Database::begin) or
     /// `BEGIN IMMEDIATE`: a deferred transaction may find the file locked at its first write.
     ///
     /// A message older than the [cut-off](cutoff) of a marker purge fails with [`cutoff::REASON`] until it is
@@ -78,7 +91,7 @@ impl Inbox<crate::sqlite::Database> {
     ) -> Result<Processed, ProcessError> {
         // sqlx rolls this nested transaction back if the future is dropped.
         let mut nested = sqlx::Acquire::begin(&mut **tx).await.map_err(|error| self.process_error(error))?;
-        let processed = self.apply_in(&mut Session::Sqlite(&mut nested), operation, message).await?;
+        let processed = self.apply_in(&mut self.database().session(&mut nested), operation, message).await?;
         nested.commit().await.map_err(|error| self.process_error(error))?;
         Ok(processed)
     }
@@ -213,12 +226,11 @@ async fn insert(
 
 /// Sets the savepoint. Fails if the session's SQL mode would silently truncate a key or a compared value.
 async fn begin(session: &mut Session<'_>) -> Result<(), UnitError> {
-    match session {
-        #[cfg(feature = "mysql")]
-        Session::MySql(connection) => crate::mysql::connection::begin_operation(connection, BEGIN).await,
-        #[cfg(feature = "sqlite")]
-        Session::Sqlite(_) => Ok(session.run(BEGIN).await?),
+    // TRANSITIONAL
+    if session.dialect() == crate::driver::dialect::Dialect::MySql {
+        return crate::driver::mysql::connection::begin_operation(session.sqlx(), BEGIN).await;
     }
+    Ok(session.run(BEGIN).await?)
 }
 
 async fn advance(

@@ -4,11 +4,11 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::database::Backend;
-use crate::demand::MarkerDemand;
+use crate::driver::database::Backend;
+use crate::inbox::demand::MarkerDemand;
 use crate::inbox::{Inbox, record};
-use crate::introspection::catalog;
-use crate::mapping::MarkerMapping;
+use crate::table::introspection::catalog;
+use crate::table::mapping::MarkerMapping;
 
 impl<D: Backend> Inbox<D> {
     /// Reports the requirements of a consumer that the marker table does not meet.
@@ -17,7 +17,7 @@ impl<D: Backend> Inbox<D> {
         let reading = self.store().read(move |session| {
             async move {
                 let shape = catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await?;
-                Ok(demand.findings(mapping.table(), shape.as_ref(), session.dialect().typing()))
+                Ok(demand.findings(mapping.table(), shape.as_ref(), session.dialect().typing))
             }
             .boxed()
         });
@@ -33,6 +33,6 @@ impl<D: Backend> Inbox<D> {
     /// Prepares a statement without running it, and returns the number of its placeholders.
     pub async fn prepare(&self, sql: &str) -> Result<usize, StoreError> {
         let sql = sql.to_owned();
-        self.store().read(move |session| async move { Ok(session.placeholders(sql).await?) }.boxed()).await
+        self.store().read(move |session| async move { session.placeholders(&sql).await }.boxed()).await
     }
 }

@@ -3,19 +3,19 @@
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::audit;
-use crate::database::{Backend, Purpose};
-use crate::failure::migrated;
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::failure::migrated;
+use crate::driver::session::{Row, Session, query};
+use crate::driver::unit::UnitError;
 use crate::inbox::{Inbox, cutoff, parking};
-use crate::introspection::TableShape;
-use crate::mapping::MarkerMapping;
-use crate::record::draft::{AuditDraft, ParkedDraft};
-use crate::record::{Audit, ConflictFilter, ConflictRecord, LIST_PAYLOAD_BYTES};
-use crate::session::{Row, Session, query};
-use crate::settling::count;
+use crate::operators::audit;
+use crate::operators::record::draft::{AuditDraft, ParkedDraft};
+use crate::operators::record::{Audit, ConflictFilter, ConflictRecord, LIST_PAYLOAD_BYTES};
+use crate::outbox::settling::count;
 use crate::sql::{CONFLICT_RESOLVE, CONFLICT_SELECT, MARKER_DELETE};
-use crate::text::Text;
-use crate::unit::UnitError;
+use crate::statement::text::Text;
+use crate::table::introspection::TableShape;
+use crate::table::mapping::MarkerMapping;
 
 impl<D: Backend> Inbox<D> {
     /// Returns the matching conflicts, newest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].

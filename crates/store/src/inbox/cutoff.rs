@@ -14,11 +14,11 @@ use consign_core::inbox::cutoff::{event_time, precedes, release};
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::database::{Database, Purpose};
-use crate::session::{Session, query};
-use crate::settling::count;
+use crate::driver::database::{Database, Purpose};
+use crate::driver::session::{Session, query};
+use crate::driver::unit::UnitError;
+use crate::outbox::settling::count;
 use crate::sql::{CUTOFF_RECORD, CUTOFF_SELECT, TRANSACTION_NOW};
-use crate::unit::UnitError;
 
 /// How long a consumer caches a cut-off. Purges of released versions rely on it, so it must never grow.
 const TRUSTED_FOR: Duration = Duration::from_millis(250);

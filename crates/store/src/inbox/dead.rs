@@ -3,17 +3,17 @@
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::audit;
-use crate::database::{Backend, Purpose};
-use crate::failure::migrated;
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::failure::migrated;
+use crate::driver::session::{Bind, Row, Session, query};
+use crate::driver::unit::UnitError;
 use crate::inbox::{Inbox, cutoff, parking};
-use crate::record::draft::{AuditDraft, ParkedDraft};
-use crate::record::{Audit, DeadDeliveryRecord, DeadFilter, LIST_PAYLOAD_BYTES};
-use crate::session::{Bind, Row, Session, query};
-use crate::settling::count;
-use crate::settling::micros;
+use crate::operators::audit;
+use crate::operators::record::draft::{AuditDraft, ParkedDraft};
+use crate::operators::record::{Audit, DeadDeliveryRecord, DeadFilter, LIST_PAYLOAD_BYTES};
+use crate::outbox::settling::count;
+use crate::outbox::settling::micros;
 use crate::sql::{DEAD_DELIVERY_RESOLVE, DEAD_DELIVERY_SELECT};
-use crate::unit::UnitError;
 
 impl<D: Backend> Inbox<D> {
     /// Returns the matching dead letters, oldest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].

@@ -7,17 +7,17 @@ use consign_core::finding::Finding;
 use consign_core::inbox::cutoff;
 use consign_core::ports::{ParkReason, StoreError};
 
-use crate::database::Backend;
-use crate::diagnostic::counted;
-use crate::failure::migrated;
+use crate::driver::database::Backend;
+use crate::driver::failure::migrated;
+use crate::driver::session::{Row, Session, query};
+use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
-use crate::record::draft::reason_of;
-use crate::session::{Row, Session, query};
-use crate::settling::count;
+use crate::operators::record::draft::reason_of;
+use crate::operators::status::{HeldDeliveries, ParkedMessage};
+use crate::outbox::settling::count;
 use crate::sql::{DEAD_DELIVERY_SAMPLE, PARKED_CONSUMERS, PARKED_HELD, PARKED_SAMPLE};
-use crate::status::{HeldDeliveries, ParkedMessage};
-use crate::text::Text;
-use crate::unit::UnitError;
+use crate::statement::text::Text;
+use crate::table::diagnostic::counted;
 
 impl<D: Backend> Inbox<D> {
     /// Returns up to `limit` parked messages per consumer, earliest due first.

@@ -8,20 +8,20 @@ use consign_core::operation::{Comparison, Operation, StoredMarker};
 use consign_core::ports::StoreError;
 use consign_core::value::Value;
 
-use crate::dialect::Dialect;
-use crate::inbox::progress::ProgressTexts;
-use crate::introspection::{Column, ColumnKind, TableShape, catalog};
-use crate::mapping::{Identifier, MarkerMapping};
+use crate::driver::dialect::Dialect;
 #[cfg(feature = "mysql")]
-use crate::mysql::each::SetPlans;
-use crate::packet::{self, weight_of};
-use crate::session::{Bind, Query, Row, Session, query};
-use crate::sql::{MARKER_INSERT, MARKER_SELECT};
+use crate::driver::mysql::each::SetPlans;
+use crate::driver::session::{Bind, Query, Row, Session, query};
 #[cfg(feature = "sqlite")]
-use crate::sqlite::execute::Described;
+use crate::driver::sqlite::execute::Described;
+use crate::driver::unit::UnitError;
+use crate::inbox::progress::ProgressTexts;
+use crate::sql::{MARKER_INSERT, MARKER_SELECT};
+use crate::statement::packet::{self, weight_of};
 use crate::statement::padded;
-use crate::text::{ListText, RowsText};
-use crate::unit::UnitError;
+use crate::statement::text::{ListText, RowsText};
+use crate::table::introspection::{Column, ColumnKind, TableShape, catalog};
+use crate::table::mapping::{Identifier, MarkerMapping};
 
 /// Maximum number of cached statements. A config needs one per consumer.
 const CACHE_MAX: usize = 256;
@@ -229,7 +229,7 @@ impl Prepared {
             )));
         }
         let check_stored = |value: &Value, column: &Column| {
-            self.dialect.check_value(value, column).map_err(StoreError::Data)
+            (self.dialect.check_value)(value, column).map_err(StoreError::Data)
         };
         let event_id = operation.event_id.as_ref().map(EventId::as_str);
         if event_id.is_none()

@@ -9,20 +9,20 @@ use consign_core::ports::{ParkDelivery, ParkedDelivery, Parking, StoreError};
 use futures_util::FutureExt;
 use uuid::Uuid;
 
-use crate::database::{Backend, Purpose};
-use crate::failure::migrated;
-use crate::headers;
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::failure::migrated;
+use crate::driver::session::{Bind, Row, Session, query};
+use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
 use crate::inbox::record::check_packet;
-use crate::record::draft::{ParkedDraft, reason_of, reason_word};
-use crate::session::{Bind, Row, Session, query};
-use crate::settling::micros;
+use crate::operators::record::draft::{ParkedDraft, reason_of, reason_word};
+use crate::outbox::settling::micros;
 use crate::sql::{
     PARK, PARKED_ADOPT, PARKED_FETCH, PARKED_GIVE_BACK, PARKED_LEASE, PARKED_LOCK, PARKED_LOOK,
     PARKED_RELEASE, PARKED_SELECT, UNPARK,
 };
 use crate::statement::{LIST_MAX, lists, padded};
-use crate::unit::UnitError;
+use crate::table::headers;
 
 /// Maximum number of held messages that one statement releases.
 const RELEASED_MAX: u64 = 1000;

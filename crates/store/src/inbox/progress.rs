@@ -5,15 +5,15 @@ use std::collections::HashMap;
 use consign_core::guard::Progress;
 use consign_core::ports::{Advance, StoreError};
 
-use crate::diagnostic::explain_unexpected_key;
-use crate::dialect::Dialect;
-use crate::failure::store_error;
-use crate::packet;
-use crate::record::draft::{whole_aggregate, whole_consumer, whole_state};
-use crate::session::{Query, Session, query};
+use crate::driver::dialect::Dialect;
+use crate::driver::failure::store_error;
+use crate::driver::session::{Query, Session, query};
+use crate::operators::record::draft::{whole_aggregate, whole_consumer, whole_state};
 use crate::sql::{PROGRESS_INSERT, PROGRESS_SELECT, PROGRESS_UPDATE};
+use crate::statement::packet;
 use crate::statement::padded;
-use crate::text::{ListText, RowsText};
+use crate::statement::text::{ListText, RowsText};
+use crate::table::diagnostic::explain_unexpected_key;
 
 #[derive(Debug)]
 pub(crate) struct ProgressTexts {

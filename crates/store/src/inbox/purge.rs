@@ -7,21 +7,21 @@ use std::sync::Arc;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::database::{Backend, Purpose};
-use crate::demand::Typing;
-use crate::dialect::Dialect;
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Bind, Session, query};
+use crate::driver::unit::UnitError;
+use crate::inbox::demand::Typing;
 use crate::inbox::{Inbox, cutoff};
-use crate::introspection::catalog;
-use crate::introspection::{ColumnKind, TableShape};
-use crate::mapping::MarkerMapping;
-use crate::packet;
-use crate::record::{PurgeMarkers, PurgePlan, PurgeReport};
-use crate::session::{Bind, Session, query};
-use crate::settling::micros;
+use crate::operators::record::{PurgeMarkers, PurgePlan, PurgeReport};
+use crate::outbox::settling::micros;
 use crate::sql::{MARKER_PAGE, MARKER_PURGE, PURGE_LIMIT};
+use crate::statement::packet;
 use crate::statement::padded;
-use crate::text::{ListText, Text};
-use crate::unit::UnitError;
+use crate::statement::text::{ListText, Text};
+use crate::table::introspection::catalog;
+use crate::table::introspection::{ColumnKind, TableShape};
+use crate::table::mapping::MarkerMapping;
 
 /// Maximum number of markers per transaction, which limits how long locks are held.
 const PAGE_MAX: u32 = 10_000;
@@ -244,7 +244,7 @@ async fn dated(session: &mut Session<'_>, mapping: &MarkerMapping) -> Result<Tab
         .into());
     };
     // SQLite stores timestamps as text, and its statements ignore values in any other format.
-    if session.dialect().typing() == Typing::Declared && column.kind != ColumnKind::DateTime {
+    if session.dialect().typing == Typing::Declared && column.kind != ColumnKind::DateTime {
         return Err(StoreError::Schema(format!(
             "cannot purge markers, because {table}.{} has type {}: change the column to DATETIME(6)",
             column.name, column.declared

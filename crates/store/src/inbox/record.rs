@@ -3,24 +3,24 @@
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::database::Database;
-use crate::failure::migrated;
+use crate::driver::database::Database;
+use crate::driver::failure::migrated;
+use crate::driver::session::{Session, query};
+use crate::driver::unit::UnitError;
 use crate::findings;
 use crate::inbox::held::held;
-use crate::introspection::TableShape;
-use crate::introspection::catalog;
-use crate::mapping::{Identifier, MarkerMapping, OutboxMapping};
+use crate::operators::record::draft::{ConflictDraft, DeadDraft, MessageDraft, PAYLOAD_BYTES_MAX};
+use crate::operators::status::{InboxStatus, OpenDeliveries};
+use crate::outbox::settling::count;
 use crate::outbox::status::Counter;
-use crate::record::draft::{ConflictDraft, DeadDraft, MessageDraft, PAYLOAD_BYTES_MAX};
-use crate::session::{Session, query};
-use crate::settling::count;
 use crate::sql::{
     CONFLICT_COUNT, CONFLICT_RECORD, DEAD_DELIVERY_COUNT, DEAD_DELIVERY_RECORD, EVENT_PAYLOAD, INBOX_OPEN,
     MARKER_COUNT, PARKED_COUNT,
 };
-use crate::status::{InboxStatus, OpenDeliveries};
-use crate::text::Text;
-use crate::unit::UnitError;
+use crate::statement::text::Text;
+use crate::table::introspection::TableShape;
+use crate::table::introspection::catalog;
+use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
 
 /// Messages up to this size fit the packet limit of any server, so they are not checked.
 const UNCHECKED_BYTES_MAX: usize = 512 * 1024;
@@ -81,7 +81,7 @@ async fn payload(
 
 /// Returns the maximum size of a message and its headers in one statement, in bytes; `None` for SQLite.
 pub(super) async fn largest_message(session: &mut Session<'_>) -> Result<Option<u64>, UnitError> {
-    let packet = catalog::packet_bytes_max(session).await?;
+    let packet = session.packet_bytes_max().await?;
     Ok(packet.map(|bytes| bytes.saturating_sub(OVERHEAD_BYTES_MAX) as u64))
 }
 

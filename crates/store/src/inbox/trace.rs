@@ -8,17 +8,17 @@ use consign_core::operation::Operation;
 use consign_core::ports::{InboxStore, StoreError};
 use futures_util::FutureExt;
 
-use crate::database::Backend;
+use crate::driver::database::Backend;
+use crate::driver::session::{Row, Session, query};
+use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
 use crate::inbox::marker::Prepared;
-use crate::introspection::catalog::own_columns;
-use crate::record::draft::{comparison_digest, message_digest};
-use crate::session::{Row, Session, query};
+use crate::operators::record::draft::{comparison_digest, message_digest};
+use crate::operators::trace::{TracedDelivery, TracedKey, TracedParked, TracedRecord};
 use crate::sql::{CONFLICT_FIND, DEAD_DELIVERY_FIND, File, MARKER_FIND, PARKED_FIND, PROGRESS_SELECT};
+use crate::statement::text::Text;
 use crate::statement::{bucket, lists, padded};
-use crate::text::Text;
-use crate::trace::{TracedDelivery, TracedKey, TracedParked, TracedRecord};
-use crate::unit::UnitError;
+use crate::table::introspection::catalog::own_columns;
 
 /// Maximum number of conflicts reported for one business key.
 const CONFLICTS_MAX: usize = 100;

@@ -16,16 +16,17 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
-use crate::database::{Backend, Database, Live};
-use crate::diagnostic::explain_unexpected_key;
-use crate::failure::{self, is_duplicate, is_savepoint_gone, migrated};
-use crate::handler_error;
+use crate::driver::SqlxBackend;
+use crate::driver::database::{Backend, Database, Live};
+use crate::driver::failure::{self, is_duplicate, is_savepoint_gone, migrated};
+use crate::driver::session::{Query, Session, query};
+use crate::driver::unit::{self, UnitError, Work, shielded};
 use crate::inbox::Shared;
+use crate::inbox::handler_error;
 use crate::inbox::marker::Prepared;
 use crate::inbox::progress::Wanted;
-use crate::session::{Query, Session, query};
-use crate::text::Text;
-use crate::unit::{self, UnitError, Work, shielded};
+use crate::statement::text::Text;
+use crate::table::diagnostic::explain_unexpected_key;
 
 /// Sets the guard savepoint, and stops a handler that ends the transaction from autocommitting later writes.
 #[cfg(feature = "mysql")]
@@ -65,35 +66,20 @@ impl<D> fmt::Debug for Transaction<D> {
     }
 }
 
-/// Implements `inner` for one dialect's sqlx transaction type.
-macro_rules! handlers {
-    ($backend:ty, $database:ty, $live:ident) => {
-        impl Transaction<$backend> {
-            /// Returns the sqlx transaction, for running the handler's own statements or appending events to
-            /// an outbox.
-            ///
-            /// Only the inbox may end the transaction. If the handler commits, runs a statement with an
-            /// implicit commit, or continues after the database rolled back, the inbox's commit fails and
-            /// rolls back the later statements. Changes that the handler committed itself remain.
-            ///
-            /// Fails if an earlier step failed or was cancelled. The transaction can then only be rolled
-            /// back.
-            pub async fn inner(&mut self) -> Result<&mut sqlx::Transaction<'static, $database>, StoreError> {
-                self.open.watch().await?;
-                match self.open.usable()? {
-                    Live::$live(live) => Ok(live),
-                    #[cfg(all(feature = "mysql", feature = "sqlite"))]
-                    _ => unreachable!("the transaction has the dialect of its inbox"),
-                }
-            }
-        }
-    };
+impl<D: SqlxBackend> Transaction<D> {
+    /// Returns the sqlx transaction, for running the handler's own statements or appending events to an
+    /// outbox.
+    ///
+    /// Only the inbox may end the transaction. If the handler commits, runs a statement with an implicit
+    /// commit, or continues after the database rolled back, the inbox's commit fails and rolls back the later
+    /// statements. Changes that the handler committed itself remain.
+    ///
+    /// Fails if an earlier step failed or was cancelled. The transaction can then only be rolled back.
+    pub async fn inner(&mut self) -> Result<&mut sqlx::Transaction<'static, D::Sqlx>, StoreError> {
+        self.open.watch().await?;
+        Ok(self.open.usable()?.sqlx::<D>())
+    }
 }
-
-#[cfg(feature = "mysql")]
-handlers!(crate::mysql::Database, sqlx::MySql, MySql);
-#[cfg(feature = "sqlite")]
-handlers!(crate::sqlite::Database, sqlx::Sqlite, Sqlite);
 
 impl<D: Backend> Transaction<D> {
     pub(super) async fn begin(prepared: Arc<Prepared>, shared: Arc<Shared>) -> Result<Self, StoreError> {
@@ -322,7 +308,7 @@ impl Open {
     ) -> Result<Vec<u64>, EachError> {
         match self.database() {
             #[cfg(feature = "mysql")]
-            Database::MySql(_) => self.in_sets(statement, values).await,
+            Database::MySql(_) | Database::Postgres(_) => self.in_sets(statement, values).await,
             #[cfg(feature = "sqlite")]
             Database::Sqlite(_) => self.in_runs(statement, values).await,
         }
@@ -436,17 +422,11 @@ async fn run(
     sql: &str,
     values: &[Value],
 ) -> Result<u64, UnitError> {
-    match session {
-        #[cfg(feature = "mysql")]
-        Session::MySql(_) => {
-            let text = Text::written(session.dialect(), sql);
-            Ok(query(&text).bind_all(values).execute(session).await?)
-        }
-        #[cfg(feature = "sqlite")]
-        Session::Sqlite(connection) => {
-            crate::sqlite::execute::run(connection, &prepared.described, sql, values).await
-        }
+    // TRANSITIONAL
+    if session.dialect() == crate::driver::dialect::Dialect::Sqlite {
+        return crate::driver::sqlite::execute::run(session.sqlx(), &prepared.described, sql, values).await;
     }
+    Ok(query(&Text::written(session.dialect(), sql)).bind_all(values).execute(session).await?)
 }
 
 fn may_end_transactions(sql: &str) -> bool {

@@ -3,69 +3,51 @@
 use consign_core::event::{EventId, NewEvent};
 use consign_core::ports::StoreError;
 
-use crate::append::{AppendError, Appended};
-use crate::database::Backend;
-use crate::diagnostic::explain_unexpected_key;
-use crate::dialect::Dialect;
-use crate::failure::{is_duplicate, store_error};
-use crate::introspection::{ColumnKind, TableShape};
+use crate::driver::dialect::Dialect;
+use crate::driver::failure::{is_duplicate, store_error};
+use crate::driver::session::{Bind, Query, Session, query};
+use crate::driver::{Backend, SqlxBackend};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::session::{Bind, Query, Session, query};
 use crate::sql;
-use crate::text::Text;
+use crate::statement::text::Text;
+use crate::table::append::{AppendError, Appended};
+use crate::table::diagnostic::explain_unexpected_key;
+use crate::table::introspection::{ColumnKind, TableShape};
 
 /// Maximum number of rows per INSERT.
 const ROWS_MAX: usize = 64;
-/// Maximum size of a multi-row INSERT, which avoids the delay described in [`crate::packet`].
+/// Maximum size of a multi-row INSERT, which avoids the delay described in [`crate::statement::packet`].
 const BYTES_MAX: usize = 12 << 10;
 
-/// Implements `append` and `append_all` for one dialect's sqlx transaction type.
-macro_rules! producers {
-    ($backend:ty, $database:ty, $session:ident, $begin:literal) => {
-        impl Outbox<$backend> {
-            /// Appends an event that is published if and only if the producer's transaction commits.
-            #[doc = $begin]
-            ///
-            /// After an error, roll the transaction back. If the future is dropped, the event may or may not
-            /// have been inserted.
-            pub async fn append(
-                &self,
-                tx: &mut sqlx::Transaction<'_, $database>,
-                event: NewEvent,
-            ) -> Result<EventId, AppendError> {
-                let mut ids = self.append_all(tx, vec![event]).await?;
-                Ok(ids.pop().expect("`append_all` returns one id per event"))
-            }
+impl<D: SqlxBackend> Outbox<D> {
+    /// Appends an event that is published if and only if the producer's transaction commits.
+    ///
+    /// Any transaction on the same database works, whatever its session's time zone. On SQLite, start it with
+    /// `Database::begin` or `BEGIN IMMEDIATE`: a deferred transaction may find the file locked at its first
+    /// write.
+    ///
+    /// After an error, roll the transaction back. If the future is dropped, the event may or may not have been
+    /// inserted.
+    pub async fn append(
+        &self,
+        tx: &mut sqlx::Transaction<'_, D::Sqlx>,
+        event: NewEvent,
+    ) -> Result<EventId, AppendError> {
+        let mut ids = self.append_all(tx, vec![event]).await?;
+        Ok(ids.pop().expect("`append_all` returns one id per event"))
+    }
 
-            /// Appends events with multi-row INSERTs, and returns their ids in the same order. After an
-            /// error, roll the transaction back, because some events may have been inserted.
-            pub async fn append_all(
-                &self,
-                tx: &mut sqlx::Transaction<'_, $database>,
-                events: Vec<NewEvent>,
-            ) -> Result<Vec<EventId>, AppendError> {
-                self.append_in(&mut Session::$session(tx), events).await
-            }
-        }
-    };
+    /// Appends events with multi-row INSERTs, and returns their ids in the same order. After an error, roll
+    /// the transaction back, because some events may have been inserted.
+    pub async fn append_all(
+        &self,
+        tx: &mut sqlx::Transaction<'_, D::Sqlx>,
+        events: Vec<NewEvent>,
+    ) -> Result<Vec<EventId>, AppendError> {
+        self.append_in(&mut self.backend.session(tx), events).await
+    }
 }
-
-#[cfg(feature = "mysql")]
-producers!(
-    crate::mysql::Database,
-    sqlx::MySql,
-    MySql,
-    "Works with any transaction on the same database, whatever its session's time zone."
-);
-#[cfg(feature = "sqlite")]
-producers!(
-    crate::sqlite::Database,
-    sqlx::Sqlite,
-    Sqlite,
-    "Start the transaction with [`Database::begin`](crate::sqlite::Database::begin) or `BEGIN IMMEDIATE`: a \
-     deferred transaction may find the file locked at its first write."
-);
 
 impl<D: Backend> Outbox<D> {
     pub(super) async fn append_in(
@@ -171,7 +153,7 @@ impl Appending<'_> {
             .bind(payload(event, shape, dialect));
         let delay = Bind::After(event.delay_micros);
         insert = match dialect {
-            Dialect::MySql => {
+            Dialect::MySql | Dialect::Postgres => {
                 insert.bind(&self.prepared.time_zone).bind(delay).bind(&self.prepared.time_zone)
             }
             Dialect::Sqlite => insert.bind(delay),
@@ -221,10 +203,10 @@ fn payload<'e>(event: &'e Appended, shape: &TableShape, dialect: Dialect) -> Bin
         return event.payload.as_deref().into();
     };
     let text = std::str::from_utf8(payload).ok().filter(|text| match (dialect, column.kind) {
-        (_, ColumnKind::Text) | (Dialect::MySql, ColumnKind::Json) | (Dialect::Sqlite, ColumnKind::Bytes) => {
-            true
-        }
-        (Dialect::MySql, _) => false,
+        (_, ColumnKind::Text)
+        | (Dialect::MySql | Dialect::Postgres, ColumnKind::Json)
+        | (Dialect::Sqlite, ColumnKind::Bytes) => true,
+        (Dialect::MySql | Dialect::Postgres, _) => false,
         // Prefer text, which operators and SQL functions can read. A numeric affinity, such as that of JSON,
         // would convert text that looks like a number, so bind such payloads as bytes.
         (Dialect::Sqlite, _) => text.trim_start().starts_with(['{', '[', '"']),

@@ -5,19 +5,19 @@
 use consign_core::event::EventId;
 use consign_core::settle::Trial;
 
-use crate::diagnostic::cut;
-use crate::dialect::Dialect;
-use crate::ids::{IdKind, Ids};
-use crate::introspection::TableShape;
-use crate::introspection::catalog::own_columns;
-use crate::mapping::Names;
-use crate::retention::{AttemptLog, Keeping, OnSent};
-use crate::session::{Bind, Query, Session, query};
-use crate::settling::{Change, Order, micros};
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Bind, Query, Session, query};
+use crate::driver::unit::UnitError;
+use crate::operators::retention::{AttemptLog, Keeping, OnSent};
+use crate::outbox::settling::{Change, Order, micros};
 use crate::sql::{ATTEMPT_INSERT, ATTEMPT_MOVE, ATTEMPT_SETTLE, ATTEMPT_SWEEP};
 use crate::statement::padded;
-use crate::text::{ListText, Text};
-use crate::unit::UnitError;
+use crate::statement::text::{ListText, Text};
+use crate::table::diagnostic::cut;
+use crate::table::ids::{IdKind, Ids};
+use crate::table::introspection::TableShape;
+use crate::table::introspection::catalog::own_columns;
+use crate::table::mapping::Names;
 
 /// Maximum stored length of an event id.
 const ID_BYTES_MAX: usize = 255;

@@ -10,18 +10,18 @@ use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
-use crate::database::{Database, Purpose};
+use crate::driver::database::{Database, Purpose};
+use crate::driver::session::{Bind, Row, Session, query};
+use crate::driver::unit::UnitError;
 use crate::outbox::bookmark::{Bookmark, Place};
 use crate::outbox::duplicate_ids;
 use crate::outbox::prepared::Prepared;
-use crate::rejected_rows::{Change, Skipped};
-use crate::row::{StoredRow, cut};
-use crate::session::{Bind, Row, Session, query};
-use crate::settling::count;
-use crate::settling::micros;
+use crate::outbox::rejected_rows::{Change, Skipped};
+use crate::outbox::row::{StoredRow, cut};
+use crate::outbox::settling::count;
+use crate::outbox::settling::micros;
+use crate::statement::text::Text;
 use crate::statement::{lists, padded};
-use crate::text::Text;
-use crate::unit::UnitError;
 
 /// Number of earlier attempts from which a swept row is a suspected poison message.
 pub(crate) const SUSPECT_ATTEMPTS: i64 = 2;

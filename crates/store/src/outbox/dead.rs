@@ -7,21 +7,21 @@ use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::database::Backend;
-use crate::destination::{self, DestinationFilter};
-use crate::dialect::Dialect;
-use crate::introspection::TableShape;
-use crate::mapping::OutboxMapping;
+use crate::driver::database::Backend;
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Bind, Row, Session, query};
+use crate::driver::unit::UnitError;
+use crate::operators::destination::{self, DestinationFilter};
+use crate::operators::record::{DeadEvent, DeadFilter, LIST_PAYLOAD_BYTES};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::record::{DeadEvent, DeadFilter, LIST_PAYLOAD_BYTES};
-use crate::session::{Bind, Row, Session, query};
-use crate::settling::count;
-use crate::settling::micros;
+use crate::outbox::settling::count;
+use crate::outbox::settling::micros;
 use crate::sql::{ATTEMPTS_UNKNOWN, DEAD_EVENT_SELECT};
+use crate::statement::text::{ListText, Text, taken};
 use crate::statement::{lists, padded};
-use crate::text::{ListText, Text, taken};
-use crate::unit::UnitError;
+use crate::table::introspection::TableShape;
+use crate::table::mapping::OutboxMapping;
 
 impl<D: Backend> Outbox<D> {
     /// Returns the matching DEAD events, oldest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].

@@ -5,18 +5,18 @@ use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::audit;
-use crate::database::{Backend, Purpose};
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::session::{Session, query};
+use crate::driver::unit::UnitError;
 use crate::effect::CallUpdate;
-use crate::ids::Ids;
+use crate::operators::audit;
+use crate::operators::record::Audit;
+use crate::operators::record::draft::AuditDraft;
 use crate::outbox::Outbox;
-use crate::record::Audit;
-use crate::record::draft::AuditDraft;
-use crate::session::{Session, query};
 use crate::sql::{DEAD_EVENT_REQUEUE, EVENT_DISCARD, EVENT_REPLAY, EVENT_RESOLVE, EVENTS_STANDING, File};
+use crate::statement::text::ListText;
 use crate::statement::{lists, padded};
-use crate::text::ListText;
-use crate::unit::UnitError;
+use crate::table::ids::Ids;
 
 /// An operator action: the template flag for the required status, the UPDATE, and the audit name.
 #[derive(Clone, Copy)]

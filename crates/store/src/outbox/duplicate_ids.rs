@@ -7,16 +7,16 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::introspection::{TableShape, catalog};
-use crate::mapping::OutboxMapping;
+use crate::driver::session::{Bind, Session, query};
+use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
-use crate::rejected_rows::Change;
-use crate::session::{Bind, Session, query};
-use crate::settling::micros;
+use crate::outbox::rejected_rows::Change;
+use crate::outbox::settling::micros;
 use crate::sql::{ORDERED_DEFER, REPEATED_IDS};
+use crate::statement::text::ListText;
 use crate::statement::{lists, padded};
-use crate::text::ListText;
-use crate::unit::UnitError;
+use crate::table::introspection::{TableShape, catalog};
+use crate::table::mapping::OutboxMapping;
 
 pub(crate) const POSTPONEMENT: Duration = Duration::from_secs(30);
 

@@ -22,9 +22,9 @@ use uuid::Uuid;
 use super::Outbox;
 use super::leader_lease::{LeaderLease, Lease, hex};
 use super::prepared::{Prepared, select_words};
-use crate::database::{Backend, Database};
+use crate::driver::database::{Backend, Database};
 use crate::sql::{CLAIM_MARK, CLAIM_SELECT, OWNER_RIVALS, SETTLE_DELETE, SETTLE_SENT};
-use crate::text::{ListText, Text};
+use crate::statement::text::{ListText, Text};
 use unclaimed::Unclaimed;
 
 const RESIGN_POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use consign_core::ports::StoreError;
 
-use crate::introspection::catalog;
-use crate::mapping::{Identifier, OutboxMapping};
-use crate::session::{Bind, Session, query};
-use crate::settling::micros;
+use crate::driver::session::{Bind, Session, query};
+use crate::driver::unit::UnitError;
+use crate::outbox::settling::micros;
 use crate::sql::{OWNER_CHANGE, OWNER_COPY, OWNER_SELECT, PARTITION_INSERT};
-use crate::text::Text;
-use crate::unit::UnitError;
+use crate::statement::text::Text;
+use crate::table::introspection::catalog;
+use crate::table::mapping::{Identifier, OutboxMapping};
 
 #[derive(Clone, Debug)]
 pub(super) struct LeaderLease {
@@ -44,7 +44,7 @@ impl LeaderLease {
         mapping: &OutboxMapping,
     ) -> Result<Option<Self>, UnitError> {
         let table = Identifier::table("consign_partition").expect("the constant is a valid table name");
-        if session.dialect().locks_all() || !catalog::exists(session, &table).await? {
+        if session.dialect().locks_all || !catalog::exists(session, &table).await? {
             return Ok(None);
         }
         let outbox = catalog::server_name(session, mapping.table()).await?.to_string();

@@ -2,14 +2,14 @@
 
 use consign_core::ports::StoreError;
 
-use crate::database::Backend;
+use crate::driver::database::Backend;
+use crate::driver::session::{Row, query};
+use crate::operators::record::{EventFilter, ListedEvent};
+use crate::operators::walk::age;
 use crate::outbox::Outbox;
-use crate::record::{EventFilter, ListedEvent};
-use crate::session::{Row, query};
-use crate::settling::count;
+use crate::outbox::settling::count;
 use crate::sql::EVENT_LIST;
-use crate::text::Text;
-use crate::walk::age;
+use crate::statement::text::Text;
 
 impl<D: Backend> Outbox<D> {
     /// Returns one page of events. It uses keyset pagination, so later pages cost no more than the first.

@@ -3,22 +3,22 @@
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 
-use crate::dialect::Dialect;
+use crate::driver::dialect::Dialect;
+use crate::driver::session::Session;
+use crate::driver::unit::UnitError;
 use crate::effect::tables::Layout;
 use crate::findings::{ids, names, remedy, status_column};
-use crate::ids::Ids;
-use crate::introspection::catalog::{self, index_on};
-use crate::introspection::{Column, ColumnKind, TableShape};
-use crate::mapping::{Names, OUTBOX_REQUIRED, OutboxMapping, Statuses};
+use crate::operators::retention::{Keeping, OnSent};
 use crate::outbox::attempts::AttemptTexts;
 use crate::outbox::duplicate_ids::RepeatedIds;
 use crate::outbox::leader_lease::LeaderLease;
-use crate::rejected_rows::RejectedRows;
-use crate::retention::{Keeping, OnSent};
-use crate::session::Session;
+use crate::outbox::rejected_rows::RejectedRows;
 use crate::sql;
-use crate::text::{ListText, Text};
-use crate::unit::UnitError;
+use crate::statement::text::{ListText, Text};
+use crate::table::ids::Ids;
+use crate::table::introspection::catalog::{self, index_on};
+use crate::table::introspection::{Column, ColumnKind, TableShape};
+use crate::table::mapping::{Names, OUTBOX_REQUIRED, OutboxMapping, Statuses};
 
 /// The column that reserves space for the values that relays add to a row; see `create_outbox_event.sql`.
 pub(crate) const PADDING_COLUMN: &str = "consign_room";
@@ -115,7 +115,7 @@ impl Prepared {
             )
         };
         Ok(Self {
-            packet_bytes_max: catalog::packet_bytes_max(session).await?,
+            packet_bytes_max: session.packet_bytes_max().await?,
             payload_bytes_max: u64::MAX,
             claim_select: select(false),
             claim_select_from: select(true),
@@ -152,7 +152,7 @@ impl Prepared {
     /// Fits `text` to the column `last_error`; `None` if the text is empty or the column is missing.
     pub(crate) fn last_error(&self, text: &str) -> Option<String> {
         let column = self.shape.column("last_error")?;
-        (!text.is_empty()).then(|| crate::diagnostic::fitted(text, column))
+        (!text.is_empty()).then(|| crate::table::diagnostic::fitted(text, column))
     }
 }
 

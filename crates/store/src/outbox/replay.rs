@@ -6,18 +6,18 @@ use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::database::Backend;
-use crate::destination;
-use crate::introspection::{ColumnKind, TableShape};
+use crate::driver::database::Backend;
+use crate::driver::session::{Bind, query};
+use crate::operators::destination;
+use crate::operators::replay::{ReplayEvent, ReplayFilter, ReplayPage};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::replay::{ReplayEvent, ReplayFilter, ReplayPage};
-use crate::session::{Bind, query};
-use crate::settling::count;
-use crate::settling::micros;
+use crate::outbox::settling::count;
+use crate::outbox::settling::micros;
 use crate::sql::{PURGE_LIMIT, REPLAY_PAGE};
+use crate::statement::text::{Text, taken};
 use crate::statement::{bucket, padded};
-use crate::text::{Text, taken};
+use crate::table::introspection::{ColumnKind, TableShape};
 
 impl<D: Backend> Outbox<D> {
     /// Returns the database's current time minus `ago`, as text.

@@ -5,16 +5,16 @@ use std::time::{Duration, Instant};
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::database::{Backend, Purpose};
-use crate::ids::Ids;
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::session::{Session, query};
+use crate::driver::unit::UnitError;
+use crate::operators::retention::{PurgeStep, Retention, SentPosition};
 use crate::outbox::Outbox;
-use crate::packet;
-use crate::retention::{PurgeStep, Retention, SentPosition};
-use crate::session::{Session, query};
 use crate::sql::{ATTEMPT_PAGE, ATTEMPT_PURGE, SENT_PAGE, SENT_PURGE};
+use crate::statement::packet;
 use crate::statement::padded;
-use crate::text::{ListText, Text};
-use crate::unit::UnitError;
+use crate::statement::text::{ListText, Text};
+use crate::table::ids::Ids;
 
 impl<D: Backend> Retention for Outbox<D> {
     async fn before(&self, age: Duration) -> Result<String, StoreError> {

@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use consign_core::ports::StoreError;
 
-use crate::database::Backend;
+use crate::driver::database::Backend;
+use crate::driver::session::{Row, query};
+use crate::operators::status::{Due, WaitingEvent, WaitingEvents};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::session::{Row, query};
-use crate::settling::count;
+use crate::outbox::settling::count;
 use crate::sql::{ATTEMPT_ERRORS, OUTBOX_SAMPLE};
+use crate::statement::text::{ListText, Text};
 use crate::statement::{lists, padded};
-use crate::status::{Due, WaitingEvent, WaitingEvents};
-use crate::text::{ListText, Text};
 
 /// Without the column `last_error`, the errors of this many events are read from the attempt log.
 const LOGGED_ERRORS_MAX: usize = 1_024;

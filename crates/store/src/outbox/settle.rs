@@ -8,16 +8,16 @@ use consign_core::settle::{SettleBatch, Settled};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
-use crate::database::{Database, Purpose};
+use crate::driver::database::{Database, Purpose};
+use crate::driver::session::{Bind, Session, query};
+use crate::driver::unit::UnitError;
 use crate::effect::follow_up::Detail;
 use crate::effect::results::Endings;
 use crate::outbox::exclusive::unclaimed::Unclaimed;
 use crate::outbox::prepared::Prepared;
-use crate::rejected_rows::{self, is_rejection};
-use crate::session::{Bind, Session, query};
-use crate::settling::{Change, Groups, Order, groups, orders};
+use crate::outbox::rejected_rows::{self, is_rejection};
+use crate::outbox::settling::{Change, Groups, Order, groups, orders};
 use crate::statement::{lists, padded};
-use crate::unit::UnitError;
 
 /// Settles a batch. If the database rejects a single settlement with a provider's response, retries with less
 /// of the response. The relay engine splits a rejected batch down to such a settlement.

@@ -8,21 +8,21 @@ use consign_core::systemic::SystemicFailure;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
-use crate::database::{Backend, Database};
+use crate::driver::database::{Backend, Database};
+use crate::driver::session::{Row, Session, query};
+use crate::driver::unit::UnitError;
 use crate::findings::unclaimable;
-use crate::introspection::TableShape;
-use crate::mapping::{OutboxMapping, Statuses};
+use crate::operators::status::{OutboxStatus, PENDING_MAX, Stuck, UnsentRows, UntakenRows, route_name};
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
-use crate::session::{Row, Session, query};
-use crate::settling::count;
+use crate::outbox::settling::count;
 use crate::sql::{
     ATTEMPT_COUNT, EVENTS_STANDING, OUTBOX_EXPIRED, OUTBOX_PENDING, OUTBOX_STATUS, OUTBOX_WAITING,
 };
+use crate::statement::text::{ListText, Text};
 use crate::statement::{lists, padded};
-use crate::status::{OutboxStatus, PENDING_MAX, Stuck, UnsentRows, UntakenRows, route_name};
-use crate::text::{ListText, Text};
-use crate::unit::UnitError;
+use crate::table::introspection::TableShape;
+use crate::table::mapping::{OutboxMapping, Statuses};
 
 /// The statuses of rows that may be pending.
 const OPEN: [&str; 2] = ["SENDING", "NEW"];

@@ -9,14 +9,14 @@ use consign_core::settle::{SweepRequest, Swept};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
-use crate::database::{Database, Purpose};
+use crate::driver::database::{Database, Purpose};
+use crate::driver::session::{Bind, Session, query};
+use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
-use crate::rejected_rows::{Change, Skipped};
-use crate::session::{Bind, Session, query};
-use crate::settling::{Expired, micros};
+use crate::outbox::rejected_rows::{Change, Skipped};
+use crate::outbox::settling::{Expired, micros};
 use crate::statement::padded;
-use crate::text::ListText;
-use crate::unit::UnitError;
+use crate::statement::text::ListText;
 
 const RETURNED: &str = "the lease expired before the result of the attempt was recorded";
 

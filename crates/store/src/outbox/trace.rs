@@ -6,19 +6,19 @@ use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use crate::database::Backend;
-use crate::introspection::catalog::{self, own_columns};
-use crate::mapping::STATUSES;
+use crate::driver::database::Backend;
+use crate::driver::session::{Row, Session, query};
+use crate::driver::unit::UnitError;
+use crate::operators::trace::{Searched, Sought, TracedAttempt, TracedEvent};
 use crate::outbox::Outbox;
 use crate::outbox::attempts::has_inline_columns;
 use crate::outbox::claim::stored;
 use crate::outbox::prepared::Prepared;
-use crate::row::StoredRow;
-use crate::session::{Row, Session, query};
+use crate::outbox::row::StoredRow;
 use crate::sql::{ATTEMPT_FIND, CLAIM_FETCH, EVENT_SEARCH};
-use crate::text::Text;
-use crate::trace::{Searched, Sought, TracedAttempt, TracedEvent};
-use crate::unit::UnitError;
+use crate::statement::text::Text;
+use crate::table::introspection::catalog::own_columns;
+use crate::table::mapping::STATUSES;
 
 impl<D: Backend> Outbox<D> {
     /// Returns the event's row, whatever its status.
@@ -85,7 +85,7 @@ impl<D: Backend> Outbox<D> {
         let reading = self.store().read(move |session| {
             async move {
                 let actual = mapping.names()[column].as_str().to_ascii_lowercase();
-                let indexes = catalog::indexes(session, mapping.table()).await?;
+                let indexes = session.indexes(mapping.table()).await?;
                 let indexed =
                     indexes.iter().any(|index| !index.partial && index.columns().first() == Some(&actual));
                 let words = [("by_key", by_key), ("indexed", indexed)];

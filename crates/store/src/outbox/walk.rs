@@ -7,22 +7,22 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use sha2::{Digest, Sha256};
 
-use crate::append::AppendError;
-use crate::audit;
-use crate::database::{Backend, Purpose};
-use crate::headers;
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::session::{Row, query};
+use crate::operators::audit;
+use crate::operators::record::Audit;
+use crate::operators::record::draft::AuditDraft;
+use crate::operators::walk::{LackingEvent, OutboxRow, Page, Position, TableWalk, WalkedEvent, age};
 use crate::outbox::Outbox;
 use crate::outbox::claim::stored;
 use crate::outbox::prepared::Prepared;
-use crate::record::Audit;
-use crate::record::draft::AuditDraft;
-use crate::row::StoredRow;
-use crate::session::{Row, query};
-use crate::settling::count;
+use crate::outbox::row::StoredRow;
+use crate::outbox::settling::count;
 use crate::sql::CLAIM_FETCH;
+use crate::statement::text::{ListText, Text};
 use crate::statement::{lists, padded};
-use crate::text::{ListText, Text};
-use crate::walk::{LackingEvent, OutboxRow, Page, Position, TableWalk, WalkedEvent, age};
+use crate::table::append::AppendError;
+use crate::table::headers;
 
 impl<D: Backend> Outbox<D> {
     /// Reads up to `rows` events after a position and maps each with `keep`. Only one payload is in memory at

@@ -1,11 +1,11 @@
 //! Warns about a migration's effects on the application's statements, and about a misconfigured table name.
 
 use super::steps::Server;
+use crate::driver::session::Session;
+use crate::driver::unit::UnitError;
 use crate::findings::names;
-use crate::introspection::catalog;
-use crate::mapping::Identifier;
-use crate::session::Session;
-use crate::unit::UnitError;
+use crate::table::introspection::catalog;
+use crate::table::mapping::Identifier;
 
 /// Returns the notes for one of the application's tables. `mapped` means that the config customizes it.
 pub(super) async fn about(
@@ -26,7 +26,7 @@ pub(super) async fn about(
         }
         return Ok(notes);
     }
-    let quote = session.dialect().quote();
+    let quote = session.dialect().quote;
     let alter = format!("ALTER TABLE {} ", table.quoted(quote));
     let own = statements.iter().filter(|sql| sql.contains(&alter));
     // Count only quoted columns. consign's own are unquoted, and are never the only visible ones added.

@@ -6,12 +6,12 @@
 
 use consign_core::ports::StoreError;
 
-use crate::dialect::Dialect;
-use crate::introspection::catalog;
-use crate::mapping::Identifier;
-use crate::session::{Row, Session, query};
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Row, Session, query};
+use crate::driver::unit::UnitError;
 use crate::sql::{INTROSPECT_SERVER, INTROSPECT_TABLE};
-use crate::unit::UnitError;
+use crate::table::introspection::catalog;
+use crate::table::mapping::Identifier;
 
 const DEFAULT: &str = "ALGORITHM = DEFAULT";
 const INSTANT: &str = "ALGORITHM = INSTANT";
@@ -56,7 +56,7 @@ pub(super) struct Server {
 
 impl Server {
     pub(super) async fn read(session: &mut Session<'_>) -> Result<Self, UnitError> {
-        if session.dialect() == Dialect::Sqlite {
+        if session.dialect() != Dialect::MySql {
             return Ok(Self::default());
         }
         let row = query(&session.own(INTROSPECT_SERVER)).fetch_one(session).await?;
@@ -141,8 +141,7 @@ async fn obstacle(
     if !columns {
         return Ok(None);
     }
-    let (indexes, automatic) =
-        (catalog::indexes(session, table).await?, catalog::automatic(session, table).await?);
+    let (indexes, automatic) = (session.indexes(table).await?, catalog::automatic(session, table).await?);
     let mut parts = indexes.iter().flat_map(|index| &index.parts);
     let obstacles = [
         (indexes.iter().any(|index| index.fulltext), true, "it has a FULLTEXT index"),

@@ -10,10 +10,12 @@ use consign_core::transaction::marker::{
 use consign_core::transaction::message::{StoreName, TransactionKey, TransactionMessage};
 use futures_util::FutureExt;
 
-use crate::database::{Backend, Database, Purpose};
-use crate::failure::{self, migrated};
-use crate::session::{Bind, Query, Row, Session, query};
-use crate::settling::micros;
+use crate::driver::SqlxBackend;
+use crate::driver::database::{Backend, Database, Purpose};
+use crate::driver::failure::{self, migrated};
+use crate::driver::session::{Bind, Query, Row, Session, query};
+use crate::driver::unit::UnitError;
+use crate::outbox::settling::micros;
 use crate::sql::{
     TRANSACTION_CONFIRM, TRANSACTION_ENDED, TRANSACTION_FENCE, TRANSACTION_FORGET, TRANSACTION_LOOK,
     TRANSACTION_MARK, TRANSACTION_NOW, TRANSACTION_PUT_OFF, TRANSACTION_STANDING, TRANSACTION_UNCONFIRMED,
@@ -21,7 +23,6 @@ use crate::sql::{
 };
 use crate::statement::{LIST_MAX, lists, padded};
 use crate::transaction::{LocalMarkers, MarkerKeeping, MarkerRow, StoredTransaction, marker, put_off};
-use crate::unit::UnitError;
 
 /// The markers in `consign_transaction`. Clones share the same connections.
 #[derive(Clone, Debug)]
@@ -70,32 +71,22 @@ impl<D: Backend> TransactionMarkers<D> {
     }
 }
 
-/// Implements [`LocalMarkers`] for one dialect's sqlx transaction type.
-macro_rules! local_markers {
-    ($backend:ty, $database:ty, $session:ident) => {
-        impl LocalMarkers for TransactionMarkers<$backend> {
-            type Database = $database;
+impl<D: SqlxBackend> LocalMarkers for TransactionMarkers<D> {
+    type Database = D::Sqlx;
 
-            async fn mark(
-                &self,
-                tx: &mut sqlx::Transaction<'static, $database>,
-                key: &TransactionKey,
-                message: &TransactionMessage,
-            ) -> Result<Mark, StoreError> {
-                self.mark_in(&mut Session::$session(tx), key, message).await
-            }
+    async fn mark(
+        &self,
+        tx: &mut sqlx::Transaction<'static, D::Sqlx>,
+        key: &TransactionKey,
+        message: &TransactionMessage,
+    ) -> Result<Mark, StoreError> {
+        self.mark_in(&mut self.backend.session(tx), key, message).await
+    }
 
-            async fn commit(&self, tx: sqlx::Transaction<'static, $database>) -> Result<(), CommitError> {
-                tx.commit().await.map_err(|error| self.database.classify_commit(&error))
-            }
-        }
-    };
+    async fn commit(&self, tx: sqlx::Transaction<'static, D::Sqlx>) -> Result<(), CommitError> {
+        D::commit(tx, false).await.map_err(|error| self.database.classify_commit(&error))
+    }
 }
-
-#[cfg(feature = "mysql")]
-local_markers!(crate::mysql::Database, sqlx::MySql, MySql);
-#[cfg(feature = "sqlite")]
-local_markers!(crate::sqlite::Database, sqlx::Sqlite, Sqlite);
 
 impl<D: Backend> MarkerStore for TransactionMarkers<D> {
     fn name(&self) -> &StoreName {

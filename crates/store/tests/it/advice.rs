@@ -107,6 +107,7 @@ fn for_all(place: Place) -> Vec<Case> {
             ("DROP INDEX idx_aggregate", "outbox-order-index"),
             ("CREATE UNIQUE INDEX event ON consumed_operation (event_id)", "marker-key"),
         ],
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     });
     if place == Place::MYSQL {
         cases.push(("ALTER TABLE outbox_event MODIFY payload JSON", "outbox-payload-json"));

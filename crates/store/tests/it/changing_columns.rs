@@ -43,6 +43,7 @@ async fn a_definition_that_reorders_events_is_an_error_until_it_is_removed(place
                 "ALTER TABLE outbox_event DROP created_at, ADD created_at DATETIME(6)",
             ),
         ],
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     for (definition, removal) in cases {
         site.run(definition).await;

@@ -5,6 +5,7 @@ macro_rules! on_every_database {
     ($($behaviour:ident),* $(,)?) => {
         on_every_database!(@ mysql, MYSQL, $($behaviour),*);
         on_every_database!(@ mariadb, MARIADB, $($behaviour),*);
+        on_every_database!(@ postgres, POSTGRES, $($behaviour),*);
         on_every_database!(@ sqlite, SQLITE, $($behaviour),*);
     };
     (@ $name:ident, $place:ident, $($behaviour:ident),*) => {
@@ -13,6 +14,15 @@ macro_rules! on_every_database {
                 consign_conformance::waiting::run(super::$behaviour(crate::site::Place::$place));
             })*
         }
+    };
+}
+
+/// Like `on_every_database`, for the databases that lock rows and so support several relays.
+macro_rules! on_every_server {
+    ($($behaviour:ident),* $(,)?) => {
+        on_every_database!(@ mysql, MYSQL, $($behaviour),*);
+        on_every_database!(@ mariadb, MARIADB, $($behaviour),*);
+        on_every_database!(@ postgres, POSTGRES, $($behaviour),*);
     };
 }
 
@@ -49,6 +59,7 @@ mod operation;
 mod operators;
 mod ordered;
 mod oversize;
+mod postgres;
 mod rejected_rows;
 mod site;
 mod sql_injection;

@@ -27,6 +27,7 @@ async fn site(place: Place) -> Site {
     let text = match place {
         Place::Server(_) => format!("REPEAT('x', {LONG})"),
         Place::File => format!("CAST(hex(zeroblob({})) AS BLOB)", LONG / 2),
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     site.run(&format!("UPDATE outbox_event SET payload = {text} WHERE event_id = 'b'")).await;
     site

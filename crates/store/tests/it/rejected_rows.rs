@@ -43,6 +43,7 @@ async fn an_extra_unique_key_fails_only_one_delivery_of_a_batch(place: Place) {
         Place::Server(_) => [("uq_event", "event_id"), ("odd.na'me", "event_id")],
         // The second index shares a column with the markers' own key, and SQLite's error names that column.
         Place::File => [("uq", "event_id"), ("uq", "business_key")],
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     for (name, column) in keys {
         let site = Site::migrated(place).await;
@@ -68,6 +69,7 @@ async fn a_loose_collation_fails_only_one_delivery_of_a_batch(place: Place) {
     site.run(match place {
         Place::Server(_) => "ALTER TABLE consumed_operation MODIFY business_key VARCHAR(128) COLLATE utf8mb4_general_ci NOT NULL",
         Place::File => crate::markers::IGNORE_CASE_ON_SQLITE,
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     })
     .await;
     process(site.inbox().await, vec![award("points", "order:a", "e1")]).await;
@@ -97,6 +99,7 @@ async fn keys_that_would_reject_deliveries_are_errors_and_the_fix_works(place: P
         Place::File => {
             vec![(r#"CREATE UNIQUE INDEX "odd""name" ON consumed_operation (event_id)"#.into(), "event_id")]
         }
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     for (key, named) in keys {
         let site = Site::migrated(place).await;
@@ -120,6 +123,7 @@ fn rejections(place: Place, check: &str, condition: &str) -> Vec<String> {
         Place::File => ["ABORT", "ROLLBACK"]
             .map(|how| format!("{trigger} BEGIN SELECT RAISE({how}, 'frozen'); END"))
             .into(),
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     }
 }
 
@@ -128,6 +132,7 @@ async fn rejecting(place: Place, ids: &[&str], rejection: &str) -> Site {
     let site = match place {
         Place::Server(_) => Site::contract(place).await,
         Place::File => Site::ordered(place, PayloadColumn::LongBlob).await,
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     site.insert_all(ids).await;
     site.run(rejection).await;

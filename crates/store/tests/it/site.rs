@@ -1,4 +1,4 @@
-//! Fixtures for tests that run on MySQL, MariaDB and SQLite alike.
+//! Fixtures for tests that run on every database.
 
 use std::time::Duration;
 
@@ -11,11 +11,13 @@ use consign_store::append::AppendError;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::retention::Keeping;
 use consign_store::{Backend, Database, Inbox, Outbox, PayloadColumn, Schema};
+use consign_testkit::postgres::{OPEN_TRANSACTIONS, TestDatabase};
 use consign_testkit::sql::Sql;
-use sqlx::{AssertSqlSafe, MySql, Sqlite, Transaction, raw_sql};
+use sqlx::{AssertSqlSafe, MySql, Postgres, Sqlite, Transaction, raw_sql};
 use tokio::task::JoinSet;
 
 use crate::mysql::server::{Bench, CONTRACT_MARKERS, CONTRACT_OUTBOX, Server};
+use crate::postgres::server as postgres;
 use crate::sqlite::file::{CONTRACT, File};
 
 pub const POINTS_ACCOUNT: &str =
@@ -41,19 +43,23 @@ pub async fn in_parallel<T: Send + 'static>(
 /// The kind of database that a test runs on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
+    /// MySQL or MariaDB.
     Server(Server),
+    Postgres,
     File,
 }
 
 impl Place {
     pub const MYSQL: Self = Self::Server(Server::MySql);
     pub const MARIADB: Self = Self::Server(Server::MariaDb);
+    pub const POSTGRES: Self = Self::Postgres;
     pub const SQLITE: Self = Self::File;
 }
 
 /// A database that belongs to one test.
 pub enum Site {
     Server(Bench),
+    Postgres(TestDatabase),
     File(File),
 }
 
@@ -63,6 +69,7 @@ impl std::ops::Deref for Site {
     fn deref(&self) -> &Sql {
         match self {
             Self::Server(bench) => bench,
+            Self::Postgres(scratch) => scratch,
             Self::File(file) => file,
         }
     }
@@ -72,6 +79,7 @@ impl std::ops::Deref for Site {
 #[derive(Debug)]
 pub enum Held {
     Server(Transaction<'static, MySql>),
+    Postgres(Transaction<'static, Postgres>),
     File(Transaction<'static, Sqlite>),
 }
 
@@ -80,6 +88,7 @@ impl Held {
     pub async fn release(self) {
         let ended = match self {
             Self::Server(held) => held.rollback().await,
+            Self::Postgres(held) => held.rollback().await,
             Self::File(held) => held.rollback().await,
         };
         ended.expect("the rollback failed");
@@ -88,6 +97,7 @@ impl Held {
     pub async fn commit(self) {
         let ended = match self {
             Self::Server(held) => held.commit().await,
+            Self::Postgres(held) => held.commit().await,
             Self::File(held) => held.commit().await,
         };
         ended.expect("the commit failed");
@@ -97,6 +107,7 @@ impl Held {
         let statement = raw_sql(AssertSqlSafe(sql));
         let result = match self {
             Self::Server(held) => statement.execute(&mut **held).await.map(drop),
+            Self::Postgres(held) => statement.execute(&mut **held).await.map(drop),
             Self::File(held) => statement.execute(&mut **held).await.map(drop),
         };
         result.unwrap_or_else(|error| panic!("{sql}: {error}"));
@@ -106,10 +117,11 @@ impl Held {
     pub async fn append(&mut self, site: &Site, events: Vec<NewEvent>) -> Result<Vec<EventId>, AppendError> {
         match (self, site) {
             (Self::Server(held), Site::Server(bench)) => bench.outbox().append_all(held, events).await,
-            (Self::File(held), Site::File(file)) => file.outbox().await.append_all(held, events).await,
-            (Self::Server(_), Site::File(_)) | (Self::File(_), Site::Server(_)) => {
-                panic!("the transaction belongs to another database")
+            (Self::Postgres(held), Site::Postgres(scratch)) => {
+                outbox_on(postgres::open(scratch)).append_all(held, events).await
             }
+            (Self::File(held), Site::File(file)) => file.outbox().await.append_all(held, events).await,
+            _ => panic!("the transaction belongs to another database"),
         }
     }
 
@@ -126,10 +138,11 @@ impl Held {
     ) -> Result<Processed, ProcessError> {
         match (self, site) {
             (Self::Server(held), Site::Server(bench)) => bench.inbox().apply(held, operation, message).await,
-            (Self::File(held), Site::File(file)) => file.inbox().await.apply(held, operation, message).await,
-            (Self::Server(_), Site::File(_)) | (Self::File(_), Site::Server(_)) => {
-                panic!("the transaction belongs to another database")
+            (Self::Postgres(held), Site::Postgres(scratch)) => {
+                inbox_on(postgres::open(scratch)).apply(held, operation, message).await
             }
+            (Self::File(held), Site::File(file)) => file.inbox().await.apply(held, operation, message).await,
+            _ => panic!("the transaction belongs to another database"),
         }
     }
 }
@@ -138,6 +151,7 @@ impl Site {
     pub async fn empty(place: Place) -> Self {
         match place {
             Place::Server(server) => Self::Server(Bench::new(server).await),
+            Place::Postgres => Self::Postgres(TestDatabase::new().await),
             Place::File => Self::File(File::empty().await),
         }
     }
@@ -149,6 +163,12 @@ impl Site {
                 let bench = Bench::migrated(server, PayloadColumn::Json).await;
                 bench.run("ALTER TABLE consumed_operation ADD user_id BIGINT, ADD amount BIGINT").await;
                 Self::Server(bench)
+            }
+            Place::Postgres => {
+                let site = Self::empty(place).await;
+                site.schema(PayloadColumn::Json).await.apply().await.expect("the migration failed");
+                site.run("ALTER TABLE consumed_operation ADD user_id BIGINT, ADD amount BIGINT").await;
+                site
             }
             Place::File => Self::File(File::migrated().await),
         }
@@ -183,6 +203,7 @@ impl Site {
                 bench.run(CONTRACT_OUTBOX).await;
                 bench.run(CONTRACT_MARKERS).await;
             }
+            Self::Postgres(scratch) => scratch.run(postgres::CONTRACT).await,
             Self::File(file) => file.run(CONTRACT).await,
         }
     }
@@ -207,6 +228,7 @@ impl Site {
     pub async fn database(&self) -> Database {
         match self {
             Self::Server(bench) => bench.database().into(),
+            Self::Postgres(scratch) => postgres::open(scratch).into(),
             Self::File(file) => file.database().await.into(),
         }
     }
@@ -226,7 +248,7 @@ impl Site {
     pub fn into_bench(self) -> Bench {
         match self {
             Self::Server(bench) => bench,
-            Self::File(_) => panic!("this test needs MySQL or MariaDB"),
+            Self::Postgres(_) | Self::File(_) => panic!("this test needs MySQL or MariaDB"),
         }
     }
 
@@ -247,6 +269,10 @@ impl Site {
                     .expect("cannot set the isolation level");
                 Held::Server(Transaction::begin(connection, None).await.expect("cannot begin a transaction"))
             }
+            Self::Postgres(scratch) => {
+                let begin = AssertSqlSafe(format!("BEGIN ISOLATION LEVEL {level}"));
+                Held::Postgres(scratch.pool.begin_with(begin).await.expect("cannot begin a transaction"))
+            }
             Self::File(file) => {
                 Held::File(file.pool.begin_with("BEGIN IMMEDIATE").await.expect("cannot begin a transaction"))
             }
@@ -264,6 +290,9 @@ impl Site {
     pub async fn open_transactions(&self) -> u32 {
         match self {
             Self::Server(bench) => bench.open_transactions().await.try_into().expect("the count is negative"),
+            Self::Postgres(_) => {
+                self.number(OPEN_TRANSACTIONS).await.try_into().expect("the count is negative")
+            }
             Self::File(file) => file.is_locked().await.into(),
         }
     }
@@ -272,6 +301,7 @@ impl Site {
     pub fn text(&self, text: &str) -> String {
         match self {
             Self::Server(_) => format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''")),
+            Self::Postgres(_) => format!("'{}'", text.replace('\'', "''")),
             // In SQLite, a NUL character would end the statement.
             Self::File(_) => format!("CAST({} AS TEXT)", Self::bytes(text.as_bytes())),
         }
@@ -292,6 +322,7 @@ impl Site {
     pub fn at(&self, millis: i64) -> String {
         match self {
             Self::Server(_) => format!("NOW(6) + INTERVAL {millis} * 1000 MICROSECOND"),
+            Self::Postgres(_) => format!("statement_timestamp() + INTERVAL '1 millisecond' * {millis}"),
             Self::File(_) => {
                 let sign = if millis < 0 { '-' } else { '+' };
                 let (seconds, rest) = (millis.abs() / 1000, millis.abs() % 1000);
@@ -309,6 +340,9 @@ impl Site {
     pub fn millis_until(&self, column: &str) -> String {
         match self {
             Self::Server(_) => format!("TIMESTAMPDIFF(MICROSECOND, NOW(6), {column}) DIV 1000"),
+            Self::Postgres(_) => {
+                format!("CAST(EXTRACT(EPOCH FROM {column} - statement_timestamp()) * 1000 AS BIGINT)")
+            }
             Self::File(_) => {
                 format!("CAST(ROUND((julianday({column}) - julianday('now')) * 86400000) AS INTEGER)")
             }

@@ -30,6 +30,11 @@ suites! {
         mariadb_inbox_contract MARIADB CONTRACT, sqlite_inbox SQLITE BYTES, sqlite_inbox_contract SQLITE CONTRACT;
     ordered_suite: mysql_ordered MYSQL ORDERED, mysql_ordered_contract MYSQL CONTRACT, mariadb_ordered MARIADB ORDERED,
         mariadb_ordered_contract MARIADB CONTRACT, sqlite_ordered SQLITE ORDERED, sqlite_ordered_contract SQLITE CONTRACT;
+    store_suite: postgres_contract POSTGRES CONTRACT, postgres_json POSTGRES JSON, postgres_bytes POSTGRES BYTES;
+    ordered_suite: postgres_ordered POSTGRES ORDERED, postgres_ordered_contract POSTGRES CONTRACT;
+
+    inbox_suite: postgres_inbox POSTGRES JSON, postgres_inbox_contract POSTGRES CONTRACT;
+
     // TryGhost/Ghost#25286: the status column holds the application's own values.
     store_suite: mapped_mysql_enum MYSQL ENUM, mapped_mysql_numbers MYSQL NUMBERS, mapped_mariadb_texts MARIADB TEXTS,
         mapped_sqlite_numbers SQLITE NUMBERS;
@@ -71,7 +76,7 @@ impl Tables {
         let site = match self.place {
             // The minimal DDL names no collation, so the database's default must compare keys exactly.
             Place::Server(server) => Site::Server(Bench(TestDatabase::with_exact_collation(server).await)),
-            Place::File => Site::empty(self.place).await,
+            Place::Postgres | Place::File => Site::empty(self.place).await,
         };
         site.run(POINTS_ACCOUNT).await;
         let schema = Schema::new(site.database().await).with_markers(MarkerMapping::default());
@@ -166,6 +171,7 @@ impl Fixture {
                 Site::Server(Bench(TestDatabase::reused(server, layout, Box::pin(create)).await))
             }
             Place::File => tables.create().await,
+            _ => unreachable!("TRANSITIONAL: PostgreSQL"),
         };
         let database = site.database().await;
         let inbox = inbox_on(database.clone());
@@ -219,6 +225,7 @@ impl StoreFixture for Fixture {
         match &self.site {
             Site::Server(_) => StoreFixture::store(self),
             Site::File(file) => self.outbox(file.hasty_database().await.into()),
+            _ => unreachable!("TRANSITIONAL: PostgreSQL"),
         }
     }
 

@@ -19,6 +19,7 @@ async fn a_name_with_a_dot_is_reported_until_it_is_quoted(place: Place) {
     let name = match &site {
         Site::Server(bench) => format!("{}.published", bench.name),
         Site::File(_) => "cap.published".into(),
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     site.run(&format!(
         "CREATE TABLE `{name}` (event_id VARCHAR(64) PRIMARY KEY, event_type VARCHAR(64), payload TEXT, status VARCHAR(16));

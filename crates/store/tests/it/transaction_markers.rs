@@ -72,6 +72,7 @@ async fn produce(site: &Site, copy: MessageCopy, number: u32, meanwhile: impl Fu
             commit(markers(file.database().await, copy), file.pool.begin().await.unwrap(), number, meanwhile)
                 .await;
         }
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     }
 }
 
@@ -109,6 +110,7 @@ async fn a_late_local_transaction_cannot_commit_behind_a_rollback_marker(place: 
         Site::Server(_) => site.hold("INSERT INTO purchase_order VALUES (42)").await,
         // On SQLite, a write would lock the file and so block the check.
         Site::File(file) => Held::File(file.pool.begin().await.unwrap()),
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
 
     assert!(matches!(answer(&checker).await, Verdict::Rollback(_)));
@@ -135,6 +137,7 @@ async fn an_open_local_transaction_makes_the_answer_unknown_and_then_commits(pla
     let hasty = match &site {
         Site::Server(_) => site.database().await,
         Site::File(file) => file.hasty_database().await.into(),
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     let meanwhile = async {
         let verdict = answer(&markers(hasty, MessageCopy::UntilConfirmed)).await;

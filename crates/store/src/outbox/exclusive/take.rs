@@ -11,15 +11,15 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
 use super::{ExclusiveOutbox, Shared, Table, Turn};
-use crate::database::{Backend, Purpose};
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::session::{Session, query};
+use crate::driver::unit::UnitError;
 use crate::outbox::bookmark::Bookmark;
 use crate::outbox::claim::{Due, find, fitting, into_claims, mark};
 use crate::outbox::duplicate_ids;
 use crate::outbox::leader_lease::hex;
-use crate::rejected_rows::Skipped;
-use crate::session::{Session, query};
+use crate::outbox::rejected_rows::Skipped;
 use crate::statement::{lists, padded};
-use crate::unit::UnitError;
 
 const OTHER_RELAYS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 

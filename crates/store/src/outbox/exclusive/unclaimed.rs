@@ -9,12 +9,12 @@ use consign_core::ports::StoreError;
 use consign_core::settle::SettleBatch;
 
 use super::{Shared, Table};
+use crate::driver::session::{Bind, Query, Session, query};
+use crate::driver::unit::UnitError;
 use crate::outbox::leader_lease::hex;
-use crate::rejected_rows::{NO_ROW, attribute};
-use crate::session::{Bind, Query, Session, query};
-use crate::settling::{Change, Order, micros};
+use crate::outbox::rejected_rows::{NO_ROW, attribute};
+use crate::outbox::settling::{Change, Order, micros};
 use crate::statement::{lists, padded};
-use crate::unit::UnitError;
 
 pub(crate) struct Unclaimed {
     table: Arc<Table>,

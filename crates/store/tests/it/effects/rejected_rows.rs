@@ -30,6 +30,7 @@ fn rejecting(site: &Site, table: &str, condition: &str) -> String {
             format!("IF {condition} THEN SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 31000; END IF")
         }
         Site::File(_) => format!("WHEN {condition} BEGIN SELECT RAISE(ROLLBACK, 'no'); END"),
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     format!("CREATE TRIGGER {table}_picky BEFORE INSERT ON {table} FOR EACH ROW {body}")
 }

@@ -128,6 +128,7 @@ async fn records_follow_an_outbox_that_is_renamed_or_spelled_differently(place: 
     let spelled = match &site {
         Site::Server(bench) => format!("{}.renamed", bench.name),
         Site::File(_) => "Renamed".into(),
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
 
     for table in ["renamed", &spelled] {

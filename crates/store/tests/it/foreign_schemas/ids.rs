@@ -70,6 +70,7 @@ impl Form {
             (Self::Char, Place::Server(_)) => {
                 "CHAR(36) CHARACTER SET latin1 COLLATE latin1_swedish_ci NOT NULL PRIMARY KEY"
             }
+            _ => unreachable!("TRANSITIONAL: PostgreSQL"),
         }
     }
 
@@ -127,6 +128,7 @@ impl Shop {
         let now = match place {
             Place::Server(_) => "CURRENT_TIMESTAMP(6)",
             Place::File => "(strftime('%Y-%m-%d %H:%M:%f000', 'now'))",
+            _ => unreachable!("TRANSITIONAL: PostgreSQL"),
         };
         site.run(&format!(
             "CREATE TABLE outbox_events (
@@ -400,6 +402,7 @@ async fn append(shop: &Shop, events: Vec<NewEvent>) -> Result<Vec<EventId>, Appe
         (Held::Server(_), Site::File(_)) | (Held::File(_), Site::Server(_)) => {
             panic!("the transaction and the site use different databases")
         }
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     match &appended {
         Ok(_) => held.commit().await,
@@ -564,7 +567,7 @@ fn rendered(shop: &Shop, file: &str, words: &[&str]) -> String {
 }
 
 async fn plans_on_sqlite(shop: &Shop) -> Vec<(String, String)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/sqlite/sql");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/driver/sqlite/sql");
     let mut plans = Vec::new();
     for entry in std::fs::read_dir(folder).expect("the folder is there") {
         let path = entry.expect("readable").path();

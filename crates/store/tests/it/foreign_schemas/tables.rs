@@ -99,6 +99,7 @@ async fn unclaimable_rows_are_reported_and_the_fix_works(place: Place) {
         let refused = match place {
             Place::File => broken.ends_with("NULL"),
             Place::Server(_) => broken.contains("strftime") || broken.contains("BLOB"),
+            _ => unreachable!("TRANSITIONAL: PostgreSQL"),
         };
         if refused {
             continue;
@@ -143,6 +144,7 @@ async fn operator_commands_work_with_mapped_statuses(place: Place) {
             (Place::Server(_), _) => {
                 site.run("ALTER TABLE outbox_event MODIFY status TINYINT NOT NULL").await;
             }
+            _ => unreachable!("TRANSITIONAL: PostgreSQL"),
         }
         for (id, status) in [("dead", "DEAD"), ("dead-too", "DEAD"), ("sent", "SENT"), ("new", "NEW")] {
             let (due, status) = (site.ago(Duration::from_hours(48)), word(status));

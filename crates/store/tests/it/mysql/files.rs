@@ -243,7 +243,7 @@ const DEFINITIONS: [&str; 40] = [
 ];
 
 pub fn files() -> BTreeMap<String, String> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/mysql/sql");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/driver/mysql/sql");
     let paths =
         std::fs::read_dir(folder).expect("the folder is there").map(|entry| entry.expect("readable").path());
     paths

@@ -227,8 +227,8 @@ async fn tables_of_public_projects_work_after_the_suggested_fixes(server: Server
     }
 }
 
-const ROWS_FILE: &str = include_str!("../../../src/mysql/sql/untaken_rows.sql");
-const WORD_FILE: &str = include_str!("../../../src/mysql/sql/untaken_word.sql");
+const ROWS_FILE: &str = include_str!("../../../src/driver/mysql/sql/untaken_rows.sql");
+const WORD_FILE: &str = include_str!("../../../src/driver/mysql/sql/untaken_word.sql");
 
 async fn finding_unclaimable_rows_does_not_scan_a_large_table(server: Server) {
     const ROWS: i64 = 40_000;

@@ -74,8 +74,8 @@ async fn due_deliveries_are_found_by_their_index(server: Server) {
         let plan = |row| (plan_cell(row, "table"), plan_cell(row, "key"), plan_cell(row, "Extra"));
         rows.iter().map(plan).filter(|(table, ..)| !table.starts_with('<')).collect::<Vec<_>>()
     };
-    let select = include_str!("../../../src/mysql/sql/parked_select.sql");
-    let look = include_str!("../../../src/mysql/sql/parked_look.sql");
+    let select = include_str!("../../../src/driver/mysql/sql/parked_select.sql");
+    let look = include_str!("../../../src/driver/mysql/sql/parked_look.sql");
     let select = plans(select, &["'points-award'", "10"]).await;
     let look = plans(look, &["'points-award'", "'points-award'", "10"]).await;
 

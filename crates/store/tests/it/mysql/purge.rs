@@ -46,7 +46,7 @@ async fn every_page_is_found_by_the_primary_key(server: Server) {
         )
         .await;
     bench.run("ANALYZE TABLE consumed_operation").await;
-    let file = include_str!("../../../src/mysql/sql/marker_page.sql");
+    let file = include_str!("../../../src/driver/mysql/sql/marker_page.sql");
     let page = file.replacen("CAST(? AS", "CAST('2026-01-01' AS", 1).replace("LIMIT ?", "LIMIT 100");
     let after = "AND (`consumer_name` > 'a' OR (`consumer_name` = 'a' AND `business_key` > '000400'))";
     let (start, rest) = page.split_once("-- ? after:").unwrap();

@@ -28,6 +28,7 @@ async fn filled(place: Place) -> Site {
     let (keys, none) = match place {
         Place::Server(_) => ("DEFAULT CHARSET = utf8mb4 COLLATE = utf8mb4_general_ci", "0000-00-00 00:00:00"),
         Place::File => ("", "1700000000"),
+        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     site.run("DROP TABLE consumed_operation").await;
     site.run(&format!(

@@ -9,7 +9,7 @@ use sqlx::{AssertSqlSafe, Row};
 use crate::sqlite::file::File;
 
 fn folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("src/sqlite/sql")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("src/driver/sqlite/sql")
 }
 
 fn files() -> BTreeSet<String> {

@@ -1,0 +1,214 @@
+//! The interface between the store's rules and a database.
+//!
+//! A driver is one folder here and one line in the list below. Each folder has the same files:
+//!
+//! | File | Provides |
+//! |---|---|
+//! | `<name>.rs` | the [`Dialect`](dialect::Definition): capabilities and syntax |
+//! | `connection.rs` | [`Driver`] and [`SqlxBackend`]: pools and transactions |
+//! | `statements.rs` | [`Statements`]: running SQL, binding values and reading rows |
+//! | `failure.rs` | the meaning of each error code |
+//! | `introspection.rs` | [`Catalog`]: table definitions |
+//! | `findings.rs` | [`Checks`]: the database's part of `consign doctor` |
+//! | `handlers.rs` | [`Handlers`]: the statements of consumers |
+//! | `sql/` | its macros, its DDL, and the statements that are not portable |
+//!
+//! Code outside this folder never names a database. It asks the dialect for a capability.
+
+use std::any::Any;
+use std::fmt;
+use std::time::Duration;
+
+use consign_core::finding::Finding;
+use consign_core::ports::{CommitError, StoreError};
+use futures_util::future::BoxFuture;
+
+use crate::driver::database::Purpose;
+use crate::driver::dialect::Dialect;
+use crate::driver::row::Row;
+use crate::driver::session::{Dedicated, Live, Session};
+use crate::driver::unit::Work;
+use crate::driver::value::Bind;
+use crate::findings::Checks;
+use crate::inbox::handlers::Handlers;
+use crate::table::introspection::catalog::Catalog;
+
+pub(crate) mod database;
+pub(crate) mod dialect;
+mod encryption;
+pub(crate) mod failure;
+mod fast_pool;
+mod plain;
+mod query;
+mod row;
+mod server;
+pub(crate) mod session;
+pub(crate) mod unit;
+mod value;
+
+macro_rules! drivers {
+    ($($(#[$doc:meta])* $variant:ident = $module:ident if $feature:literal;)*) => {
+        $(#[cfg(feature = $feature)] pub mod $module;)*
+
+        /// A database of any supported kind. Clones share the same connections.
+        #[derive(Clone, Debug)]
+        #[non_exhaustive]
+        pub enum Database {
+            $($(#[$doc])* #[cfg(feature = $feature)] $variant($module::Database),)*
+        }
+
+        /// The drivers' modules, for the crate's root.
+        pub(crate) mod modules {
+            $(#[cfg(feature = $feature)] pub use super::$module;)*
+        }
+
+        const DIALECTS: &[Dialect] = &[$(#[cfg(feature = $feature)] $module::DIALECT,)*];
+
+        impl Database {
+            pub(crate) fn driver(&self) -> &dyn Driver {
+                match *self {
+                    $(#[cfg(feature = $feature)] Self::$variant(ref database) => database,)*
+                }
+            }
+        }
+
+        $(
+            #[cfg(feature = $feature)]
+            impl sealed::Sealed for $module::Database {}
+
+            #[cfg(feature = $feature)]
+            impl From<$module::Database> for Database {
+                fn from(database: $module::Database) -> Self {
+                    Self::$variant(database)
+                }
+            }
+        )*
+    };
+}
+
+drivers! {
+    /// MySQL or MariaDB.
+    MySql = mysql if "mysql";
+    /// PostgreSQL.
+    Postgres = postgres if "postgres";
+    /// A SQLite file.
+    Sqlite = sqlite if "sqlite";
+}
+
+/// The database type of a store: that of one driver, or [`Database`] if the config selects the driver.
+pub trait Backend: Clone + fmt::Debug + Into<Database> + Send + Sync + sealed::Sealed + 'static {}
+
+impl<D: Clone + fmt::Debug + Into<Database> + Send + Sync + sealed::Sealed + 'static> Backend for D {}
+
+mod sealed {
+    pub trait Sealed {}
+
+    impl Sealed for super::Database {}
+}
+
+/// The database type of one driver. Its stores also work inside the application's own sqlx transactions.
+#[expect(private_interfaces, reason = "the trait is sealed, and its methods are internal")]
+pub trait SqlxBackend: Backend {
+    /// sqlx's type for this database, such as `sqlx::Postgres`.
+    type Sqlx: sqlx::Database;
+
+    #[doc(hidden)]
+    fn session<'c>(&'c self, connection: &'c mut <Self::Sqlx as sqlx::Database>::Connection) -> Session<'c>;
+
+    /// Commits, and never reports success for a transaction that the database rolled back. If `watched` is
+    /// set, also fails if the guard savepoint `consign_unit` no longer exists.
+    #[doc(hidden)]
+    fn commit(
+        transaction: sqlx::Transaction<'static, Self::Sqlx>,
+        watched: bool,
+    ) -> BoxFuture<'static, Result<(), sqlx::Error>>;
+}
+
+/// The connection pools of one database.
+pub(crate) trait Driver: Send + Sync {
+    fn dialect(&self) -> Dialect;
+
+    /// Runs `work` in one transaction, and rolls back on error.
+    fn transact(&self, purpose: Purpose, work: Work) -> BoxFuture<'_, Result<(), StoreError>>;
+
+    /// Runs read-only queries. They never wait for a writer, and a failed query does not affect the next.
+    fn read(&self, work: Work) -> BoxFuture<'_, Result<(), StoreError>>;
+
+    /// Begins a multi-step transaction, and returns whether its guard savepoint is already set.
+    fn begin(&self) -> BoxFuture<'_, Result<(Live, bool), StoreError>>;
+
+    fn dedicated(&self) -> BoxFuture<'_, Result<Dedicated, StoreError>>;
+
+    /// Returns a handle with a separate pool for idempotent API requests. A server ends a transaction that is
+    /// idle for `silent`, which releases the locks of a hung process.
+    fn for_requests(&self, connections: u32, silent: Duration) -> Database;
+
+    fn findings(&self, process_micros: i64) -> BoxFuture<'_, Result<Vec<Finding>, StoreError>>;
+
+    fn close(&self) -> BoxFuture<'_, ()>;
+
+    fn classify_commit(&self, error: &sqlx::Error) -> CommitError;
+
+    /// Replaces the current connections if `error` shows that they are of no further use.
+    fn note(&self, _error: &sqlx::Error) {}
+
+    /// Returns the time limit for a statement or transaction. A database without a network needs none.
+    fn unit_timeout(&self) -> Duration {
+        Duration::MAX
+    }
+
+    /// Returns the configured session time zone, if any.
+    fn time_zone(&self) -> Option<&str> {
+        None
+    }
+
+    /// Returns a finding if the connection could be read or modified in transit.
+    fn exposure(&self) -> Option<Finding> {
+        None
+    }
+}
+
+/// Everything that a driver does on one connection.
+pub(crate) trait Connection: Statements + Catalog + Checks + Handlers + Send {}
+
+impl<C: Statements + Catalog + Checks + Handlers + Send> Connection for C {}
+
+/// Runs SQL on one connection.
+pub(crate) trait Statements {
+    fn dialect(&self) -> Dialect;
+
+    fn execute<'a>(&'a mut self, bound: Bound<'a>) -> BoxFuture<'a, Result<Done, sqlx::Error>>;
+
+    fn fetch<'a>(&'a mut self, bound: Bound<'a>, take: Take<'a>) -> BoxFuture<'a, Result<(), sqlx::Error>>;
+
+    /// Runs one or more statements that have no bound values.
+    fn script<'a>(&'a mut self, sql: &'a str) -> BoxFuture<'a, Result<(), sqlx::Error>>;
+
+    /// Returns sqlx's connection.
+    fn as_any(&mut self) -> &mut dyn Any;
+}
+
+/// One statement with a `?` for each argument. The SQL never contains payload data.
+pub(crate) struct Bound<'q> {
+    sql: String,
+    arguments: Vec<Argument<'q>>,
+    /// Whether to keep the prepared statement.
+    persistent: bool,
+}
+
+#[derive(Clone, Copy)]
+enum Argument<'q> {
+    Value(&'q Bind<'static>),
+    /// Occurs only if the dialect has arrays.
+    Array(&'q [Bind<'static>]),
+}
+
+pub(crate) struct Done {
+    /// The number of changed rows.
+    rows: u64,
+    /// The auto-increment value of an INSERT, or 0.
+    inserted_id: i128,
+}
+
+/// Receives each row of a result.
+pub(crate) type Take<'t> = &'t mut (dyn FnMut(Row) -> Result<(), sqlx::Error> + Send);

@@ -1,0 +1,135 @@
+//! Runs work on a database of any driver.
+
+use std::time::Duration;
+
+use consign_core::finding::Finding;
+use consign_core::ports::{CommitError, StoreError};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+
+use crate::driver::dialect::Dialect;
+use crate::driver::failure::{migrated, store_error};
+pub(crate) use crate::driver::session::{Dedicated, Live};
+use crate::driver::session::{Query, Row, Session};
+use crate::driver::unit::{self, UnitError, shielded};
+pub(crate) use crate::driver::{Backend, Database};
+
+/// Selects a connection pool on a server. Each purpose has its own pool, so that none can starve another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Claim,
+    /// Settles and sweeps.
+    Settle,
+    /// Inbox transactions and operator actions.
+    General,
+}
+
+impl Database {
+    /// Checks the database and consign's session settings, for `consign doctor`.
+    ///
+    /// `process_micros` is the process's clock in microseconds since the Unix epoch. Clock skew does not
+    /// affect consign, but it is reported because operators compare log times with database timestamps.
+    pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
+        self.driver().findings(process_micros).await
+    }
+
+    /// Logs a warning if the connection could be read or modified in transit. Call it once at startup.
+    pub fn warn_of_exposure(&self) {
+        if let Some(Finding { subject, text, fix, .. }) = self.driver().exposure() {
+            tracing::warn!(reason = text, fix, "the {subject} is not secure");
+        }
+    }
+
+    /// Runs a script of SQL statements. MySQL commits each DDL statement by itself, so there the statements
+    /// before a failed one may have taken effect.
+    pub async fn run(&self, statements: &str) -> Result<(), StoreError> {
+        let statements = statements.to_owned();
+        let unit = self.transact(Purpose::General, move |session| {
+            async move { Ok(session.run(statements).await?) }.boxed()
+        });
+        unit.await
+    }
+
+    /// Closes all connections once the running transactions have finished.
+    pub async fn close(&self) {
+        self.driver().close().await;
+    }
+
+    /// Returns the time limit for a statement or transaction. SQLite has no network and needs none.
+    pub(crate) fn unit_timeout(&self) -> Duration {
+        self.driver().unit_timeout()
+    }
+
+    pub(crate) fn time_zone(&self) -> Option<&str> {
+        self.driver().time_zone()
+    }
+
+    pub(crate) fn dialect(&self) -> Dialect {
+        self.driver().dialect()
+    }
+
+    /// Runs `unit` in one transaction and rolls back on error. Dropping the future does not cancel it.
+    pub(crate) async fn transact<T, W>(&self, purpose: Purpose, unit: W) -> Result<T, StoreError>
+    where
+        T: Send + 'static,
+        W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>> + Send + 'static,
+    {
+        let (work, found) = unit::work(unit);
+        let ended = || Err(StoreError::CommitUnknown("the async runtime shut down".into()));
+        let database = self.clone();
+        shielded(async move { database.driver().transact(purpose, work).await })
+            .await
+            .unwrap_or_else(ended)?;
+        Ok(found.take())
+    }
+
+    /// Runs read-only queries in a separate task. The queries never wait for a writer.
+    pub(crate) async fn read<T, W>(&self, unit: W) -> Result<T, StoreError>
+    where
+        T: Send + 'static,
+        W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>> + Send + 'static,
+    {
+        let (work, found) = unit::work(unit);
+        let ended = || Err(StoreError::Unavailable("the async runtime shut down".into()));
+        let database = self.clone();
+        shielded(async move { database.driver().read(work).await }).await.unwrap_or_else(ended)?;
+        Ok(found.take())
+    }
+
+    pub(crate) async fn list<T>(
+        &self,
+        select: Query,
+        read: impl Fn(&Row) -> Result<T, sqlx::Error>,
+    ) -> Result<Vec<T>, StoreError> {
+        let rows =
+            self.read(|session| async { select.fetch_all(session).await.map_err(migrated) }.boxed()).await?;
+        rows.iter().map(|row| read(row).map_err(|error| store_error(&error))).collect()
+    }
+
+    pub(crate) async fn dedicated(&self) -> Result<Dedicated, StoreError> {
+        self.driver().dedicated().await
+    }
+
+    /// Begins a multi-step transaction, and returns whether its guard savepoint is already set.
+    pub(crate) async fn begin(self) -> Result<(Live, bool), StoreError> {
+        self.driver().begin().await
+    }
+
+    /// Classifies an error. If the server has become read-only, also marks its connections for replacement.
+    pub(crate) fn classify(&self, error: &UnitError) -> StoreError {
+        match error {
+            UnitError::Sql(error) => self.classify_sql(error),
+            UnitError::Store(error) => error.clone(),
+        }
+    }
+
+    /// Like [`Self::classify`], for a driver error.
+    pub(crate) fn classify_sql(&self, error: &sqlx::Error) -> StoreError {
+        self.driver().note(error);
+        store_error(error)
+    }
+
+    pub(crate) fn classify_commit(&self, error: &sqlx::Error) -> CommitError {
+        self.driver().classify_commit(error)
+    }
+}

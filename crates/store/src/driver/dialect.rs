@@ -1,0 +1,88 @@
+//! The syntax and capabilities of a database.
+
+use std::ops::Deref;
+use std::sync::OnceLock;
+
+use consign_core::ports::StoreError;
+use consign_core::value::Value;
+use sqlx::error::DatabaseError;
+
+use crate::inbox::demand::Typing;
+use crate::sql::{File, Files, MACROS, PORTABLE};
+use crate::statement::Rendering;
+use crate::statement::macros::Macros;
+use crate::table::introspection::Column;
+
+/// TRANSITIONAL: this becomes an opaque reference to a [`Definition`], which cannot be compared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Dialect {
+    MySql,
+    Postgres,
+    Sqlite,
+}
+
+impl Deref for Dialect {
+    type Target = Definition;
+
+    fn deref(&self) -> &Definition {
+        self.definition()
+    }
+}
+
+/// What a driver declares about its database.
+#[derive(Debug)]
+pub(crate) struct Definition {
+    // Running statements.
+    /// The character that quotes identifiers.
+    pub(crate) quote: char,
+    /// The driver's own SQL files.
+    pub(super) files: Files,
+    pub(super) macros: OnceLock<Macros>,
+    /// Whether a list is bound as one array.
+    pub(crate) arrays: bool,
+    /// Whether a failed statement aborts its transaction, which then accepts only a rollback.
+    pub(crate) errors_abort: bool,
+    /// Whether a transaction locks the whole database. If so, idle relays and consumers first poll without a
+    /// lock, so that they do not block other writers.
+    pub(crate) locks_all: bool,
+    /// Classifies an error response; `None` if it comes from another driver.
+    pub(super) classify: fn(&dyn DatabaseError) -> Option<StoreError>,
+    /// Returns whether an error shows that a savepoint no longer exists.
+    pub(super) is_savepoint_gone: fn(&dyn DatabaseError) -> bool,
+
+    // Relays.
+    // (capabilities of the outbox rules go here)
+
+    // Consumers.
+    pub(crate) typing: Typing,
+    /// Rejects a value that a column would alter, because the stored value must compare equal later.
+    pub(crate) check_value: fn(&Value, &Column) -> Result<(), String>,
+    // Operator commands.
+    // (capabilities of the operators' rules go here)
+
+    // Tables and migrations.
+    // (capabilities of schema, table and findings go here)
+}
+
+impl Dialect {
+    fn definition(self) -> &'static Definition {
+        match self {
+            Self::MySql => &super::mysql::DEFINITION,
+            Self::Postgres => &super::postgres::DEFINITION,
+            Self::Sqlite => &super::sqlite::DEFINITION,
+        }
+    }
+
+    /// Returns the driver's own text of a statement, or else the portable one; empty if neither exists.
+    pub(crate) fn template(self, file: File) -> &'static str {
+        file.find(self.files).or_else(|| file.find(PORTABLE)).unwrap_or_default()
+    }
+
+    /// Returns a renderer that renames no table or column.
+    pub(crate) fn rendering<'a>(self) -> Rendering<'a> {
+        let Definition { macros, files, quote, .. } = self.definition();
+        // Files whose names end with that of `macros.sql` hold the definitions.
+        let definitions = PORTABLE.iter().chain(*files).filter(|(name, _)| name.ends_with(MACROS.0));
+        Rendering::new(*quote).macros(macros.get_or_init(|| Macros::parse(definitions.map(|file| file.1))))
+    }
+}

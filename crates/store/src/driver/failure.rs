@@ -1,0 +1,64 @@
+//! Classifies database errors, dispatching to the dialect that produced them.
+
+use consign_core::ports::StoreError;
+use sqlx::error::DatabaseError;
+
+use crate::driver::DIALECTS;
+use crate::driver::unit::UnitError;
+
+/// Classifies an error that occurred before COMMIT, so nothing was committed.
+pub(crate) fn store_error(error: &sqlx::Error) -> StoreError {
+    match error {
+        sqlx::Error::Database(database) => answer(&**database),
+        sqlx::Error::PoolTimedOut => StoreError::Unavailable(
+            "timed out waiting for a connection: the server is not responding, or all connections are busy"
+                .into(),
+        ),
+        sqlx::Error::ColumnDecode { .. }
+        | sqlx::Error::Decode(_)
+        | sqlx::Error::Encode(_)
+        | sqlx::Error::ColumnNotFound(_)
+        | sqlx::Error::ColumnIndexOutOfBounds { .. }
+        | sqlx::Error::TypeNotFound { .. } => StoreError::Schema(error.to_string()),
+        other => StoreError::Unavailable(other.to_string()),
+    }
+}
+
+/// Classifies an error response. An unknown error is not an outage, because the database did respond.
+pub(crate) fn answer(answer: &dyn DatabaseError) -> StoreError {
+    let known = DIALECTS.iter().find_map(|dialect| (dialect.classify)(answer));
+    known.unwrap_or_else(|| StoreError::Data(answer.to_string()))
+}
+
+/// Adds the advice to migrate to a schema error, for tables that an older release did not create.
+pub(crate) fn migrated(error: impl Into<UnitError>) -> UnitError {
+    let error = error.into();
+    match error.meaning() {
+        StoreError::Schema(text) => StoreError::Schema(format!("{text}: run `consign migrate`")).into(),
+        StoreError::Unavailable(_)
+        | StoreError::Contended(_)
+        | StoreError::CommitUnknown(_)
+        | StoreError::Data(_)
+        | StoreError::Mismatch(_) => error,
+    }
+}
+
+pub(crate) fn is_duplicate(error: &sqlx::Error) -> bool {
+    error.as_database_error().is_some_and(DatabaseError::is_unique_violation)
+}
+
+/// Returns whether a statement failed because another session holds a lock. A lock can block one message for
+/// hours while all others succeed, and is still not that message's fault.
+pub(crate) fn is_lock_wait(error: &dyn DatabaseError) -> bool {
+    // A trigger can raise the same codes, so check the text too. consign's sessions get errors in English.
+    const TEXTS: [&str; 4] = ["lock wait timeout", "deadlock", "nowait", "is locked"];
+    let message = error.message().to_ascii_lowercase();
+    matches!(answer(error), StoreError::Contended(_)) && TEXTS.iter().any(|text| message.contains(text))
+}
+
+/// Returns whether a savepoint no longer exists, which means that the transaction that set it has ended.
+pub(crate) fn is_savepoint_gone(error: &sqlx::Error) -> bool {
+    error
+        .as_database_error()
+        .is_some_and(|answer| DIALECTS.iter().any(|known| (known.is_savepoint_gone)(answer)))
+}

@@ -1,0 +1,60 @@
+//! The driver for MySQL 8+ and MariaDB 10.6+.
+//!
+//! Lock order: outbox rows by ascending primary key; a marker before the business rows of its operation.
+
+use std::sync::OnceLock;
+
+use crate::driver::dialect::{Definition, Dialect};
+use crate::inbox::demand::Typing;
+
+pub(crate) mod connection;
+mod handlers;
+mod statements;
+pub(crate) mod each;
+pub(crate) mod failure;
+pub(crate) mod findings;
+pub(crate) mod introspection;
+pub(crate) mod privileges;
+pub(crate) mod value;
+
+pub use connection::{Database, Options};
+
+pub use crate::driver::encryption::Encryption;
+pub use crate::schema::PayloadColumn;
+
+pub(super) const DIALECT: Dialect = Dialect::MySql;
+
+pub(super) static DEFINITION: Definition = Definition {
+    // Running statements.
+    quote: '`',
+    files: include!(concat!(env!("OUT_DIR"), "/mysql.rs")),
+    macros: OnceLock::new(),
+    arrays: false,
+    errors_abort: false,
+    locks_all: false,
+    classify: |answer| answer.try_downcast_ref().map(failure::classify),
+    is_savepoint_gone: failure::is_savepoint_gone,
+
+    // Relays.
+
+    // Consumers.
+    typing: Typing::Declared,
+    check_value: value::check_value,
+
+    // Operator commands.
+
+    // Tables and migrations.
+};
+
+/// An inbox on MySQL.
+pub type Inbox = crate::Inbox<Database>;
+/// An open inbox transaction on MySQL.
+pub type Transaction = crate::Transaction<Database>;
+/// An outbox on MySQL.
+pub type Outbox = crate::Outbox<Database>;
+/// An outbox on MySQL whose claims keep the order of each aggregate.
+pub type OrderedOutbox = crate::OrderedOutbox<Database>;
+/// The tables in a MySQL database.
+pub type Schema = crate::Schema<Database>;
+/// Markers of transaction messages on MySQL.
+pub type TransactionMarkers = crate::TransactionMarkers<Database>;

@@ -1,0 +1,379 @@
+//! Connection pools and transactions for MySQL.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use consign_core::finding::Finding;
+use consign_core::ports::{CommitError, StoreError};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use sqlx::mysql::{MySqlConnectOptions, MySqlPool, MySqlSslMode};
+use sqlx::{AssertSqlSafe, MySql, MySqlConnection, Row, raw_sql};
+
+use super::statements::Link;
+use super::{DIALECT, failure};
+use crate::driver::database::Purpose;
+use crate::driver::dialect::Dialect;
+use crate::driver::encryption::{Encryption, Transport};
+use crate::driver::server::{Pools, Server, check_time_zone};
+use crate::driver::session::{Dedicated, Live, Session};
+use crate::driver::unit::{UnitError, Work};
+use crate::driver::{Driver, SqlxBackend};
+
+const SESSION: &str = include_str!("sql/session.sql");
+const SESSION_ISOLATION: &str = include_str!("sql/session_isolation.sql");
+const SESSION_UNLIMITED: &str = include_str!("sql/session_unlimited.sql");
+const MIGRATE_LOCK: &str = include_str!("sql/migrate_lock.sql");
+const MIGRATE_UNLOCK: &str = include_str!("sql/migrate_unlock.sql");
+
+/// Commits, but fails first if the transaction that set the guard savepoint has ended.
+const COMMIT_WATCHED: &str = "RELEASE SAVEPOINT consign_unit; COMMIT; SET autocommit = 1";
+
+/// Connection settings for a MySQL or MariaDB server.
+#[derive(Clone)]
+pub struct Options {
+    /// `mysql://user:password@host:port/database`.
+    pub url: String,
+    /// Overrides the password in the URL.
+    pub password: Option<String>,
+    /// The session time zone, which must match the producers' timestamps. `None` uses the server's.
+    pub time_zone: Option<String>,
+    pub encryption: Encryption,
+    /// The file with the certificate authority to trust.
+    pub certificate_authority: Option<PathBuf>,
+    /// Size of the pool for inbox transactions, status and migrations. Claims and settles have their own.
+    pub connections_max: u32,
+    /// How long to wait for a connection.
+    pub connect_timeout: Duration,
+    /// Time limit for a transaction, after which its connection is closed. It must be shorter than a lease.
+    /// The server also limits statements to 10 s (on MySQL, only SELECTs) and lock waits to 2 s.
+    pub unit_timeout: Duration,
+}
+
+impl Options {
+    /// Returns the default options for the server at `url`.
+    pub fn new(url: impl Into<String>) -> Self {
+        Self {
+            url: url.into(),
+            password: None,
+            time_zone: None,
+            encryption: Encryption::default(),
+            certificate_authority: None,
+            connections_max: 8,
+            connect_timeout: Duration::from_secs(5),
+            unit_timeout: Duration::from_secs(15),
+        }
+    }
+
+    pub(in crate::driver) fn connect_options(&self) -> Result<MySqlConnectOptions, StoreError> {
+        let malformed = || StoreError::Data("url is not of the form mysql://user:password@host:port/database".into());
+        // Without `//`, sqlx would treat the rest of the URL, including the password, as the database name.
+        if !["mysql://", "mariadb://"].iter().any(|scheme| self.url.starts_with(scheme)) {
+            return Err(malformed());
+        }
+        // Discard sqlx's error message, which may quote parts of the URL.
+        let mut options = self
+            .url
+            .parse::<MySqlConnectOptions>()
+            .map_err(|_| malformed())?
+            .pipes_as_concat(false)
+            .timezone(self.time_zone.clone());
+        check_time_zone(self.time_zone.as_deref())?;
+        if let Some(password) = &self.password {
+            options = options.password(password);
+        }
+        // Remove the brackets around an IPv6 address, which DNS and certificate checks do not accept.
+        let host = options.get_host().trim_matches(['[', ']']).to_owned();
+        options = options.host(&host);
+options = match self.encryption {
+            Encryption::AsUrl => options,
+            Encryption::Off => options.ssl_mode(MySqlSslMode::Disabled),
+            Encryption::Required => options.ssl_mode(MySqlSslMode::Required),
+            Encryption::VerifyCertificate => options.ssl_mode(MySqlSslMode::VerifyCa),
+            Encryption::VerifyIdentity => options.ssl_mode(MySqlSslMode::VerifyIdentity),
+        };
+        if let Some(file) = &self.certificate_authority {
+            options = options.ssl_ca(file);
+        }
+        Ok(options)
+    }
+}
+
+impl fmt::Debug for Options {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter
+            .debug_struct("Options")
+            .field("time_zone", &self.time_zone)
+            .field("encryption", &self.encryption)
+            .field("connections_max", &self.connections_max)
+            .finish_non_exhaustive()
+    }
+}
+
+/// The connection pools for a MySQL or MariaDB server. Clones share them.
+#[derive(Clone)]
+pub struct Database {
+    pools: Arc<Pools<Sessions>>,
+    time_zone: Option<String>,
+    /// Whether the options explicitly disable encryption, rather than leaving it to the URL.
+    plain: bool,
+}
+
+/// How connections are used.
+struct Sessions {
+    /// For idempotent API requests: the seconds after which the server ends an idle session. Autocommit then
+    /// stays off, even after a deadlock.
+    wait_timeout: Option<u64>,
+}
+
+impl fmt::Debug for Database {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let address = &self.pools.connector.address;
+        formatter
+            .debug_struct("Database")
+            .field("host", &address.get_host())
+            .field("port", &address.get_port())
+            .field("database", &address.get_database())
+            .finish_non_exhaustive()
+    }
+}
+
+impl Database {
+    /// Creates the pools and connects once, so that a wrong address or password fails immediately.
+    pub async fn connect(options: &Options) -> Result<Self, StoreError> {
+        let database = Self::open(options)?;
+        database.reach().await?;
+        Ok(database)
+    }
+
+    /// Opens and closes one connection. Fails if the server is unreachable or does not allow READ COMMITTED.
+    pub async fn reach(&self) -> Result<(), StoreError> {
+self.dedicated().await?.close().await;
+        Ok(())
+    }
+
+    /// Creates the pools without connecting. Fails if an option is invalid. Requires a tokio runtime.
+    pub fn open(options: &Options) -> Result<Self, StoreError> {
+        Ok(Self::with(options.connect_options()?, options))
+    }
+
+    /// Connects to the same database as the application's `pool`, but with separate connections, because the
+    /// application's sessions may have any settings. Requires a tokio runtime.
+    pub fn beside(pool: &MySqlPool) -> Self {
+        let connect = pool.connect_options().as_ref().clone().pipes_as_concat(false).timezone(None);
+        Self::with(connect, &Options::new(""))
+    }
+
+    fn with(address: MySqlConnectOptions, options: &Options) -> Self {
+        let Options { connections_max, connect_timeout, unit_timeout, .. } = *options;
+        let sessions = Sessions { wait_timeout: None };
+        Self {
+            pools: Arc::new(Pools::new(sessions, address, connections_max, connect_timeout, unit_timeout)),
+            time_zone: options.time_zone.clone(),
+            plain: options.encryption == Encryption::Off,
+        }
+    }
+
+    /// Returns the pool for inbox transactions. Producers that have no pool of their own can use it too.
+    pub fn pool(&self) -> &MySqlPool {
+        &self.pools.general
+    }
+
+    /// Returns the configured session time zone, if any.
+    pub fn time_zone(&self) -> Option<&str> {
+        self.time_zone.as_deref()
+    }
+
+    /// Closes all connections once the running transactions have finished.
+    pub async fn close(&self) {
+        self.pools.close().await;
+    }
+
+    pub(super) fn transport(&self) -> Transport<'_> {
+        transport(&self.pools.connector.address, self.plain)
+    }
+}
+
+pub(in crate::driver) fn transport(address: &MySqlConnectOptions, accepted: bool) -> Transport<'_> {
+    let mode = match address.get_ssl_mode() {
+        MySqlSslMode::Disabled => Encryption::Off,
+        MySqlSslMode::Preferred => Encryption::AsUrl,
+        MySqlSslMode::Required => Encryption::Required,
+        MySqlSslMode::VerifyCa => Encryption::VerifyCertificate,
+        MySqlSslMode::VerifyIdentity => Encryption::VerifyIdentity,
+    };
+    Transport { host: address.get_socket().is_none().then(|| address.get_host()), mode, accepted }
+}
+
+impl Server for Sessions {
+    type Sqlx = MySql;
+
+    const COMMIT: &str = "COMMIT";
+
+    fn session<'c>(&'c self, connection: &'c mut MySqlConnection, _: bool) -> Session<'c> {
+        Session::new(Link(connection))
+    }
+
+    fn prepare<'c>(&'c self, connection: &'c mut MySqlConnection, fast: bool) -> BoxFuture<'c, sqlx::Result<()>> {
+        async move {
+            prepare_session(connection).await?;
+            let set = match self.wait_timeout {
+                Some(seconds) => format!("SET SESSION autocommit = 0, wait_timeout = {seconds}"),
+                // A transaction then begins with its first statement, which saves a round trip.
+                None if fast => "SET autocommit = 0".into(),
+                None => return Ok(()),
+            };
+            raw_sql(AssertSqlSafe(set)).execute(connection).await.map(drop)
+        }
+        .boxed()
+    }
+
+    fn begin(&self, purpose: Option<Purpose>) -> Option<&str> {
+        (purpose == Some(Purpose::General)).then_some("START TRANSACTION")
+    }
+
+    /// If `begin` is cancelled, sqlx may return the connection with its transaction open
+    /// (`transact-rs/sqlx#4385`).
+    fn reset(&self) -> Option<&'static str> {
+        Some(if self.wait_timeout.is_some() { "ROLLBACK" } else { "ROLLBACK; SET autocommit = 1" })
+    }
+
+    fn idle_max(&self) -> Option<Duration> {
+        self.wait_timeout.map(|seconds| Duration::from_secs(seconds) / 3)
+    }
+
+    fn retires_connections(error: &sqlx::Error) -> bool {
+        failure::is_read_only(error)
+    }
+
+    fn is_rolled_back(error: &sqlx::Error) -> bool {
+        failure::is_rolled_back(error)
+    }
+}
+
+#[expect(private_interfaces, reason = "the trait is sealed")]
+impl SqlxBackend for Database {
+    type Sqlx = MySql;
+
+    fn session<'c>(&'c self, connection: &'c mut MySqlConnection) -> Session<'c> {
+        Session::new(Link(connection))
+    }
+
+    fn commit(mut live: sqlx::Transaction<'static, MySql>, watched: bool) -> BoxFuture<'static, sqlx::Result<()>> {
+        if !watched {
+            return live.commit().boxed();
+        }
+        // An error skips the remaining statements. Dropping `live` then rolls back whatever is open.
+        async move { raw_sql(COMMIT_WATCHED).execute(&mut *live).await.map(drop) }.boxed()
+    }
+}
+
+impl Driver for Database {
+    fn dialect(&self) -> Dialect {
+        DIALECT
+    }
+
+    fn transact(&self, purpose: Purpose, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
+        self.pools.transact(purpose, work).boxed()
+    }
+
+    fn read(&self, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
+        self.pools.read(work).boxed()
+    }
+
+    fn begin(&self) -> BoxFuture<'_, Result<(Live, bool), StoreError>> {
+        async { Ok((Box::new((self.clone(), self.pools.begin("BEGIN").await?)) as Live, false)) }.boxed()
+    }
+
+    fn dedicated(&self) -> BoxFuture<'_, Result<Dedicated, StoreError>> {
+        async { Ok(Box::new((self.clone(), self.pools.dedicated().await?)) as Dedicated) }.boxed()
+    }
+
+    fn for_requests(&self, connections: u32, silent: Duration) -> crate::Database {
+        let sessions = Sessions { wait_timeout: Some(silent.as_secs().max(1)) };
+        Self { pools: Arc::new(self.pools.with_general(sessions, connections)), ..self.clone() }.into()
+    }
+
+    fn findings(&self, process_micros: i64) -> BoxFuture<'_, Result<Vec<Finding>, StoreError>> {
+        self.findings(process_micros).boxed()
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        self.pools.close().boxed()
+    }
+
+    fn classify_commit(&self, error: &sqlx::Error) -> CommitError {
+        self.pools.classify_commit(error)
+    }
+
+    fn note(&self, error: &sqlx::Error) {
+        self.pools.note(error);
+    }
+
+    fn unit_timeout(&self) -> Duration {
+        self.pools.unit_timeout
+    }
+
+    fn time_zone(&self) -> Option<&str> {
+        self.time_zone.as_deref()
+    }
+
+    fn exposure(&self) -> Option<Finding> {
+        self.transport().exposure(None)
+    }
+}
+
+/// Takes the named lock that allows only one migration per database at a time.
+pub(crate) async fn lock_schema(connection: &mut MySqlConnection) -> Result<(), UnitError> {
+    let plain = DIALECT.rendering();
+    raw_sql(AssertSqlSafe(plain.render(SESSION_UNLIMITED))).execute(&mut *connection).await?;
+    let locked = match raw_sql(AssertSqlSafe(plain.render(MIGRATE_LOCK))).fetch_one(connection).await {
+        Err(error) if failure::is_lock_unknown(&error) => return Ok(()),
+        locked => locked?,
+    };
+    if locked.try_get_unchecked::<Option<String>, _>(0)?.as_deref() == Some("1") {
+        return Ok(());
+    }
+    Err(StoreError::Contended("another migration is running".into()).into())
+}
+
+pub(crate) async fn unlock_schema(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
+    let unlock = AssertSqlSafe(DIALECT.rendering().render(MIGRATE_UNLOCK));
+    match raw_sql(unlock).fetch_one(connection).await {
+        Err(error) if !failure::is_lock_unknown(&error) => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// Sets a savepoint in the caller's transaction. Fails if the SQL mode would silently truncate values.
+pub(crate) async fn begin_operation(
+    connection: &mut MySqlConnection,
+    savepoint: &str,
+) -> Result<(), UnitError> {
+    let begin = AssertSqlSafe(format!("{savepoint}; SELECT CAST(@@SESSION.sql_mode AS CHAR)"));
+    let mode: String = raw_sql(begin).fetch_one(connection).await?.try_get_unchecked(0)?;
+    if mode.split(',').any(|word| ["STRICT_TRANS_TABLES", "STRICT_ALL_TABLES"].contains(&word)) {
+        return Ok(());
+    }
+    Err(StoreError::Schema(format!(
+        "the session's sql_mode is {mode:?}, which silently truncates values that are too long: add \
+         STRICT_TRANS_TABLES"
+    ))
+    .into())
+}
+
+/// Applies consign's session settings and verifies the isolation level.
+pub(crate) async fn prepare_session(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
+    let plain = DIALECT.rendering();
+    raw_sql(AssertSqlSafe(plain.render(SESSION))).execute(&mut *connection).await?;
+    let row = raw_sql(AssertSqlSafe(plain.render(SESSION_ISOLATION))).fetch_one(connection).await?;
+    let level: String = row.try_get_unchecked(0)?;
+    if level != "READ-COMMITTED" {
+        return Err(sqlx::Error::Configuration(
+            format!("the session's isolation level is {level}, although consign set READ COMMITTED").into(),
+        ));
+    }
+    Ok(())
+}

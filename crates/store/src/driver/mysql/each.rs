@@ -1,0 +1,233 @@
+//! Merges the runs of a handler's statement into one statement, if the result is provably the same.
+//!
+//! ```text
+//! INSERT INTO t (…) VALUES (…), (…), (…)
+//! UPDATE JSON_TABLE(?, '$[*]' COLUMNS (…)) AS consign_each STRAIGHT_JOIN t SET … WHERE key = consign_each.consign_p1 …
+//! ```
+//!
+//! A round trip costs ten times as much as changing a row. Statements that cannot be proved safe run one by
+//! one.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use consign_core::declared::{ExpectRows, InsertShape, SetShape, Statement, UpdateShape};
+use consign_core::ports::{EachError, StoreError};
+use consign_core::value::Value;
+use futures_util::FutureExt;
+
+use crate::inbox::transaction::Open;
+use crate::table::introspection::{ColumnKind, Index, TableShape, catalog};
+use crate::table::mapping::{Identifier, Names};
+use crate::driver::mysql::each::insert::InsertPlan;
+use crate::driver::mysql::each::update::UpdatePlan;
+use crate::driver::mysql::introspection::{engine, has_triggers};
+use crate::driver::session::{Query, Session};
+use crate::driver::unit::UnitError;
+
+mod insert;
+mod update;
+
+/// Maximum number of cached plans. A config has a few statements per consumer.
+const CACHE_MAX: usize = 256;
+
+/// The batching plans, cached by statement text.
+#[derive(Debug, Default)]
+pub(crate) struct SetPlans(Mutex<HashMap<String, Arc<SetPlan>>>);
+
+#[derive(Debug)]
+enum SetPlan {
+    Insert(InsertPlan),
+    Update(UpdatePlan),
+    OneByOne,
+}
+
+/// A merged statement for some operations of a batch.
+struct Run {
+    /// The indexes of those operations in the batch.
+    members: Vec<usize>,
+    statement: Query,
+}
+
+/// The table that a statement changes.
+struct Target {
+    shape: TableShape,
+    /// The columns of each unique index, in lower case.
+    unique: Vec<Vec<String>>,
+}
+
+impl SetPlans {
+    fn known(&self, sql: &str) -> Option<Arc<SetPlan>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql).cloned()
+    }
+
+    fn keep(&self, sql: &str, plan: SetPlan) -> Arc<SetPlan> {
+        let plan = Arc::new(plan);
+        let mut plans = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if plans.len() >= CACHE_MAX {
+            plans.clear();
+        }
+        plans.insert(sql.to_owned(), Arc::clone(&plan));
+        plan
+    }
+}
+
+impl SetPlan {
+    fn new(shape: &SetShape, target: &Target) -> Self {
+        match shape {
+            SetShape::Insert(insert) => Self::Insert(InsertPlan::new(insert)),
+            SetShape::Update(update) => UpdatePlan::new(update, target).map_or(Self::OneByOne, Self::Update),
+        }
+    }
+
+    /// Returns the merged statements in order; `None` if these values must run one by one.
+    fn runs(&self, values: &[&[Value]]) -> Option<Vec<Run>> {
+        match self {
+            Self::Insert(insert) => Some(insert.runs(values)),
+            Self::Update(update) => update.runs(values),
+            Self::OneByOne => None,
+        }
+    }
+}
+
+impl Target {
+    /// Returns `None` unless the table is InnoDB without triggers, where batching cannot change the result.
+    async fn read(session: &mut Session<'_>, table: &Identifier) -> Result<Option<Self>, UnitError> {
+        let connection = session.sqlx::<sqlx::MySqlConnection>();
+        let engine = engine(connection, table).await?;
+        if !engine.is_some_and(|engine| engine.eq_ignore_ascii_case("innodb"))
+            || has_triggers(connection, table).await?
+        {
+            return Ok(None);
+        }
+        let names = Names::from([("target", table.clone())]);
+        let shape = catalog::shape(session, "target", &names).await?;
+        let indexes = session.indexes(table).await?;
+        let unique = indexes.iter().filter(|index| index.unique).map(Index::columns).collect();
+        Ok(shape.map(|shape| Self { shape, unique }))
+    }
+
+    fn kind(&self, column: &str) -> Option<ColumnKind> {
+        self.shape.others.get(&column.to_ascii_lowercase()).map(|column| column.kind)
+    }
+
+    /// Returns whether this column alone is unique.
+    fn is_key(&self, column: &str) -> bool {
+        self.unique.iter().any(|columns| matches!(&columns[..], [only] if only.eq_ignore_ascii_case(column)))
+    }
+
+    fn is_in_key(&self, column: &str) -> bool {
+        self.unique.iter().flatten().any(|known| known.eq_ignore_ascii_case(column))
+    }
+}
+
+impl Open {
+    /// Runs the statement for each list of values, merging the runs where that is safe.
+    pub(crate) async fn in_sets(
+        &mut self,
+        statement: &Statement,
+        values: &[&[Value]],
+    ) -> Result<Vec<u64>, EachError> {
+        let all: Vec<usize> = (0..values.len()).collect();
+        let mut rows = vec![0; values.len()];
+        let plan = match values.len() {
+            0 | 1 => None,
+            _ => self.set_plan(statement).await.map_err(|error| EachError { at: None, error })?,
+        };
+        let Some(runs) = plan.and_then(|plan| plan.runs(values)) else {
+            self.one_by_one(statement, values, &all, &mut rows).await?;
+            return Ok(rows);
+        };
+        for Run { members, statement: all } in runs {
+            if members.len() == 1 {
+                self.one_by_one(statement, values, &members, &mut rows).await?;
+                continue;
+            }
+            match self.run(all).await {
+                // Each operation matches at most one row, so this total means exactly one each.
+                Ok(total) if total == members.len() as u64 => members.iter().for_each(|&at| rows[at] = 1),
+                Ok(total) => {
+                    let error = self.fail(StoreError::Mismatch(format!(
+                        "a batch of {} operations matched {total} rows instead of one each",
+                        members.len()
+                    )));
+                    return Err(EachError { at: None, error });
+                }
+                // Only this statement was undone. Run the operations one by one to find the one that fails.
+                Err(error) if self.can_continue_after(&error, statement) => {
+                    if self.check_open().await.is_err() {
+                        let error = self.classify(&error);
+                        return Err(EachError { at: None, error: self.fail(error) });
+                    }
+                    self.one_by_one(statement, values, &members, &mut rows).await?;
+                }
+                Err(error) => return Err(EachError { at: None, error: self.classify(&error) }),
+            }
+        }
+        Ok(rows)
+    }
+
+    /// Returns whether the error affects only this statement. A schema error disables its batching.
+    fn can_continue_after(&self, error: &UnitError, statement: &Statement) -> bool {
+        match error.meaning() {
+            StoreError::Data(_) => true,
+            StoreError::Schema(reason) => {
+                tracing::debug!(
+                    %reason,
+                    "the server rejected a batched statement; running its operations one by one"
+                );
+                let _ = self.prepared().sets.keep(statement.sql(), SetPlan::OneByOne);
+                true
+            }
+            StoreError::Unavailable(_)
+            | StoreError::Contended(_)
+            | StoreError::CommitUnknown(_)
+            | StoreError::Mismatch(_) => false,
+        }
+    }
+
+    async fn one_by_one(
+        &mut self,
+        statement: &Statement,
+        values: &[&[Value]],
+        members: &[usize],
+        rows: &mut [u64],
+    ) -> Result<(), EachError> {
+        for &at in members {
+            let matched = self.execute(statement.sql(), values[at]).await;
+            rows[at] = matched.map_err(|error| EachError { at: Some(at), error })?;
+        }
+        Ok(())
+    }
+
+    /// Returns the statement's batching plan, introspecting its table on first use.
+    async fn set_plan(&mut self, statement: &Statement) -> Result<Option<Arc<SetPlan>>, StoreError> {
+        let Some(shape) = statement.shape().filter(|shape| serves(shape, statement.expect_rows)) else {
+            return Ok(None);
+        };
+        if let Some(known) = self.prepared().sets.known(statement.sql()) {
+            return Ok(Some(known));
+        }
+        let (SetShape::Insert(InsertShape { table, .. }) | SetShape::Update(UpdateShape { table, .. })) =
+            shape;
+        let target = match Identifier::table(table) {
+            Ok(table) => {
+                let reading =
+                    self.step(move |session| async move { Target::read(session, &table).await }.boxed());
+                reading.await.map_err(|error| self.classify(&error))?
+            }
+            Err(_) => None,
+        };
+        let plan = target.map_or(SetPlan::OneByOne, |target| SetPlan::new(shape, &target));
+        Ok(Some(self.prepared().sets.keep(statement.sql(), plan)))
+    }
+}
+
+/// Returns whether `expected` can be verified from a batch's total. If an UPDATE may match no row, the total
+/// does not show which operations matched.
+fn serves(shape: &SetShape, expected: ExpectRows) -> bool {
+    match shape {
+        SetShape::Insert(_) => expected.accepts(1),
+        SetShape::Update(_) => expected.accepts(1) && !expected.accepts(0),
+    }
+}

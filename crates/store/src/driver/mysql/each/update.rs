@@ -1,0 +1,241 @@
+//! Merges single-row UPDATEs into one UPDATE that reads its parameters from a `JSON_TABLE`.
+//!
+//! Each value must keep the type that it would have as a bound parameter. That holds for 64-bit integers
+//! anywhere, for decimals unless the statement multiplies, and for other values only if they are assigned
+//! directly to a column that stores them unchanged.
+
+use std::collections::HashMap;
+use std::fmt::Write;
+
+use consign_core::declared::{Role, UpdateShape};
+use consign_core::json::Json;
+use consign_core::value::Value;
+
+use crate::driver::dialect::Dialect;
+use crate::table::introspection::ColumnKind;
+use crate::driver::mysql::each::{Run, Target};
+use crate::statement::packet;
+use crate::driver::session::query;
+use crate::statement::text::Text;
+
+/// The digits of `DECIMAL(65, 30)` on either side of the point.
+const WHOLE_DIGITS: usize = 35;
+const FRACTION_DIGITS: usize = 30;
+
+#[derive(Debug)]
+pub(super) struct UpdatePlan {
+    shape: UpdateShape,
+    /// The values that each placeholder accepts.
+    placeholders: Vec<Accepted>,
+}
+
+/// The values that a placeholder accepts in a merged UPDATE.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Accepted {
+    /// Integers.
+    Whole,
+    /// Integers and decimals.
+    Number,
+    /// Any value that a column of this kind stores unchanged.
+    Assigned(ColumnKind),
+}
+
+/// How a placeholder's values are encoded in the JSON array.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Encoding {
+    /// As a JSON number, read as BIGINT.
+    Integer,
+    /// As a JSON string.
+    Text,
+    /// As a JSON string, cast to DECIMAL.
+    Decimal,
+}
+
+impl UpdatePlan {
+    /// Returns `None` unless the table's keys guarantee that each operation changes only its own row.
+    pub(super) fn new(shape: &UpdateShape, target: &Target) -> Option<Self> {
+        let exact =
+            |column: &String| matches!(target.kind(column), Some(ColumnKind::Integer | ColumnKind::Decimal));
+        let fits = target.is_key(&shape.key)
+            && target.kind(&shape.key) == Some(ColumnKind::Integer)
+            && shape.operands.iter().all(exact)
+            && !shape.assigned.iter().any(|column| target.is_in_key(column));
+        if !fits {
+            return None;
+        }
+        let placeholder = |role: &Role| match role {
+            // A product of `DECIMAL(65, 30)` values would lose fractional digits that bound numbers keep.
+            Role::Operand if shape.multiplies => Some(Accepted::Whole),
+            Role::Operand => Some(Accepted::Number),
+            Role::Assigned(column) => target.kind(column).map(Accepted::Assigned),
+        };
+        let placeholders = shape.roles.iter().map(placeholder).collect::<Option<_>>()?;
+        Some(Self { shape: shape.clone(), placeholders })
+    }
+
+    /// Returns the merged statements in order; `None` if the JSON encoding could change a value.
+    pub(super) fn runs(&self, values: &[&[Value]]) -> Option<Vec<Run>> {
+        let encodings: Vec<Encoding> = self
+            .placeholders
+            .iter()
+            .enumerate()
+            .map(|(index, placeholder)| {
+                let mut column = values.iter().map(|values| values.get(index));
+                let first = encoding(*placeholder, column.next()??)?;
+                column
+                    .all(|value| value.and_then(|value| encoding(*placeholder, value)) == Some(first))
+                    .then_some(first)
+            })
+            .collect::<Option<_>>()?;
+        let text = Text::written(Dialect::MySql, self.sql(&encodings));
+        let runs = self.waves(values)?.into_iter().flat_map(|wave| {
+            let rows: Vec<(usize, String)> = wave.into_iter().map(|at| (at, json_row(values[at]))).collect();
+            let pieces = packet::pieces(&rows, fitting).map(|piece| {
+                let array: Vec<&str> = piece.iter().map(|(_, row)| row.as_str()).collect();
+                let statement = query(&text).bind(format!("[{}]", array.join(",")));
+                Run { members: piece.iter().map(|(at, _)| *at).collect(), statement }
+            });
+            pieces.collect::<Vec<_>>()
+        });
+        Some(runs.collect())
+    }
+
+    /// Groups the operations into waves, so that wave N holds the Nth operation on each row. The first wave
+    /// locks all rows in key order, which prevents deadlocks between transactions of the same consumer.
+    fn waves(&self, values: &[&[Value]]) -> Option<Vec<Vec<usize>>> {
+        let mut waves: Vec<Vec<(i64, usize)>> = Vec::new();
+        let mut seen: HashMap<i64, usize> = HashMap::with_capacity(values.len());
+        for (at, values) in values.iter().enumerate() {
+            let key = whole(values.get(self.shape.key_parameter)?)?;
+            let wave = seen.entry(key).and_modify(|wave| *wave += 1).or_insert(0);
+            if *wave == waves.len() {
+                waves.push(Vec::new());
+            }
+            waves[*wave].push((key, at));
+        }
+        let in_order = |mut wave: Vec<(i64, usize)>| {
+            wave.sort_unstable();
+            wave.into_iter().map(|(_, at)| at).collect()
+        };
+        Some(waves.into_iter().map(in_order).collect())
+    }
+
+    fn sql(&self, encodings: &[Encoding]) -> String {
+        let mut columns = String::new();
+        for (index, encoding) in encodings.iter().enumerate() {
+            let kind = match encoding {
+                Encoding::Integer => "BIGINT",
+                Encoding::Text | Encoding::Decimal => "LONGTEXT CHARACTER SET utf8mb4",
+            };
+            let comma = if index == 0 { "" } else { ", " };
+            let _ = write!(
+                columns,
+                "{comma}consign_p{index} {kind} PATH '$[{index}]' ERROR ON EMPTY ERROR ON ERROR"
+            );
+        }
+        let mut sql = format!(
+            "UPDATE JSON_TABLE(?, '$[*]' COLUMNS ({columns})) AS consign_each STRAIGHT_JOIN {} ",
+            self.shape.quoted_table
+        );
+        for (index, part) in self.shape.parts.iter().enumerate() {
+            sql.push_str(part);
+            let _ = match encodings.get(index) {
+                Some(Encoding::Integer | Encoding::Text) => write!(sql, "consign_each.consign_p{index}"),
+                Some(Encoding::Decimal) => write!(
+                    sql,
+                    "CAST(consign_each.consign_p{index} AS DECIMAL({}, {FRACTION_DIGITS}))",
+                    WHOLE_DIGITS + FRACTION_DIGITS
+                ),
+                None => Ok(()),
+            };
+        }
+        sql
+    }
+}
+
+/// Returns how many of the JSON rows fit the next statement.
+fn fitting(rows: &[(usize, String)]) -> usize {
+    let mut bytes = 0;
+    rows.iter()
+        .take_while(|(_, row)| {
+            bytes += row.len() + 1;
+            bytes <= packet::BYTES_MAX
+        })
+        .count()
+}
+
+/// Chooses the encoding for a value; `None` if no encoding preserves it.
+fn encoding(placeholder: Accepted, value: &Value) -> Option<Encoding> {
+    let takes_numbers = match placeholder {
+        Accepted::Whole | Accepted::Number => true,
+        Accepted::Assigned(kind) => {
+            matches!(kind, ColumnKind::Integer | ColumnKind::Decimal | ColumnKind::Text)
+        }
+    };
+    match (placeholder, value) {
+        (_, Value::Integer(_) | Value::Boolean(_)) if takes_numbers => {
+            whole(value).map(|_| Encoding::Integer)
+        }
+        (
+            Accepted::Assigned(ColumnKind::Text | ColumnKind::DateTime),
+            Value::Text(_) | Value::Timestamp(_),
+        )
+        | (Accepted::Assigned(ColumnKind::Text | ColumnKind::Json), Value::Json(_)) => Some(Encoding::Text),
+        (Accepted::Number | Accepted::Assigned(ColumnKind::Decimal), Value::Decimal(digits)) => {
+            fits_decimal(digits).then_some(Encoding::Decimal)
+        }
+        (Accepted::Whole | Accepted::Number | Accepted::Assigned(_), _) => None,
+    }
+}
+
+fn whole(value: &Value) -> Option<i64> {
+    match value {
+        Value::Integer(number) => i64::try_from(*number).ok(),
+        Value::Boolean(truth) => Some(i64::from(*truth)),
+        Value::Null | Value::Decimal(_) | Value::Text(_) | Value::Json(_) | Value::Timestamp(_) => None,
+    }
+}
+
+fn fits_decimal(digits: &str) -> bool {
+    let unsigned = digits.strip_prefix('-').unwrap_or(digits);
+    let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
+    let plain = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
+    plain(whole) && plain(fraction) && whole.len() <= WHOLE_DIGITS && fraction.len() <= FRACTION_DIGITS
+}
+
+fn json_row(values: &[Value]) -> String {
+    let cells: Vec<String> = values
+        .iter()
+        .map(|value| match whole(value) {
+            Some(number) => number.to_string(),
+            None => Json::Text(value.text()).canonical(),
+        })
+        .collect();
+    format!("[{}]", cells.join(","))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_values_that_json_preserves_are_batched() {
+        let number = Value::Integer(i64::MAX.into());
+        let (text, decimal) = (Value::Text("1".into()), Value::Decimal("1.5".into()));
+
+        assert_eq!(encoding(Accepted::Whole, &number), Some(Encoding::Integer));
+        assert_eq!(encoding(Accepted::Number, &number), Some(Encoding::Integer));
+        assert_eq!(encoding(Accepted::Whole, &Value::Integer(i128::from(i64::MAX) + 1)), None);
+        assert_eq!(encoding(Accepted::Number, &text), None);
+        assert_eq!(encoding(Accepted::Whole, &decimal), None);
+        assert_eq!(encoding(Accepted::Number, &decimal), Some(Encoding::Decimal));
+        assert_eq!(encoding(Accepted::Number, &Value::Null), None);
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Text), &text), Some(Encoding::Text));
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Integer), &text), None);
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Decimal), &decimal), Some(Encoding::Decimal));
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Float), &decimal), None);
+        let long = Value::Decimal("1".repeat(36));
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Decimal), &long), None);
+        assert_eq!(encoding(Accepted::Assigned(ColumnKind::Text), &Value::Null), None);
+    }
+}

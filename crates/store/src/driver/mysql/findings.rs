@@ -1,0 +1,304 @@
+//! The `doctor` checks for a MySQL server and its tables.
+
+use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+use sqlx::mysql::MySqlRow;
+use sqlx::{AssertSqlSafe, MySqlConnection, Row, query, raw_sql};
+
+use super::statements::Link;
+use crate::driver::unit::Pending;
+use crate::findings::Checks;
+use crate::driver::dialect::Dialect;
+use crate::findings::{ANOTHER_COLUMN, status_column, subject};
+use crate::table::introspection::{Column, ColumnKind, Index, TableShape, Unit};
+use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
+use crate::driver::mysql::connection::Database;
+use crate::driver::mysql::introspection;
+use crate::driver::mysql::privileges::Privileges;
+use crate::sql::CLAIM_SELECT;
+use crate::statement::text::Text;
+use crate::driver::unit::UnitError;
+
+mod keys;
+mod server;
+
+const SESSION_FACTS: &str = include_str!("sql/session_facts.sql");
+const SESSION_CIPHER: &str = include_str!("sql/session_cipher.sql");
+
+impl Checks for Link<'_> {
+    fn outbox<'a>(&'a mut self, mapping: &'a OutboxMapping, shape: &'a TableShape, indexed: bool) -> Pending<'a, Vec<Finding>> {
+        outbox(self.0, mapping, shape, indexed).boxed()
+    }
+
+    fn markers<'a>(&'a mut self, mapping: &'a MarkerMapping, shape: &'a TableShape, indexes: &'a [Index]) -> Pending<'a, Vec<Finding>> {
+        markers(self.0, mapping, shape, indexes).boxed()
+    }
+
+    fn aggregate_column(&self, table: &Identifier, column: &Column) -> Option<Finding> {
+        key_column("outbox-order-collation", table, column, Finding::warning)
+    }
+}
+
+impl Database {
+    /// Checks the server and consign's session settings. See [`crate::Database::findings`].
+    pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
+        let (server, database) = (self.clone(), crate::Database::from(self.clone()));
+        let reading = database.read(move |session| {
+            async move {
+                let connection = session.sqlx::<MySqlConnection>();
+                let facts = raw_sql(SESSION_FACTS).fetch_one(&mut *connection).await?;
+                let mut findings = server::findings(&facts, server.time_zone(), process_micros)?;
+                let cipher = raw_sql(SESSION_CIPHER).fetch_one(&mut *connection).await?;
+                findings.push(server.transport().finding(!cell(&cipher, "Value")?.is_empty()));
+                findings.push(Privileges::read(connection).await?.finding());
+                Ok(findings)
+            }
+            .boxed()
+        });
+        reading.await
+    }
+}
+
+/// Runs the MySQL-specific checks of an outbox table. `indexed` means that it has the index on pending rows.
+pub(crate) async fn outbox(
+    connection: &mut MySqlConnection,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+    indexed: bool,
+) -> Result<Vec<Finding>, UnitError> {
+    let table = mapping.table();
+    let mut findings = engine(connection, table).await?;
+    findings.extend(outbox_columns(mapping, shape));
+    findings.push(claim_plan(connection, mapping, shape, indexed).await?);
+    Ok(findings)
+}
+
+pub(crate) async fn markers(
+    connection: &mut MySqlConnection,
+    mapping: &MarkerMapping,
+    shape: &TableShape,
+    indexes: &[Index],
+) -> Result<Vec<Finding>, UnitError> {
+    let mut findings = engine(connection, mapping.table()).await?;
+    findings.extend(marker_columns(mapping.table(), shape));
+    findings.extend(keys::markers(mapping, shape, indexes));
+    findings.extend(Privileges::read(connection).await?.trigger_finding());
+    Ok(findings)
+}
+
+fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
+    let table = mapping.table();
+    let mut findings = Vec::new();
+    for name in ["available_at", "locked_until", "created_at", "sent_at"] {
+        findings.extend(shape.column(name).and_then(|column| date(table, column)));
+    }
+    findings.extend(shape.column("lease_token").and_then(|column| short(table, column)));
+    findings.extend(status_column::lacking(mapping, shape));
+    if let Some(column) = shape.column("event_id") {
+        findings.extend(key_column("outbox-key-collation", table, column, Finding::warning));
+    }
+    if let Some(column) = shape.column("attempts")
+        && (column.kind != ColumnKind::Integer || column.declared.starts_with("tinyint"))
+    {
+        findings.push(Finding::warning(
+            "outbox-attempts-type",
+            subject(table, column),
+            format!(
+                "the column's type is {}, which cannot count a large number of attempts",
+                column.declared
+            ),
+            status_column::modified(table, column, "INT"),
+        ));
+    }
+    findings.extend(shape.column("payload").and_then(|column| payload(table, column)));
+    findings.extend(shape.column("payload").and_then(|column| character_set(table, column)));
+    findings
+}
+
+fn character_set(table: &Identifier, column: &Column) -> Option<Finding> {
+    const COMPLETE: [&str; 6] = ["utf8mb4", "utf16", "utf16le", "utf32", "gb18030", "binary"];
+    let set = column.character_set.as_deref().filter(|set| !COMPLETE.contains(set))?;
+    let converted = Column { collation: None, default: None, ..column.clone() };
+    Some(Finding::warning(
+        "outbox-payload-charset",
+        subject(table, column),
+        format!(
+            "the column has the character set {set}, so the database rejects a payload with other \
+             characters, such as an emoji"
+        ),
+        status_column::modified(table, &converted, "LONGTEXT CHARACTER SET utf8mb4"),
+    ))
+}
+
+fn payload(table: &Identifier, column: &Column) -> Option<Finding> {
+    const SMALL_BYTES: u64 = 1 << 20;
+    if column.kind == ColumnKind::Json {
+        return Some(Finding::warning(
+            "outbox-payload-json",
+            subject(table, column),
+            "payloads are not stored byte for byte: the JSON type changes key order and spacing, and rounds \
+             numbers beyond the precision of a double; rows that were already rounded cannot be detected",
+            format!(
+                "if consumers verify signatures, or payloads contain numbers above 2^53: {}",
+                status_column::modified(table, column, "LONGBLOB")
+            ),
+        ));
+    }
+    if column.length.is_some_and(|length| length < SMALL_BYTES) {
+        let large = if column.kind == ColumnKind::Text { "LONGTEXT" } else { "LONGBLOB" };
+        // TEXT and BLOB columns cannot have a literal default.
+        let column = &Column { default: None, ..column.clone() };
+        return Some(Finding::warning(
+            "outbox-payload-small",
+            subject(table, column),
+            format!("the column's type is {}, which limits payloads to less than 1 MiB", column.declared),
+            status_column::modified(table, column, large),
+        ));
+    }
+    None
+}
+
+fn date(table: &Identifier, column: &Column) -> Option<Finding> {
+    if column.kind != ColumnKind::DateTime {
+        return Some(Finding::error(
+            "outbox-date-type",
+            subject(table, column),
+            format!("the column's type is {}, but consign needs a timestamp", column.declared),
+            ANOTHER_COLUMN,
+        ));
+    }
+    // With millisecond precision or better, the rounding error is shorter than a claim takes.
+    let lost = match column.fraction.unwrap_or(0) {
+        0 => "whole seconds",
+        1 => "tenths of a second",
+        2 => "hundredths of a second",
+        _ => return None,
+    };
+    Some(Finding::error(
+        "outbox-date-precision",
+        subject(table, column),
+        format!("the type {} stores only {lost}, so delays and leases are imprecise", column.declared),
+        status_column::redeclared(table, column),
+    ))
+}
+
+/// Reports a column that is too short for a lease token.
+fn short(table: &Identifier, column: &Column) -> Option<Finding> {
+    const LEAST: u64 = 32;
+    column.length.is_some_and(|length| length < LEAST).then(|| {
+        Finding::error(
+            "outbox-column-short",
+            subject(table, column),
+            format!(
+                "the type {} is too short for a lease token, which has {LEAST} characters",
+                column.declared
+            ),
+            status_column::modified(table, column, "VARCHAR(64)"),
+        )
+    })
+}
+
+async fn claim_plan(
+    connection: &mut MySqlConnection,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+    indexed: bool,
+) -> Result<Finding, UnitError> {
+    const LIMIT: u32 = 100;
+    let claim = Text::new(Dialect::MySql, CLAIM_SELECT, mapping.names(), shape);
+    let explain = AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {}", claim.sql()));
+    let row = query(explain).bind(LIMIT).persistent(false).fetch_one(connection).await?;
+    let cell = |name: &str| row.try_get_unchecked::<Option<String>, _>(name).map(Option::unwrap_or_default);
+    let (access, key, extra) = (cell("type")?, cell("key")?, cell("Extra")?);
+    let table = mapping.table().as_str();
+    // MariaDB prefers a scan when one claim would take most of the table, and uses the index once the table has grown.
+    if indexed && access == "ALL" && is_at_most(&row, "rows", LIMIT) {
+        return Ok(Finding::fine(
+            "outbox-claim-plan",
+            table,
+            "the table is too small for the claim to need its index",
+        ));
+    }
+    if access == "ALL" || extra.contains("filesort") {
+        return Ok(Finding::error(
+            "outbox-claim-plan",
+            table,
+            format!(
+                "the claim query does not read an index in order (access {access}, index {key:?}, \
+                 {extra:?}), so it locks more rows than it claims"
+            ),
+            format!(
+                "run `consign migrate`, then ANALYZE TABLE {}",
+                mapping.table().quoted(Dialect::MySql.quote)
+            ),
+        ));
+    }
+    Ok(Finding::fine("outbox-claim-plan", table, format!("the claim query reads index {key} in order")))
+}
+
+/// Compares a number in an EXPLAIN row, which MySQL returns as an integer and MariaDB as text.
+fn is_at_most(plan: &MySqlRow, name: &str, limit: u32) -> bool {
+    let text = || plan.try_get_unchecked::<String, _>(name).ok()?.parse().ok();
+    plan.try_get::<u64, _>(name).ok().or_else(text).is_some_and(|number| number <= limit.into())
+}
+
+fn marker_columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
+    let keys = ["consumer_name", "business_key"].into_iter().filter_map(|name| shape.column(name));
+    let keys = keys.filter_map(|column| key_column("marker-key-collation", table, column, Finding::error));
+    let mut findings: Vec<Finding> = keys.collect();
+    for column in shape.others.values().filter(|column| column.kind == ColumnKind::Float) {
+        findings.push(Finding::warning(
+            "marker-comparison-float",
+            subject(table, column),
+            format!(
+                "the column's type is {}, so values that are close to each other may compare equal",
+                column.declared
+            ),
+            "if consumers compare this column, change it to DECIMAL",
+        ));
+    }
+    findings
+}
+
+async fn engine(connection: &mut MySqlConnection, table: &Identifier) -> Result<Vec<Finding>, UnitError> {
+    let engine = introspection::engine(connection, table).await?.unwrap_or_default();
+    // A view has no engine, and this account may be unable to see the underlying table.
+    if engine.is_empty() || engine.eq_ignore_ascii_case("innodb") {
+        return Ok(Vec::new());
+    }
+    Ok(vec![Finding::error(
+        "table-engine",
+        table.as_str(),
+        format!("the table uses the engine {engine:?}, which does not support transactions"),
+        format!("ALTER TABLE {} ENGINE = InnoDB", table.quoted(Dialect::MySql.quote)),
+    )])
+}
+
+/// Reports a collation that treats different keys as equal. `severity` sets the severity for ignoring case;
+/// ignoring trailing spaces is always a warning.
+pub(crate) fn key_column(
+    code: &'static str,
+    table: &Identifier,
+    column: &Column,
+    severity: fn(&'static str, String, String, String) -> Finding,
+) -> Option<Finding> {
+    let collation = column.collation.as_deref()?;
+    let exact = collation.ends_with("_bin") || collation.contains("_cs") || collation == "binary";
+    let unpadded = collation.contains("_0900_") || collation.contains("nopad") || collation == "binary";
+    let fix =
+        "change the column's collation to utf8mb4_0900_bin (MySQL) or utf8mb4_nopad_bin (MariaDB)".to_owned();
+    if !exact {
+        let text = format!("the collation {collation} treats Order:42 and order:42 as the same key");
+        return Some(severity(code, subject(table, column), text, fix));
+    }
+    if !unpadded && column.unit == Unit::Characters {
+        let text = format!("the collation {collation} ignores spaces at the end of a key");
+        return Some(Finding::warning(code, subject(table, column), text, fix));
+    }
+    None
+}
+
+fn cell(row: &MySqlRow, name: &str) -> Result<String, sqlx::Error> {
+    Ok(row.try_get_unchecked::<Option<String>, _>(name)?.unwrap_or_default())
+}

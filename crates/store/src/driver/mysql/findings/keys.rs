@@ -1,0 +1,143 @@
+//! Checks that a marker table has a unique key on the full consumer name and business key, and no other
+//! unique key that could reject a marker.
+
+use consign_core::finding::Finding;
+
+use crate::driver::dialect::Dialect;
+use crate::table::introspection::{ColumnKind, TableShape};
+use crate::table::introspection::{Index, IndexPart};
+use crate::table::mapping::MarkerMapping;
+
+/// Maximum column length that still fits an index together with the consumer name.
+const KEY_CHARACTERS: u64 = 255;
+
+pub(super) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[Index]) -> Vec<Finding> {
+    let names = mapping.names();
+    let wanted = ["consumer_name", "business_key"].map(|column| names[column].as_str().to_ascii_lowercase());
+    let on_wanted =
+        |index: &Index| index.parts.len() == wanted.len() && wanted.iter().all(|column| index.has(column));
+    let whole = |index: &Index| wanted.iter().all(|column| index.has_whole(column));
+    let numbered = |index: &Index| {
+        let column = |part: &IndexPart| shape.others.get(&part.column);
+        index.parts.iter().filter_map(column).any(|column| column.numbered)
+    };
+    let table = mapping.table();
+    let alter = |changes: String| format!("ALTER TABLE {} {changes}", table.quoted(Dialect::MySql.quote));
+    let unique = || indexes.iter().filter(|index| index.unique);
+
+    let mut findings = Vec::new();
+    let marks = unique().find(|index| on_wanted(index) && whole(index));
+    let partly = unique().find(|index| marks.is_none() && on_wanted(index));
+    findings.push(match (marks, partly) {
+        (Some(_), _) => {
+            Finding::fine("marker-key", table.as_str(), "consumer_name and business_key are unique together")
+        }
+        (None, Some(index)) => Finding::error(
+            "marker-key",
+            table.as_str(),
+            format!(
+                "the unique key {} treats different business keys as equal and rejects their messages, \
+                 because it covers only {}",
+                index.name,
+                index.covered()
+            ),
+            alter(format!("{}{}, ADD {}", widened(shape, index), index.dropped(), index.whole())),
+        ),
+        (None, None) => Finding::error(
+            "marker-key",
+            table.as_str(),
+            "the table has no unique key on exactly consumer_name and business_key: duplicate messages \
+             would be applied again",
+            "make consumer_name and business_key the primary key",
+        ),
+    });
+    // A key that includes both marker columns in full cannot reject a new marker.
+    let further = unique().filter(|index| !whole(index) && !numbered(index));
+    let further = further.filter(|index| partly.is_none_or(|partly| partly.name != index.name));
+    findings.extend(further.map(|index| {
+        Finding::error(
+            "marker-key",
+            table.as_str(),
+            format!(
+                "the extra unique key {} on {} can reject messages that have a new business key",
+                index.name,
+                index.covered()
+            ),
+            alter(
+                [Some(index.dropped()), index.plain()].into_iter().flatten().collect::<Vec<_>>().join(", "),
+            ),
+        )
+    }));
+    findings
+}
+
+/// Returns the clauses that change key columns to VARCHAR if they are too long to be indexed in full.
+fn widened(shape: &TableShape, index: &Index) -> String {
+    let columns = index.parts.iter().filter_map(|part| {
+        shape.columns.values().find(|column| column.name.eq_ignore_ascii_case(&part.column))
+    });
+    let long = columns.filter(|column| {
+        column.kind == ColumnKind::Text && column.length.is_none_or(|length| length > KEY_CHARACTERS)
+    });
+    let changes = long.map(|column| {
+        let collation = column.collation.as_deref().unwrap_or("utf8mb4_bin");
+        let name = quoted(&column.name);
+        format!("MODIFY {name} VARCHAR({KEY_CHARACTERS}) COLLATE {collation} NOT NULL, ")
+    });
+    changes.collect()
+}
+
+impl Index {
+    fn has(&self, column: &str) -> bool {
+        self.parts.iter().any(|part| part.column == column)
+    }
+
+    fn has_whole(&self, column: &str) -> bool {
+        self.parts.iter().any(|part| part.column == column && part.characters == 0)
+    }
+
+    fn covered(&self) -> String {
+        let parts = self.parts.iter().map(|part| match (part.column.as_str(), part.characters) {
+            ("", _) => "an expression".to_owned(),
+            (column, 0) => column.to_owned(),
+            (column, characters) => format!("the first {characters} characters of {column}"),
+        });
+        parts.collect::<Vec<_>>().join(" and ")
+    }
+
+    fn is_primary(&self) -> bool {
+        self.name == "PRIMARY"
+    }
+
+    fn dropped(&self) -> String {
+        if self.is_primary() { "DROP PRIMARY KEY".into() } else { format!("DROP KEY {}", quoted(&self.name)) }
+    }
+
+    /// Returns the definition of this key on its full columns.
+    fn whole(&self) -> String {
+        let columns: Vec<String> = self.parts.iter().map(|part| quoted(&part.column)).collect();
+        let key = if self.is_primary() {
+            "PRIMARY KEY".into()
+        } else {
+            format!("UNIQUE KEY {}", quoted(&self.name))
+        };
+        format!("{key} ({})", columns.join(", "))
+    }
+
+    /// Returns the clause that recreates this index as non-unique, since queries or foreign keys may need it.
+    fn plain(&self) -> Option<String> {
+        if self.is_primary() || self.has("") {
+            return None;
+        }
+        let parts = self.parts.iter().map(|part| match part.characters {
+            0 => quoted(&part.column),
+            characters => format!("{}({characters})", quoted(&part.column)),
+        });
+        let parts = parts.collect::<Vec<_>>().join(", ");
+        Some(format!("ADD KEY {} ({parts})", quoted(&self.name)))
+    }
+}
+
+fn quoted(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
+}

@@ -1,0 +1,62 @@
+//! The driver for PostgreSQL 14 and later.
+//!
+//! Three things differ from the other databases. Any error aborts the transaction, and a COMMIT then succeeds
+//! although it rolls back. Parameters have types (`parameters`). No setting outlives a transaction, so that
+//! a pooler such as PgBouncer may give each transaction another server connection.
+
+use std::sync::OnceLock;
+
+use crate::driver::dialect::{Definition, Dialect};
+use crate::inbox::demand::Typing;
+
+mod connection;
+mod failure;
+mod findings;
+mod handlers;
+mod introspection;
+mod options;
+mod parameters;
+mod statements;
+
+pub use connection::Database;
+pub use options::Options;
+
+pub use crate::driver::encryption::Encryption;
+pub use crate::schema::PayloadColumn;
+
+pub(super) const DIALECT: Dialect = Dialect::Postgres;
+
+pub(super) static DEFINITION: Definition = Definition {
+    // Running statements.
+    quote: '"',
+    files: include!(concat!(env!("OUT_DIR"), "/postgres.rs")),
+    macros: OnceLock::new(),
+    arrays: true,
+    errors_abort: true,
+    locks_all: false,
+    classify: failure::classify,
+    is_savepoint_gone: failure::is_savepoint_gone,
+
+    // Relays.
+
+    // Consumers.
+    typing: Typing::Declared,
+    check_value: handlers::check_value,
+
+    // Operator commands.
+
+    // Tables and migrations.
+};
+
+/// An inbox on PostgreSQL.
+pub type Inbox = crate::Inbox<Database>;
+/// An open inbox transaction on PostgreSQL.
+pub type Transaction = crate::Transaction<Database>;
+/// An outbox on PostgreSQL.
+pub type Outbox = crate::Outbox<Database>;
+/// An outbox on PostgreSQL whose claims keep the order of each aggregate.
+pub type OrderedOutbox = crate::OrderedOutbox<Database>;
+/// The tables in a PostgreSQL database.
+pub type Schema = crate::Schema<Database>;
+/// Markers of transaction messages on PostgreSQL.
+pub type TransactionMarkers = crate::TransactionMarkers<Database>;

@@ -1,0 +1,250 @@
+//! Connection pools and transactions for PostgreSQL.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use consign_core::finding::Finding;
+use consign_core::ports::{CommitError, StoreError};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use sqlx::postgres::{PgConnectOptions, PgSslMode};
+use sqlx::{PgConnection, PgPool, Postgres, raw_sql};
+
+use super::parameters::Signatures;
+use super::statements::Link;
+use super::{DIALECT, Options, failure};
+use crate::driver::database::Purpose;
+use crate::driver::dialect::Dialect;
+use crate::driver::encryption::{Encryption, Transport};
+use crate::driver::server::{Pools, Server};
+use crate::driver::session::{Dedicated, Live, Session};
+use crate::driver::unit::Work;
+use crate::driver::{Driver, SqlxBackend};
+
+/// The timeouts bound work on the server even if the client is gone. There is no READ WRITE, because
+/// operators fence an old primary with `default_transaction_read_only`.
+const BEGIN: &str =
+    "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '2s'; SET LOCAL statement_timeout = '10s'";
+
+/// Keeps claims and settles on their indexes. An outbox is often empty when it is analyzed, and a plan for an
+/// empty table would scan the next backlog. The penalty for a disabled plan would turn on JIT compilation.
+const INDEXES_ONLY: &str = "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL jit = off";
+
+/// The connection pools for a PostgreSQL server. Clones share them.
+#[derive(Clone)]
+pub struct Database {
+    pub(super) pools: Arc<Pools<Sessions>>,
+}
+
+/// How connections to one database are used.
+#[derive(Clone)]
+pub(super) struct Sessions {
+    pub(super) options: Options,
+    pub(super) signatures: Arc<Signatures>,
+    /// The configured settings, each in the form that follows `SET`.
+    pub(super) settings: Vec<String>,
+    /// The scripts that begin a transaction of consign's own, one of a relay, and one with a handler.
+    pub(super) begin: String,
+    begin_relay: String,
+    begin_handler: String,
+}
+
+impl fmt::Debug for Database {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let address = &self.pools.connector.address;
+        formatter
+            .debug_struct("Database")
+            .field("host", &address.get_host())
+            .field("port", &address.get_port())
+            .field("database", &address.get_database())
+            .finish_non_exhaustive()
+    }
+}
+
+impl Database {
+    /// Creates the pools and connects once, so that a wrong address or password fails immediately.
+    pub async fn connect(options: &Options) -> Result<Self, StoreError> {
+        let database = Self::open(options)?;
+        database.reach().await?;
+        Ok(database)
+    }
+
+    /// Opens and closes one connection. Fails if the server is unreachable.
+    pub async fn reach(&self) -> Result<(), StoreError> {
+        self.dedicated().await?.close().await;
+        Ok(())
+    }
+
+    /// Creates the pools without connecting. Fails if an option is invalid. Requires a tokio runtime.
+    pub fn open(options: &Options) -> Result<Self, StoreError> {
+        Ok(Self::with(options.connect_options()?, options.clone(), options.settings()?))
+    }
+
+    /// Connects to the same database as the application's `pool`, but with separate connections, so that
+    /// neither can starve the other. Requires a tokio runtime.
+    pub fn beside(pool: &PgPool) -> Self {
+        Self::with(pool.connect_options().as_ref().clone(), Options::new(""), Vec::new())
+    }
+
+    fn with(mut address: PgConnectOptions, options: Options, settings: Vec<String>) -> Self {
+        // PgBouncer rejects this startup parameter, and servers from version 12 do not need it.
+        address = address.extra_float_digits(None);
+        if address.get_application_name().is_none() {
+            address = address.application_name("consign");
+        }
+        if options.pooled {
+            address = address.statement_cache_capacity(0);
+        }
+        let Options { connections_max, connect_timeout, unit_timeout, .. } = options;
+        let base = settings.iter().fold(BEGIN.to_owned(), |begin, setting| begin + "; SET LOCAL " + setting);
+        let begin = format!("{base}; {}", idle_limit(unit_timeout));
+        let sessions = Sessions {
+            begin_relay: format!("{begin}; {INDEXES_ONLY}"),
+            begin_handler: base,
+            begin,
+            options,
+            settings,
+            signatures: Arc::default(),
+        };
+        Self { pools: Arc::new(Pools::new(sessions, address, connections_max, connect_timeout, unit_timeout)) }
+    }
+
+    /// Returns the pool for inbox transactions. Producers that have no pool of their own can use it too.
+    pub fn pool(&self) -> &PgPool {
+        &self.pools.general
+    }
+
+    /// Closes all connections once the running transactions have finished.
+    pub async fn close(&self) {
+        self.pools.close().await;
+    }
+
+    pub(super) fn transport(&self) -> Transport<'_> {
+        let address = &self.pools.connector.address;
+        let mode = match address.get_ssl_mode() {
+            PgSslMode::Disable | PgSslMode::Allow => Encryption::Off,
+            PgSslMode::Prefer => Encryption::AsUrl,
+            PgSslMode::Require => Encryption::Required,
+            PgSslMode::VerifyCa => Encryption::VerifyCertificate,
+            PgSslMode::VerifyFull => Encryption::VerifyIdentity,
+        };
+        let host = Some(address.get_host()).filter(|host| address.get_socket().is_none() && !host.starts_with('/'));
+        Transport { host, mode, accepted: self.pools.server().options.encryption == Encryption::Off }
+    }
+}
+
+/// Returns the setting that ends a transaction whose client is silent, which releases its locks.
+fn idle_limit(limit: Duration) -> String {
+    format!("SET LOCAL idle_in_transaction_session_timeout = {}", limit.as_millis().clamp(1000, i32::MAX as u128))
+}
+
+impl Server for Sessions {
+    type Sqlx = Postgres;
+
+    // The SELECT fails in an aborted transaction, where COMMIT alone would report success.
+    const COMMIT: &str = "SELECT 1; COMMIT";
+
+    fn session<'c>(&'c self, connection: &'c mut PgConnection, reading: bool) -> Session<'c> {
+        Session::new(Link { connection, sessions: self, reading })
+    }
+
+    fn prepare<'c>(&'c self, _: &'c mut PgConnection, _: bool) -> BoxFuture<'c, sqlx::Result<()>> {
+        async { Ok(()) }.boxed()
+    }
+
+    fn begin(&self, purpose: Option<Purpose>) -> Option<&str> {
+        Some(match purpose {
+            Some(Purpose::Claim | Purpose::Settle) => &self.begin_relay,
+            Some(Purpose::General) | None => &self.begin,
+        })
+    }
+
+    fn reset(&self) -> Option<&'static str> {
+        None
+    }
+
+    fn retires_connections(error: &sqlx::Error) -> bool {
+        failure::retires_connections(error)
+    }
+
+    fn is_rolled_back(error: &sqlx::Error) -> bool {
+        failure::is_rolled_back(error)
+    }
+}
+
+#[expect(private_interfaces, reason = "the trait is sealed")]
+impl SqlxBackend for Database {
+    type Sqlx = Postgres;
+
+    fn session<'c>(&'c self, connection: &'c mut PgConnection) -> Session<'c> {
+        self.pools.server().session(connection, false)
+    }
+
+    fn commit(mut live: sqlx::Transaction<'static, Postgres>, watched: bool) -> BoxFuture<'static, sqlx::Result<()>> {
+        // Both checks fail if the transaction is aborted or has ended. Dropping `live` then rolls back.
+        let check = if watched { "RELEASE SAVEPOINT consign_unit" } else { "SAVEPOINT consign_open" };
+        async move {
+            raw_sql(check).execute(&mut *live).await?;
+            live.commit().await
+        }
+        .boxed()
+    }
+}
+
+impl Driver for Database {
+    fn dialect(&self) -> Dialect {
+        DIALECT
+    }
+
+    fn transact(&self, purpose: Purpose, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
+        self.pools.transact(purpose, work).boxed()
+    }
+
+    fn read(&self, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
+        self.pools.read(work).boxed()
+    }
+
+    fn begin(&self) -> BoxFuture<'_, Result<(Live, bool), StoreError>> {
+        let script = format!("{}; SAVEPOINT consign_unit", self.pools.server().begin_handler);
+        async move { Ok((Box::new((self.clone(), self.pools.begin(&script).await?)) as Live, true)) }.boxed()
+    }
+
+    fn dedicated(&self) -> BoxFuture<'_, Result<Dedicated, StoreError>> {
+        async { Ok(Box::new((self.clone(), self.pools.dedicated().await?)) as Dedicated) }.boxed()
+    }
+
+    fn for_requests(&self, connections: u32, silent: Duration) -> crate::Database {
+        let mut sessions = self.pools.server().clone();
+        sessions.begin_handler = format!("{}; {}", sessions.begin_handler, idle_limit(silent));
+        Self { pools: Arc::new(self.pools.with_general(sessions, connections)) }.into()
+    }
+
+    fn findings(&self, process_micros: i64) -> BoxFuture<'_, Result<Vec<Finding>, StoreError>> {
+        self.findings(process_micros).boxed()
+    }
+
+    fn close(&self) -> BoxFuture<'_, ()> {
+        self.pools.close().boxed()
+    }
+
+    fn classify_commit(&self, error: &sqlx::Error) -> CommitError {
+        self.pools.classify_commit(error)
+    }
+
+    fn note(&self, error: &sqlx::Error) {
+        self.pools.note(error);
+    }
+
+    fn unit_timeout(&self) -> Duration {
+        self.pools.unit_timeout
+    }
+
+    fn time_zone(&self) -> Option<&str> {
+        self.pools.server().options.time_zone.as_deref()
+    }
+
+    fn exposure(&self) -> Option<Finding> {
+        self.transport().exposure(None)
+    }
+}

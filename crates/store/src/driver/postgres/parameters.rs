@@ -1,0 +1,182 @@
+//! Gives parameters the types that their statement expects.
+//!
+//! sqlx declares each parameter with its Rust type, and `uuid = text` is an error. So the server is asked once
+//! which types it infers for a statement. Values are then sent as text and cast to those types. That is exact
+//! for numbers, gives NULLs a type, and works for every column type, including enums.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use sqlx::encode::{Encode, IsNull};
+use sqlx::error::BoxDynError;
+use sqlx::postgres::{PgArgumentBuffer, PgArguments, PgHasArrayType, PgTypeInfo};
+use sqlx::{Arguments, AssertSqlSafe, Either, Executor, PgConnection, Postgres, SqlSafeStr, Statement, Type};
+
+use crate::driver::Argument;
+use crate::driver::value::Bind;
+
+const TYPE_NAMES: &str = include_str!("sql/parameter_types.sql");
+
+/// Maximum number of cached signatures.
+const CACHE_MAX: usize = 2048;
+
+/// The signatures of the statements of one database, by their text with `?` placeholders.
+#[derive(Default)]
+pub(super) struct Signatures(Mutex<HashMap<String, Arc<Signature>>>);
+
+pub(super) struct Signature {
+    /// The statement with numbered and cast parameters.
+    pub(super) sql: Arc<str>,
+    /// The type of each parameter, as it is written in SQL.
+    pub(super) types: Vec<String>,
+}
+
+impl Signatures {
+    /// Call it after a schema error, because a column's type may have changed.
+    pub(super) fn clear(&self) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
+    }
+
+    pub(super) async fn of(&self, connection: &mut PgConnection, sql: &str) -> sqlx::Result<Arc<Signature>> {
+        if let Some(known) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql) {
+            return Ok(Arc::clone(known));
+        }
+        // The comment keeps sqlx from answering with types that it cached before an ALTER TABLE.
+        let probe = format!("/* {} */ {}", uuid::Uuid::new_v4(), numbered(sql, |number| format!("${number}")));
+        let prepared = connection.prepare(AssertSqlSafe(probe).into_sql_str()).await?;
+        let inferred = prepared.parameters().and_then(Either::left).unwrap_or_default();
+        let oids: Vec<i64> = inferred.iter().map(|info| info.oid().map_or(0, |oid| oid.0.into())).collect();
+        let types: Vec<String> =
+            sqlx::query_scalar(TYPE_NAMES).bind(oids).persistent(false).fetch_all(connection).await?;
+        let cast = |number: usize| match types.get(number - 1).map(String::as_str) {
+            None | Some("text" | "text[]" | "bytea" | "bytea[]") => format!("${number}"),
+            Some(name) => format!("CAST(${number} AS {name})"),
+        };
+        let signature = Arc::new(Signature { sql: numbered(sql, cast).into(), types });
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.len() >= CACHE_MAX {
+            known.clear();
+        }
+        known.insert(sql.to_owned(), Arc::clone(&signature));
+        Ok(signature)
+    }
+}
+
+impl Signature {
+    pub(super) fn encode(&self, values: &[Argument<'_>]) -> sqlx::Result<PgArguments> {
+        if values.len() != self.types.len() {
+            let (wanted, given) = (self.types.len(), values.len());
+            let text = format!("the statement has {wanted} placeholders and {given} values");
+            return Err(sqlx::Error::Encode(text.into()));
+        }
+        let mut arguments = PgArguments::default();
+        for (value, name) in values.iter().zip(&self.types) {
+            let raw = |value| raw(value, name);
+            let added = match (*value, name.as_str()) {
+                (Argument::Value(value), "bytea") => arguments.add(raw(value).as_deref()),
+                (Argument::Value(value), _) => arguments.add(raw(value).map(RawText)),
+                (Argument::Array(values), "bytea[]") => {
+                    arguments.add(values.iter().map(|value| raw(value).map(Cow::into_owned)).collect::<Vec<_>>())
+                }
+                (Argument::Array(values), _) => {
+                    arguments.add(values.iter().map(|value| raw(value).map(RawText)).collect::<Vec<_>>())
+                }
+            };
+            added.map_err(sqlx::Error::Encode)?;
+        }
+        Ok(arguments)
+    }
+}
+
+/// Returns a value as the input for a parameter of the type `name`; `None` for NULL.
+fn raw<'v>(value: &'v Bind<'_>, name: &str) -> Option<Cow<'v, [u8]>> {
+    let owned = |text: String| Cow::Owned(text.into_bytes());
+    Some(match value {
+        Bind::Null => return None,
+        // PostgreSQL cannot store NUL in text.
+        Bind::Lossy(text) => owned(text.replace('\0', "\u{fffd}")),
+        Bind::Text(text) | Bind::Digits(text) => text.as_bytes().into(),
+        Bind::Bytes(bytes) => Cow::Borrowed(bytes),
+        Bind::Integer(number) => owned(number.to_string()),
+        Bind::Float(number) => owned(number.to_string()),
+        Bind::Utc(time) if name == "timestamp with time zone" => owned(format!("{time}+00")),
+        Bind::Utc(time) => time.as_bytes().into(),
+        Bind::After(micros) | Bind::Before(micros) => owned(micros.to_string()),
+    })
+}
+
+/// Bytes that are sent as `text`. The server rejects them as a data error if they are not valid text.
+struct RawText<'v>(Cow<'v, [u8]>);
+
+impl Type<Postgres> for RawText<'_> {
+    fn type_info() -> PgTypeInfo {
+        <str as Type<Postgres>>::type_info()
+    }
+}
+
+impl PgHasArrayType for RawText<'_> {
+    fn array_type_info() -> PgTypeInfo {
+        String::array_type_info()
+    }
+}
+
+impl Encode<'_, Postgres> for RawText<'_> {
+    fn encode_by_ref(&self, buffer: &mut PgArgumentBuffer) -> Result<IsNull, BoxDynError> {
+        buffer.extend_from_slice(&self.0);
+        Ok(IsNull::No)
+    }
+}
+
+/// Replaces each `?` outside strings, quoted names and comments (section 4.1 of the manual).
+pub(super) fn numbered(sql: &str, placeholder: impl Fn(usize) -> String) -> String {
+    let in_name = |next: char| next.is_alphanumeric() || next == '_';
+    let (mut out, mut rest, mut count) = (String::with_capacity(sql.len()), sql, 0);
+    while let Some(next) = rest.chars().next() {
+        let through = |from: usize, end: &str| rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len());
+        let length = match next {
+            '?' => {
+                count += 1;
+                out.push_str(&placeholder(count));
+                rest = &rest[1..];
+                continue;
+            }
+            '\'' | '"' => through(1, &rest[..1]),
+            'e' | 'E' if rest[1..].starts_with('\'') => {
+                let mut escaped = false;
+                let ends = |next| {
+                    let ends = !escaped && next == '\'';
+                    escaped = !escaped && next == '\\';
+                    ends
+                };
+                rest[2..].find(ends).map_or(rest.len(), |at| at + 3)
+            }
+            '-' if rest.starts_with("--") => through(2, "\n"),
+            '/' if rest.starts_with("/*") => through(2, "*/"),
+            '$' => match rest[1..].split_once('$') {
+                Some((tag, _)) if tag.chars().all(in_name) => through(tag.len() + 2, &rest[..tag.len() + 2]),
+                _ => 1,
+            },
+            _ if in_name(next) => rest.find(|next| !in_name(next) && next != '$').unwrap_or(rest.len()),
+            _ => next.len_utf8(),
+        };
+        out.push_str(&rest[..length]);
+        rest = &rest[length..];
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_placeholders_are_numbered() {
+        let sql = r#"? '?''?' "?" E'\'?' date'\' ? $$?$$ $a$ $$? $a$ a$b$ ? /* ? */ é? -- ?"#;
+
+        assert_eq!(
+            numbered(sql, |number| format!("${number}")),
+            r#"$1 '?''?' "?" E'\'?' date'\' $2 $$?$$ $a$ $$? $a$ a$b$ $3 /* ? */ é$4 -- ?"#
+        );
+    }
+}

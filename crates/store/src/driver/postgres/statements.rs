@@ -1,0 +1,166 @@
+//! Runs statements on PostgreSQL, and reads their rows.
+
+use std::any::Any;
+use std::sync::Arc;
+
+use consign_core::ports::StoreError;
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt, TryStreamExt};
+use sqlx::postgres::{PgArguments, PgRow};
+use sqlx::query::Query;
+use sqlx::{AssertSqlSafe, Column, PgConnection, Postgres, Row as _, TypeInfo, ValueRef, query_with, raw_sql};
+
+use super::DIALECT;
+use super::connection::Sessions;
+use crate::driver::dialect::Dialect;
+use crate::driver::failure::store_error;
+use crate::driver::row::{Cells, Row};
+use crate::driver::{Bound, Done, Statements, Take};
+
+/// A borrowed connection.
+pub(super) struct Link<'c> {
+    pub(super) connection: &'c mut PgConnection,
+    pub(super) sessions: &'c Sessions,
+    /// Whether the transaction only reads, so that it can begin again after an error.
+    pub(super) reading: bool,
+}
+
+impl Link<'_> {
+    async fn query(&mut self, bound: &Bound<'_>) -> sqlx::Result<Query<'static, Postgres, PgArguments>> {
+        let signature = self.sessions.signatures.of(self.connection, &bound.sql).await?;
+        let query = query_with(AssertSqlSafe(Arc::clone(&signature.sql)), signature.encode(&bound.arguments)?);
+        Ok(query.persistent(bound.persistent && !self.sessions.options.pooled))
+    }
+
+    async fn recover<T>(&mut self, result: sqlx::Result<T>) -> sqlx::Result<T> {
+        if let Err(error @ sqlx::Error::Database(_)) = &result {
+            if matches!(store_error(error), StoreError::Schema(_)) {
+                self.sessions.signatures.clear();
+            }
+            if self.reading {
+                // If this fails, so does the next query.
+                let again = AssertSqlSafe(format!("ROLLBACK; {}", self.sessions.begin));
+                let _ = raw_sql(again).execute(&mut *self.connection).await;
+            }
+        }
+        result
+    }
+}
+
+impl Statements for Link<'_> {
+    fn dialect(&self) -> Dialect {
+        DIALECT
+    }
+
+    fn execute<'a>(&'a mut self, bound: Bound<'a>) -> BoxFuture<'a, sqlx::Result<Done>> {
+        async move {
+            let done = async { self.query(&bound).await?.execute(&mut *self.connection).await }.await;
+            Ok(Done { rows: self.recover(done).await?.rows_affected(), inserted_id: 0 })
+        }
+        .boxed()
+    }
+
+    fn fetch<'a>(&'a mut self, bound: Bound<'a>, take: Take<'a>) -> BoxFuture<'a, sqlx::Result<()>> {
+        async move {
+            let fetching = async {
+                let mut rows = self.query(&bound).await?.fetch(&mut *self.connection);
+                while let Some(row) = rows.try_next().await? {
+                    take(Row(Box::new(row)))?;
+                }
+                Ok(())
+            };
+            let fetched = fetching.await;
+            self.recover(fetched).await
+        }
+        .boxed()
+    }
+
+    fn script<'a>(&'a mut self, sql: &'a str) -> BoxFuture<'a, sqlx::Result<()>> {
+        async move {
+            let done = raw_sql(AssertSqlSafe(sql)).execute(&mut *self.connection).await;
+            self.recover(done.map(drop)).await
+        }
+        .boxed()
+    }
+
+    fn as_any(&mut self) -> &mut dyn Any {
+        self.connection
+    }
+}
+
+/// A value in binary format, decoded by the type that it really has, so that statements need few casts.
+enum Decoded<'r> {
+    Bytes(&'r [u8]),
+    Integer(i64),
+    Float(f64),
+    Uuid(uuid::Uuid),
+}
+
+fn decode(row: &PgRow, column: usize) -> sqlx::Result<Option<Decoded<'_>>> {
+    let value = row.try_get_raw(column)?;
+    if value.is_null() {
+        return Ok(None);
+    }
+    let bytes = value.as_bytes().map_err(sqlx::Error::Decode)?;
+    Ok(Some(match row.column(column).type_info().name() {
+        "BOOL" => Decoded::Integer(row.try_get_unchecked::<bool, _>(column)?.into()),
+        "INT2" | "INT4" | "INT8" => Decoded::Integer(row.try_get_unchecked(column)?),
+        "FLOAT4" => Decoded::Float(row.try_get_unchecked::<f32, _>(column)?.into()),
+        "FLOAT8" => Decoded::Float(row.try_get_unchecked(column)?),
+        "UUID" => Decoded::Uuid(uuid::Uuid::from_slice(bytes).map_err(|_| uncast(row, column))?),
+        // The first byte is the version of the format.
+        "JSONB" => Decoded::Bytes(bytes.get(1..).unwrap_or_default()),
+        "TEXT" | "VARCHAR" | "CHAR" | "\"CHAR\"" | "NAME" | "JSON" | "BYTEA" | "XML" | "citext" => {
+            Decoded::Bytes(bytes)
+        }
+        _ if matches!(row.column(column).type_info().kind(), sqlx::postgres::PgTypeKind::Enum(_)) => {
+            Decoded::Bytes(bytes)
+        }
+        _ => return Err(uncast(row, column)),
+    }))
+}
+
+fn uncast(row: &PgRow, column: usize) -> sqlx::Error {
+    let column = row.column(column);
+    let source = format!("consign cannot read the type {} here", column.type_info().name()).into();
+    sqlx::Error::ColumnDecode { index: column.name().to_owned(), source }
+}
+
+impl Cells for PgRow {
+    fn position(&self, name: &str) -> sqlx::Result<usize> {
+        Ok(self.try_column(name)?.ordinal())
+    }
+
+    fn len(&self) -> usize {
+        self.columns().len()
+    }
+
+    fn bytes(&self, column: usize) -> sqlx::Result<Option<Vec<u8>>> {
+        Ok(decode(self, column)?.map(|value| match value {
+            Decoded::Bytes(bytes) => bytes.to_vec(),
+            Decoded::Integer(number) => number.to_string().into_bytes(),
+            Decoded::Float(number) => number.to_string().into_bytes(),
+            Decoded::Uuid(uuid) => uuid.to_string().into_bytes(),
+        }))
+    }
+
+    fn text(&self, column: usize) -> sqlx::Result<Option<String>> {
+        self.bytes(column)?.map(String::from_utf8).transpose().map_err(|_| uncast(self, column))
+    }
+
+    fn integer(&self, column: usize) -> sqlx::Result<Option<i64>> {
+        match decode(self, column)? {
+            None => Ok(None),
+            Some(Decoded::Integer(number)) => Ok(Some(number)),
+            Some(_) => Err(uncast(self, column)),
+        }
+    }
+
+    fn float(&self, column: usize) -> sqlx::Result<Option<f64>> {
+        match decode(self, column)? {
+            None => Ok(None),
+            Some(Decoded::Float(number)) => Ok(Some(number)),
+            Some(_) => Err(uncast(self, column)),
+        }
+    }
+}

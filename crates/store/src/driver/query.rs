@@ -1,0 +1,261 @@
+//! Binds values to a statement by name, and runs it within the limits of the database.
+
+use std::borrow::Cow;
+use std::ops::Range;
+
+use consign_core::ports::StoreError;
+
+use crate::driver::failure::{is_duplicate, store_error};
+use crate::driver::row::Row;
+use crate::driver::session::Session;
+use crate::driver::value::Bind;
+use crate::driver::{Argument, Bound, Take};
+use crate::statement::text::Text;
+use crate::statement::{Draft, Part, bucket, packet};
+
+/// A statement with its values. It borrows nothing, so it can move to another task. Values that the
+/// statement does not use are ignored.
+pub(crate) struct Query {
+    text: Text,
+    positional: Vec<Bind<'static>>,
+    named: Vec<(Cow<'static, str>, Parameter)>,
+    persistent: bool,
+}
+
+enum Parameter {
+    Value(Bind<'static>),
+    List(Vec<Bind<'static>>),
+    Cases(Vec<Bind<'static>>),
+}
+
+/// The result of inserting rows whose keys may already exist.
+pub(crate) enum Insertion {
+    Inserted,
+    /// One of `rows` has the key of an existing row. Some of the others may have been inserted. MySQL and
+    /// SQLite do not say which unique key it was, so `error` is for a caller that finds its own key free.
+    Taken {
+        rows: Range<usize>,
+        error: StoreError,
+    },
+}
+
+/// The items of the lists that one statement gets.
+struct Piece {
+    items: Range<usize>,
+    /// The number of placeholders. The last item is repeated to fill them.
+    padded: usize,
+}
+
+pub(crate) fn query(text: &Text) -> Query {
+    Query { text: text.clone(), positional: Vec::new(), named: Vec::new(), persistent: true }
+}
+
+fn owned<'v>(values: impl IntoIterator<Item: Into<Bind<'v>>>) -> Vec<Bind<'static>> {
+    values.into_iter().map(|value| value.into().into_owned()).collect()
+}
+
+impl Query {
+    /// Sets the parameter `:name`.
+    pub(crate) fn set<'v>(mut self, name: &'static str, value: impl Into<Bind<'v>>) -> Self {
+        self.named.push((name.into(), Parameter::Value(value.into().into_owned())));
+        self
+    }
+
+    /// Sets a list of any length, for `IN (:name)` or for the rows of a `-- @row` section.
+    ///
+    /// The statement may run once for each part of the list, with the results added up, and does not run for
+    /// an empty list. All lists of a statement must have the same length, and are split alike. If there is an
+    /// `IN` list, the last item may be repeated.
+    pub(crate) fn list<'v>(
+        mut self,
+        name: impl Into<Cow<'static, str>>,
+        values: impl IntoIterator<Item: Into<Bind<'v>>>,
+    ) -> Self {
+        self.named.push((name.into(), Parameter::List(owned(values))));
+        self
+    }
+
+    /// Like [`Self::list`], for a short list that is never split or padded, such as the branches of a CASE.
+    pub(crate) fn cases<'v>(
+        mut self,
+        name: &'static str,
+        values: impl IntoIterator<Item: Into<Bind<'v>>>,
+    ) -> Self {
+        self.named.push((name.into(), Parameter::Cases(owned(values))));
+        self
+    }
+
+    /// Sets the next `?` of a [written](Text::written) statement.
+    pub(crate) fn bind<'v>(self, value: impl Into<Bind<'v>>) -> Self {
+        self.bind_all([value])
+    }
+
+    pub(crate) fn bind_all<'v>(mut self, values: impl IntoIterator<Item: Into<Bind<'v>>>) -> Self {
+        self.positional.extend(values.into_iter().map(|value| value.into().into_owned()));
+        self
+    }
+
+    /// Does not cache the prepared statement. Use it for statements that rarely run.
+    pub(crate) const fn once(mut self) -> Self {
+        self.persistent = false;
+        self
+    }
+
+    /// Runs the statement, and returns how many rows it changed.
+    pub(crate) async fn execute(self, session: &mut Session<'_>) -> Result<u64, sqlx::Error> {
+        let mut changed = 0;
+        for piece in self.pieces() {
+            changed += session.execute(self.bound(&piece)?).await?.rows;
+        }
+        Ok(changed)
+    }
+
+    /// Runs a single-row INSERT, and returns its auto-increment value, if the driver reports one.
+    pub(crate) async fn insert(self, session: &mut Session<'_>) -> Result<i128, sqlx::Error> {
+        Ok(session.execute(self.bound(&Piece { items: 0..1, padded: 1 })?).await?.inserted_id)
+    }
+
+    /// Runs an INSERT that ends with `@unless_taken`. A taken key leaves the transaction usable.
+    pub(crate) async fn insert_new(self, session: &mut Session<'_>) -> Result<Insertion, sqlx::Error> {
+        // Where errors abort the transaction, the statement skips taken keys, and an error concerns another key.
+        let taken_is_error = !self.text.dialect().errors_abort;
+        for piece in self.pieces() {
+            let error = match session.execute(self.bound(&piece)?).await {
+                Ok(done) if done.rows >= piece.items.len() as u64 => continue,
+                Ok(_) => StoreError::Data("a row with the same key already exists".into()),
+                Err(error) if taken_is_error && is_duplicate(&error) => store_error(&error),
+                Err(error) => return Err(error),
+            };
+            return Ok(Insertion::Taken { rows: piece.items, error });
+        }
+        Ok(Insertion::Inserted)
+    }
+
+    /// Streams the rows to `take`, so that large rows are not all in memory at once.
+    pub(crate) async fn each(self, session: &mut Session<'_>, take: Take<'_>) -> Result<(), sqlx::Error> {
+        for piece in self.pieces() {
+            session.fetch(self.bound(&piece)?, take).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn fetch_all(self, session: &mut Session<'_>) -> Result<Vec<Row>, sqlx::Error> {
+        let mut rows = Vec::new();
+        self.each(session, &mut |row| {
+            rows.push(row);
+            Ok(())
+        })
+        .await?;
+        Ok(rows)
+    }
+
+    pub(crate) async fn fetch_optional(self, session: &mut Session<'_>) -> Result<Option<Row>, sqlx::Error> {
+        Ok(self.fetch_all(session).await?.into_iter().next())
+    }
+
+    pub(crate) async fn fetch_one(self, session: &mut Session<'_>) -> Result<Row, sqlx::Error> {
+        self.fetch_optional(session).await?.ok_or(sqlx::Error::RowNotFound)
+    }
+
+    fn parameter(&self, name: &str) -> Option<&Parameter> {
+        self.named.iter().rev().find(|(known, _)| known == name).map(|(_, parameter)| parameter)
+    }
+
+    /// Collects the lists that `draft` uses, each with whether it is an `IN` list.
+    fn lists<'q>(&'q self, draft: &Draft, found: &mut Vec<(&'q [Bind<'static>], bool)>) {
+        for part in &draft.0 {
+            match part {
+                Part::Value(name) | Part::List(name) => {
+                    if let Some(Parameter::List(values)) = self.parameter(name) {
+                        found.push((values, matches!(part, Part::List(_))));
+                    }
+                }
+                Part::Row { section, .. } => self.lists(section, found),
+                Part::Sql(_) => {}
+            }
+        }
+    }
+
+    /// Splits the lists. Lengths are powers of two, because servers limit their prepared statements.
+    fn pieces(&self) -> Vec<Piece> {
+        let mut lists = Vec::new();
+        self.lists(self.text.draft(), &mut lists);
+        let length = lists.first().map_or(1, |(values, _)| values.len());
+        assert!(lists.iter().all(|(values, _)| values.len() == length), "the lists differ in length");
+        let arrays = self.text.dialect().arrays;
+        if length > 0 && lists.iter().all(|&(_, is_in)| is_in && arrays) {
+            return vec![Piece { items: 0..length, padded: length }];
+        }
+        let weigh = |item: usize| {
+            packet::weight(lists.len(), lists.iter().map(|(values, _)| values[item].bytes()).sum())
+        };
+        let weights: Vec<usize> = (0..length).map(weigh).collect();
+        let next = if lists.iter().any(|&(_, is_in)| is_in) { packet::list } else { packet::rows };
+        let mut end = 0;
+        let piece = |weights: &[usize]| {
+            end += weights.len();
+            Piece { items: end - weights.len()..end, padded: bucket(weights.len()) }
+        };
+        packet::pieces(&weights, |rest| next(rest, usize::clone)).map(piece).collect()
+    }
+
+    fn bound(&self, piece: &Piece) -> Result<Bound<'_>, sqlx::Error> {
+        let arguments = self.positional.iter().map(Argument::Value).collect();
+        let mut bound = Bound { sql: String::new(), arguments, persistent: self.persistent };
+        self.fill(self.text.draft(), piece, 0, &mut bound)?;
+        Ok(bound)
+    }
+
+    /// Returns the values of a parameter for one piece, and the number of placeholders that they fill.
+    fn values(&self, name: &str, piece: &Piece) -> Result<(&[Bind<'static>], usize), sqlx::Error> {
+        match self.parameter(name) {
+            Some(Parameter::Value(value)) => Ok((std::slice::from_ref(value), 1)),
+            Some(Parameter::List(values)) => Ok((&values[piece.items.clone()], piece.padded)),
+            Some(Parameter::Cases(values)) if !values.is_empty() => Ok((values, values.len())),
+            _ => Err(sqlx::Error::Encode(format!("the statement's parameter :{name} has no value").into())),
+        }
+    }
+
+    /// Appends `draft` with a `?` for each argument. `row` counts the repeats of the enclosing section.
+    fn fill<'q>(
+        &'q self,
+        draft: &Draft,
+        piece: &Piece,
+        row: usize,
+        out: &mut Bound<'q>,
+    ) -> Result<(), sqlx::Error> {
+        let at =
+            |values: &'q [Bind<'static>], item: usize| Argument::Value(&values[item.min(values.len() - 1)]);
+        for part in &draft.0 {
+            match part {
+                Part::Sql(sql) => out.sql.push_str(sql),
+                Part::Value(name) => {
+                    out.sql.push('?');
+                    out.arguments.push(at(self.values(name, piece)?.0, row));
+                }
+                Part::List(name) if self.text.dialect().arrays => {
+                    out.sql.push_str("= ANY (?)");
+                    out.arguments.push(Argument::Array(self.values(name, piece)?.0));
+                }
+                Part::List(name) => {
+                    let (values, padded) = self.values(name, piece)?;
+                    out.sql.extend(["IN (", &"?, ".repeat(padded - 1), "?)"]);
+                    out.arguments.extend((0..padded).map(|item| at(values, item)));
+                }
+                Part::Row { section, joiner } => {
+                    let mut rows = 1;
+                    for part in &section.0 {
+                        if let Part::Value(name) = part {
+                            rows = rows.max(self.values(name, piece)?.1);
+                        }
+                    }
+                    for row in 0..rows {
+                        out.sql.push_str(if row == 0 { "" } else { joiner });
+                        self.fill(section, piece, row, out)?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}

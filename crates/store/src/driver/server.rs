@@ -1,0 +1,316 @@
+//! Connection pools and cancel-safe transactions for database servers.
+//!
+//! A connection must never return to a pool with its transaction open. So transactions run in tasks that are
+//! never aborted, and a transaction that times out loses its connection.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use consign_core::ports::{CommitError, StoreError};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use sqlx::pool::{PoolConnection, PoolOptions};
+use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Pool, Transaction};
+use tokio::time::timeout;
+
+use crate::driver::database::Purpose;
+use crate::driver::encryption;
+use crate::driver::failure::store_error;
+use crate::driver::fast_pool::{Borrowed, FastPool};
+use crate::driver::session::Session;
+use crate::driver::unit::{UnitError, Work};
+
+/// Time limit for a ROLLBACK or a ping, after which the connection is closed.
+pub(super) const CLEANUP_LIMIT: Duration = Duration::from_secs(5);
+
+/// A connection that has been idle for this long is pinged before use.
+const IDLE_CHECK_AFTER: Duration = Duration::from_secs(1);
+
+pub(super) type Link<S> = <<S as Server>::Sqlx as sqlx::Database>::Connection;
+pub(super) type Address<S> = <Link<S> as Connection>::Options;
+
+/// The differences between database servers that matter to the pools.
+pub(super) trait Server: Send + Sync + 'static {
+    type Sqlx: sqlx::Database;
+
+    /// The script that commits. It must fail if the server rolls back instead.
+    const COMMIT: &str;
+
+    /// `reading` is set for [`Pools::read`].
+    fn session<'c>(&'c self, connection: &'c mut Link<Self>, reading: bool) -> Session<'c>;
+
+    /// Configures a new connection. `fast` is set for the pools of claims and settles.
+    fn prepare<'c>(&'c self, connection: &'c mut Link<Self>, fast: bool) -> BoxFuture<'c, sqlx::Result<()>>;
+
+    /// Returns the script that begins a transaction, or a series of reads if there is no purpose.
+    fn begin(&self, purpose: Option<Purpose>) -> Option<&str>;
+
+    /// Returns the script that resets a connection before it returns to the general pool.
+    fn reset(&self) -> Option<&'static str>;
+
+    /// Returns how long a connection may be idle in the general pool, if not for the default ten minutes.
+    fn idle_max(&self) -> Option<Duration> {
+        None
+    }
+
+    /// Returns whether `error` shows that all open connections must be replaced, as after a failover.
+    fn retires_connections(error: &sqlx::Error) -> bool;
+
+    /// Returns whether a failed COMMIT proves that nothing was committed.
+    fn is_rolled_back(error: &sqlx::Error) -> bool;
+}
+
+/// Opens and checks the connections of one server.
+pub(super) struct Connector<S: Server> {
+    pub(super) server: S,
+    pub(super) address: Address<S>,
+    pub(super) connect_timeout: Duration,
+    /// When the connections were last retired. After a failover, the old primary answers pings but rejects
+    /// every write (`brettwooldridge/HikariCP#1971`).
+    retired_at: Arc<Mutex<Option<Instant>>>,
+}
+
+impl<S: Server> Connector<S> {
+    pub(super) async fn connect(&self, fast: bool) -> sqlx::Result<Link<S>> {
+        let mut connection = self.address.connect().await?;
+        self.server.prepare(&mut connection, fast).await?;
+        Ok(connection)
+    }
+
+    /// Returns whether a connection of this age was opened after the connections were last retired.
+    pub(super) fn admits(&self, age: Duration) -> bool {
+        self.retired_at.lock().unwrap_or_else(PoisonError::into_inner).is_none_or(|at| age < at.elapsed())
+    }
+
+    /// An idle connection may have been closed by the server or dropped silently by a firewall.
+    pub(super) async fn is_alive(connection: &mut Link<S>, idle: Duration) -> bool {
+        idle < IDLE_CHECK_AFTER || matches!(timeout(CLEANUP_LIMIT, connection.ping()).await, Ok(Ok(())))
+    }
+
+    async fn run(&self, connection: &mut Link<S>, script: &str) -> sqlx::Result<()> {
+        self.server.session(connection, false).run(script).await
+    }
+
+    fn general_pool(self: &Arc<Self>, connections: u32) -> Pool<S::Sqlx> {
+        let [on_connect, on_acquire, on_release] = [self; 3].map(Arc::clone);
+        PoolOptions::<S::Sqlx>::new()
+            .max_connections(connections.max(1))
+            .acquire_timeout(self.connect_timeout)
+            .idle_timeout(self.server.idle_max().unwrap_or(Duration::from_mins(10)))
+            .test_before_acquire(false)
+            .after_connect(move |connection, _| {
+                let connector = Arc::clone(&on_connect);
+                async move { connector.server.prepare(connection, false).await }.boxed()
+            })
+            .before_acquire(move |connection, metadata| {
+                let admitted = on_acquire.admits(metadata.age);
+                async move { Ok(admitted && Self::is_alive(connection, metadata.idle_for).await) }.boxed()
+            })
+            .after_release(move |connection, metadata| {
+                let connector = Arc::clone(&on_release);
+                async move {
+                    let admitted = connector.admits(metadata.age);
+                    let Some(reset) = connector.server.reset().filter(|_| admitted) else {
+                        return Ok(admitted && Self::is_alive(connection, Duration::MAX).await);
+                    };
+                    let silent = |_| sqlx::Error::Protocol("the server did not respond to ROLLBACK".into());
+                    timeout(CLEANUP_LIMIT, connector.run(connection, reset)).await.map_err(silent)??;
+                    Ok(true)
+                }
+                .boxed()
+            })
+            .connect_lazy_with(self.address.clone())
+    }
+}
+
+/// The pools for one server. Each [`Purpose`] has its own, so that none can starve another.
+pub(super) struct Pools<S: Server> {
+    pub(super) connector: Arc<Connector<S>>,
+    claims: Arc<FastPool<S>>,
+    settles: Arc<FastPool<S>>,
+    pub(super) general: Pool<S::Sqlx>,
+    pub(super) unit_timeout: Duration,
+}
+
+impl<S: Server> Pools<S> {
+    pub(super) fn new(
+        server: S,
+        address: Address<S>,
+        connections: u32,
+        connect_timeout: Duration,
+        unit_timeout: Duration,
+    ) -> Self {
+        let connector = Arc::new(Connector { server, address, connect_timeout, retired_at: Arc::default() });
+        let [claims, settles] =
+            [&connector; 2].map(|connector| Arc::new(FastPool::new(Arc::clone(connector))));
+        Self { general: connector.general_pool(connections), connector, claims, settles, unit_timeout }
+    }
+
+    /// Returns the same pools, except for a new general pool with the settings of `server`.
+    pub(super) fn with_general(&self, server: S, connections: u32) -> Self {
+        let Connector { address, connect_timeout, retired_at, .. } = &*self.connector;
+        let (address, retired_at) = (address.clone(), Arc::clone(retired_at));
+        let connector =
+            Arc::new(Connector { server, address, connect_timeout: *connect_timeout, retired_at });
+        let [claims, settles] = [&self.claims, &self.settles].map(Arc::clone);
+        Self { general: connector.general_pool(connections), connector, claims, settles, ..*self }
+    }
+
+    pub(super) fn server(&self) -> &S {
+        &self.connector.server
+    }
+
+    pub(super) async fn close(&self) {
+        self.claims.close().await;
+        self.settles.close().await;
+        self.general.close().await;
+    }
+
+    pub(super) async fn dedicated(&self) -> Result<Link<S>, StoreError> {
+        let limit = self.connector.connect_timeout;
+        match timeout(limit, self.connector.connect(false)).await {
+            Ok(result) => result.map_err(|error| self.connect_error(&error)),
+            Err(_) => Err(StoreError::Unavailable(format!("cannot connect to the server within {limit:?}"))),
+        }
+    }
+
+    pub(super) fn note(&self, error: &sqlx::Error) {
+        if S::retires_connections(error) {
+            *self.connector.retired_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        }
+    }
+
+    /// Classifies an error from connecting or from BEGIN. No row was sent yet, so it cannot be a data error.
+    fn connect_error(&self, error: &sqlx::Error) -> StoreError {
+        self.note(error);
+        encryption::explained(match store_error(error) {
+            StoreError::Data(text) => StoreError::Unavailable(text),
+            other => other,
+        })
+    }
+
+    pub(super) fn classify_commit(&self, error: &sqlx::Error) -> CommitError {
+        self.note(error);
+        if S::is_rolled_back(error) {
+            CommitError::RolledBack(store_error(error))
+        } else {
+            CommitError::Unknown(StoreError::CommitUnknown(error.to_string()))
+        }
+    }
+
+    /// Begins a multi-step transaction with `script`.
+    pub(super) async fn begin(&self, script: &str) -> Result<Transaction<'static, S::Sqlx>, StoreError> {
+        match timeout(self.unit_timeout, self.general.begin_with(AssertSqlSafe(script))).await {
+            Ok(begun) => begun.map_err(|error| self.connect_error(&error)),
+            Err(_) => Err(StoreError::Unavailable("the server did not respond to BEGIN".into())),
+        }
+    }
+
+    pub(super) async fn read(&self, work: Work) -> Result<(), StoreError> {
+        let connection = self.attempt(None, work).await?;
+        if self.server().begin(None).is_some() {
+            self.roll_back(connection).await;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn transact(&self, purpose: Purpose, work: Work) -> Result<(), StoreError> {
+        let mut connection = self.attempt(Some(purpose), work).await?;
+        match timeout(self.unit_timeout, self.connector.run(connection.link(), S::COMMIT)).await {
+            Ok(Ok(())) => {
+                connection.give_back();
+                Ok(())
+            }
+            Ok(Err(error)) => {
+                self.roll_back(connection).await;
+                let (CommitError::RolledBack(error) | CommitError::Unknown(error)) =
+                    self.classify_commit(&error);
+                Err(error)
+            }
+            Err(_) => {
+                connection.discard();
+                let limit = self.unit_timeout;
+                Err(StoreError::CommitUnknown(format!("the server did not respond within {limit:?}")))
+            }
+        }
+    }
+
+    /// Begins and runs `work`. Rolls back on error, and otherwise leaves the transaction open.
+    async fn attempt(&self, purpose: Option<Purpose>, work: Work) -> Result<Held<S>, StoreError> {
+        let held = match purpose {
+            Some(Purpose::Claim) => self.claims.acquire().await.map(Held::Borrowed),
+            Some(Purpose::Settle) => self.settles.acquire().await.map(Held::Borrowed),
+            Some(Purpose::General) | None => self.general.acquire().await.map(Held::Pooled),
+        };
+        let mut connection = held.map_err(|error| self.connect_error(&error))?;
+        let body = async {
+            if let Some(begin) = self.server().begin(purpose) {
+                let begun = self.connector.run(connection.link(), begin).await;
+                begun.map_err(|error| self.connect_error(&error))?;
+            }
+            work(&mut self.server().session(connection.link(), purpose.is_none())).await
+        };
+        match timeout(self.unit_timeout, body).await {
+            Ok(Ok(())) => Ok(connection),
+            Ok(Err(error)) => {
+                if let UnitError::Sql(error) = &error {
+                    self.note(error);
+                }
+                self.roll_back(connection).await;
+                Err(error.meaning())
+            }
+            Err(_) => {
+                connection.discard();
+                let limit = self.unit_timeout;
+                Err(StoreError::Unavailable(format!("the database operation took longer than {limit:?}")))
+            }
+        }
+    }
+
+    async fn roll_back(&self, mut connection: Held<S>) {
+        match timeout(CLEANUP_LIMIT, self.connector.run(connection.link(), "ROLLBACK")).await {
+            Ok(Ok(())) => connection.give_back(),
+            _ => connection.discard(),
+        }
+    }
+}
+
+/// A connection borrowed from either kind of pool.
+enum Held<S: Server> {
+    Pooled(PoolConnection<S::Sqlx>),
+    Borrowed(Borrowed<S>),
+}
+
+impl<S: Server> Held<S> {
+    fn link(&mut self) -> &mut Link<S> {
+        match self {
+            Self::Pooled(connection) => connection,
+            Self::Borrowed(borrowed) => &mut borrowed.connection,
+        }
+    }
+
+    /// Returns the connection to its pool. Its transaction must have ended.
+    fn give_back(self) {
+        if let Self::Borrowed(connection) = self {
+            connection.give_back();
+        }
+    }
+
+    /// Closes the socket abruptly. The server rolls back when it notices.
+    fn discard(self) {
+        if let Self::Pooled(connection) = self {
+            drop(connection.detach());
+        }
+    }
+}
+
+/// Checks a configured time zone, which becomes part of a SET statement.
+pub(super) fn check_time_zone(zone: Option<&str>) -> Result<(), StoreError> {
+    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"_+-:/".contains(&byte);
+    match zone {
+        Some(zone) if zone.is_empty() || !zone.bytes().all(plain) => Err(StoreError::Data(format!(
+            "time_zone {zone:?} is not a valid time zone: use a value such as '+09:00' or 'Europe/Paris'"
+        ))),
+        _ => Ok(()),
+    }
+}

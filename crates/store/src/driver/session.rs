@@ -1,0 +1,140 @@
+//! One connection of any driver: borrowed, in a transaction, or outside the pools.
+
+use std::any::Any;
+use std::ops::{Deref, DerefMut};
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+
+pub(crate) use crate::driver::query::{Insertion, Query, query};
+pub(crate) use crate::driver::row::{ColumnKey, Row};
+pub(crate) use crate::driver::value::Bind;
+use crate::driver::{Connection, SqlxBackend};
+use crate::sql::File;
+use crate::statement::bucket;
+use crate::statement::text::{Text, taken};
+
+/// A borrowed connection.
+pub(crate) struct Session<'c>(Box<dyn Connection + 'c>);
+
+impl<'c> Session<'c> {
+    pub(super) fn new(connection: impl Connection + 'c) -> Self {
+        Self(Box::new(connection))
+    }
+
+    /// Returns sqlx's connection, for the driver that created the session.
+    pub(crate) fn sqlx<C: 'static>(&mut self) -> &mut C {
+        self.0.as_any().downcast_mut().expect("the session belongs to this driver")
+    }
+
+    /// Renders a statement that needs no name mapping, such as one on consign's own tables.
+    pub(crate) fn own(&self, file: File) -> Text {
+        Text::own(self.dialect(), file)
+    }
+
+    /// Like [`Self::own`], with template flags.
+    pub(crate) fn own_where<'w>(&self, file: File, words: impl IntoIterator<Item = (&'w str, bool)>) -> Text {
+        Text::own_where(self.dialect(), file, words)
+    }
+
+    /// TRANSITIONAL. Like [`Self::own`], for a list of `length` items.
+    pub(crate) fn own_list(&self, file: File, length: usize) -> Text {
+        self.own_list_where(file, length, [])
+    }
+
+    /// TRANSITIONAL. Like [`Self::own`], for `length` list items or rows and with template flags.
+    pub(crate) fn own_list_where<'w>(
+        &self,
+        file: File,
+        length: usize,
+        words: impl IntoIterator<Item = (&'w str, bool)>,
+    ) -> Text {
+        let (present, size) = (taken(words).collect(), bucket(length));
+        Text::rendered(
+            self.dialect(),
+            &self.dialect().rendering().present(&present).placeholders(size).rows(size),
+            file,
+        )
+    }
+
+    /// Runs one or more statements that have no bound values.
+    pub(crate) async fn run(&mut self, sql: impl AsRef<str>) -> Result<(), sqlx::Error> {
+        self.0.script(sql.as_ref()).await
+    }
+}
+
+impl<'c> Deref for Session<'c> {
+    type Target = dyn Connection + 'c;
+
+    fn deref(&self) -> &Self::Target {
+        &*self.0
+    }
+}
+
+impl DerefMut for Session<'_> {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut *self.0
+    }
+}
+
+/// An open transaction that spans several steps. Dropping it rolls back.
+pub(crate) type Live = Box<dyn OpenTransaction>;
+
+pub(crate) trait OpenTransaction: Send + Sync {
+    fn session(&mut self) -> Session<'_>;
+
+    /// Commits. If `watched` is set, fails when the guard savepoint shows that the transaction ended earlier.
+    fn commit(self: Box<Self>, watched: bool) -> BoxFuture<'static, Result<(), sqlx::Error>>;
+
+    fn rollback(self: Box<Self>) -> BoxFuture<'static, Result<(), sqlx::Error>>;
+
+    fn as_any(&mut self) -> &mut dyn Any;
+}
+
+impl dyn OpenTransaction {
+    /// Returns sqlx's transaction. `D` must be the backend that began it.
+    pub(crate) fn sqlx<D: SqlxBackend>(&mut self) -> &mut sqlx::Transaction<'static, D::Sqlx> {
+        self.as_any().downcast_mut().expect("the transaction has the database type of its store")
+    }
+}
+
+impl<D: SqlxBackend> OpenTransaction for (D, sqlx::Transaction<'static, D::Sqlx>)
+where
+    <D::Sqlx as sqlx::Database>::Connection: Sync,
+{
+    fn session(&mut self) -> Session<'_> {
+        self.0.session(&mut self.1)
+    }
+
+    fn commit(self: Box<Self>, watched: bool) -> BoxFuture<'static, Result<(), sqlx::Error>> {
+        D::commit(self.1, watched)
+    }
+
+    fn rollback(self: Box<Self>) -> BoxFuture<'static, Result<(), sqlx::Error>> {
+        self.1.rollback().boxed()
+    }
+
+    fn as_any(&mut self) -> &mut dyn Any {
+        &mut self.1
+    }
+}
+
+/// A connection outside the pools, for long-running work.
+pub(crate) type Dedicated = Box<dyn OwnConnection>;
+
+pub(crate) trait OwnConnection: Send {
+    fn session(&mut self) -> Session<'_>;
+
+    /// Closes the connection. Errors are ignored, because the database ends the session in any case.
+    fn close(self: Box<Self>) -> BoxFuture<'static, ()>;
+}
+
+impl<D: SqlxBackend> OwnConnection for (D, <D::Sqlx as sqlx::Database>::Connection) {
+    fn session(&mut self) -> Session<'_> {
+        self.0.session(&mut self.1)
+    }
+
+    fn close(self: Box<Self>) -> BoxFuture<'static, ()> {
+        sqlx::Connection::close(self.1).map(drop).boxed()
+    }
+}

@@ -1,0 +1,61 @@
+//! The driver for SQLite. Any number of processes may share one file, and each may be killed at any moment.
+//!
+//! Every write transaction starts with `BEGIN IMMEDIATE`, because SQLite fails at once to upgrade a read lock
+//! if another writer came first (`vjt/grappa-irc#524`). Writers in one process queue for a single connection;
+//! between processes, SQLite's busy handler waits. The lock covers the whole file, so a claim that cannot get
+//! it in time fails with a contention error and claims nothing.
+
+use std::sync::OnceLock;
+
+use crate::driver::dialect::{Definition, Dialect};
+use crate::inbox::demand::Typing;
+
+pub(crate) mod connection;
+mod handlers;
+mod statements;
+pub(crate) mod execute;
+pub(crate) mod failure;
+pub(crate) mod findings;
+pub(crate) mod introspection;
+pub mod place;
+pub(crate) mod value;
+
+pub use connection::{Creation, Database, Options};
+
+pub(super) const DIALECT: Dialect = Dialect::Sqlite;
+
+pub(super) static DEFINITION: Definition = Definition {
+    // Running statements.
+    quote: '"',
+    files: include!(concat!(env!("OUT_DIR"), "/sqlite.rs")),
+    macros: OnceLock::new(),
+    arrays: false,
+    errors_abort: false,
+    locks_all: true,
+    classify: |answer| answer.try_downcast_ref().map(failure::classify),
+    // SQLite has no error code for a missing savepoint.
+    is_savepoint_gone: |answer| answer.message().starts_with("no such savepoint"),
+
+    // Relays.
+
+    // Consumers.
+    typing: Typing::Affinity,
+    check_value: value::check_value,
+
+    // Operator commands.
+
+    // Tables and migrations.
+};
+
+/// An inbox in a SQLite file.
+pub type Inbox = crate::Inbox<Database>;
+/// An open inbox transaction in a SQLite file. It holds the file's write lock.
+pub type Transaction = crate::Transaction<Database>;
+/// An outbox in a SQLite file.
+pub type Outbox = crate::Outbox<Database>;
+/// An outbox in a SQLite file whose claims keep the order of each aggregate.
+pub type OrderedOutbox = crate::OrderedOutbox<Database>;
+/// The tables in a SQLite file.
+pub type Schema = crate::Schema<Database>;
+/// Markers of transaction messages in a SQLite file.
+pub type TransactionMarkers = crate::TransactionMarkers<Database>;

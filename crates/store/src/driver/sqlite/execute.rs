@@ -1,0 +1,196 @@
+//! Runs the statements of handlers on SQLite.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use consign_core::declared::Statement;
+use consign_core::ports::{EachError, StoreError};
+use consign_core::value::Value;
+use futures_util::{FutureExt, TryStreamExt};
+use sqlx::{AssertSqlSafe, Either, Executor, SqlSafeStr, SqliteConnection, Statement as _, query};
+
+use crate::inbox::transaction::Open;
+use crate::driver::sqlite::value::{Bound, bind_value};
+use crate::driver::unit::UnitError;
+
+/// Maximum number of cached descriptions. A config has a few statements per consumer.
+const DESCRIBED_MAX: usize = 256;
+/// Maximum number of runs per script; a power of two. More would save little and prepare more statements.
+const RUNS_MAX: usize = 16;
+
+/// Caches the description of each handler statement.
+#[derive(Debug, Default)]
+pub(crate) struct Described(Mutex<HashMap<String, Description>>);
+
+#[derive(Clone, Copy, Debug)]
+struct Description {
+    placeholders: usize,
+    returns_rows: bool,
+    changes_rows: bool,
+}
+
+impl Description {
+    /// Checks the number of values, because SQLite would treat a missing one as NULL.
+    fn check(self, values: &[Value]) -> Result<(), StoreError> {
+        if self.placeholders == values.len() {
+            return Ok(());
+        }
+        Err(StoreError::Schema(format!(
+            "the statement has {} placeholders and {} values: bind one value for each placeholder",
+            self.placeholders,
+            values.len()
+        )))
+    }
+}
+
+impl Described {
+    async fn of(
+        &self,
+        connection: &mut SqliteConnection,
+        sql: &str,
+        values: usize,
+    ) -> Result<Description, sqlx::Error> {
+        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql).copied();
+        if let Some(description) = known {
+            return Ok(description);
+        }
+        // The SQL is safe: it comes from the config or the handler, and payload fields are bound.
+        let prepared = connection.prepare(AssertSqlSafe(sql).into_sql_str()).await?;
+        let description = Description {
+            placeholders: match prepared.parameters() {
+                Some(Either::Left(types)) => types.len(),
+                Some(Either::Right(count)) => count,
+                None => values,
+            },
+            returns_rows: !prepared.columns().is_empty(),
+            changes_rows: changes_rows(sql),
+        };
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if known.len() >= DESCRIBED_MAX {
+            known.clear();
+        }
+        known.insert(sql.to_owned(), description);
+        Ok(description)
+    }
+}
+
+impl Open {
+    pub(crate) async fn in_runs(
+        &mut self,
+        statement: &Statement,
+        values: &[&[Value]],
+    ) -> Result<Vec<u64>, EachError> {
+        let (prepared, sql) = (Arc::clone(self.prepared()), statement.sql().to_owned());
+        let values: Vec<Vec<Value>> = values.iter().map(|values| values.to_vec()).collect();
+        let step = self.step(move |session| {
+            async move {
+                let mut rows = Vec::with_capacity(values.len());
+                let connection = session.sqlx();
+                let ran = run_each(connection, &prepared.described, &sql, &values, &mut rows).await;
+                Ok((rows, ran))
+            }
+            .boxed()
+        });
+        match step.await {
+            Ok((rows, Ok(()))) => Ok(rows),
+            Ok((rows, Err(error))) => {
+                Err(EachError { at: Some(rows.len()), error: self.classify_statement(&error).await })
+            }
+            Err(error) => Err(EachError { at: None, error: self.classify(&error) }),
+        }
+    }
+}
+
+/// Runs a handler's statement and counts the rows it matched: those it returns, or those it changed.
+pub(crate) async fn run(
+    connection: &mut SqliteConnection,
+    described: &Described,
+    sql: &str,
+    values: &[Value],
+) -> Result<u64, UnitError> {
+    let description = described.of(connection, sql, values.len()).await?;
+    description.check(values)?;
+    let statement = values.iter().fold(query(AssertSqlSafe(sql)), bind_value);
+    let mut rows = Vec::with_capacity(1);
+    count(connection, statement, description, &mut rows).await?;
+    Ok(rows.pop().unwrap_or(0))
+}
+
+/// Runs a statement once per list of values, and pushes each run's row count to `rows` until one fails.
+///
+/// Several runs are joined into one script, because the round trip to sqlx's SQLite thread takes longer than
+/// a statement. The placeholders are plain `?`, so each run consumes the next values.
+async fn run_each(
+    connection: &mut SqliteConnection,
+    described: &Described,
+    sql: &str,
+    values: &[Vec<Value>],
+    rows: &mut Vec<u64>,
+) -> Result<(), UnitError> {
+    let mut rest = values;
+    while let Some(first) = rest.first() {
+        let description = described.of(connection, sql, first.len()).await?;
+        let (runs, after) = rest.split_at(1 << rest.len().ilog2().min(RUNS_MAX.ilog2()));
+        for values in runs {
+            description.check(values)?;
+        }
+        // The statement may end in a comment, so put the separator on its own line.
+        let text = vec![sql; runs.len()].join("\n;\n");
+        let statement = runs.iter().flatten().fold(query(AssertSqlSafe(text)), bind_value);
+        count(connection, statement, description, rows).await?;
+        rest = after;
+    }
+    Ok(())
+}
+
+/// Runs a script, and pushes the row count of each statement to `rows`.
+async fn count(
+    connection: &mut SqliteConnection,
+    statement: Bound<'_>,
+    description: Description,
+    rows: &mut Vec<u64>,
+) -> Result<(), sqlx::Error> {
+    let mut answers = connection.fetch_many(statement);
+    let mut returned = 0;
+    while let Some(answer) = answers.try_next().await? {
+        match answer {
+            Either::Right(_) => returned += 1,
+            Either::Left(_) if description.returns_rows => rows.push(std::mem::take(&mut returned)),
+            Either::Left(done) if description.changes_rows => rows.push(done.rows_affected()),
+            // For any other statement, SQLite would report the count of the previous change.
+            Either::Left(_) => rows.push(0),
+        }
+    }
+    Ok(())
+}
+
+fn changes_rows(sql: &str) -> bool {
+    let mut rest = sql.trim_start();
+    loop {
+        rest = match (rest.strip_prefix("--"), rest.strip_prefix("/*")) {
+            (Some(comment), _) => comment.split_once('\n').map_or("", |(_, after)| after),
+            (None, Some(comment)) => comment.split_once("*/").map_or("", |(_, after)| after),
+            (None, None) => break,
+        }
+        .trim_start();
+    }
+    let word = rest.split(|next: char| !next.is_ascii_alphabetic()).next().unwrap_or_default();
+    ["INSERT", "UPDATE", "DELETE", "REPLACE", "WITH"].iter().any(|known| word.eq_ignore_ascii_case(known))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn statements_that_change_rows_are_recognised() {
+        for sql in
+            ["update t set a = 1", "-- why\n  INSERT INTO t", "/* a */ WITH x AS (SELECT 1) DELETE FROM t"]
+        {
+            assert!(changes_rows(sql), "{sql}");
+        }
+        for sql in ["SELECT 1", "PRAGMA x", "", "-- UPDATE"] {
+            assert!(!changes_rows(sql), "{sql}");
+        }
+    }
+}

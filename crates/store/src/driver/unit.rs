@@ -1,0 +1,96 @@
+//! Runs database work to completion, even if the caller is cancelled.
+//!
+//! All work is boxed into one task type. Instantiating tokio and sqlx for each closure made up two thirds of
+//! the binary and most of the build time.
+
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
+
+use crate::driver::failure;
+use crate::driver::session::Session;
+
+/// Type-erased database work. Its result is returned through a [`Found`].
+pub(crate) type Work =
+    Box<dyn for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<(), UnitError>> + Send + 'static>;
+
+/// The result of a driver's method.
+pub(crate) type Pending<'a, T> = BoxFuture<'a, Result<T, UnitError>>;
+
+#[derive(Debug)]
+pub(crate) enum UnitError {
+    /// A statement failed.
+    Sql(sqlx::Error),
+    /// consign's own code detected a problem.
+    Store(StoreError),
+}
+
+impl UnitError {
+    /// Classifies the error, without checking for a failover.
+    pub(crate) fn meaning(&self) -> StoreError {
+        match self {
+            Self::Sql(error) => failure::store_error(error),
+            Self::Store(error) => error.clone(),
+        }
+    }
+}
+
+impl From<sqlx::Error> for UnitError {
+    fn from(error: sqlx::Error) -> Self {
+        Self::Sql(error)
+    }
+}
+
+impl From<StoreError> for UnitError {
+    fn from(error: StoreError) -> Self {
+        Self::Store(error)
+    }
+}
+
+/// Receives the result of successful work.
+pub(crate) struct Found<T>(oneshot::Receiver<T>);
+
+impl<T> Found<T> {
+    /// Returns the result. Panics unless the work has succeeded.
+    pub(crate) fn take(mut self) -> T {
+        self.0.try_recv().expect("successful work sends its result before it ends")
+    }
+}
+
+/// Erases the result type of `unit` by sending the result through a channel.
+pub(crate) fn work<T, W>(unit: W) -> (Work, Found<T>)
+where
+    T: Send + 'static,
+    W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>> + Send + 'static,
+{
+    let (sender, found) = oneshot::channel();
+    let work: Work = Box::new(move |session| {
+        let unit = unit(session);
+        async move {
+            // The receiver is gone if the caller was cancelled.
+            sender.send(unit.await?).ok();
+            Ok(())
+        }
+        .boxed()
+    });
+    (work, Found(found))
+}
+
+/// Runs `unit` in a task that is never aborted. Returns `None` if the runtime shuts down first.
+pub(crate) async fn shielded<T: Send + 'static>(unit: impl Future<Output = T> + Send + 'static) -> Option<T> {
+    let (sender, found) = oneshot::channel();
+    let task = spawn(async move { drop(sender.send(unit.await)) }.boxed());
+    match task.await {
+        Ok(()) => found.await.ok(),
+        Err(error) => match error.try_into_panic() {
+            Ok(panic) => std::panic::resume_unwind(panic),
+            Err(_) => None,
+        },
+    }
+}
+
+fn spawn(unit: BoxFuture<'static, ()>) -> JoinHandle<()> {
+    tokio::spawn(unit)
+}

@@ -1,0 +1,12 @@
+//! The records, filters and scans behind operator commands and the dashboard.
+
+pub(crate) mod audit;
+pub mod destination;
+mod process;
+pub mod reconcile;
+pub mod record;
+pub mod replay;
+pub mod retention;
+pub mod status;
+pub mod trace;
+pub mod walk;

@@ -1,0 +1,447 @@
+//! Scans whole tables page by page in key order. No transaction stays open between pages, so a scan holds no
+//! locks and delays no purge. It may or may not see concurrent changes.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use consign_core::event::Event;
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use crate::driver::database::Database;
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Bind, ColumnKey, Query, Row, Session, query};
+use crate::driver::unit::UnitError;
+use crate::outbox::settling::count;
+use crate::sql::ROW_WALK;
+use crate::statement::text::{Text, taken};
+use crate::statement::{lists, padded};
+use crate::table::introspection::{Column, ColumnKind, Index, TableShape, catalog};
+use crate::table::mapping::{Identifier, MarkerMapping, Names};
+
+mod cell;
+
+pub use cell::{Cell, plain_number};
+use cell::{Form, StorageClass};
+
+/// Number of columns that precede the table's own in `row_walk.sql`.
+const LEADING: usize = 2;
+
+/// The key of a row, column by column. An empty position precedes all rows. On SQLite, an extra last element
+/// holds each value's storage class, because SQLite sorts by class first.
+pub type Position = Vec<Vec<u8>>;
+
+/// One page of a table scan.
+#[derive(Debug)]
+pub struct Page<T> {
+    pub kept: Vec<T>,
+    /// Number of rows read, which is less than requested at the end of the table.
+    pub rows: u32,
+    /// The position of the last row read.
+    pub end: Position,
+}
+
+/// An event with its ages by the database's clock. They are `None` for a row without timestamps.
+#[derive(Clone, Debug)]
+pub struct WalkedEvent {
+    pub event: Event,
+    pub is_sent: bool,
+    /// Time since the event was created.
+    pub age: Option<Duration>,
+    /// Time since the event was last sent, or since it was created if that is unknown.
+    pub rest: Option<Duration>,
+}
+
+/// A row of an outbox, which a relay may be unable to publish.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct OutboxRow {
+    /// The event, as far as the row can be read. Headers that cannot be parsed are left out.
+    pub walked: WalkedEvent,
+    /// Why no relay can publish the row.
+    pub problem: Option<String>,
+    /// The columns that are not UTF-8. The event has replacement characters in them.
+    pub garbled: Vec<&'static str>,
+}
+
+/// Selects the rows and columns to scan, by their actual names.
+#[derive(Clone, Debug, Default)]
+pub struct Rows {
+    pub table: String,
+    /// A column and the value that it must have. If the key begins with this column, no other rows are read.
+    pub only: Option<(String, String)>,
+    /// An SQL condition from the config.
+    pub condition: Option<String>,
+    pub columns: Vec<String>,
+    /// The column that holds a row's creation time.
+    pub at: Option<String>,
+}
+
+/// A row that matches the scan's conditions.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WalkedRow {
+    pub position: Position,
+    /// The requested columns in a database-independent form: no redundant zeros, and `BINARY(16)` as a UUID.
+    pub cells: Vec<Option<String>>,
+    /// The row's age, by the database's clock.
+    pub age: Option<Duration>,
+}
+
+/// A [`WalkedRow`] whose values keep their types.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct TypedRow {
+    pub position: Position,
+    /// The values of the requested columns.
+    pub cells: Vec<Cell>,
+    /// The row's age, by the database's clock.
+    pub age: Option<Duration>,
+}
+
+/// An event that is missing for a business row.
+#[derive(Clone, Debug)]
+pub struct LackingEvent {
+    pub row: Position,
+    /// Maximum age of the row. The event of an older row may have existed and been purged.
+    pub age_max: Duration,
+    pub event_type: String,
+    pub aggregate_id: String,
+    /// An SQL expression from the config that computes the payload from the row.
+    pub payload: String,
+}
+
+/// A table that is prepared for scanning.
+#[derive(Clone, Debug)]
+pub struct TableWalk {
+    database: Database,
+    names: Names,
+    condition: String,
+    /// The required value of the key's first column, which is then omitted from `key`.
+    part: Option<(Read, String)>,
+    /// The required value of a column that does not begin the key.
+    only: Option<(Read, String)>,
+    key: Vec<Read>,
+    columns: Vec<Read>,
+}
+
+#[derive(Clone, Debug)]
+struct Read {
+    /// The quoted name, qualified because SQLite treats an unknown unqualified name as a string.
+    name: String,
+    kind: ColumnKind,
+    form: Form,
+}
+
+impl Database {
+    /// Prepares a scan. Fails if the table or a column does not exist, or if the table has no suitable key.
+    pub async fn walk(&self, rows: Rows) -> Result<TableWalk, StoreError> {
+        let table = Identifier::table(&rows.table).map_err(unfit)?;
+        let mut names = Names::from([(MarkerMapping::TABLE, table.clone())]);
+        let (asked, of) = (names.clone(), table.clone());
+        let reading = self.read(move |session| {
+            async move {
+                let shape = catalog::shape(session, MarkerMapping::TABLE, &asked).await?;
+                Ok((shape, session.indexes(&of).await?, catalog::is_view(session, &of).await?))
+            }
+            .boxed()
+        });
+        let (shape, indexes, is_view) = reading.await?;
+        let shape = shape.ok_or_else(|| {
+            unfit(format!("table {table} does not exist, or the account is not allowed to read it"))
+        })?;
+        let quote = self.dialect().quote;
+        let qualified = |name: &str| {
+            let name = name.replace(quote, &format!("{quote}{quote}"));
+            format!("{}.{quote}{name}{quote}", table.quoted(quote))
+        };
+        let read = |name: &String| {
+            let column = shape.others.get(&name.to_ascii_lowercase()).ok_or_else(|| {
+                let known: Vec<&str> = shape.others.keys().map(String::as_str).collect();
+                unfit(format!("{table} has no column {name}: it has {}", known.join(", ")))
+            })?;
+            Ok::<_, StoreError>(Read {
+                name: qualified(&column.name),
+                kind: column.kind,
+                form: Form::of(column),
+            })
+        };
+        if let Some(at) = &rows.at {
+            if read(at)?.kind == ColumnKind::Integer {
+                return Err(unfit(format!("{table}.{at} holds numbers: set `at` to a timestamp column")));
+            }
+            names.insert("at", Identifier::column(at).map_err(unfit)?);
+        }
+        let mut key: Vec<Read> = match key(self.dialect(), &shape, &indexes) {
+            Some(key) => key.iter().map(read).collect::<Result<_, _>>()?,
+            None if self.dialect() == Dialect::Sqlite && !is_view => {
+                vec![Read::new(qualified("_rowid_"), ColumnKind::Integer)]
+            }
+            None => {
+                return Err(unfit(format!(
+                    "{table} has no key that can be scanned in order: give it a primary key without ENUM, \
+                     SET, BIT and FLOAT columns, or name the table behind the view"
+                )));
+            }
+        };
+        let mut only =
+            rows.only.map(|(column, text)| Ok::<_, StoreError>((read(&column)?, text))).transpose()?;
+        let part = only.take_if(|(column, _)| key.len() > 1 && key[0].name == column.name);
+        key.drain(..usize::from(part.is_some()));
+        let columns = rows.columns.iter().map(read).collect::<Result<_, _>>()?;
+        let condition = rows.condition.unwrap_or_else(|| "TRUE".into());
+        Ok(TableWalk { database: self.clone(), names, condition, part, only, key, columns })
+    }
+}
+
+/// Chooses a unique key whose sort order matches its comparisons. That excludes an ENUM, which sorts by
+/// number but compares by text, and an untyped SQLite column, which compares by each value's type.
+fn key(dialect: Dialect, shape: &TableShape, indexes: &[Index]) -> Option<Vec<String>> {
+    let orders = |column: &Column| {
+        let declared = column.declared.to_ascii_lowercase();
+        let is_odd = match dialect {
+            Dialect::MySql | Dialect::Postgres => {
+                ["enum", "set", "bit"].iter().any(|odd| declared.starts_with(odd))
+            }
+            Dialect::Sqlite => declared.is_empty(),
+        };
+        !column.nullable && !is_odd && column.kind != ColumnKind::Float
+    };
+    let keys = indexes.iter().filter(|index| {
+        let mut parts = index.parts.iter();
+        index.unique
+            && !index.partial
+            && parts.all(|part| part.characters == 0 && shape.others.get(&part.column).is_some_and(orders))
+    });
+    keys.min_by_key(|index| index.name != "PRIMARY").map(Index::columns)
+}
+
+impl TableWalk {
+    /// Reads up to `rows` rows after a position, and returns those that match the conditions.
+    pub async fn page(&self, behind: &Position, rows: u32) -> Result<Page<WalkedRow>, StoreError> {
+        let Page { kept, rows, end } = self.typed_page(behind, rows).await?;
+        let untyped = |TypedRow { position, cells, age }| {
+            let cells = cells.iter().map(|cell: &Cell| cell.text().map(str::to_owned)).collect();
+            WalkedRow { position, cells, age }
+        };
+        Ok(Page { kept: kept.into_iter().map(untyped).collect(), rows, end })
+    }
+
+    /// Like [`TableWalk::page`], but keeps types, so that bytes and their hexadecimal digits stay distinct.
+    pub async fn typed_page(&self, behind: &Position, rows: u32) -> Result<Page<TypedRow>, StoreError> {
+        let (range, places) = if behind.is_empty() { ("TRUE".into(), Vec::new()) } else { self.behind() };
+        let values = places.into_iter().map(|place| self.bind(behind, place)).collect::<Result<_, _>>()?;
+        self.fetch(&range, values, rows).await
+    }
+
+    /// Returns the rows whose first column in [`Rows::columns`] equals one of `values`, by its collation.
+    pub async fn find(&self, values: &[&str]) -> Result<Vec<TypedRow>, StoreError> {
+        let column = self.columns.first().ok_or_else(|| unfit("the scan has no column to search by"))?;
+        // `only` filters the result anyway. As part of the range it lets the database use an index that begins with it.
+        let only = self.only.as_ref().map(|(read, _)| format!("{} = ? AND ", read.name)).unwrap_or_default();
+        let mut found = Vec::new();
+        for list in lists(values) {
+            let list: Vec<&str> = padded(list).copied().collect();
+            let range = format!("{only}{} IN ({})", column.name, vec!["?"; list.len()].join(", "));
+            let values =
+                self.only.iter().map(|(_, text)| text.as_str()).chain(list).map(Into::into).collect();
+            found.extend(self.fetch(&range, values, u32::MAX).await?.kept);
+        }
+        Ok(found)
+    }
+
+    /// Reads at most `rows` rows that meet the condition `range`, whose placeholders take `values`.
+    async fn fetch(
+        &self,
+        range: &str,
+        values: Vec<Bind<'_>>,
+        rows: u32,
+    ) -> Result<Page<TypedRow>, StoreError> {
+        let dialect = self.database.dialect();
+        let key = self.key.iter().map(|read| match dialect {
+            Dialect::MySql | Dialect::Postgres => format!("NULL, {}", self.selected(read)),
+            Dialect::Sqlite => read.form.selected(dialect, &read.name),
+        });
+        let columns = self.columns.iter().map(|read| read.form.selected(dialect, &read.name));
+        let columns: Vec<String> = key.chain(columns).collect();
+        let select = self.select(&columns.join(", "), range, None).bind_all(values).bind(rows);
+        let found =
+            self.database.read(|session| async { Ok(select.fetch_all(session).await?) }.boxed()).await?;
+        let mut page = Page::default();
+        for row in &found {
+            let (position, kept) = self.row(row).map_err(|error| self.database.classify_sql(&error))?;
+            page.add(position, kept);
+        }
+        Ok(page)
+    }
+
+    /// Formats a position for messages, such as `id = 7`.
+    pub fn describe(&self, position: &Position) -> String {
+        let quote = self.database.dialect().quote;
+        let columns = self.key.iter().zip(position).map(|(read, value)| {
+            let name = read.name.rsplit(quote).nth(1).unwrap_or_default();
+            format!("{name} = {}", read.form.bytes(value.clone()).text().unwrap_or_default())
+        });
+        columns.collect::<Vec<_>>().join(", ")
+    }
+
+    /// Locks a row, and computes the payload of its event.
+    pub(crate) async fn payload(
+        &self,
+        session: &mut Session<'_>,
+        lacking: &LackingEvent,
+    ) -> Result<Vec<u8>, UnitError> {
+        let payload = self.selected(&Read::new(format!("({}\n)", lacking.payload), ColumnKind::Text));
+        let same: Vec<String> = self.key.iter().map(|read| format!("{} = ?", read.name)).collect();
+        let values = (0..self.key.len()).map(|place| self.bind(&lacking.row, place));
+        let values: Vec<_> = values.collect::<Result<_, _>>()?;
+        let select = self.select(&payload, &same.join(" AND "), Some("locked")).bind_all(values).bind(1);
+        let reason = match select.fetch_optional(session).await? {
+            Some(row) if row.get(0)? => match (age(&row, 1)?, row.get(LEADING)?) {
+                (Some(age), Some(payload)) if age <= lacking.age_max => return Ok(payload),
+                (_, Some(_)) => {
+                    "the row has no timestamp, or is older than replay_horizon_days: its event may have \
+                     been purged"
+                }
+                (_, None) => "the payload of the row is NULL",
+            },
+            Some(_) | None => "the row is gone, or no longer meets the condition",
+        };
+        Err(StoreError::Data(reason.into()).into())
+    }
+
+    /// Builds the query, and binds the values that precede those of `range`.
+    fn select(&self, columns: &str, range: &str, word: Option<&str>) -> Query {
+        let dialect = self.database.dialect();
+        let dated = taken([("dated", self.names.get("at").is_some())]);
+        let words: BTreeSet<String> = dated.chain(word.map(str::to_owned)).collect();
+        let frame = dialect.rendering().names(&self.names).present(&words).render(dialect.template(ROW_WALK));
+        let narrowed = |by: &Option<(Read, String)>, condition: &str| {
+            let by = by.as_ref().map(|(read, _)| format!("{} = ? AND ", read.name));
+            // A condition may end with a comment.
+            format!("{}({condition}\n)", by.unwrap_or_default())
+        };
+        // Substitute from last to first, so that SQL from the config is never searched for markers.
+        let sql = frame.replacen("'key'", &self.key_names(), 1).replacen(
+            "'range'",
+            &narrowed(&self.part, range),
+            1,
+        );
+        let sql = sql.replacen("'columns'", columns, 1).replacen(
+            "'chosen'",
+            &narrowed(&self.only, &self.condition),
+            1,
+        );
+        query(&Text::written(dialect, sql)).bind_all(self.only.iter().chain(&self.part).map(|(_, text)| text))
+    }
+
+    /// Returns the condition for rows after a position, and the key column for each placeholder. Each
+    /// database can seek in an index with only one of these two forms.
+    fn behind(&self) -> (String, Vec<usize>) {
+        let places = 0..self.key.len();
+        match self.database.dialect() {
+            Dialect::Sqlite => (
+                format!("({}) > ({})", self.key_names(), vec!["?"; places.len()].join(", ")),
+                places.collect(),
+            ),
+            Dialect::MySql | Dialect::Postgres => {
+                let step = |last: usize| {
+                    let same = self.key[..last].iter().map(|read| format!("{} = ?", read.name));
+                    same.chain([format!("{} > ?", self.key[last].name)]).collect::<Vec<_>>().join(" AND ")
+                };
+                (
+                    places.clone().map(step).collect::<Vec<_>>().join(" OR "),
+                    places.flat_map(|last| 0..=last).collect(),
+                )
+            }
+        }
+    }
+
+    fn key_names(&self) -> String {
+        self.key.iter().map(|read| read.name.as_str()).collect::<Vec<_>>().join(", ")
+    }
+
+    fn selected(&self, read: &Read) -> String {
+        match (self.database.dialect(), read.kind) {
+            (Dialect::MySql | Dialect::Postgres, ColumnKind::Bytes) => read.name.clone(),
+            (Dialect::MySql | Dialect::Postgres, _) => format!("CAST({} AS CHAR)", read.name),
+            (Dialect::Sqlite, _) => format!("CAST({} AS BLOB)", read.name),
+        }
+    }
+
+    /// Converts one column of a position to a bind value.
+    fn bind<'v>(&self, position: &'v Position, place: usize) -> Result<Bind<'v>, StoreError> {
+        let (read, value) = (&self.key[place], &position[place]);
+        let Some(class) = position.get(self.key.len()).and_then(|classes| classes.get(place)) else {
+            return Ok(read.bind(value));
+        };
+        StorageClass::of(*class).bind(value).ok_or_else(|| {
+            unfit(format!(
+                "cannot page by {}, which holds text that is not UTF-8: store such keys as blobs",
+                read.name
+            ))
+        })
+    }
+
+    /// Each column of the table takes two columns of the result; see [`Form::selected`].
+    fn row(&self, row: &Row) -> Result<(Position, Option<TypedRow>), sqlx::Error> {
+        let mut places = (LEADING..).step_by(2);
+        let (mut position, mut classes) = (Position::new(), Vec::new());
+        for place in places.by_ref().take(self.key.len()) {
+            position.push(match self.database.dialect() {
+                Dialect::MySql | Dialect::Postgres => row.get(place + 1)?,
+                Dialect::Sqlite => {
+                    let class = StorageClass::read(row, place)?;
+                    classes.push(class as u8);
+                    class.key(row, place + 1)?
+                }
+            });
+        }
+        position.extend((!classes.is_empty()).then_some(classes));
+        if !row.get::<bool>(0)? {
+            return Ok((position, None));
+        }
+        let cells = self.columns.iter().zip(places);
+        let cells = cells.map(|(read, place)| read.form.read(self.database.dialect(), row, place));
+        let cells = cells.collect::<Result<_, _>>()?;
+        Ok((position.clone(), Some(TypedRow { position, cells, age: age(row, 1)? })))
+    }
+}
+
+impl Read {
+    const fn new(name: String, kind: ColumnKind) -> Self {
+        Self { name, kind, form: Form::Text }
+    }
+
+    /// Binds numbers as numbers, because MySQL compares a number with text in floating point.
+    fn bind<'v>(&self, value: &'v [u8]) -> Bind<'v> {
+        match (self.kind, std::str::from_utf8(value)) {
+            (ColumnKind::Bytes, _) | (_, Err(_)) => value.into(),
+            (ColumnKind::Integer, Ok(text)) => text.parse().map_or_else(|_| text.into(), Bind::Integer),
+            (ColumnKind::Decimal, Ok(text)) => Bind::Digits(text.into()),
+            (_, Ok(text)) => text.into(),
+        }
+    }
+}
+
+/// Reads an age in seconds. A timestamp in the future has age zero.
+pub(crate) fn age<'n>(row: &Row, column: impl Into<ColumnKey<'n>>) -> Result<Option<Duration>, sqlx::Error> {
+    Ok(row.get::<Option<i64>>(column)?.map(|seconds| Duration::from_secs(count(seconds))))
+}
+
+fn unfit(why: impl std::fmt::Display) -> StoreError {
+    StoreError::Schema(format!("{why}"))
+}
+
+impl<T> Default for Page<T> {
+    fn default() -> Self {
+        Self { kept: Vec::new(), rows: 0, end: Position::new() }
+    }
+}
+
+impl<T> Page<T> {
+    pub(crate) fn add(&mut self, position: Position, kept: Option<T>) {
+        self.rows += 1;
+        self.end = position;
+        self.kept.extend(kept);
+    }
+}

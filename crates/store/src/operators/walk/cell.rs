@@ -1,0 +1,260 @@
+//! Reads the values of an application's table without loss, so that different values give different cells.
+
+use consign_core::json::Json;
+use serde::{Deserialize, Serialize};
+
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Bind, Row};
+use crate::table::introspection::{Column, ColumnKind};
+
+/// A value with its type: that of its column on MySQL, and its own storage class on SQLite.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Cell {
+    Null,
+    /// A number in the form of [`plain_number`].
+    Number(String),
+    /// Text, a date or time without trailing zeros in its fraction, or `BINARY(16)` as a UUID.
+    Text(String),
+    /// A binary value that is valid UTF-8.
+    Bytes(String),
+    /// Any other binary value, in hexadecimal digits.
+    Hex(String),
+    /// A MySQL `TIMESTAMP` in the session's time zone, which alone is ambiguous, and in Unix seconds.
+    Timestamp(String, String),
+}
+
+impl Cell {
+    /// Returns the value as text, without its type; `None` for NULL.
+    pub fn text(&self) -> Option<&str> {
+        match self {
+            Self::Null => None,
+            Self::Number(text)
+            | Self::Text(text)
+            | Self::Bytes(text)
+            | Self::Hex(text)
+            | Self::Timestamp(text, _) => Some(text),
+        }
+    }
+}
+
+/// How the declared type of a column is selected and read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Form {
+    Number,
+    Bits,
+    Single,
+    Double,
+    Text,
+    /// A type that the server has to print, such as MariaDB's UUID.
+    Printed,
+    Time,
+    Timestamp,
+    Uuid,
+    Bytes,
+}
+
+impl Form {
+    pub(super) fn of(column: &Column) -> Self {
+        let declared = column.declared.to_ascii_lowercase();
+        let name = declared.split(['(', ' ']).next().unwrap_or_default();
+        match (column.kind, name) {
+            _ if declared == "binary(16)" => Self::Uuid,
+            (ColumnKind::Integer | ColumnKind::Decimal, _) | (ColumnKind::Other, "year") => Self::Number,
+            // MySQL rounds a `DOUBLE(10, 2)` in floating point, so 1.14 is stored as 1.1400000000000001. It prints all declared digits.
+            (ColumnKind::Float, _) if declared.contains(',') => Self::Number,
+            (ColumnKind::Float, "float") => Self::Single,
+            (ColumnKind::Float, _) => Self::Double,
+            (ColumnKind::Text | ColumnKind::Json, _) => Self::Text,
+            (ColumnKind::DateTime, "timestamp") => Self::Timestamp,
+            (ColumnKind::DateTime, _) | (ColumnKind::Other, "date" | "time") => Self::Time,
+            (ColumnKind::Other, "bit") => Self::Bits,
+            (ColumnKind::Other, "uuid" | "inet4" | "inet6") => Self::Printed,
+            (ColumnKind::Bytes | ColumnKind::Other, _) => Self::Bytes,
+        }
+    }
+
+    /// Returns two SQL expressions for a column: the extra information that [`Form::read`] needs, and the
+    /// value.
+    ///
+    /// A cast to text would lose data: MySQL prints 6 digits of a FLOAT and SQLite 15 of a REAL, and MySQL's
+    /// cast returns NULL for invalid text and for a result above `max_allowed_packet`.
+    pub(super) fn selected(self, dialect: Dialect, name: &str) -> String {
+        match (dialect, self) {
+            (Dialect::Sqlite, _) => format!("typeof({name}), {name}"),
+            (Dialect::MySql | Dialect::Postgres, Self::Timestamp) => {
+                format!("CAST(UNIX_TIMESTAMP({name}) AS CHAR), CAST({name} AS CHAR)")
+            }
+            (Dialect::MySql | Dialect::Postgres, Self::Bits) => {
+                format!("NULL, CAST(CAST({name} AS UNSIGNED) AS CHAR)")
+            }
+            (Dialect::MySql | Dialect::Postgres, Self::Number | Self::Printed | Self::Time) => {
+                format!("NULL, CAST({name} AS CHAR)")
+            }
+            (
+                Dialect::MySql | Dialect::Postgres,
+                Self::Single | Self::Double | Self::Text | Self::Uuid | Self::Bytes,
+            ) => {
+                format!("NULL, {name}")
+            }
+        }
+    }
+
+    pub(super) fn read(self, dialect: Dialect, row: &Row, place: usize) -> Result<Cell, sqlx::Error> {
+        let form = match dialect {
+            Dialect::MySql | Dialect::Postgres => self,
+            Dialect::Sqlite => match (StorageClass::read(row, place)?, self) {
+                (StorageClass::Integer, _) => {
+                    return Ok(Cell::Number(row.get::<i64>(place + 1)?.to_string()));
+                }
+                (StorageClass::Real, _) => Self::Double,
+                (StorageClass::Text, Self::Time | Self::Timestamp) => Self::Time,
+                (StorageClass::Text, _) => Self::Text,
+                (StorageClass::Blob, Self::Uuid) => Self::Uuid,
+                (StorageClass::Blob, _) => Self::Bytes,
+            },
+        };
+        if matches!(form, Self::Single | Self::Double) {
+            return Ok(row.get::<Option<f64>>(place + 1)?.map_or(Cell::Null, |number| form.float(number)));
+        }
+        Ok(match row.get::<Option<Vec<u8>>>(place + 1)?.map_or(Cell::Null, |bytes| form.bytes(bytes)) {
+            Cell::Text(local) if form == Self::Timestamp => {
+                Cell::Timestamp(local, number(row.get::<Option<String>>(place)?.unwrap_or_default()))
+            }
+            cell => cell,
+        })
+    }
+
+    /// Formats an integer exactly, and a fraction as the shortest decimal that round-trips.
+    fn float(self, number: f64) -> Cell {
+        #[expect(clippy::cast_possible_truncation, reason = "the driver widened it from 32 bits")]
+        let text = match self {
+            _ if number.fract() == 0.0 => format!("{number:.0}"),
+            Self::Single => (number as f32).to_string(),
+            _ => number.to_string(),
+        };
+        Cell::Number(plain_number(&text).unwrap_or(text))
+    }
+
+    /// Converts a value that the database sent as text or bytes.
+    pub(super) fn bytes(self, bytes: Vec<u8>) -> Cell {
+        if self == Self::Uuid
+            && let Ok(uuid) = uuid::Uuid::from_slice(&bytes)
+        {
+            return Cell::Text(uuid.to_string());
+        }
+        match (String::from_utf8(bytes), self) {
+            (Err(error), _) => Cell::Hex(hex::encode(error.as_bytes())),
+            (Ok(text), Self::Number | Self::Bits | Self::Single | Self::Double) => Cell::Number(number(text)),
+            (Ok(text), Self::Time | Self::Timestamp) => Cell::Text(time(text)),
+            (Ok(text), Self::Text | Self::Printed) => Cell::Text(text),
+            (Ok(text), Self::Uuid | Self::Bytes) => Cell::Bytes(text),
+        }
+    }
+}
+
+/// The type of a single SQLite value, since any column can hold any type. NULL is read as an absent blob.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub(super) enum StorageClass {
+    Integer = b'i',
+    Real = b'r',
+    Text = b't',
+    Blob = b'b',
+}
+
+impl StorageClass {
+    /// Returns the class whose name begins with this letter.
+    pub(super) fn of(initial: u8) -> Self {
+        [Self::Integer, Self::Real, Self::Text]
+            .into_iter()
+            .find(|class| *class as u8 == initial)
+            .unwrap_or(Self::Blob)
+    }
+
+    pub(super) fn read(row: &Row, place: usize) -> Result<Self, sqlx::Error> {
+        Ok(row.get::<Vec<u8>>(place)?.first().copied().map_or(Self::Blob, Self::of))
+    }
+
+    /// Reads a value of this class as a column of a position.
+    pub(super) fn key(self, row: &Row, place: usize) -> Result<Vec<u8>, sqlx::Error> {
+        match self {
+            Self::Integer => Ok(row.get::<i64>(place)?.to_string().into()),
+            Self::Real => Ok(row.get::<f64>(place)?.to_string().into()),
+            Self::Text | Self::Blob => row.get(place),
+        }
+    }
+
+    /// The inverse of [`StorageClass::key`]; `None` for text that is not UTF-8, which the driver cannot bind.
+    pub(super) fn bind(self, key: &[u8]) -> Option<Bind<'_>> {
+        let text = std::str::from_utf8(key).ok();
+        match self {
+            Self::Integer => text?.parse().ok().map(Bind::Integer),
+            Self::Real => text?.parse().ok().map(Bind::Float),
+            Self::Text => text.map(Into::into),
+            Self::Blob => Some(key.into()),
+        }
+    }
+}
+
+/// Returns a number without exponent or redundant zeros; `None` if `text` is not a number.
+pub fn plain_number(text: &str) -> Option<String> {
+    // The parser would skip white space and a byte-order mark.
+    let is_bare = text.bytes().all(|byte| byte.is_ascii_graphic());
+    match Json::parse(text.as_bytes()) {
+        Ok(Json::Number(number)) if is_bare => number.plain(),
+        _ => None,
+    }
+}
+
+/// Normalizes a number that the server printed.
+fn number(text: String) -> String {
+    if !text.starts_with('0') && !text.contains('.') {
+        return text;
+    }
+    // ZEROFILL puts zeros in front, which JSON does not allow.
+    let zeros =
+        text.as_bytes().windows(2).take_while(|pair| pair[0] == b'0' && pair[1].is_ascii_digit()).count();
+    plain_number(&text[zeros..]).unwrap_or(text)
+}
+
+/// Removes trailing zeros from the fraction of a second. A date column of SQLite may hold any text, so the form is checked.
+fn time(text: String) -> String {
+    let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+    match text.rsplit_once(':').and_then(|(_, seconds)| seconds.split_once('.')) {
+        Some((whole, fraction)) if are_digits(whole) && are_digits(fraction) => {
+            text.trim_end_matches('0').trim_end_matches('.').into()
+        }
+        _ => text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_and_times_are_normalized_and_texts_stay_as_they_are() {
+        for (form, stored, written) in [
+            (Form::Number, "00042", "42"),
+            (Form::Number, "000", "0"),
+            (Form::Number, "000.50", "0.5"),
+            (Form::Number, "-1200.00", "-1200"),
+            (Form::Time, "2026-01-01 10:00:00.000", "2026-01-01 10:00:00"),
+            (Form::Time, "2026-01-01 10:00:00.5+10:00", "2026-01-01 10:00:00.5+10:00"),
+            (Form::Time, "v1.10", "v1.10"),
+            (Form::Text, "042.0 ", "042.0 "),
+            (Form::Bytes, "order:12345:paid", "order:12345:paid"),
+        ] {
+            assert_eq!(form.bytes(stored.into()).text(), Some(written));
+        }
+        assert_eq!(Form::Double.float(1e15), Cell::Number("1000000000000000".into()));
+        assert_eq!(Form::Double.float(-0.0), Cell::Number("0".into()));
+        assert_eq!(
+            Form::Uuid.bytes(vec![0xab; 16]),
+            Cell::Text("abababab-abab-abab-abab-abababababab".into())
+        );
+        assert_eq!(Form::Uuid.bytes(vec![0xff, 0]), Cell::Hex("ff00".into()));
+        assert_eq!([" 1", "\u{feff}1"].map(plain_number), [None, None]);
+    }
+}

@@ -1,0 +1,171 @@
+//! Ordered claims, which keep the events of each aggregate in order with any number of relays.
+//!
+//! [`plan`] chooses the rows of one claim. [`share`] distributes partitions among relays.
+//!
+//! # Why the order holds
+//!
+//! It depends only on row statuses. The *head* of an aggregate is its earliest NEW row, and a *chain* is the
+//! head with the rows that follow it without a gap. A claim takes a chain only if no row of the aggregate is
+//! SENDING and, under [`DeadHead::Block`], no earlier row is DEAD. Partitions only spread the work: the order
+//! holds without them, and if two relays both believe that they hold the same one. Every race is harmless:
+//!
+//! - *Two claims read the same head.* Rows are locked by primary key, skipping locked ones, and must still be
+//!   NEW. A chain ends at the first row that cannot be locked, so one claim gets nothing of the aggregate.
+//! - *Rows change between the read and the lock.* Rows before the head are SENT or DISCARDED. Only a replay
+//!   makes them NEW again, and consumers have already seen those events. One statement reads a chain's head,
+//!   gaps and SENDING rows from one snapshot, so it cannot miss a row that goes from NEW to SENDING and back.
+//! - *A sweep resets SENDING rows one by one.* The aggregate stays blocked until the last one is reset.
+//! - *A paused relay resumes.* Its settles are fenced by the lease token, and it publishes nothing whose
+//!   lease is nearly over. Events that it had already sent may arrive twice, as always.
+//! - *An operator requeues a DEAD row.* It becomes the head again. Under [`DeadHead::Skip`], later rows may
+//!   have been published.
+//! - *A partition changes hands.* Claims read their partitions under a shared lock, so that happens only
+//!   between claims.
+//!
+//! If a producer appends events of one aggregate in overlapping transactions, their order is undefined. A row
+//! that commits late with an earlier `sequence` is published when it becomes visible.
+
+pub(crate) mod findings;
+pub mod plan;
+pub mod share;
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use consign_core::lease::ClaimRequest;
+use consign_core::ports::Claimed;
+use consign_core::relay::DeadHead;
+
+use crate::outbox::row::StoredRow;
+use crate::table::introspection::{ColumnKind, TableShape};
+
+/// Settings for ordered claims.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OrderSettings {
+    /// Number of partitions, equal for all relays of a table. With 0, every relay claims every aggregate.
+    pub partitions: u16,
+    /// Whether a DEAD event blocks the later events of its aggregate.
+    pub dead: DeadHead,
+}
+
+/// The partitions that a relay holds after a rebalance.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Holdings {
+    /// The partition numbers, in ascending order.
+    pub partitions: Vec<u16>,
+    /// Number of newly acquired partitions.
+    pub taken: u16,
+    /// Number of partitions released or lost to another relay.
+    pub gone: u16,
+    /// Number of live relays that share the table.
+    pub relays: u16,
+}
+
+/// The partition assignment of an outbox, and its blocked aggregates.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OrderStatus {
+    /// The number of partitions per relay, by relay name.
+    pub relays: Vec<RelayShare>,
+    /// Number of partitions that are unassigned or whose lease has expired.
+    pub free: u64,
+    /// Aggregates blocked by a DEAD event, at most [`BLOCKED_MAX`].
+    pub blocked: Vec<BlockedAggregate>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RelayShare {
+    /// The relay's name, which is unique for each process run.
+    pub relay: String,
+    /// Number of partitions that the relay holds.
+    pub partitions: u64,
+}
+
+/// An aggregate whose events are blocked by a DEAD event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BlockedAggregate {
+    /// `aggregate_type`, if the table has that column.
+    pub aggregate_type: Option<String>,
+    pub aggregate_id: String,
+    /// Number of DEAD events in the aggregate.
+    pub dead: u64,
+    pub waiting: u64,
+}
+
+impl OrderSettings {
+    /// Returns the template flags for ordered statements. `shared` limits them to the relay's partitions.
+    pub(crate) fn words(self, shape: &TableShape, shared: bool) -> [(&'static str, bool); 6] {
+        let block = self.dead == DeadHead::Block;
+        let (typed, numbered) = (shape.has("aggregate_type"), shape.has("sequence"));
+        [
+            ("block", block),
+            ("block_typed", block && typed),
+            ("block_sequence", block && numbered),
+            ("block_created", block && !numbered),
+            ("shared", shared),
+            ("shared_typed", shared && typed),
+        ]
+    }
+
+    /// Converts claimed rows into claims. A malformed row counts as DEAD, so under [`DeadHead::Block`] the
+    /// later rows of its chain are released immediately.
+    pub(crate) fn deal(
+        self,
+        rows: impl IntoIterator<Item = (StoredRow, String)>,
+        request: &ClaimRequest,
+        more: bool,
+    ) -> Claimed {
+        let mut claimed = Claimed { more, ..Claimed::default() };
+        let mut dead = HashSet::new();
+        for (row, head) in rows {
+            match row.claim(request) {
+                Ok(claim) if self.dead == DeadHead::Block && dead.contains(&head) => {
+                    claimed.malformed.push(claim.release(DEAD_DELAY, BEHIND_MALFORMED));
+                }
+                Ok(claim) => claimed.claims.push(claim),
+                Err(settlement) => {
+                    claimed.malformed.push(settlement);
+                    dead.insert(head);
+                }
+            }
+        }
+        claimed
+    }
+}
+
+/// Returns the standard columns of the index that finds the earliest rows of an aggregate.
+pub(crate) fn index_columns(shape: &TableShape) -> &'static [&'static str] {
+    if shape.has("sequence") {
+        &["aggregate_id", "status", "sequence"]
+    } else {
+        &["aggregate_id", "status", "created_at", "event_id"]
+    }
+}
+
+/// Returns that index's flag for `extend_outbox_event.sql`; `None` if `aggregate_id` cannot be indexed.
+pub(crate) fn index_word(shape: &TableShape) -> Option<&'static str> {
+    const CHARACTERS_MAX: u64 = 255;
+    let column = shape.column("aggregate_id")?;
+    let text = matches!(column.kind, ColumnKind::Text | ColumnKind::Bytes);
+    let short = column.length.is_some_and(|length| length <= CHARACTERS_MAX);
+    let other = matches!(column.kind, ColumnKind::Integer | ColumnKind::Decimal);
+    let word = if shape.has("sequence") { "order_by_sequence" } else { "order_by_date" };
+    (other || text && short).then_some(word)
+}
+
+/// Returns whether `aggregate_type` also fits InnoDB's key limit of 3,072 bytes, at 4 per character.
+pub(crate) fn index_holds_type(shape: &TableShape) -> bool {
+    const CHARACTERS_MAX: u64 = 3072 / 4;
+    // An upper bound for numbers, timestamps and the text columns that a migration adds.
+    const OTHER: u64 = 64;
+    let length = |name: &&str| shape.column(name).and_then(|column| column.length).unwrap_or(OTHER);
+    index_columns(shape).iter().chain(&["aggregate_type"]).map(length).sum::<u64>() <= CHARACTERS_MAX
+}
+
+/// Maximum number of blocked aggregates reported.
+pub const BLOCKED_MAX: u32 = 100;
+
+/// Interval at which rows blocked by a DEAD event are checked again.
+pub(crate) const DEAD_DELAY: Duration = Duration::from_secs(30);
+
+/// The reason stored for rows released behind a malformed row. Other crates match its prefix.
+const BEHIND_MALFORMED: &str = "an earlier event of its aggregate is DEAD";

@@ -1,0 +1,76 @@
+//! The `doctor` checks for ordered mode that apply to every dialect.
+
+use consign_core::finding::Finding;
+
+use crate::outbox::order::{index_columns, index_holds_type};
+use crate::table::introspection::{ColumnKind, TableShape};
+use crate::table::mapping::{Identifier, OutboxMapping};
+
+/// Checks that the table's columns define a reliable order.
+pub(crate) fn columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    findings.push(if shape.has("sequence") {
+        Finding::fine(
+            "outbox-order-sequence",
+            table.as_str(),
+            "the sequence column defines the order within an aggregate",
+        )
+    } else {
+        Finding::warning(
+            "outbox-order-sequence",
+            table.as_str(),
+            "the table lacks the column sequence, so events are ordered by created_at, then event_id: \
+             events of one aggregate can be published out of order if they have the same created_at, or if \
+             their producers differ in clock or time zone",
+            "while no event is waiting, add an auto-increment column and map it to sequence, then run \
+             `consign migrate`",
+        )
+    });
+    if let Some(column) = shape.column("sequence")
+        && column.kind != ColumnKind::Integer
+    {
+        findings.push(Finding::error(
+            "outbox-order-sequence",
+            format!("{table}.{}", column.name),
+            format!("the column's type is {}, which may not sort in numeric order", column.declared),
+            "change the column to BIGINT NOT NULL AUTO_INCREMENT with a unique key",
+        ));
+    }
+    if let Some(column) = shape.column("aggregate_id")
+        && matches!(column.kind, ColumnKind::Float | ColumnKind::Json | ColumnKind::Other)
+    {
+        findings.push(Finding::error(
+            "outbox-order-type",
+            format!("{table}.{}", column.name),
+            format!(
+                "the column's type is {}, so different aggregates may compare equal, and equal ones may not \
+                 match",
+                column.declared
+            ),
+            "change the column to BIGINT or VARCHAR(128)",
+        ));
+    }
+    findings
+}
+
+/// Builds the finding for a table without an index on the rows of each aggregate.
+pub(crate) fn missing_index(mapping: &OutboxMapping, shape: &TableShape, quote: char) -> Finding {
+    let mut names = index_columns(shape).to_vec();
+    if shape.has("aggregate_type") && index_holds_type(shape) {
+        names.push("aggregate_type");
+    }
+    let quoted: Vec<String> = names.iter().map(|name| mapping.names()[name].quoted(quote)).collect();
+    Finding::warning(
+        "outbox-order-index",
+        mapping.table().as_str(),
+        format!(
+            "no index begins with {}: each ordered claim reads all unfinished rows",
+            index_columns(shape).join(", ")
+        ),
+        format!(
+            "run `consign migrate`, or CREATE INDEX idx_aggregate ON {} ({})",
+            mapping.table().quoted(quote),
+            quoted.join(", ")
+        ),
+    )
+}

@@ -1,0 +1,251 @@
+//! Chooses which due rows an ordered claim takes and which it postpones. The input is read without locks; the
+//! chosen rows are locked afterwards.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::time::Duration;
+
+use crate::outbox::order::DEAD_DELAY;
+use crate::outbox::row::cut;
+
+/// Postponement for rows behind a SENDING row. It is short, because they wait only for the broker's confirm.
+const HELD_DELAY: Duration = Duration::from_millis(100);
+/// Postponement for rows that are pages behind their aggregate's head. With a shorter one, claims would
+/// constantly reschedule the rows of one long aggregate.
+const FAR_DELAY: Duration = Duration::from_secs(1);
+
+/// A NEW row, as read by an ordered claim.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Waiting {
+    /// The row's event id.
+    pub id: String,
+    /// The event id of the aggregate's earliest NEW row. A row without an aggregate is its own head.
+    pub head: String,
+    /// Whether any row of the aggregate is SENDING.
+    pub held: bool,
+    /// Whether an earlier row of the aggregate is DEAD and blocks this one.
+    pub dead: bool,
+    /// Microseconds until the row is due; zero or negative if it is due.
+    pub wait_micros: i64,
+    /// The size of the payload.
+    pub payload_bytes: u64,
+    /// Whether the row is a suspected poison message, because its lease expired twice.
+    pub suspect: bool,
+}
+
+/// The limits of one claim.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    pub rows: usize,
+    /// Maximum total payload size. A claim always takes at least one row.
+    pub bytes: usize,
+    /// Number of rows to read. A shorter page means that no more rows are due.
+    pub page: usize,
+}
+
+impl Limits {
+    /// Returns the limits for a claim. The page is larger than `rows`, because some rows will be blocked.
+    pub fn new(rows: u32, bytes: usize) -> Self {
+        let rows = rows as usize;
+        Self { rows, bytes, page: rows + rows / 8 + 8 }
+    }
+}
+
+/// The rows that a claim takes, and the rows that it postpones.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Plan {
+    /// The rows to claim: all heads, then all second rows, and so on, so that limits only shorten chains.
+    pub rows: Vec<Planned>,
+    /// Whether the only row is a suspected poison message.
+    pub suspect: bool,
+    /// The ids of blocked rows, grouped by their postponement in microseconds.
+    pub deferred: BTreeMap<i64, Vec<String>>,
+    /// Whether more rows may be due, so that another claim should follow immediately.
+    pub more: bool,
+}
+
+/// A row to claim.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Planned {
+    /// The row's event id.
+    pub id: String,
+    /// The event id of the first row in its chain.
+    pub head: String,
+    pub payload_bytes: u64,
+}
+
+/// The due rows of one aggregate, in page order.
+struct Group<'a> {
+    head: &'a str,
+    due: Vec<&'a Waiting>,
+}
+
+/// Returns the heads whose chains must be read before planning, each with the number of rows to read. A chain
+/// is needed if its aggregate has several rows in the page, or if its head is not in the page.
+pub fn chains_wanted(page: &[Waiting], limits: Limits) -> Vec<(String, u32)> {
+    let groups = groups(page).into_iter().filter(|group| !group.is_plain() && !group.is_held());
+    groups
+        .map(|group| {
+            // Read one extra row, because the head may not be in the page.
+            let length = (group.due.len() + 1).min(limits.rows);
+            (group.head.to_owned(), u32::try_from(length).unwrap_or(u32::MAX))
+        })
+        .collect()
+}
+
+/// Plans a claim. `page` holds the due rows, longest waiting first. `chains` holds the earliest NEW rows, due
+/// or not, of each aggregate that [`chains_wanted`] returned.
+pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: Limits) -> Plan {
+    let mut deferral = Deferral::default();
+    let mut taken: Vec<Vec<&Waiting>> = Vec::new();
+    let mut held = Vec::new();
+    for group in groups(page) {
+        if group.is_held() {
+            held.extend(group.due);
+            continue;
+        }
+        let links: Vec<&Waiting> = if group.is_plain() {
+            group.due.clone()
+        } else {
+            // A chain without its head has changed since the page was read. Leave it to the next claim.
+            chains
+                .get(group.head)
+                .filter(|links| links.first().is_some_and(|link| link.id == group.head))
+                .map(|links| links.iter().collect())
+                .unwrap_or_default()
+        };
+        let ready = links.iter().take_while(|link| link.is_ready()).count();
+        if let Some(stop) = links.get(ready) {
+            let passed: HashSet<&str> = links[..ready].iter().map(|link| link.id.as_str()).collect();
+            let behind = group.due.iter().copied().filter(|row| !passed.contains(row.id.as_str()));
+            if stop.held {
+                held.extend(behind);
+            } else {
+                deferral.push(stop.delay(), behind);
+            }
+        }
+        let chain = chain(&links[..ready]);
+        if !chain.is_empty() {
+            taken.push(chain.to_vec());
+        }
+    }
+    let rows = interleave(&taken, limits.rows);
+    let weights: Vec<(u64, bool)> = rows.iter().map(|row| (row.payload_bytes, row.suspect)).collect();
+    let fitting = cut(&weights, limits.bytes);
+    let full = page.len() >= limits.page;
+    // Postpone rows behind a SENDING row only if they crowd claimable rows out of the page.
+    if full && fitting <= limits.rows / 2 {
+        let heads: HashSet<&str> =
+            page.iter().filter(|row| row.id == row.head).map(|row| row.id.as_str()).collect();
+        let (near, far): (Vec<&Waiting>, Vec<&Waiting>) =
+            held.into_iter().partition(|row| heads.contains(row.head.as_str()));
+        deferral.push(HELD_DELAY, near.into_iter());
+        deferral.push(FAR_DELAY, far.into_iter());
+    }
+    let total: usize = taken.iter().map(Vec::len).sum();
+    Plan {
+        suspect: rows.first().is_some_and(|row| row.suspect),
+        more: full || fitting < total,
+        rows: rows[..fitting]
+            .iter()
+            .map(|row| Planned {
+                id: row.id.clone(),
+                head: row.head.clone(),
+                payload_bytes: row.payload_bytes,
+            })
+            .collect(),
+        deferred: deferral.0,
+    }
+}
+
+/// Returns the planned rows in order, ending each chain before its first row that could not be locked.
+pub fn unbroken(planned: &[Planned], is_locked: impl Fn(&str) -> bool) -> Vec<&Planned> {
+    let mut broken = HashSet::new();
+    planned
+        .iter()
+        .filter(|row| {
+            let whole = !broken.contains(row.head.as_str()) && is_locked(&row.id);
+            if !whole {
+                broken.insert(row.head.as_str());
+            }
+            whole
+        })
+        .collect()
+}
+
+impl Group<'_> {
+    /// Returns whether the group is just the head, so that its chain need not be read.
+    fn is_plain(&self) -> bool {
+        self.due.len() == 1 && self.due[0].id == self.head
+    }
+
+    fn is_held(&self) -> bool {
+        self.due.iter().any(|row| row.held)
+    }
+}
+
+impl Waiting {
+    fn is_ready(&self) -> bool {
+        !self.held && !self.dead && self.wait_micros <= 0
+    }
+
+    /// Returns how long the rows behind this blocked row must wait.
+    fn delay(&self) -> Duration {
+        if self.dead {
+            return DEAD_DELAY;
+        }
+        Duration::from_micros(u64::try_from(self.wait_micros).unwrap_or(0))
+    }
+}
+
+fn groups(page: &[Waiting]) -> Vec<Group<'_>> {
+    let mut places = HashMap::new();
+    let mut groups: Vec<Group<'_>> = Vec::new();
+    for row in page {
+        let place = *places.entry(row.head.as_str()).or_insert(groups.len());
+        if place == groups.len() {
+            groups.push(Group { head: &row.head, due: Vec::new() });
+        }
+        groups[place].due.push(row);
+    }
+    groups
+}
+
+/// Ends a chain before a suspected poison message, or after it if it is the head, so it is claimed alone.
+fn chain<'l, 'a>(ready: &'l [&'a Waiting]) -> &'l [&'a Waiting] {
+    match ready.iter().position(|row| row.suspect) {
+        Some(0) => &ready[..1],
+        Some(place) => &ready[..place],
+        None => ready,
+    }
+}
+
+/// Interleaves the chains: all first rows, then all second rows, and so on, up to `rows_max`.
+fn interleave<'a>(chains: &[Vec<&'a Waiting>], rows_max: usize) -> Vec<&'a Waiting> {
+    let longest = chains.iter().map(Vec::len).max().unwrap_or(0);
+    let rows =
+        (0..longest).flat_map(|place| chains.iter().filter_map(move |chain| chain.get(place).copied()));
+    rows.take(rows_max).collect()
+}
+
+#[derive(Default)]
+struct Deferral(BTreeMap<i64, Vec<String>>);
+
+impl Deferral {
+    /// Adds rows. Delays are rounded up by at most an eighth, so that one statement can postpone many rows.
+    fn push<'a>(&mut self, delay: Duration, rows: impl Iterator<Item = &'a Waiting>) {
+        let micros = i64::try_from(delay.as_micros()).unwrap_or(i64::MAX);
+        let ids: Vec<String> = rows.map(|row| row.id.clone()).collect();
+        if micros > 0 && !ids.is_empty() {
+            self.0.entry(rounded(micros)).or_default().extend(ids);
+        }
+    }
+}
+
+/// Rounds up to four significant binary digits.
+fn rounded(micros: i64) -> i64 {
+    let unit = 1_i64 << (micros.max(1).ilog2().saturating_sub(3));
+    micros.saturating_add(unit - 1) / unit * unit
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,219 @@
+//! An outbox whose claims never take an event before an earlier event of the same aggregate.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
+
+use consign_core::lease::ClaimRequest;
+use consign_core::ports::{Claimed, OutboxStore, StoreError};
+use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
+use futures_util::FutureExt;
+
+use crate::driver::database::{Backend, Database};
+use crate::driver::session::Session;
+use crate::driver::unit::UnitError;
+use crate::outbox::Outbox;
+use crate::outbox::order::{OrderSettings, index_columns};
+use crate::outbox::prepared::Prepared;
+use crate::sql::{
+    ORDERED_CHAIN, ORDERED_CHAINS, ORDERED_DEFER, ORDERED_DEFER_LOCK, ORDERED_LOCK, ORDERED_PAGE,
+    ORDERED_SCAN,
+};
+use crate::statement::text::{ListText, RowsText, Text, taken};
+use crate::table::cache::Cached;
+use crate::table::introspection::TableShape;
+use crate::table::introspection::catalog::index_on;
+use crate::table::mapping::{Identifier, OutboxMapping};
+
+mod claim;
+mod findings;
+mod partition;
+mod status;
+
+/// An outbox that keeps the events of each aggregate in order; see [`crate::outbox::order`]. Clones share all state.
+///
+/// With partitions, a relay claims only from those that it holds. Call [`OrderedOutbox::hold_partitions`]
+/// before the first claim and then several times per lease. SQLite needs no partitions, because its claims
+/// exclude each other.
+#[derive(Clone, Debug)]
+pub struct OrderedOutbox<D = Database> {
+    outbox: Outbox<D>,
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug)]
+struct Shared {
+    settings: OrderSettings,
+    texts: Cached<Texts>,
+    held: Mutex<Held>,
+    standing_by: AtomicBool,
+}
+
+/// The partitions that this relay last acquired. Each claim verifies them against the table.
+#[derive(Clone, Debug, Default)]
+struct Held {
+    relay: String,
+    tokens: BTreeMap<u16, String>,
+    /// When their leases were last renewed.
+    renewed: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct Texts {
+    page: Text,
+    page_shared: Text,
+    chains: ChainTexts,
+    lock: ListText,
+    defer_lock: ListText,
+    defer: ListText,
+}
+
+#[derive(Debug)]
+enum ChainTexts {
+    /// With the aggregate index and LATERAL: one statement reads all chains of similar length.
+    Together(ListText),
+    /// With the aggregate index but no LATERAL: one statement reads a few chains, one subquery each.
+    Each(RowsText),
+    /// Without the aggregate index: one statement scans all unfinished rows.
+    Scanned(ListText),
+}
+
+impl<D: Backend> Outbox<D> {
+    /// Returns a view of this outbox that claims events in order.
+    pub fn ordered(&self, settings: OrderSettings) -> OrderedOutbox<D> {
+        let partitions = if self.dialect().locks_all { 0 } else { settings.partitions };
+        let settings = OrderSettings { partitions, ..settings };
+        let shared =
+            Shared { settings, texts: Cached::default(), held: Mutex::default(), standing_by: false.into() };
+        OrderedOutbox { outbox: self.clone(), shared: Arc::new(shared) }
+    }
+}
+
+impl<D: Backend> OrderedOutbox<D> {
+    pub fn outbox(&self) -> &Outbox<D> {
+        &self.outbox
+    }
+
+    /// Invalidates the cached table definition, like [`Outbox::look_again`].
+    pub fn look_again(&self) {
+        self.outbox.look_again();
+        self.shared.texts.clear();
+    }
+
+    /// Returns the settings in effect.
+    pub fn settings(&self) -> OrderSettings {
+        self.shared.settings
+    }
+
+    fn held(&self) -> Held {
+        self.shared.held.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    async fn texts(&self) -> Result<Arc<Texts>, StoreError> {
+        let prepared = self.outbox.prepared().await?;
+        let (mapping, settings) = (self.outbox.mapping().clone(), self.shared.settings);
+        let reading = self.outbox.store().read(move |session| {
+            async move { Texts::read(session, &mapping, &prepared, settings).await }.boxed()
+        });
+        self.shared.texts.get(reading).await
+    }
+}
+
+impl<D: Backend> OutboxStore for OrderedOutbox<D> {
+    async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
+        let settings = self.shared.settings;
+        let fence = (settings.partitions > 0)
+            .then(|| partition::Fence::new(self.outbox.mapping(), settings.partitions, self.held()));
+        if request.limit == 0 || fence.as_ref().is_some_and(partition::Fence::is_empty) {
+            return Ok(Claimed::default());
+        }
+        let prepared = self.outbox.prepared().await?;
+        if !self.outbox.is_worth_locking(&prepared.claim_select).await? {
+            return Ok(Claimed::default());
+        }
+        let texts = self.texts().await?;
+        let claiming = claim::Claiming { prepared, texts, settings, fence };
+        let result = claiming.run(self.outbox.store(), request).await;
+        self.shared.texts.reset_if_stale(self.outbox.reset_if_stale(result))
+    }
+
+    async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
+        self.outbox.settle(batch).await
+    }
+
+    async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
+        self.outbox.sweep(request).await
+    }
+
+    async fn share_trouble(&self, notes: &[SystemicFailureNote]) -> Result<Vec<SystemicFailure>, StoreError> {
+        self.outbox.share_trouble(notes).await
+    }
+
+    fn stand_by(&self, standing_by: bool) {
+        self.shared.standing_by.store(standing_by, Ordering::Relaxed);
+    }
+}
+
+impl Texts {
+    async fn read(
+        session: &mut Session<'_>,
+        mapping: &OutboxMapping,
+        prepared: &Prepared,
+        settings: OrderSettings,
+    ) -> Result<Self, UnitError> {
+        let (dialect, shape) = (session.dialect(), &prepared.shape);
+        let repeats = prepared.repeated_ids.is_some();
+        let mut names = mapping.names().clone();
+        let index = aggregate_index(session, mapping, shape).await?;
+        let page = if index.is_some() { ORDERED_PAGE } else { ORDERED_SCAN };
+        let indexed = index.is_some();
+        if let Some(index) = index {
+            names.insert("idx_aggregate", index);
+        }
+        let text = |shared| Text::with_words(dialect, page, &names, shape, settings.words(shape, shared));
+        let mut present = shape.present();
+        let words = settings.words(shape, false).into_iter().chain([("chain", true), ("repeats", repeats)]);
+        present.extend(taken(words));
+        let rendering = dialect.rendering().names(&names).present(&present);
+        let list = |file| ListText::with_words(dialect, file, &names, shape, prepared.update_words());
+        Ok(Self {
+            page: text(false),
+            page_shared: text(true),
+            chains: if !indexed {
+                ChainTexts::Scanned(ListText::rendered(dialect, &rendering, ORDERED_SCAN))
+            } else if !repeats && has_lateral(session).await? {
+                // This statement finds the rows of a chain by their ids, which must be unique.
+                ChainTexts::Together(ListText::rendered(dialect, &rendering, ORDERED_CHAINS))
+            } else {
+                ChainTexts::Each(RowsText::rendered(dialect, &rendering, ORDERED_CHAIN))
+            },
+            lock: list(ORDERED_LOCK),
+            defer_lock: list(ORDERED_DEFER_LOCK),
+            defer: list(ORDERED_DEFER),
+        })
+    }
+}
+
+/// Returns whether the server supports LATERAL. MySQL does since 8.0.14 (manual, Lateral Derived Tables);
+/// MariaDB and SQLite do not. Any unrelated error will recur in the real statements.
+async fn has_lateral(session: &mut Session<'_>) -> Result<bool, UnitError> {
+    let probe =
+        "SELECT 1 FROM (SELECT 1 AS one) AS row_of JOIN LATERAL (SELECT row_of.one AS same) AS lateral_row";
+    match session.run(probe).await {
+        Ok(()) => Ok(true),
+        Err(error) if error.as_database_error().is_some() => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Returns the name of the aggregate index. An index whose name cannot be quoted counts as missing.
+pub(crate) async fn aggregate_index(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+) -> Result<Option<Identifier>, UnitError> {
+    let found = index_on(session, mapping, index_columns(shape)).await?;
+    Ok(found.and_then(|name| Identifier::column(&name).ok()))
+}

@@ -1,0 +1,291 @@
+//! An ordered claim: read, plan, lock, mark and postpone rows in one short transaction.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+use std::time::Duration;
+
+use consign_core::lease::{Claim, ClaimRequest};
+use consign_core::ports::{Claimed, StoreError};
+use futures_util::FutureExt;
+
+use super::partition::Fence;
+use super::{ChainTexts, Texts};
+use crate::driver::database::{Database, Purpose};
+use crate::driver::session::{Bind, Row, Session, query};
+use crate::driver::unit::UnitError;
+use crate::outbox::claim::{SUSPECT_ATTEMPTS, delay, mark, stored};
+use crate::outbox::duplicate_ids::{self, POSTPONEMENT};
+use crate::outbox::order::plan::{Limits, Planned, Waiting, chains_wanted, plan, unbroken};
+use crate::outbox::order::{DEAD_DELAY, OrderSettings};
+use crate::outbox::prepared::Prepared;
+use crate::outbox::rejected_rows::Skipped;
+use crate::outbox::row::StoredRow;
+use crate::outbox::settling::count;
+use crate::outbox::settling::micros;
+use crate::statement::text::{ListText, RowsText};
+use crate::statement::{bucket, lists, padded};
+use crate::table::ids::Ids;
+
+/// Maximum number of chains that one statement reads.
+const CHAINS_MAX: usize = 32;
+
+pub(super) struct Claiming {
+    pub(super) prepared: Arc<Prepared>,
+    pub(super) texts: Arc<Texts>,
+    pub(super) settings: OrderSettings,
+    pub(super) fence: Option<Fence>,
+}
+
+impl Claiming {
+    /// Runs the claim in one transaction, and returns its rows only after COMMIT.
+    pub(super) async fn run(self, database: &Database, request: ClaimRequest) -> Result<Claimed, StoreError> {
+        let (claiming, request) = (Arc::new(self), Arc::new(request));
+        let unit = |skipped: Skipped| {
+            let (claiming, request) = (Arc::clone(&claiming), Arc::clone(&request));
+            database.transact(Purpose::Claim, move |session| {
+                async move { claiming.claim(session, &skipped, &request).await }.boxed()
+            })
+        };
+        claiming.prepared.rejected_rows.around(unit).await
+    }
+
+    async fn claim(
+        &self,
+        session: &mut Session<'_>,
+        skipped: &BTreeSet<String>,
+        request: &ClaimRequest,
+    ) -> Result<Claimed, UnitError> {
+        let partitions = match &self.fence {
+            None => None,
+            Some(fence) => match fence.held(session).await? {
+                held if held.is_empty() => return Ok(Claimed::default()),
+                held => fence.restriction(&held),
+            },
+        };
+        let limits = Limits::new(request.limit, request.bytes_max);
+        let mut page = self.page(session, partitions.as_deref(), limits.page + skipped.len()).await?;
+        page.retain(|row| !skipped.contains(&row.head));
+        page.truncate(limits.page);
+        let full = page.len() >= limits.page;
+        let mut chains = self.chains(session, &chains_wanted(&page, limits)).await?;
+        let mut deferred = self.hold_back_repeated(session, &mut page, &mut chains).await?;
+        let plan = plan(&page, &chains, limits);
+        let mut delays = HashMap::new();
+        let mut rows = self.lock(session, &plan.rows, &mut delays).await?;
+        let taken = unbroken(&plan.rows, |id| rows.contains_key(id) && !skipped.contains(id));
+        let ids: Vec<String> = taken.iter().map(|row| row.id.clone()).collect();
+        mark(session, &self.prepared, request, &ids, None).await?;
+        for (delay, ids) in &plan.deferred {
+            deferred += self.defer(session, *delay, ids).await?;
+        }
+        let rows = taken.into_iter().filter_map(|planned| {
+            let row = rows.remove(&planned.id)?;
+            Some((StoredRow { suspect: plan.suspect, ..row }, planned.head.clone()))
+        });
+        let mut claimed = self.settings.deal(rows, request, plan.more || full);
+        let delayed = |claim: Claim| {
+            let delay = delays.get(claim.event().id.as_str()).copied().unwrap_or_default();
+            claim.delayed(delay)
+        };
+        claimed.claims = claimed.claims.into_iter().map(delayed).collect();
+        Ok(Claimed { deferred, ..claimed })
+    }
+
+    /// Postpones rows with duplicate ids and the rows behind them. Returns the number removed from `page`.
+    async fn hold_back_repeated(
+        &self,
+        session: &mut Session<'_>,
+        page: &mut Vec<Waiting>,
+        chains: &mut BTreeMap<String, Vec<Waiting>>,
+    ) -> Result<usize, UnitError> {
+        let ids = page.iter().chain(chains.values().flatten()).flat_map(|row| [&row.id, &row.head]);
+        let repeated = duplicate_ids::postpone(session, &self.prepared, ids).await?;
+        if repeated.is_empty() {
+            return Ok(0);
+        }
+        for row in chains.values_mut().flatten().filter(|row| repeated.contains(&row.id)) {
+            row.wait_micros = micros(POSTPONEMENT);
+        }
+        // The chain of a duplicate head mixes several aggregates, so it cannot be planned.
+        let behind = page.extract_if(.., |row| repeated.contains(&row.head));
+        let behind: Vec<String> = behind.map(|row| row.id).collect();
+        let unique: Vec<String> = behind.iter().filter(|id| !repeated.contains(*id)).cloned().collect();
+        self.defer(session, micros(POSTPONEMENT), &unique).await?;
+        Ok(behind.len())
+    }
+
+    async fn page(
+        &self,
+        session: &mut Session<'_>,
+        partitions: Option<&str>,
+        limit: usize,
+    ) -> Result<Vec<Waiting>, UnitError> {
+        let select = match partitions {
+            None => query(&self.texts.page),
+            Some(numbers) => {
+                query(&self.texts.page_shared).bind(self.settings.partitions).bind(numbers.to_owned())
+            }
+        };
+        let limit = i64::try_from(limit).unwrap_or(i64::MAX);
+        let rows = select.bind(limit).fetch_all(session).await?;
+        Ok(rows.iter().filter_map(|row| self.waiting(row).transpose()).collect::<Result<_, _>>()?)
+    }
+
+    /// Reads the requested number of earliest rows for each head's aggregate.
+    async fn chains(
+        &self,
+        session: &mut Session<'_>,
+        wanted: &[(String, u32)],
+    ) -> Result<BTreeMap<String, Vec<Waiting>>, UnitError> {
+        let ids = &self.prepared.ids;
+        let rows = match &self.texts.chains {
+            ChainTexts::Together(texts) => together(session, ids, texts, wanted).await?,
+            ChainTexts::Each(texts) => each(session, ids, texts, wanted).await?,
+            ChainTexts::Scanned(texts) => scanned(session, ids, texts, wanted).await?,
+        };
+        let mut chains: BTreeMap<String, Vec<Waiting>> = BTreeMap::new();
+        for row in &rows {
+            let Some(row) = self.waiting(row)? else { continue };
+            chains.entry(row.head.clone()).or_default().push(row);
+        }
+        Ok(chains)
+    }
+
+    /// Locks and reads the planned rows, skipping locked ones. Adds the producers' delays to `delays`.
+    async fn lock(
+        &self,
+        session: &mut Session<'_>,
+        planned: &[Planned],
+        delays: &mut HashMap<String, Duration>,
+    ) -> Result<HashMap<String, StoredRow>, UnitError> {
+        let mut rows = HashMap::with_capacity(planned.len());
+        let longest = self.prepared.payload_bytes_max;
+        let (long, short): (Vec<_>, Vec<_>) = planned.iter().partition(|row| row.payload_bytes > longest);
+        for list in lists(&long) {
+            let ids = self.prepared.ids.bind_all(padded(list).map(|row| row.id.as_str()));
+            let select = query(self.texts.defer_lock.sized(list.len()));
+            for row in select.bind_all(ids).fetch_all(session).await? {
+                let id = self.prepared.ids.read(&row, 0)?;
+                let bytes = long.iter().find(|row| row.id == id).map_or(0, |row| row.payload_bytes);
+                rows.insert(id.clone(), StoredRow::too_long(id, bytes, longest));
+            }
+        }
+        for list in lists(&short) {
+            let ids = self.prepared.ids.bind_all(padded(list).map(|row| row.id.as_str()));
+            let select = query(self.texts.lock.sized(list.len())).bind_all(ids);
+            let add = &mut |row| {
+                let (delay, row) = (delay(&row, &self.prepared)?, stored(&row, &self.prepared)?);
+                if !delay.is_zero() {
+                    delays.insert(row.event_id.clone(), delay);
+                }
+                rows.insert(row.event_id.clone(), row);
+                Ok(())
+            };
+            select.each(session, add).await?;
+        }
+        Ok(rows)
+    }
+
+    /// Postpones the rows that no other relay has locked, and returns their number.
+    async fn defer(
+        &self,
+        session: &mut Session<'_>,
+        delay_micros: i64,
+        ids: &[String],
+    ) -> Result<usize, UnitError> {
+        let names = &self.prepared.ids;
+        let mut moved = 0;
+        for list in lists(ids) {
+            let select = query(self.texts.defer_lock.sized(list.len()));
+            let select = select.bind_all(names.bind_all(padded(list).map(String::as_str)));
+            let rows = select.fetch_all(session).await?;
+            let free: Vec<String> = rows.iter().map(|row| names.read(row, 0)).collect::<Result<_, _>>()?;
+            if free.is_empty() {
+                continue;
+            }
+            let update = query(self.texts.defer.sized(free.len()))
+                .bind(Bind::After(delay_micros))
+                .bind_all(names.bind_all(padded(&free).map(String::as_str)));
+            update.execute(session).await?;
+            moved += free.len();
+        }
+        Ok(moved)
+    }
+
+    /// Reads a waiting row; `None` if its id or its head's id is unusable.
+    fn waiting(&self, row: &Row) -> Result<Option<Waiting>, sqlx::Error> {
+        let ids = &self.prepared.ids;
+        let (Some(id), Some(head)) = (ids.find(row, 0)?, ids.find(row, 1)?) else {
+            return Ok(None);
+        };
+        let flag = |place: usize| Ok::<_, sqlx::Error>(row.get::<Option<i64>>(place)? == Some(1));
+        let attempts: i64 = row.get(6)?;
+        Ok(Some(Waiting {
+            id,
+            head,
+            held: flag(2)?,
+            dead: flag(3)?,
+            // A row without a due time is never due.
+            wait_micros: row.get::<Option<i64>>(4)?.unwrap_or(micros(DEAD_DELAY)),
+            payload_bytes: row.get::<Option<i64>>(5)?.map_or(0, count),
+            suspect: attempts >= SUSPECT_ATTEMPTS && flag(7)?,
+        }))
+    }
+}
+
+/// Reads chains of similar length under one LIMIT, which reads at most twice the rows needed.
+async fn together(
+    session: &mut Session<'_>,
+    ids: &Ids,
+    texts: &ListText,
+    wanted: &[(String, u32)],
+) -> Result<Vec<Row>, sqlx::Error> {
+    let mut by_length: BTreeMap<u32, Vec<&str>> = BTreeMap::new();
+    for (head, length) in wanted {
+        by_length.entry(length.next_power_of_two()).or_default().push(head);
+    }
+    let mut rows = Vec::new();
+    for (length, heads) in by_length {
+        for list in lists(&heads) {
+            let names = ids.bind_all(padded(list).copied());
+            let select = query(texts.sized(list.len())).bind(length).bind_all(names);
+            rows.extend(select.fetch_all(session).await?);
+        }
+    }
+    Ok(rows)
+}
+
+async fn each(
+    session: &mut Session<'_>,
+    ids: &Ids,
+    texts: &RowsText,
+    wanted: &[(String, u32)],
+) -> Result<Vec<Row>, sqlx::Error> {
+    let mut rows = Vec::new();
+    for part in wanted.chunks(CHAINS_MAX) {
+        let mut select = query(texts.sized(bucket(part.len())));
+        // The statement is sized for a power of two, so pad it with chains of length 0.
+        for place in 0..bucket(part.len()) {
+            let (head, length) = part.get(place).map_or((&part[0].0, 0), |(head, rows)| (head, *rows));
+            select = select.bind(ids.bind(head)).bind(length);
+        }
+        rows.extend(select.fetch_all(session).await?);
+    }
+    Ok(rows)
+}
+
+async fn scanned(
+    session: &mut Session<'_>,
+    ids: &Ids,
+    texts: &ListText,
+    wanted: &[(String, u32)],
+) -> Result<Vec<Row>, sqlx::Error> {
+    let longest = wanted.iter().map(|(_, length)| *length).max().unwrap_or(0);
+    let mut rows = Vec::new();
+    for list in lists(wanted) {
+        let heads = ids.bind_all(padded(list).map(|(head, _)| head.as_str()));
+        let select = query(texts.sized(list.len())).bind_all(heads);
+        rows.extend(select.bind(longest).fetch_all(session).await?);
+    }
+    Ok(rows)
+}

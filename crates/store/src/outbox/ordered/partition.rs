@@ -1,0 +1,305 @@
+//! Leases on partitions, which distribute the aggregates of an outbox among its relays.
+
+use std::collections::BTreeSet;
+use std::sync::PoisonError;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+use uuid::Uuid;
+
+use super::{Held, OrderedOutbox};
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::failure::migrated;
+use crate::driver::session::{Bind, Session, query};
+use crate::driver::unit::UnitError;
+use crate::outbox::order::share::{Holder, Rebalance, Slot, rebalance};
+use crate::outbox::order::{Holdings, OrderSettings};
+use crate::outbox::settling::count;
+use crate::outbox::settling::micros;
+use crate::sql::{
+    PARTITION_GIVE, PARTITION_HELD, PARTITION_INSERT, PARTITION_LOCK, PARTITION_RENEW, PARTITION_TAKE,
+    RELAY_LEAVE, RELAY_LIVE, RELAY_SEEN,
+};
+use crate::statement::text::Text;
+use crate::statement::{lists, padded};
+use crate::table::introspection::catalog;
+use crate::table::mapping::{Identifier, OutboxMapping};
+
+/// Identifies the rows of one outbox in `consign_partition` and `consign_relay`.
+#[derive(Clone, Debug)]
+struct Key {
+    outbox: String,
+    partitions: u16,
+}
+
+impl<D: Backend> OrderedOutbox<D> {
+    /// Returns whether the partition tables exist; `consign migrate` creates them. Without them, every relay
+    /// claims from all aggregates, which also preserves the order.
+    pub async fn can_share(&self) -> Result<bool, StoreError> {
+        let work = self.outbox.store().read(|session| {
+            async move {
+                for table in ["consign_partition", "consign_relay"] {
+                    let table = Identifier::table(table).expect("the constant is a valid table name");
+                    if !catalog::exists(session, &table).await? {
+                        return Ok(false);
+                    }
+                }
+                Ok(true)
+            }
+            .boxed()
+        });
+        work.await
+    }
+
+    /// Disables partitions if the database lacks their tables.
+    pub async fn as_shared(self) -> Result<Self, StoreError> {
+        if self.settings().partitions == 0 || self.can_share().await? {
+            return Ok(self);
+        }
+        Ok(self.outbox.ordered(OrderSettings { partitions: 0, ..self.settings() }))
+    }
+
+    /// Renews this relay's partitions, acquires free ones up to its share, and releases any surplus. Call it
+    /// several times per `lease`. A relay on standby releases all partitions.
+    ///
+    /// `relay` must be unique for each process run, for example a name with a random suffix. Surplus
+    /// partitions are released at once: their in-flight rows are SENDING, which blocks those aggregates for
+    /// the next holder.
+    ///
+    /// After an error, the relay keeps its partitions until their leases expire.
+    pub async fn hold_partitions(&self, relay: &str, lease: Duration) -> Result<Holdings, StoreError> {
+        let partitions = self.settings().partitions;
+        if partitions == 0 {
+            return Ok(Holdings::default());
+        }
+        if self.shared.standing_by.load(Ordering::Relaxed) {
+            return self.release_partitions().await.map(|()| Holdings::default());
+        }
+        let key = Key::new(self.outbox.mapping(), partitions);
+        let before = self.held();
+        let known = if before.relay == relay { before.clone() } else { Held::default() };
+        let held = Held { relay: relay.into(), ..known };
+        let work = self.outbox.store().transact(Purpose::Settle, move |session| {
+            async move { key.rebalance(session, held, lease).await.map_err(explained) }.boxed()
+        });
+        let (held, relays, taken) = work.await?;
+        let gone = before.tokens.keys().filter(|number| !held.tokens.contains_key(number)).count();
+        let holdings = Holdings {
+            partitions: held.tokens.keys().copied().collect(),
+            taken,
+            gone: u16::try_from(gone).unwrap_or(u16::MAX),
+            relays,
+        };
+        *self.shared.held.lock().unwrap_or_else(PoisonError::into_inner) = held;
+        Ok(holdings)
+    }
+
+    /// Releases all partitions and deregisters the relay, so that other relays need not wait for its leases
+    /// to expire. The relay claims nothing afterwards.
+    pub async fn release_partitions(&self) -> Result<(), StoreError> {
+        let held = std::mem::take(&mut *self.shared.held.lock().unwrap_or_else(PoisonError::into_inner));
+        if held.relay.is_empty() {
+            return Ok(());
+        }
+        let key = Key::new(self.outbox.mapping(), self.settings().partitions);
+        let leaving = self.outbox.store().transact(Purpose::Settle, move |session| {
+            async move {
+                let numbers: Vec<u16> = held.tokens.keys().copied().collect();
+                key.give(session, &held.relay, &numbers).await.map_err(explained)?;
+                key.leave(session, &held.relay).await.map_err(explained)
+            }
+            .boxed()
+        });
+        leaving.await
+    }
+}
+
+/// Adds the advice to migrate, because an older release may not have created the partition tables.
+fn explained(error: UnitError) -> UnitError {
+    match error {
+        UnitError::Sql(error) => migrated(error),
+        UnitError::Store(error) => error.into(),
+    }
+}
+
+impl Key {
+    fn new(mapping: &OutboxMapping, partitions: u16) -> Self {
+        Self { outbox: mapping.table().as_str().into(), partitions }
+    }
+
+    /// Returns the held partitions, the number of live relays, and the number of new partitions.
+    async fn rebalance(
+        &self,
+        session: &mut Session<'_>,
+        mut held: Held,
+        lease: Duration,
+    ) -> Result<(Held, u16, u16), UnitError> {
+        query(&session.own(RELAY_SEEN))
+            .bind(&self.outbox)
+            .bind(self.partitions)
+            .bind(&held.relay)
+            .bind(Bind::After(micros(lease)))
+            .execute(session)
+            .await?;
+        let mut slots = self.lock(session, &held).await?;
+        if slots.len() < usize::from(self.partitions) {
+            self.insert(session, &slots).await?;
+            slots = self.lock(session, &held).await?;
+        }
+        // Read the relays after taking the lock, so that each relay sees all that rebalanced before it.
+        let relays = self.live(session).await?;
+        let Rebalance { keep, take, give } = rebalance(&slots, &relays, &held.relay);
+        let taken = u16::try_from(take.len()).unwrap_or(u16::MAX);
+        held.tokens.retain(|number, _| keep.contains(number));
+        // Renew only after a third of the lease, so that an idle relay does not write every second.
+        let now = Instant::now();
+        if held.renewed.is_none_or(|renewed| now.duration_since(renewed) >= lease / 3) {
+            self.renew(session, &keep, lease).await?;
+            held.renewed = Some(now);
+        }
+        self.give(session, &held.relay, &give).await?;
+        // Newly acquired partitions get a new token. The others keep theirs.
+        let token = Uuid::new_v4().simple().to_string();
+        self.take(session, &held.relay, &token, &take, lease).await?;
+        held.tokens.extend(take.into_iter().map(|number| (number, token.clone())));
+        Ok((held, u16::try_from(relays.len()).unwrap_or(u16::MAX), taken))
+    }
+
+    async fn lock(&self, session: &mut Session<'_>, held: &Held) -> Result<Vec<Slot>, UnitError> {
+        let select = query(&session.own(PARTITION_LOCK)).bind(&self.outbox).bind(self.partitions);
+        let rows = select.fetch_all(session).await?;
+        let slots = rows.iter().map(|row| {
+            let number: i64 = row.get(0)?;
+            let number = u16::try_from(number).unwrap_or(u16::MAX);
+            let relay: Option<String> = row.get(1)?;
+            let token: Option<String> = row.get(2)?;
+            let live = row.get::<i64>(3)? == 1;
+            let mine = relay.as_deref() == Some(held.relay.as_str());
+            let holder = match (live, mine) {
+                (true, true) if held.tokens.get(&number) == token.as_ref() => Holder::Me,
+                (true, false) if relay.is_some() => Holder::Other,
+                // Includes this relay's name with an unknown token, left by a COMMIT whose response was lost.
+                _ => Holder::Nobody,
+            };
+            Ok(Slot { number, holder })
+        });
+        Ok(slots.collect::<Result<_, sqlx::Error>>()?)
+    }
+
+    async fn insert(&self, session: &mut Session<'_>, present: &[Slot]) -> Result<(), UnitError> {
+        const ROWS_MAX: usize = 128;
+        let present: BTreeSet<u16> = present.iter().map(|slot| slot.number).collect();
+        let missing: Vec<u16> = (0..self.partitions).filter(|number| !present.contains(number)).collect();
+        let dialect = session.dialect();
+        for part in missing.chunks(ROWS_MAX) {
+            let text = Text::rendered(dialect, &dialect.rendering().rows(part.len()), PARTITION_INSERT);
+            let mut insert = query(&text).once();
+            for number in part {
+                insert = insert.bind(&self.outbox).bind(self.partitions).bind(number);
+            }
+            insert.execute(session).await?;
+        }
+        Ok(())
+    }
+
+    async fn live(&self, session: &mut Session<'_>) -> Result<BTreeSet<String>, UnitError> {
+        let select = query(&session.own(RELAY_LIVE)).bind(&self.outbox).bind(self.partitions);
+        let rows = select.fetch_all(session).await?;
+        Ok(rows.iter().map(|row| row.get(0)).collect::<Result<_, sqlx::Error>>()?)
+    }
+
+    async fn renew(
+        &self,
+        session: &mut Session<'_>,
+        numbers: &[u16],
+        lease: Duration,
+    ) -> Result<(), UnitError> {
+        for list in lists(numbers) {
+            let text = session.own_list(PARTITION_RENEW, list.len());
+            let update = query(&text)
+                .bind(Bind::After(micros(lease)))
+                .bind(&self.outbox)
+                .bind(self.partitions)
+                .bind_all(padded(list));
+            update.execute(session).await?;
+        }
+        Ok(())
+    }
+
+    async fn take(
+        &self,
+        session: &mut Session<'_>,
+        relay: &str,
+        token: &str,
+        numbers: &[u16],
+        lease: Duration,
+    ) -> Result<(), UnitError> {
+        for list in lists(numbers) {
+            let text = session.own_list(PARTITION_TAKE, list.len());
+            let mut update = query(&text).bind(relay).bind(token).bind(Bind::After(micros(lease)));
+            update = update.bind(&self.outbox).bind(self.partitions);
+            update = update.bind_all(padded(list));
+            update.execute(session).await?;
+        }
+        Ok(())
+    }
+
+    async fn give(&self, session: &mut Session<'_>, relay: &str, numbers: &[u16]) -> Result<(), UnitError> {
+        for list in lists(numbers) {
+            let text = session.own_list(PARTITION_GIVE, list.len());
+            let update =
+                query(&text).bind(&self.outbox).bind(self.partitions).bind(relay).bind_all(padded(list));
+            update.execute(session).await?;
+        }
+        Ok(())
+    }
+
+    async fn leave(&self, session: &mut Session<'_>, relay: &str) -> Result<(), UnitError> {
+        let delete = query(&session.own(RELAY_LEAVE)).bind(&self.outbox).bind(self.partitions).bind(relay);
+        delete.execute(session).await?;
+        Ok(())
+    }
+}
+
+/// Verifies a relay's partitions at the start of a claim.
+#[derive(Debug)]
+pub(super) struct Fence {
+    key: Key,
+    held: Held,
+}
+
+impl Fence {
+    pub(super) fn new(mapping: &OutboxMapping, partitions: u16, held: Held) -> Self {
+        Self { key: Key::new(mapping, partitions), held }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.held.tokens.is_empty()
+    }
+
+    /// Returns the partitions that the relay still holds, and locks them until the claim ends.
+    pub(super) async fn held(&self, session: &mut Session<'_>) -> Result<Vec<u16>, UnitError> {
+        let select = query(&session.own(PARTITION_HELD))
+            .bind(&self.key.outbox)
+            .bind(self.key.partitions)
+            .bind(&self.held.relay);
+        let rows = select.fetch_all(session).await.map_err(migrated)?;
+        let mut held = Vec::with_capacity(rows.len());
+        for row in &rows {
+            let number = u16::try_from(count(row.get(0)?)).unwrap_or(u16::MAX);
+            let token: Option<String> = row.get(1)?;
+            if token.is_some() && self.held.tokens.get(&number) == token.as_ref() {
+                held.push(number);
+            }
+        }
+        Ok(held)
+    }
+
+    /// Formats the partitions as a parameter of the claim query; `None` if the relay holds all of them.
+    pub(super) fn restriction(&self, held: &[u16]) -> Option<String> {
+        let numbers = || held.iter().map(u16::to_string).collect::<Vec<_>>().join(",");
+        (held.len() < usize::from(self.key.partitions)).then(numbers)
+    }
+}

@@ -1,0 +1,64 @@
+//! Reports the partition assignment and the blocked aggregates of an ordered outbox.
+
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use super::OrderedOutbox;
+use crate::driver::database::Backend;
+use crate::driver::failure::migrated;
+use crate::driver::session::{Session, query};
+use crate::driver::unit::UnitError;
+use crate::outbox::order::{BLOCKED_MAX, BlockedAggregate, OrderStatus, RelayShare};
+use crate::outbox::settling::count;
+use crate::sql::{BLOCKED_SELECT, PARTITION_STATUS};
+use crate::statement::text::Text;
+
+impl<D: Backend> OrderedOutbox<D> {
+    /// Returns the number of partitions per relay, and the aggregates that a DEAD event blocks.
+    pub async fn order_status(&self) -> Result<OrderStatus, StoreError> {
+        let shape = self.outbox.shape().await?;
+        let partitions = self.settings().partitions;
+        let table = self.outbox.mapping().table().as_str().to_owned();
+        let typed = shape.has("aggregate_type");
+        let blocked = Text::new(self.outbox.dialect(), BLOCKED_SELECT, self.outbox.mapping().names(), &shape);
+        let reading = self.outbox.store().read(move |session| {
+            async move {
+                let mut status = OrderStatus::default();
+                if partitions > 0 {
+                    spread(session, &table, partitions, &mut status).await?;
+                }
+                for row in query(&blocked).bind(BLOCKED_MAX).fetch_all(session).await? {
+                    status.blocked.push(BlockedAggregate {
+                        aggregate_id: row.get::<Option<String>>(0)?.unwrap_or_default(),
+                        dead: count(row.get(1)?),
+                        waiting: count(row.get(2)?),
+                        aggregate_type: if typed { row.get(3)? } else { None },
+                    });
+                }
+                Ok(status)
+            }
+            .boxed()
+        });
+        self.outbox.reset_if_stale(reading.await)
+    }
+}
+
+async fn spread(
+    session: &mut Session<'_>,
+    table: &str,
+    partitions: u16,
+    status: &mut OrderStatus,
+) -> Result<(), UnitError> {
+    let select = query(&session.own(PARTITION_STATUS)).bind(table).bind(partitions);
+    for row in select.fetch_all(session).await.map_err(migrated)? {
+        let partitions = count(row.get(1)?);
+        match row.get(0)? {
+            Some(relay) => status.relays.push(RelayShare { relay, partitions }),
+            None => status.free += partitions,
+        }
+    }
+    // Partition rows do not exist until the first relay rebalances, so derive the free count from the total.
+    let held: u64 = status.relays.iter().map(|share| share.partitions).sum();
+    status.free = u64::from(partitions).saturating_sub(held);
+    Ok(())
+}

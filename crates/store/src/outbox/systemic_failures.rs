@@ -1,0 +1,176 @@
+//! Shares systemic failures through `consign_trouble`, so that all processes open their circuits together.
+
+use std::time::{Duration, Instant};
+
+use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
+use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
+use futures_util::FutureExt;
+
+use crate::driver::database::{Database, Purpose};
+use crate::driver::failure::migrated;
+use crate::driver::session::{Bind, Row, Session, query};
+use crate::driver::unit::UnitError;
+use crate::operators::status::route_name;
+use crate::outbox::settling::{count, micros};
+use crate::outbox::status::{waiting_for, waiting_types};
+use crate::sql::{
+    OUTBOX_WAITING, SYSTEMIC_FAILED, SYSTEMIC_PROBE, SYSTEMIC_PURGE, SYSTEMIC_SELECT, SYSTEMIC_SUCCEEDED,
+};
+use crate::statement::text::Text;
+use crate::table::diagnostic::cut;
+use crate::table::introspection::{TableShape, catalog};
+use crate::table::mapping::{Identifier, OutboxMapping};
+
+/// Maximum stored length of an error text. It fits a TEXT column with any characters.
+const REASON_BYTES_MAX: usize = 4096;
+
+/// Writes this process's notes and returns the shared state. `owner` names the outbox or consumer.
+pub(crate) async fn share(
+    database: &Database,
+    purpose: Purpose,
+    owner: String,
+    notes: &[SystemicFailureNote],
+) -> Result<Vec<SystemicFailure>, StoreError> {
+    if notes.is_empty() {
+        return database.read(move |session| async move { known(session, &owner).await }.boxed()).await;
+    }
+    let (notes, started) = (notes.to_vec(), Instant::now());
+    let unit = database.transact(purpose, move |session| {
+        async move {
+            let mut probes = Vec::new();
+            query(&session.own(SYSTEMIC_PURGE)).bind(&owner).execute(session).await.map_err(migrated)?;
+            for note in &notes {
+                if write(session, &owner, note, started).await.map_err(migrated)? {
+                    probes.push(note.scope());
+                }
+            }
+            let mut known = known(session, &owner).await?;
+            for failure in &mut known {
+                failure.probe = probes.contains(&failure.scope.as_str());
+            }
+            Ok(known)
+        }
+        .boxed()
+    });
+    unit.await
+}
+
+/// Writes one note. Returns true if it requested a probe and the request was granted.
+async fn write(
+    session: &mut Session<'_>,
+    owner: &str,
+    note: &SystemicFailureNote,
+    started: Instant,
+) -> Result<bool, UnitError> {
+    // Add the time that the note spent waiting for a connection.
+    let since = |ago: Duration| Bind::Before(micros(ago + started.elapsed()));
+    match note {
+        SystemicFailureNote::Failed { scope, ago, reason, pause } => {
+            let pause = pause.map_or(Bind::Null, |pause| Bind::After(micros(pause)));
+            let reason = cut(reason, REASON_BYTES_MAX);
+            let insert = query(&session.own(SYSTEMIC_FAILED)).bind(owner).bind(scope).bind(reason);
+            insert.bind(since(*ago)).bind(pause).execute(session).await?;
+            Ok(false)
+        }
+        SystemicFailureNote::Succeeded { scope, ago } => {
+            let update =
+                query(&session.own(SYSTEMIC_SUCCEEDED)).bind_all([since(*ago), since(*ago), since(*ago)]);
+            update.bind(owner).bind(scope).execute(session).await?;
+            Ok(false)
+        }
+        SystemicFailureNote::Probe { scope, lease } => {
+            let update = query(&session.own(SYSTEMIC_PROBE)).bind(Bind::After(micros(*lease)));
+            Ok(update.bind(owner).bind(scope).execute(session).await? == 1)
+        }
+    }
+}
+
+pub(crate) fn of_outbox(mapping: &OutboxMapping) -> String {
+    format!("outbox {}", mapping.table())
+}
+
+/// Checks that `consign_trouble` exists, and reports the routes that are failing.
+pub(crate) async fn findings(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+) -> Result<Vec<Finding>, UnitError> {
+    const TABLE: &str = "consign_trouble";
+    if !catalog::exists(session, &Identifier::table(TABLE).expect("the constant is a valid table name"))
+        .await?
+    {
+        let text = "the table does not exist, so relays cannot share their circuit breakers: each relay detects a \
+             failing route by itself";
+        return Ok(vec![Finding::warning("trouble-table-missing", TABLE, text, "run `consign migrate`")]);
+    }
+    let mut known = known(session, &of_outbox(mapping)).await?;
+    known.retain(SystemicFailure::is_open);
+    if !known.is_empty()
+        && let Some(types) = all_waiting(session, mapping, shape).await?
+    {
+        known.retain(|failure| waiting_for(&failure.scope, &types) > 0);
+    }
+    Ok(known.iter().map(finding).collect())
+}
+
+/// Counts the NEW and SENDING events of each type; `None` if there are too many or the query times out. A
+/// failure is no longer reported once its route has no such events.
+async fn all_waiting(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+) -> Result<Option<Vec<(String, u64)>>, UnitError> {
+    /// The LIMIT in `outbox_waiting.sql`.
+    const LIMIT: u64 = 10_000;
+    let words = [("sending", true)];
+    let text = Text::with_words(session.dialect(), OUTBOX_WAITING, mapping.names(), shape, words);
+    match waiting_types(session, text).await {
+        Ok(types) => Ok((types.iter().map(|(_, waiting)| waiting).sum::<u64>() < LIMIT).then_some(types)),
+        Err(error) if matches!(error.meaning(), StoreError::Contended(_)) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+fn finding(failure: &SystemicFailure) -> Finding {
+    let SystemicFailure { scope, since, reason, .. } = failure;
+    let (route, seconds) = (format!("route {}", route_name(scope)), since.as_secs());
+    if failure.paused.is_some() {
+        return Finding::error(
+            "way-paused",
+            route,
+            format!(
+                "the circuit breaker is open, because events of several aggregates have failed for {seconds} s: {reason}"
+            ),
+            "fix the cause that the error names, such as a missing binding; the events are then sent without a restart, \
+             and none is lost",
+        );
+    }
+    Finding::warning(
+        "event-unjudged",
+        route,
+        format!(
+            "an event has failed for {seconds} s, and no other event was sent on this route since: {reason}"
+        ),
+        "fix the cause that the error names, or discard the event with `consign dead discard outbox:EVENT_ID`; \
+         if the event itself is at fault, it becomes DEAD after another event is sent on this route",
+    )
+}
+
+async fn known(session: &mut Session<'_>, owner: &str) -> Result<Vec<SystemicFailure>, UnitError> {
+    let select = query(&session.own(SYSTEMIC_SELECT)).bind(owner);
+    let rows = select.fetch_all(session).await.map_err(migrated)?;
+    Ok(rows.iter().map(failure).collect::<Result<_, _>>()?)
+}
+
+fn failure(row: &Row) -> Result<SystemicFailure, sqlx::Error> {
+    let duration = |micros: i64| Duration::from_micros(count(micros));
+    Ok(SystemicFailure {
+        scope: row.get("scope")?,
+        reason: row.get("reason")?,
+        since: duration(row.get("since_micros")?),
+        paused: row.get::<Option<i64>>("paused_micros")?.map(duration),
+        succeeded: row.get::<Option<i64>>("succeeded_micros")?.map(duration),
+        probe: false,
+    })
+}

@@ -1,0 +1,276 @@
+//! Binds event ids to statements and reads them from rows.
+
+use std::collections::BTreeSet;
+
+use consign_core::event::{EventId, NewEvent};
+use uuid::Uuid;
+
+use super::{IdKind, IdSettings, UuidBytes};
+use crate::driver::session::{Bind, ColumnKey, Row};
+use crate::table::append::{AppendError, generate_id};
+use crate::table::introspection::TableShape;
+
+/// The id format of an outbox.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Ids {
+    kind: IdKind,
+    prefix: String,
+}
+
+/// An id in the type of its column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Key<'i> {
+    Text(&'i str),
+    Bytes([u8; 16]),
+    Number(i128),
+}
+
+impl Ids {
+    pub(crate) fn new(kind: IdKind, settings: &IdSettings) -> Self {
+        Self { kind, prefix: settings.prefix.clone().unwrap_or_default() }
+    }
+
+    pub(crate) const fn kind(&self) -> IdKind {
+        self.kind
+    }
+
+    pub(crate) fn prefix(&self) -> &str {
+        &self.prefix
+    }
+
+    /// Returns whether event ids are exactly the text in the column.
+    pub(crate) fn are_plain(&self) -> bool {
+        self.kind == IdKind::Text && self.prefix.is_empty()
+    }
+
+    /// Converts an event id to its column value; `None` if no row of this table can have the id.
+    pub(crate) fn key<'i>(&self, id: &'i str) -> Option<Key<'i>> {
+        self.kind.key(id.strip_prefix(self.prefix.as_str())?)
+    }
+
+    /// Returns the event id for a UUID; `None` if the table uses numeric ids.
+    pub(crate) fn of_uuid(&self, uuid: &EventId) -> Option<EventId> {
+        (!matches!(self.kind, IdKind::Number { .. })).then(|| EventId::stored(self.named(uuid.to_string())))
+    }
+
+    fn named(&self, text: String) -> String {
+        if self.prefix.is_empty() { text } else { format!("{}{text}", self.prefix) }
+    }
+
+    /// Converts an event id to a bind value. An id that no row can have becomes NULL, which matches nothing.
+    pub(crate) fn bind<'i>(&self, id: &'i str) -> Bind<'i> {
+        match self.key(id) {
+            Some(Key::Text(text)) => text.into(),
+            Some(Key::Bytes(bytes)) => bytes.to_vec().into(),
+            Some(Key::Number(number)) => Bind::Integer(number),
+            None => Bind::Null,
+        }
+    }
+
+    pub(crate) fn bind_all<'i>(
+        &self,
+        ids: impl IntoIterator<Item = &'i str>,
+    ) -> impl Iterator<Item = Bind<'i>> {
+        ids.into_iter().map(|id| self.bind(id))
+    }
+
+    pub(crate) fn read<'n>(
+        &self,
+        row: &Row,
+        column: impl Into<ColumnKey<'n>>,
+    ) -> Result<String, sqlx::Error> {
+        let unreadable =
+            || sqlx::Error::Decode(format!("a stored event id is not {}", self.kind.meaning()).into());
+        self.find(row, column)?.ok_or_else(unreadable)
+    }
+
+    /// Like [`Self::read`], but returns `None` for a value of the wrong type, which SQLite allows. Such a row
+    /// cannot be settled, and `doctor` reports it.
+    pub(crate) fn find<'n>(
+        &self,
+        row: &Row,
+        column: impl Into<ColumnKey<'n>>,
+    ) -> Result<Option<String>, sqlx::Error> {
+        let column = column.into();
+        let text = match self.kind {
+            IdKind::Text | IdKind::Uuid => {
+                let text =
+                    row.get::<Option<Vec<u8>>>(column)?.and_then(|bytes| String::from_utf8(bytes).ok());
+                text.filter(|text| self.kind.key(text).is_some())
+            }
+            IdKind::Bytes(order) => {
+                let bytes = row.get::<Option<Vec<u8>>>(column)?.and_then(|bytes| bytes.try_into().ok());
+                bytes.map(|bytes| order.read(bytes).to_string())
+            }
+            IdKind::Number { signed: true } => {
+                row.get::<Option<i64>>(column)?.map(|number| number.to_string())
+            }
+            IdKind::Number { signed: false } => {
+                row.get::<Option<u64>>(column)?.map(|number| number.to_string())
+            }
+        };
+        Ok(text.map(|text| self.named(text)))
+    }
+
+    /// Validates the event's id, or generates one. The event keeps no id if the column is auto-increment.
+    pub(crate) fn give(&self, event: NewEvent, shape: &TableShape) -> Result<NewEvent, AppendError> {
+        let unfit = |problem| AppendError::Unfit { field: "event_id", problem };
+        let column = &shape.columns["event_id"];
+        let id = match (event.id.clone(), self.kind) {
+            (Some(id), _) => id,
+            (None, IdKind::Text | IdKind::Uuid | IdKind::Bytes(_)) => {
+                EventId::stored(self.named(generate_id()))
+            }
+            (None, IdKind::Number { .. }) if column.numbered => return Ok(event),
+            (None, IdKind::Number { .. }) => {
+                let text = format!(
+                    "{} is not an auto-increment column: give each event its own number",
+                    column.name
+                );
+                return Err(unfit(text));
+            }
+        };
+        let Some(key) = self.key(id.as_str()) else {
+            let before = if self.prefix.is_empty() {
+                String::new()
+            } else {
+                format!("{:?} followed by ", self.prefix)
+            };
+            return Err(unfit(format!("{:?} is not {before}{}", id.as_str(), self.kind.meaning())));
+        };
+        if let Key::Text(text) = key
+            && let Some(length) = column.excess(text)
+        {
+            let limit = column.length.unwrap_or(length);
+            return Err(AppendError::TooLong { field: "event_id", length, limit });
+        }
+        Ok(event.with_id(id))
+    }
+
+    /// Returns the event id for an auto-increment value.
+    pub(crate) fn numbered(&self, number: i128) -> EventId {
+        EventId::stored(self.named(number.to_string()))
+    }
+}
+
+impl IdKind {
+    /// Describes this id type for error messages.
+    pub(crate) const fn meaning(self) -> &'static str {
+        match self {
+            Self::Text => "text",
+            Self::Uuid => "a UUID in lower case",
+            Self::Bytes(_) => "a UUID in 16 bytes",
+            Self::Number { .. } => "an integer",
+        }
+    }
+
+    /// Returns `None` if the column cannot store `text`, or would return it in another form.
+    fn key(self, text: &str) -> Option<Key<'_>> {
+        let uuid = || Uuid::try_parse(text).ok().filter(|uuid| uuid.to_string() == text);
+        match self {
+            Self::Text => Some(Key::Text(text)),
+            Self::Uuid => uuid().map(|_| Key::Text(text)),
+            Self::Bytes(order) => uuid().map(|uuid| Key::Bytes(order.write(uuid))),
+            Self::Number { .. } => {
+                text.parse().ok().filter(|number: &i128| number.to_string() == text).map(Key::Number)
+            }
+        }
+    }
+}
+
+impl UuidBytes {
+    /// Returns the byte order that fits the sampled `ids` if `self` does not. In the right order, all ids
+    /// from one producer have the same UUID version.
+    pub(crate) fn corrected(self, ids: &[Uuid]) -> Option<Self> {
+        // Versions 2 and 8 are not generated in practice (RFC 9562, 5.2 and 5.8).
+        const VERSIONS: [usize; 6] = [1, 3, 4, 5, 6, 7];
+        let version = |order: Self, id: &Uuid| order.read(self.write(*id)).get_version_num();
+        let fits = |order: Self| {
+            let versions: BTreeSet<usize> = ids.iter().map(|id| version(order, id)).collect();
+            versions.len() == 1 && versions.iter().all(|version| VERSIONS.contains(version))
+        };
+        if fits(self) { None } else { Self::ALL.into_iter().find(|order| fits(*order)) }
+    }
+
+    fn write(self, uuid: Uuid) -> [u8; 16] {
+        let bytes = uuid.into_bytes();
+        match self {
+            Self::InOrder => bytes,
+            Self::TimeSwapped => moved(bytes, [6, 7, 4, 5, 0, 1, 2, 3]),
+            Self::LittleEndian => uuid.to_bytes_le(),
+        }
+    }
+
+    fn read(self, bytes: [u8; 16]) -> Uuid {
+        match self {
+            Self::InOrder => Uuid::from_bytes(bytes),
+            Self::TimeSwapped => Uuid::from_bytes(moved(bytes, [4, 5, 6, 7, 2, 3, 0, 1])),
+            Self::LittleEndian => Uuid::from_bytes_le(bytes),
+        }
+    }
+}
+
+fn moved(bytes: [u8; 16], order: [usize; 8]) -> [u8; 16] {
+    std::array::from_fn(|place| bytes[order.get(place).copied().unwrap_or(place)])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ids(kind: IdKind, prefix: &str) -> Ids {
+        Ids::new(kind, &IdSettings { prefix: Some(prefix.into()), ..IdSettings::default() })
+    }
+
+    /// The expected bytes are those that MySQL 9.7 and .NET 8 write for this UUID.
+    #[test]
+    fn a_uuid_is_found_in_each_order_of_its_bytes() {
+        let text = "6ccd780c-baba-1026-9564-5b8c656024db";
+        for (order, hex) in [
+            (UuidBytes::InOrder, "6ccd780cbaba102695645b8c656024db"),
+            (UuidBytes::TimeSwapped, "1026baba6ccd780c95645b8c656024db"),
+            (UuidBytes::LittleEndian, "0c78cd6cbaba261095645b8c656024db"),
+        ] {
+            let written = order.write(text.parse().unwrap());
+            assert_eq!(Uuid::from_bytes(written).simple().to_string(), hex, "{order:?}");
+            assert_eq!(order.read(written).to_string(), text, "{order:?}");
+        }
+    }
+
+    #[test]
+    fn the_byte_order_is_detected_from_uuid_versions() {
+        let time: [Uuid; 4] = std::array::from_fn(|number| {
+            format!("6ccd{number}80c-baba-1026-9564-5b8c656024db").parse().unwrap()
+        });
+        for order in UuidBytes::ALL {
+            // Read the stored bytes as if they were in text order.
+            let misread = time.map(|id| Uuid::from_bytes(order.write(id)));
+            let wanted = (order != UuidBytes::InOrder).then_some(order);
+            assert_eq!(UuidBytes::InOrder.corrected(&misread), wanted);
+        }
+        assert_eq!(UuidBytes::InOrder.corrected(&[]), None);
+    }
+
+    #[test]
+    fn only_the_canonical_form_of_an_id_matches() {
+        let (numbers, bytes) = (IdKind::Number { signed: false }, IdKind::Bytes(UuidBytes::default()));
+        let uuid = "0190a1b2-0000-7000-8000-0000000000ff";
+
+        assert_eq!(ids(numbers, "orders-").key("orders-42"), Some(Key::Number(42)));
+        assert_eq!(ids(numbers, "").key("18446744073709551615"), Some(Key::Number(u64::MAX.into())));
+        assert!(ids(bytes, "").key(uuid).is_some());
+        for (kind, prefix, other) in [
+            (numbers, "orders-", "42"),
+            (numbers, "orders-", "points-42"),
+            (numbers, "orders-", "orders-042"),
+            (numbers, "", "+42"),
+            (numbers, "", "42 "),
+            (bytes, "", "0190A1B2-0000-7000-8000-0000000000FF"),
+            (bytes, "", "0190a1b200007000800000000000000ff"),
+            (IdKind::Uuid, "", "e-1"),
+            (IdKind::Text, "shop-", "e-1"),
+        ] {
+            assert_eq!(ids(kind, prefix).key(other), None, "{other:?}");
+        }
+    }
+}

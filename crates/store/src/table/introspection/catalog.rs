@@ -1,0 +1,183 @@
+//! Reads table definitions from the database's catalog, for any dialect.
+
+use futures_util::FutureExt;
+
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Row, Session, query};
+use crate::driver::unit::{Pending, UnitError};
+use crate::sql::{File, INTROSPECT_AUTOMATIC, INTROSPECT_TABLE};
+use crate::table::introspection::{Column, Index, TableShape};
+use crate::table::mapping::{Identifier, Names, OutboxMapping, own_names};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TableKind {
+    Table,
+    View,
+}
+
+/// What a driver provides for reading and changing table definitions.
+pub(crate) trait Catalog {
+    /// Returns the columns of `table`, or none if the table does not exist.
+    fn columns<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Column>>;
+
+    /// Returns `None` if the table does not exist.
+    fn kind<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Option<TableKind>>;
+
+    /// Returns every usable index of `table`, including primary and unique keys.
+    fn indexes<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Index>>;
+
+    /// Takes the migration lock and lifts the session's time limits.
+    fn lock_schema(&mut self) -> Pending<'_, ()>;
+
+    /// Ends a migration.
+    fn unlock_schema(&mut self) -> Pending<'_, ()>;
+
+    /// Returns the size in bytes above which the server closes the connection instead of reading a statement.
+    fn packet_bytes_max(&mut self) -> Pending<'_, Option<usize>> {
+        async { Ok(None) }.boxed()
+    }
+}
+
+/// Reads the columns of the table whose standard name is `standard_table`; `None` if it does not exist.
+pub(crate) async fn shape(
+    session: &mut Session<'_>,
+    standard_table: &'static str,
+    names: &Names,
+) -> Result<Option<TableShape>, UnitError> {
+    let table = &names[standard_table];
+    let columns = session.columns(table).await?;
+    if columns.is_empty() {
+        return Ok(None);
+    }
+    let mut shape = TableShape::default();
+    for column in columns {
+        // Column names are case-insensitive (for ASCII) in every supported database.
+        let standard = names.iter().find(|(standard, actual)| {
+            *standard != standard_table && actual.as_str().eq_ignore_ascii_case(&column.name)
+        });
+        match standard {
+            Some((standard, _)) => shape.columns.insert(standard.into(), column),
+            None => shape.others.insert(column.name.to_ascii_lowercase(), column),
+        };
+    }
+    Ok(Some(shape))
+}
+
+/// Returns which of `columns` exist in one of consign's own tables; `None` if the table does not exist. The
+/// set also contains `longblob` if the payload column has no practical size limit.
+pub(crate) async fn own_columns(
+    session: &mut Session<'_>,
+    table: &'static str,
+    columns: &[&'static str],
+) -> Result<Option<std::collections::BTreeSet<String>>, UnitError> {
+    let shape = shape(session, table, &own_names(table, columns)).await?;
+    Ok(shape.map(|shape| {
+        let mut present = shape.present();
+        let payload = shape.others.get("payload");
+        if payload.is_some_and(|column| column.length.is_none_or(|bytes| bytes >= u32::MAX.into())) {
+            present.insert("longblob".into());
+        }
+        present
+    }))
+}
+
+pub(crate) async fn exists(session: &mut Session<'_>, table: &Identifier) -> Result<bool, UnitError> {
+    Ok(session.kind(table).await?.is_some())
+}
+
+pub(crate) async fn is_view(session: &mut Session<'_>, table: &Identifier) -> Result<bool, UnitError> {
+    Ok(session.kind(table).await? == Some(TableKind::View))
+}
+
+/// Returns the name of an outbox index that begins with these standard columns. InnoDB appends the primary
+/// key to every index, so a trailing `event_id` is optional if it is the primary key.
+pub(crate) async fn index_on(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    columns: &[&str],
+) -> Result<Option<String>, UnitError> {
+    let wanted: Vec<String> =
+        columns.iter().map(|column| mapping.names()[column].as_str().to_ascii_lowercase()).collect();
+    let indexes = session.indexes(mapping.table()).await?;
+    let is_primary = |id: &String| {
+        session.dialect() == Dialect::MySql
+            && indexes.iter().any(|index| index.name == "PRIMARY" && index.columns() == [id.as_str()])
+    };
+    let least = match (columns.last(), wanted.split_last()) {
+        (Some(&"event_id"), Some((id, before))) if is_primary(id) => before,
+        _ => &wanted[..],
+    };
+    let mut fitting = indexes.into_iter().filter(|index| {
+        let columns = index.columns();
+        !index.partial && (columns.starts_with(&wanted) || columns == least)
+    });
+    Ok(fitting.next().map(|index| index.name))
+}
+
+/// Returns whether a key prevents duplicate ids. A unique key on a prefix of the id does; one with additional
+/// columns does not. A view has no visible keys.
+pub(crate) async fn has_unique_id(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+) -> Result<bool, UnitError> {
+    let id = &shape.columns["event_id"];
+    // SQLite's rowid is unique without an index.
+    if session.dialect() == Dialect::Sqlite && id.numbered {
+        return Ok(true);
+    }
+    let only_id = [id.name.to_ascii_lowercase()];
+    let indexes = session.indexes(mapping.table()).await?;
+    Ok(indexes.iter().any(|index| index.unique && !index.partial && index.columns() == only_id))
+}
+
+/// Runs an introspection query for `table`.
+pub(crate) async fn about(
+    session: &mut Session<'_>,
+    file: File,
+    table: &Identifier,
+) -> Result<Vec<Row>, sqlx::Error> {
+    query(&session.own(file)).bind(table.schema()).bind(table.local()).fetch_all(session).await
+}
+
+/// Returns a table's name as MySQL spells it, with the schema only if that is not the session's database.
+pub(crate) async fn server_name(
+    session: &mut Session<'_>,
+    table: &Identifier,
+) -> Result<Identifier, UnitError> {
+    let Some(row) = about(session, INTROSPECT_TABLE, table).await?.pop() else { return Ok(table.clone()) };
+    let schema: Option<String> = row.get("other_schema")?;
+    Ok(Identifier::joined(schema.as_deref(), &row.get::<String>("name")?))
+}
+
+/// The lower-case names of the columns whose values the server sets.
+#[derive(Debug, Default)]
+pub(crate) struct Automatic {
+    /// Timestamp columns with `ON UPDATE`.
+    pub(crate) on_update: Vec<String>,
+    /// Generated columns, with their expressions.
+    pub(crate) generated: Vec<(String, String)>,
+    /// Generated columns that are not stored.
+    pub(crate) unstored: Vec<String>,
+}
+
+/// Empty for SQLite, which has no `ON UPDATE` and whose generated columns cannot be mapped.
+pub(crate) async fn automatic(session: &mut Session<'_>, table: &Identifier) -> Result<Automatic, UnitError> {
+    let mut automatic = Automatic::default();
+    if session.dialect() != Dialect::MySql {
+        return Ok(automatic);
+    }
+    for row in about(session, INTROSPECT_AUTOMATIC, table).await? {
+        let (name, extra, expression): (String, String, String) =
+            (row.get("name")?, row.get("extra")?, row.get("expression")?);
+        if extra.contains("virtual") {
+            automatic.unstored.push(name.clone());
+        }
+        if extra.contains("on update") {
+            automatic.on_update.push(name);
+        } else if !expression.is_empty() {
+            automatic.generated.push((name, expression));
+        }
+    }
+    Ok(automatic)
+}
