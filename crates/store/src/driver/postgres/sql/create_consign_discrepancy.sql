@@ -1,5 +1,5 @@
--- Purpose: the first discrepancies from each check's last complete run, and when each was first seen (UTC).
-CREATE TABLE IF NOT EXISTS "consign_discrepancy" (
+-- Purpose: the first discrepancies from each check's last complete run, and when each was first seen.
+CREATE TABLE "consign_discrepancy" (
     "check_name" VARCHAR(200) COLLATE "C" NOT NULL,
     "line" BIGINT NOT NULL,
     "kind" VARCHAR(16) COLLATE "C" NOT NULL,

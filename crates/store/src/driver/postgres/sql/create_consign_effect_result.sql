@@ -1,8 +1,7 @@
 -- Purpose: the result of each HTTP call, written in the transaction that finishes its event.
--- Why: "first_left_at" is UTC, because the idempotency key's lifetime counts from it; "answered_at" uses the outbox's time
---   zone. "doubled" is true from when the provider returns a second reference until an operator resolves it. "digest"
---   identifies the request's content, and is NULL in rows from earlier releases.
-CREATE TABLE IF NOT EXISTS "consign_effect_result" (
+-- Why: the idempotency key's lifetime counts from "first_left_at". "doubled" is true from when the provider returns a second
+--   reference until an operator resolves it. "digest" identifies the request's content.
+CREATE TABLE "consign_effect_result" (
     "event_id" VARCHAR(255) COLLATE "C" NOT NULL,
     "outbox" VARCHAR(160) COLLATE "C" NOT NULL,
     "destination" VARCHAR(64) COLLATE "C" NOT NULL,
@@ -22,4 +21,4 @@ CREATE TABLE IF NOT EXISTS "consign_effect_result" (
     "digest" VARCHAR(64) COLLATE "C" NULL,
     PRIMARY KEY ("event_id", "outbox")
 );
-CREATE INDEX IF NOT EXISTS "consign_effect_result_outbox" ON "consign_effect_result" ("outbox", "doubled", "answered_at");
+CREATE INDEX ON "consign_effect_result" ("outbox", "doubled", "answered_at");

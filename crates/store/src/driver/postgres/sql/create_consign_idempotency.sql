@@ -1,8 +1,8 @@
 -- Purpose: the idempotency keys and stored responses of an API. Each row is written in its request's transaction.
--- Why: callers and tokens are text, which SQLite compares byte by byte and which other languages bind by default.
-CREATE TABLE IF NOT EXISTS "consign_idempotency" (
-    "caller" TEXT NOT NULL,
-    "token" TEXT NOT NULL,
+-- Why: callers and tokens are text, which other languages bind by default, and are compared byte by byte.
+CREATE TABLE "consign_idempotency" (
+    "caller" VARCHAR(64) COLLATE "C" NOT NULL,
+    "token" VARCHAR(255) COLLATE "C" NOT NULL,
     "fingerprint" BYTEA NOT NULL,
     "fingerprint_version" SMALLINT NOT NULL DEFAULT 1,
     "status" SMALLINT NULL,
@@ -12,4 +12,4 @@ CREATE TABLE IF NOT EXISTS "consign_idempotency" (
     "created_at" TIMESTAMPTZ NOT NULL DEFAULT statement_timestamp(),
     PRIMARY KEY ("caller", "token")
 );
-CREATE INDEX IF NOT EXISTS "consign_idempotency_age" ON "consign_idempotency" ("spent", "created_at");
+CREATE INDEX ON "consign_idempotency" ("spent", "created_at");

@@ -1,7 +1,7 @@
 -- Purpose: the partition leases of ordered mode: one row per partition of each outbox, naming the relay that holds it.
 -- Why: relays with different partition counts, as during a config rollout, use different rows. That is safe, because partitions
 --   only distribute the work; ordering does not depend on them.
-CREATE TABLE IF NOT EXISTS "consign_partition" (
+CREATE TABLE "consign_partition" (
     "outbox" VARCHAR(160) COLLATE "C" NOT NULL,
     "partition_count" INT NOT NULL,
     "partition_number" INT NOT NULL,

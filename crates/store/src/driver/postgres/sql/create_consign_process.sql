@@ -1,6 +1,5 @@
 -- Purpose: expiring entries that processes share: their heartbeats and health, and the lease for running reconciliation.
--- Why: timestamps are UTC, because processes may use different session time zones.
-CREATE TABLE IF NOT EXISTS "consign_process" (
+CREATE TABLE "consign_process" (
     "subject" VARCHAR(128) COLLATE "C" NOT NULL,
     "holder" VARCHAR(64) COLLATE "C" NOT NULL,
     "held_until" TIMESTAMPTZ NOT NULL,

@@ -1,5 +1,5 @@
 -- Purpose: the latest version or state that each consumer has applied for each aggregate, used by version guards.
-CREATE TABLE IF NOT EXISTS "consign_progress" (
+CREATE TABLE "consign_progress" (
     "consumer_name" VARCHAR(128) COLLATE "C" NOT NULL,
     "aggregate" VARCHAR(255) COLLATE "C" NOT NULL,
     "version" BIGINT NULL,

@@ -1,6 +1,5 @@
--- Purpose: the result of each run of each "consign reconcile" check.
--- Why: timestamps are UTC, because processes may use different session time zones.
-CREATE TABLE IF NOT EXISTS "consign_reconcile" (
+-- Purpose: the result of each run of each `consign reconcile` check.
+CREATE TABLE "consign_reconcile" (
     "check_name" VARCHAR(200) COLLATE "C" NOT NULL,
     "run" BIGINT NOT NULL,
     "finished_at" TIMESTAMPTZ NOT NULL,

@@ -1,5 +1,5 @@
 -- Purpose: the heartbeats of the relays that share an ordered outbox, from which each computes its share of partitions.
-CREATE TABLE IF NOT EXISTS "consign_relay" (
+CREATE TABLE "consign_relay" (
     "outbox" VARCHAR(160) COLLATE "C" NOT NULL,
     "partition_count" INT NOT NULL,
     "relay" VARCHAR(160) COLLATE "C" NOT NULL,

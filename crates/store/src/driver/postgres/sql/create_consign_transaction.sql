@@ -1,7 +1,7 @@
 -- Purpose: the markers of RocketMQ transactional messages. Each row records whether a local transaction committed.
 -- Why: the primary key allows either COMMITTED or ROLLED_BACK per transaction, never both. The message is kept until it is
---   found in its topic. It comes last, because SQLite reads a row up to the last requested column.
-CREATE TABLE IF NOT EXISTS "consign_transaction" (
+--   found in its topic. The index is partial, because an index that begins with a NULL column does not provide an order.
+CREATE TABLE "consign_transaction" (
     "transaction_key" VARCHAR(255) COLLATE "C" NOT NULL,
     "state" VARCHAR(16) COLLATE "C" NOT NULL,
     "topic" VARCHAR(255) COLLATE "C" NOT NULL,
@@ -18,5 +18,4 @@ CREATE TABLE IF NOT EXISTS "consign_transaction" (
     "payload" BYTEA NULL,
     PRIMARY KEY ("transaction_key")
 );
-CREATE INDEX IF NOT EXISTS "consign_transaction_open"
-    ON "consign_transaction" ("confirmed_at", "state", "due_at", "created_at");
+CREATE INDEX ON "consign_transaction" ("state", "due_at") WHERE "confirmed_at" IS NULL;

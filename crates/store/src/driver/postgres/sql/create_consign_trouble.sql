@@ -1,5 +1,5 @@
 -- Purpose: systemic failures (those that affect a whole route or consumer), shared so that all processes pause together.
-CREATE TABLE IF NOT EXISTS "consign_trouble" (
+CREATE TABLE "consign_trouble" (
     "owner" VARCHAR(160) COLLATE "C" NOT NULL,
     "scope" VARCHAR(512) COLLATE "C" NOT NULL,
     "began_at" TIMESTAMPTZ NOT NULL,

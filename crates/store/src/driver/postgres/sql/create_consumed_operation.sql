@@ -1,6 +1,6 @@
 -- Purpose: the consumers' deduplication records (markers), whose content is compared by fingerprint. To compare by columns
 --   instead, add your own before the first consumer runs, for example "user_id" BIGINT and "amount" INT.
--- Why: keys compare byte by byte; see create_outbox_event.sql. SQLite allows NULL in a primary key without NOT NULL.
+-- Why: keys compare byte by byte; see create_outbox_event.sql.
 CREATE TABLE "consumed_operation" (
     "consumer_name" VARCHAR(64) COLLATE "C" NOT NULL,
     "business_key" VARCHAR(128) COLLATE "C" NOT NULL,
