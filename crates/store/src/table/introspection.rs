@@ -95,12 +95,14 @@ impl TableShape {
         self.columns.get(column)
     }
 
-    /// Returns the table's SQL template flags: its standard columns, a non-text id type, and `delay`.
+    /// Returns the table's SQL template flags: its standard columns, a non-text id type, `delay`, and `json`
+    /// for a JSON payload.
     pub fn present(&self) -> BTreeSet<String> {
         let kind = self.column("event_id").and_then(|id| IdKind::of(id, UuidBytes::default()));
         let word = kind.and_then(IdKind::word).map(str::to_owned);
         let delay = self.saves_delays().then(|| "delay".to_owned());
-        self.columns.keys().cloned().chain(word).chain(delay).collect()
+        let json = self.column("payload").filter(|it| it.kind == ColumnKind::Json).map(|_| "json".to_owned());
+        self.columns.keys().cloned().chain(word).chain(delay).chain(json).collect()
     }
 
     /// Returns whether an event's age can exclude the delay that its producer requested. That needs
