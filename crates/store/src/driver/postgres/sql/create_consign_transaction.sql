@@ -1,6 +1,6 @@
 -- Purpose: the markers of RocketMQ transactional messages. Each row records whether a local transaction committed.
 -- Why: the primary key allows either COMMITTED or ROLLED_BACK per transaction, never both. The message is kept until it is
---   found in its topic. The index is partial, because an index that begins with a NULL column does not provide an order.
+--   found in its topic. The indexes are partial, because IS NULL on a leading column does not provide an order.
 CREATE TABLE "consign_transaction" (
     "transaction_key" VARCHAR(255) COLLATE "C" NOT NULL,
     "state" VARCHAR(16) COLLATE "C" NOT NULL,
@@ -19,3 +19,4 @@ CREATE TABLE "consign_transaction" (
     PRIMARY KEY ("transaction_key")
 );
 CREATE INDEX ON "consign_transaction" ("state", "due_at") WHERE "confirmed_at" IS NULL;
+CREATE INDEX ON "consign_transaction" ("confirmed_at") WHERE "confirmed_at" IS NOT NULL;
