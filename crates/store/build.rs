@@ -22,7 +22,8 @@ fn main() {
         }
         fs::write(out.join(format!("{set}.rs")), format!("&[{table}]")).expect("cannot write to OUT_DIR");
     }
-    let mut constants = String::new();
+    let all = names.iter().map(|name| name.to_uppercase()).collect::<Vec<_>>().join(", ");
+    let mut constants = format!("pub(crate) const ALL: &[File] = &[{all}];\n");
     for name in names {
         writeln!(constants, "pub(crate) const {}: File = File({name:?});", name.to_uppercase()).unwrap();
     }

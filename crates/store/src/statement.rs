@@ -21,9 +21,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::statement::macros::Macros;
 use crate::table::mapping::{Identifier, Names, STATUSES};
 
+mod listing;
 pub(crate) mod macros;
 pub(crate) mod packet;
 pub(crate) mod text;
+
+pub use listing::Statement;
 
 /// Maximum length of an `IN` list in a database without arrays, which limits its prepared statements.
 pub const LIST_MAX: usize = 128;

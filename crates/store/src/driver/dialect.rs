@@ -38,6 +38,8 @@ pub(crate) struct Definition {
     /// The driver's own SQL files.
     pub(super) files: Files,
     pub(super) macros: OnceLock<Macros>,
+    /// Spells the placeholder with this number, which counts from 1.
+    pub(crate) placeholder: fn(usize) -> String,
     /// Whether a list is bound as one array.
     pub(crate) arrays: bool,
     /// Whether a failed statement aborts its transaction, which then accepts only a rollback.

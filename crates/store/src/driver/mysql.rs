@@ -29,6 +29,7 @@ pub(super) static DEFINITION: Definition = Definition {
     quote: '`',
     files: include!(concat!(env!("OUT_DIR"), "/mysql.rs")),
     macros: OnceLock::new(),
+    placeholder: |_| "?".into(),
     arrays: false,
     errors_abort: false,
     locks_all: false,

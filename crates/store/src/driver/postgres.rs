@@ -31,6 +31,7 @@ pub(super) static DEFINITION: Definition = Definition {
     quote: '"',
     files: include!(concat!(env!("OUT_DIR"), "/postgres.rs")),
     macros: OnceLock::new(),
+    placeholder: |number| format!("${number}"),
     arrays: true,
     errors_abort: true,
     locks_all: false,

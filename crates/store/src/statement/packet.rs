@@ -4,7 +4,7 @@ use consign_core::value::Value;
 
 use crate::statement::{LIST_MAX, bucket};
 
-/// Maximum size of the bound values in one statement, which then fits sqlx's 16 KiB write buffer.
+/// Maximum size of the bound values in one statement. A larger row gets a statement of its own.
 pub(crate) const BYTES_MAX: usize = 12 * 1024;
 
 /// Maximum number of rows per INSERT.

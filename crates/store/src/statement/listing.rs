@@ -1,0 +1,112 @@
+//! The statements as a database receives them, for `consign sql` and for tests of their plans.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+use serde::Serialize;
+
+use crate::driver::dialect::Dialect;
+use crate::statement::{Draft, Part};
+use crate::table::introspection::catalog;
+use crate::table::mapping::{MarkerMapping, OutboxMapping, own_names};
+use crate::{Backend, Outbox, sql};
+
+/// A statement for one database and its tables. Each list has one item.
+#[derive(Clone, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct Statement {
+    /// The header of the SQL file, as comment lines: purpose, locks, index and guards.
+    pub comment: String,
+    /// The text, with the database's own placeholders.
+    pub sql: String,
+    /// The name of each placeholder, in order. Catalog queries have unnamed placeholders.
+    pub parameters: Vec<String>,
+    /// The options of the SQL file that are off, such as filters and columns that the table lacks.
+    pub options: BTreeSet<String>,
+}
+
+impl<D: Backend> Outbox<D> {
+    /// Returns the queries and changes that consign may run in this outbox's database, by name, with `options`
+    /// turned on. Leaves out DDL, and statements on tables that do not exist. Names and texts are not stable.
+    pub async fn statements(
+        &self,
+        markers: &MarkerMapping,
+        options: &[&str],
+    ) -> Result<BTreeMap<&'static str, Statement>, StoreError> {
+        let mapped = [self.mapping().names().clone(), markers.names().clone()];
+        let tables = self.store().read(|session| {
+            async move {
+                let mut tables = BTreeMap::new();
+                for table in sql::ALL.iter().filter_map(|file| file.0.strip_prefix("create_")) {
+                    let names = mapped.iter().find(|names| names.get(table).is_some()).cloned();
+                    let names = names.unwrap_or_else(|| own_names(table, &[]));
+                    tables.insert(
+                        table,
+                        catalog::shape(session, table, &names).await?.map(|shape| (names, shape)),
+                    );
+                }
+                Ok(tables)
+            }
+            .boxed()
+        });
+        let (tables, dialect) = (tables.await?, self.dialect());
+        let prepared =
+            if tables[OutboxMapping::TABLE].is_some() { Some(self.prepared().await?) } else { None };
+        let statement = |file| {
+            let template = dialect.template(file);
+            let plain = dialect.rendering().render(template);
+            let words = plain.split(|next: char| !next.is_alphanumeric() && next != '_');
+            let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+            words.first().filter(|verb| ["SELECT", "INSERT", "UPDATE", "DELETE", "WITH"].contains(verb))?;
+            let mut present: BTreeSet<String> = options.iter().map(|&option| option.into()).collect();
+            let mut rendering = dialect.rendering();
+            for (&table, found) in tables.iter().filter(|(table, _)| words.contains(table)) {
+                let (names, shape) = found.as_ref()?;
+                if table == OutboxMapping::TABLE {
+                    present.extend(super::text::taken(prepared.as_ref()?.update_words()));
+                }
+                if [OutboxMapping::TABLE, MarkerMapping::TABLE].contains(&table) {
+                    present.extend(shape.present());
+                    rendering = rendering.names(names);
+                }
+            }
+            Some(Statement::new(dialect, template, &rendering.present(&present).draft(template), &present))
+        };
+        let files = sql::ALL.iter().filter(|file| !file.0.ends_with(sql::MACROS.0));
+        Ok(files.filter_map(|&file| Some((file.0, statement(file)?))).collect())
+    }
+}
+
+impl Statement {
+    fn new(dialect: Dialect, template: &str, draft: &Draft, present: &BTreeSet<String>) -> Self {
+        let is_comment = |line: &&str| line.starts_with("--") && !line.starts_with("-- ? ");
+        let conditions = template.lines().filter_map(|line| line.split_once("-- ? ")?.1.split(':').next());
+        let options =
+            conditions.flat_map(str::split_whitespace).map(|word| word.trim_start_matches('!').into());
+        let mut statement = Self {
+            comment: template.split_inclusive('\n').take_while(is_comment).collect(),
+            options: options.filter(|option| !present.contains(option)).collect(),
+            ..Self::default()
+        };
+        statement.append(dialect, draft);
+        statement
+    }
+
+    fn append(&mut self, dialect: Dialect, draft: &Draft) {
+        for part in &draft.0 {
+            let mut place = |name: &String| {
+                self.parameters.push(name.clone());
+                (dialect.placeholder)(self.parameters.len())
+            };
+            match part {
+                Part::Sql(sql) => self.sql += sql,
+                Part::Value(name) => self.sql += &place(name),
+                Part::List(name) => {
+                    self.sql.extend([if dialect.arrays { "= ANY (" } else { "IN (" }, &place(name), ")"]);
+                }
+                Part::Row { section, .. } => self.append(dialect, section),
+            }
+        }
+    }
+}
