@@ -2,7 +2,7 @@
 //! `file:line: message`.
 //!
 //! - [`advice`]: every `doctor` finding has a test for its suggested fix.
-//! - [`arrows`]: allowed dependencies between crates. [`statements`]: all dialects have the same SQL files.
+//! - [`arrows`]: allowed dependencies between crates. [`statements`]: the store's SQL files and drivers.
 //! - [`text`]: file length, module names and banned words. [`proofs`]: tests named in the docs exist.
 
 mod advice;
@@ -29,13 +29,13 @@ pub fn check() -> Result<()> {
     let root = workspace::root();
     let files = files(&root)?;
     let mut findings = arrows::check()?;
-    for file in &files {
-        // Skip binary files and files that are deleted but not yet committed.
-        if let Ok(content) = std::fs::read_to_string(root.join(file)) {
-            findings.extend(text::check(file, &content));
-            findings.extend(proofs::check(&root, file, &content));
-            findings.extend(advice::check(&root, file, &content));
-        }
+    // Skip binary files and files that are deleted but not yet committed.
+    let read = |file| Some((file, std::fs::read_to_string(root.join(file)).ok()?));
+    let files: Vec<(&Path, String)> = files.iter().map(PathBuf::as_path).filter_map(read).collect();
+    for (file, content) in &files {
+        findings.extend(text::check(file, content));
+        findings.extend(proofs::check(&root, file, content));
+        findings.extend(advice::check(&root, file, content));
     }
     findings.extend(statements::check(&files));
     for finding in &findings {
