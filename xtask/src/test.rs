@@ -26,8 +26,8 @@ use servers::Servers;
 use summary::Summary;
 
 /// Feature sets of the library that are each compiled alone. Enabling all features would hide missing gates.
-const FEATURE_SETS: [&str; 7] =
-    ["mysql,http,api", "mysql", "sqlite", "rabbitmq", "rocketmq", "embedded", "mysql,rabbitmq"];
+const FEATURE_SETS: [&str; 8] =
+    ["mysql,http,api", "mysql", "postgres", "sqlite", "rabbitmq", "rocketmq", "embedded", "mysql,rabbitmq"];
 
 const STEPS: &str = "fmt tidy deny clippy features test browser sim torture";
 /// The nice level for background checks. They get about a tenth of a busy core and do not slow the tests.

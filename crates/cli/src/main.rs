@@ -23,7 +23,7 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use consign_config::ConfigError;
 use consign_operations::output::{self, Exit};
 
-/// Transactional outbox and idempotent consumer for MySQL, MariaDB and SQLite.
+/// Transactional outbox and idempotent consumer for PostgreSQL, MySQL, MariaDB and SQLite.
 ///
 /// Publishes events from your database to RabbitMQ, RocketMQ or a webhook at least once, and deduplicates
 /// them at the consumer.

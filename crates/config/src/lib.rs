@@ -29,7 +29,6 @@ mod filter;
 #[cfg(test)]
 mod fuzz;
 mod horizon;
-mod mysql;
 mod other_service;
 mod outbox;
 mod overlay;
@@ -42,6 +41,7 @@ mod retry;
 mod route;
 mod schema;
 mod secret;
+mod server;
 pub mod setup;
 mod shape;
 mod source;
@@ -65,13 +65,13 @@ pub use destination::{
 };
 pub use filter::FilterConfig;
 pub use horizon::Horizon;
-pub use mysql::Tls;
 pub use other_service::Neighbour;
 pub use outbox::OutboxConfig;
 pub use problem::{ConfigError, Place, Problem};
 pub use raw::LISTEN;
 pub use relay::RelayConfig;
 pub use secret::Secret;
+pub use server::Tls;
 pub use store::{Database, InboxConfig, StoreConfig};
 pub use transaction::TransactionConfig;
 pub use url::{ConnectionUrl, writes_password};
@@ -220,6 +220,11 @@ impl Config {
         }
     }
 
+    /// Returns the PostgreSQL channel on which producers notify the relay.
+    pub fn listen_channel(&self) -> Option<String> {
+        self.written.text("relay.listen_channel")
+    }
+
     /// Reports all errors to `checker`. Returns `None` if an invalid section has no stand-in value.
     fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Self> {
         let written = Written::of(&raw);
@@ -229,13 +234,14 @@ impl Config {
         horizon::check_sent_retention(checker, &outboxes, &inbox);
         let attempts = attempts::attempts(checker, &raw.relay);
         let retry = retry::policy(checker, raw.retry);
+        relay::check_listen_channel(checker, &raw.relay, store.as_ref(), &outboxes);
         let relay = relay::relay(checker, raw.relay, retry);
         if relay.exclusive
             && store.as_ref().is_some_and(|store| matches!(store.database, Database::Sqlite { .. }))
         {
             checker.reject(
                 "relay.mode",
-                "\"exclusive\" requires MySQL or MariaDB: use \"competing\" with SQLite",
+                "\"exclusive\" requires a database server: use \"competing\" with SQLite",
             );
         }
         let of_destinations = retry::of_destinations(checker, &mut raw.destination, retry);

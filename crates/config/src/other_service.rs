@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 
 use super::checker::{Checker, Environment, Owner};
-use super::mysql::Tls;
 use super::raw::RawDatabase;
+use super::server::{Tls, add_postgres_keys};
 use super::store::{self, StoreConfig};
 use super::{Config, text};
 
@@ -39,7 +39,8 @@ pub fn other_services(
     home: Option<&StoreConfig>,
 ) -> BTreeMap<String, Neighbour> {
     let tls = home.map_or(Tls::AsUrl, |home| home.tls.clone());
-    let services = raw.into_iter().map(|(name, RawDatabase { config, url, password_file, time_zone })| {
+    let services = raw.into_iter().map(|(name, raw)| {
+        let RawDatabase { config, url, password_file, time_zone, schema, pooled } = raw;
         let section = format!("database.{name}");
         checker.name(&section, &name);
         if config.is_none() && url.is_none() {
@@ -50,12 +51,16 @@ pub fn other_services(
         }
         if url.as_ref().is_none_or(|url| checker.sqlite_path(url).is_some()) {
             let text =
-                "applies only to a MySQL or MariaDB url in the same section: add the url or remove this key";
-            checker.forbid(&section, &["password_file", "time_zone"], text);
+                "applies only to a database server's url in the same section: add the url or remove this key";
+            checker.forbid(&section, &["password_file", "time_zone", "schema", "pooled"], text);
         }
-        let database = url.and_then(|url| match checker.sqlite_path(&url) {
-            Some(path) => store::sqlite_file(checker, &format!("{section}.url"), &path),
-            None => store::mysql(checker, &section, &url, password_file, time_zone, &tls),
+        let database = url.and_then(|url| {
+            if let Some(path) = checker.sqlite_path(&url) {
+                return store::sqlite_file(checker, &format!("{section}.url"), &path);
+            }
+            let mut database = store::server(checker, &section, &url, password_file, time_zone, &tls)?;
+            add_postgres_keys(checker, &section, &mut database, schema, pooled);
+            Some(database)
         });
         let store = database.map(|database| StoreConfig { database, tls: tls.clone(), connections: 2 });
         (name, Neighbour { config: config.map(|file| checker.path(&file)), store })

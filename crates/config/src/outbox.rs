@@ -8,8 +8,8 @@ use consign_store::mapping::{Identifier, InvalidStatuses, Statuses};
 use consign_store::retention::OnSent;
 
 use super::checker::{Checker, Named};
-use super::mysql::mysql_url;
 use super::raw::{RawOutbox, Word};
+use super::server::{inherit, server_url};
 use super::store::{DAYS_MAX, Database, StoreConfig, columns, days, sqlite_file};
 
 /// The standard column names of an outbox table, with the optional columns last.
@@ -200,18 +200,19 @@ fn database(
     };
     let home = &store?.database;
     let database = match (home, checker.sqlite_path(&url)) {
-        (Database::Sqlite { .. }, Some(path)) => sqlite_file(checker, &format!("{key}.url"), &path)?,
-        (Database::MySql { time_zone, .. }, None) => {
-            let url = mysql_url(checker, key, &url, password_file, &store?.tls)?;
-            Database::MySql { url, time_zone: time_zone.clone() }
+        (Database::Sqlite { .. }, Some(path)) => Some(sqlite_file(checker, &format!("{key}.url"), &path)?),
+        (Database::MySql { url: home, time_zone }, None) => {
+            let mut url = server_url(checker, key, &url, password_file, &store?.tls)?;
+            inherit(&mut url, home);
+            (url.is_postgres() == home.is_postgres())
+                .then(|| Database::MySql { url, time_zone: time_zone.clone() })
         }
-        (Database::Sqlite { .. }, None) | (Database::MySql { .. }, Some(_)) => {
-            checker.reject(
-                &format!("{key}.url"),
-                "must use the same database engine as store.url: one process cannot mix MySQL and SQLite",
-            );
-            return None;
-        }
+        (Database::Sqlite { .. }, None) | (Database::MySql { .. }, Some(_)) => None,
+    };
+    let Some(database) = database else {
+        let text = "must use the same database engine as store.url: run a separate process for each engine";
+        checker.reject(&format!("{key}.url"), text);
+        return None;
     };
     (database != *home).then_some(database)
 }

@@ -84,6 +84,8 @@ sections! {
         pub url: Option<String>,
         pub password_file: Option<String>,
         pub time_zone: Option<String>,
+        pub schema: Option<String>,
+        pub pooled: bool,
         pub tls: Option<String>,
         pub tls_ca_file: Option<String>,
         pub tls_client_cert_file: Option<String>,
@@ -147,6 +149,7 @@ sections! {
         pub sweep_delay_seconds: Option<u64>,
         pub drain_seconds: u64 = RelaySettings::default().drain.as_secs(),
         pub wakeup: Option<String>,
+        pub listen_channel: Option<String>,
         pub attempt_log: String = "inline".into(),
         pub attempt_days: u64 = ATTEMPTS_KEPT.as_secs() / 86_400,
     }

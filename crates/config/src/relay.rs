@@ -9,6 +9,7 @@ use consign_core::retry::RetryPolicy;
 
 use super::checker::Checker;
 use super::raw::RawRelay;
+use super::{OutboxConfig, StoreConfig};
 
 /// The upper bound for the relay's durations, in seconds.
 const DAY: u64 = 86_400;
@@ -107,6 +108,26 @@ fn wakeup(checker: &mut Checker<'_>, text: Option<&str>) -> Option<Address> {
         other => other,
     };
     checker.valid("relay.wakeup", address)
+}
+
+/// Requires a direct connection to PostgreSQL for every outbox.
+pub fn check_listen_channel(
+    checker: &mut Checker<'_>,
+    raw: &RawRelay,
+    store: Option<&StoreConfig>,
+    outboxes: &[OutboxConfig],
+) {
+    const KEY: &str = "relay.listen_channel";
+    let (Some(channel), Some(store)) = (&raw.listen_channel, store) else { return };
+    let mut databases = outboxes.iter().map(|outbox| outbox.database.as_ref().unwrap_or(&store.database));
+    if store.database.postgres_url().is_none() {
+        checker.reject(KEY, "applies only to PostgreSQL: remove it, or use wakeup");
+    } else if databases.any(|it| it.postgres_url().and_then(|url| url.parameter("pgbouncer")) == Some("true"))
+    {
+        checker.reject(KEY, "LISTEN does not work through a pooler: remove this key, or connect the relay directly to the server");
+    } else if !(1..=63).contains(&channel.len()) {
+        checker.reject(KEY, "must be a name of 1 to 63 bytes, such as \"consign\"");
+    }
 }
 
 fn order(checker: &mut Checker<'_>, raw: &RawRelay) -> Order {

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use anyhow::Context;
 use consign_core::ports::StoreError;
+use consign_store::postgres;
 use sqlx::Connection;
 use sqlx::mysql::MySqlConnection;
 
@@ -40,8 +41,14 @@ pub async fn set_up(config: &Config) -> anyhow::Result<()> {
     topology::apply(config).await
 }
 
-/// Connects without a database, since the database may not exist yet.
 async fn create_database(url: &ConnectionUrl) -> anyhow::Result<()> {
+    if url.is_postgres() {
+        let database = postgres::Database::open(&postgres::Options::new(url.expose()))?;
+        let created = database.create().await;
+        database.close().await;
+        return Ok(created?);
+    }
+    // Connect without a database, since it may not exist yet.
     let name = url.path.as_deref().unwrap_or_default();
     let server = ConnectionUrl { path: None, ..url.clone() };
     let text = server.expose().replacen("mariadb://", "mysql://", 1);

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::checker::{Checker, Named};
-use super::mysql::{self, Tls, mysql_url};
 use super::raw::{RawInbox, RawStore};
+use super::server::{self, Tls, add_postgres_keys, server_url};
 use super::url::ConnectionUrl;
 
 /// The standard column names of the inbox table, with the optional columns last.
@@ -20,8 +20,16 @@ pub const INBOX_COLUMNS: [&str; 7] = [
     "aggregate_version",
 ];
 
-const SERVER_KEYS: [&str; 6] =
-    ["password_file", "time_zone", "tls", "tls_ca_file", "tls_client_cert_file", "tls_client_key_file"];
+const SERVER_KEYS: [&str; 8] = [
+    "password_file",
+    "time_zone",
+    "schema",
+    "pooled",
+    "tls",
+    "tls_ca_file",
+    "tls_client_cert_file",
+    "tls_client_key_file",
+];
 
 /// The upper bound for retention periods: 100 years.
 pub const DAYS_MAX: u64 = 36_500;
@@ -39,15 +47,27 @@ pub struct StoreConfig {
 /// The location of a database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Database {
-    /// A MySQL or MariaDB server.
+    /// A server: MySQL, MariaDB or PostgreSQL, as the URL's scheme says. PostgreSQL shares this variant
+    /// because a new one would break the matches of existing programs.
     MySql {
-        /// The server URL. Its path is the database name, and its query includes the TLS settings.
+        /// The server URL. Its path is the database name, and its query includes the TLS settings,
+        /// `schema` and `pooled`.
         url: ConnectionUrl,
-        /// The session time zone. `None` uses the server's global setting.
+        /// The session time zone. `None` is the server's global setting on MySQL, and UTC on PostgreSQL.
         time_zone: Option<String>,
     },
     /// A SQLite file.
     Sqlite { path: PathBuf },
+}
+
+impl Database {
+    /// Returns the URL if this is a PostgreSQL database.
+    pub fn postgres_url(&self) -> Option<&ConnectionUrl> {
+        match self {
+            Self::MySql { url, .. } if url.is_postgres() => Some(url),
+            Self::MySql { .. } | Self::Sqlite { .. } => None,
+        }
+    }
 }
 
 /// The table of deduplication records.
@@ -73,7 +93,7 @@ impl InboxConfig {
 }
 
 pub fn store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<StoreConfig> {
-    const EXAMPLE: &str = "url = \"mysql://user@host:3306/database\" or \"sqlite:file.db\"";
+    const EXAMPLE: &str = "url = \"postgres://user@host:5432/database\", \"mysql://user@host:3306/database\" or \"sqlite:file.db\"";
     let Some(mut raw) = raw else {
         checker.reject("store", format!("the section is missing: write [store] with {EXAMPLE}"));
         return None;
@@ -85,8 +105,9 @@ pub fn store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<StoreCo
         let database = sqlite_file(checker, "store.url", &path)?;
         return Some(StoreConfig { database, tls: Tls::AsUrl, connections });
     }
-    let tls = mysql::tls(checker, &mut raw);
-    let database = mysql(checker, "store", &url, raw.password_file, raw.time_zone, &tls)?;
+    let tls = server::tls(checker, &mut raw);
+    let mut database = server(checker, "store", &url, raw.password_file, raw.time_zone, &tls)?;
+    add_postgres_keys(checker, "store", &mut database, raw.schema, raw.pooled);
     Some(StoreConfig { database, tls, connections })
 }
 
@@ -101,8 +122,8 @@ pub fn sqlite_file(checker: &mut Checker<'_>, key: &str, path: &str) -> Option<D
     Some(Database::Sqlite { path: checker.path(path) })
 }
 
-/// Validates the MySQL URL and time zone of `section`.
-pub fn mysql(
+/// Validates the server URL and time zone of `section`.
+pub fn server(
     checker: &mut Checker<'_>,
     section: &str,
     url: &str,
@@ -118,7 +139,7 @@ pub fn mysql(
         );
         checker.reject(&format!("{section}.time_zone"), text);
     }
-    let url = mysql_url(checker, section, url, password_file, tls)?;
+    let url = server_url(checker, section, url, password_file, tls)?;
     Some(Database::MySql { url, time_zone })
 }
 

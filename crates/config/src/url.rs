@@ -46,8 +46,8 @@ impl fmt::Display for InvalidUrl {
         formatter.write_str(match self {
             Self::Scheme => "does not begin with scheme://: write scheme://user@host:port/name",
             Self::Host => {
-                "has an invalid host: write scheme://user@host:port/name, put IPv6 addresses in brackets, \
-                 and percent-encode special characters in the password"
+                "has an invalid host: write scheme://user@host:port/name with one host, put IPv6 addresses in \
+                 brackets, and percent-encode special characters in the password"
             }
             Self::Port => "has a port that is not a number from 1 to 65535",
             Self::Encoding => "is not valid percent-encoded UTF-8: write % itself as %25",
@@ -79,7 +79,12 @@ impl ConnectionUrl {
         if text.split_once('?').is_some_and(|(before, query)| !before.contains('@') && query.contains('@')) {
             return Err(InvalidUrl::Path);
         }
-        let parts = url::parse(&expand(text, variable)?).map_err(|malformed| match malformed {
+        let mut text = expand(text, variable)?;
+        if text.starts_with("postgres") && text.contains("host=") {
+            // libpq allows an empty host if the query names one, usually a socket directory.
+            text = text.replacen(":///", "://localhost/", 1).replacen("@/", "@localhost/", 1);
+        }
+        let parts = url::parse(&text).map_err(|malformed| match malformed {
             Malformed::Scheme => InvalidUrl::Scheme,
             Malformed::Host => InvalidUrl::Host,
             Malformed::Port => InvalidUrl::Port,
@@ -87,10 +92,7 @@ impl ConnectionUrl {
             Malformed::Encoding(_) => InvalidUrl::Encoding,
         })?;
         let [(host, port)] = parts.addresses.try_into().map_err(|_| InvalidUrl::Host)?;
-        if host.contains(['@', '/', '?', '#', ' ']) {
-            return Err(InvalidUrl::Host);
-        }
-        Ok(Self {
+        let mut url = Self {
             scheme: parts.scheme,
             user: parts.user.filter(|user| !user.is_empty()),
             password: parts.password.map(Secret::new),
@@ -98,7 +100,28 @@ impl ConnectionUrl {
             port,
             path: parts.path,
             query: parts.query,
-        })
+        };
+        if url.is_postgres() {
+            if url.host.starts_with('/') {
+                url.query.push(("host".into(), std::mem::replace(&mut url.host, "localhost".into())));
+            }
+            let in_query = url.query.extract_if(.., |(name, _)| name == "password").last();
+            url.password = in_query.map(|(_, password)| Secret::new(password)).or(url.password);
+        }
+        if url.host.contains(['@', '/', '?', '#', ' ']) {
+            return Err(InvalidUrl::Host);
+        }
+        Ok(url)
+    }
+
+    /// Returns whether the scheme is one of PostgreSQL's.
+    pub fn is_postgres(&self) -> bool {
+        matches!(self.scheme.as_str(), "postgres" | "postgresql")
+    }
+
+    /// Returns the value of a query parameter. If it is repeated, the last value counts.
+    pub fn parameter(&self, name: &str) -> Option<&str> {
+        self.query.iter().rfind(|(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 
     /// Returns the percent-encoded URL including its password, for the client library that connects.
@@ -140,8 +163,11 @@ impl fmt::Debug for ConnectionUrl {
 /// is publicly known and works only on the loopback interface.
 pub fn writes_password(text: &str) -> bool {
     let password = text.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@')?.0.split_once(':'));
+    let in_query = || text.split(['?', '&']).find_map(|pair| pair.strip_prefix("password="));
     password
-        .is_some_and(|(_, password)| !password.is_empty() && !password.contains("${") && password != "guest")
+        .map(|(_, password)| password)
+        .or_else(in_query)
+        .is_some_and(|password| !password.is_empty() && !password.contains("${") && password != "guest")
 }
 
 fn whole_placeholder(text: &str) -> Option<&str> {

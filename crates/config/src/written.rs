@@ -21,13 +21,14 @@ pub enum Difference {
 }
 
 /// The `[relay]` keys that cannot change without a restart.
-const FIXED: [&str; 8] = [
+const FIXED: [&str; 9] = [
     "relay.name",
     "relay.mode",
     "relay.on_dead",
     "relay.partitions",
     "relay.partition_lease_seconds",
     "relay.wakeup",
+    "relay.listen_channel",
     "relay.attempt_log",
     "relay.attempt_days",
 ];
@@ -48,10 +49,12 @@ impl Written {
     /// Returns a destination's `content_type` or the default. It is read from here because a new field in the
     /// public `RocketMqConfig` would break struct literals.
     pub(crate) fn content_type(&self, destination: &str) -> String {
-        let written = self.0.get(&format!("destination.{}.content_type", path_segment(destination)));
-        written
-            .and_then(|json| serde_json::from_str(json).ok())
-            .unwrap_or_else(|| consign_broker::envelope::JSON.into())
+        let written = self.text(&format!("destination.{}.content_type", path_segment(destination)));
+        written.unwrap_or_else(|| consign_broker::envelope::JSON.into())
+    }
+
+    pub(crate) fn text(&self, key: &str) -> Option<String> {
+        serde_json::from_str(self.0.get(key)?).ok()
     }
 
     /// Compares this config with `new`. Only reloadable values are shown, because the others may be secret.

@@ -48,20 +48,20 @@ pub enum AnyDestination {
     #[cfg(feature = "embedded")]
     Embedded(EmbeddedDestination),
     /// An HTTP endpoint that receives the events of one outbox.
-    #[cfg(all(feature = "http", any(feature = "mysql", feature = "sqlite")))]
+    #[cfg(feature = "http")]
     Http(crate::effects::Effects),
 }
 
 impl Destination for AnyDestination {
     async fn publish(&self, lane: PublishMode, publish: Publish) -> Outcome {
         on_each!(self, destination => destination.publish(lane, publish).await,
-            #[cfg(all(feature = "http", any(feature = "mysql", feature = "sqlite")))]
+            #[cfg(feature = "http")]
             [Self::Http(effects)] => effects.publish(lane, publish).await)
     }
 
     async fn readiness_after(&self, known: &Readiness) -> Readiness {
         on_each!(self, destination => destination.readiness_after(known).await,
-            #[cfg(all(feature = "http", any(feature = "mysql", feature = "sqlite")))]
+            #[cfg(feature = "http")]
             [Self::Http(effects)] => effects.readiness_after(known).await)
     }
 }

@@ -2,13 +2,17 @@
 
 use consign_core::inbox::HandlerError;
 use consign_core::ports::StoreError;
-use consign_store::{Backend, Transaction};
+use consign_store::{Backend, SqlxBackend, Transaction};
 use sqlx::Pool;
 
-/// A sqlx database that consign supports: `sqlx::MySql` (also for MariaDB) or `sqlx::Sqlite`.
+/// A sqlx database that consign supports: `sqlx::Postgres`, `sqlx::MySql` (also for MariaDB) or `sqlx::Sqlite`.
 pub trait Supported: sqlx::Database + Sized {
     /// The corresponding consign backend.
     type Backend: Dialect<Sqlx = Self>;
+
+    /// Implements [`Dialect::beside`].
+    #[doc(hidden)]
+    fn backend_beside(pool: &Pool<Self>) -> impl Future<Output = Result<Self::Backend, StoreError>> + Send;
 }
 
 /// A consign backend whose transactions wrap sqlx transactions.
@@ -27,49 +31,50 @@ pub trait Dialect: Backend {
     ) -> impl Future<Output = Result<&mut sqlx::Transaction<'static, Self::Sqlx>, StoreError>> + Send;
 }
 
-#[cfg(feature = "mysql")]
-impl Supported for sqlx::MySql {
-    type Backend = consign_store::mysql::Database;
+impl<D: SqlxBackend<Sqlx: Supported<Backend = D>>> Dialect for D {
+    type Sqlx = <D as SqlxBackend>::Sqlx;
+
+    fn beside(pool: &Pool<Self::Sqlx>) -> impl Future<Output = Result<Self, StoreError>> + Send {
+        Supported::backend_beside(pool)
+    }
+
+    fn inner(
+        tx: &mut Transaction<Self>,
+    ) -> impl Future<Output = Result<&mut sqlx::Transaction<'static, Self::Sqlx>, StoreError>> + Send {
+        tx.inner()
+    }
+}
+
+#[cfg(feature = "postgres")]
+impl Supported for sqlx::Postgres {
+    type Backend = consign_store::postgres::Database;
+
+    async fn backend_beside(pool: &Pool<Self>) -> Result<Self::Backend, StoreError> {
+        Ok(Self::Backend::beside(pool))
+    }
 }
 
 #[cfg(feature = "mysql")]
-impl Dialect for consign_store::mysql::Database {
-    type Sqlx = sqlx::MySql;
+impl Supported for sqlx::MySql {
+    type Backend = consign_store::mysql::Database;
 
-    async fn beside(pool: &sqlx::MySqlPool) -> Result<Self, StoreError> {
-        Ok(Self::beside(pool))
-    }
-
-    async fn inner(
-        tx: &mut Transaction<Self>,
-    ) -> Result<&mut sqlx::Transaction<'static, sqlx::MySql>, StoreError> {
-        tx.inner().await
+    async fn backend_beside(pool: &Pool<Self>) -> Result<Self::Backend, StoreError> {
+        Ok(Self::Backend::beside(pool))
     }
 }
 
 #[cfg(feature = "sqlite")]
 impl Supported for sqlx::Sqlite {
     type Backend = consign_store::sqlite::Database;
-}
 
-#[cfg(feature = "sqlite")]
-impl Dialect for consign_store::sqlite::Database {
-    type Sqlx = sqlx::Sqlite;
-
-    async fn beside(pool: &sqlx::SqlitePool) -> Result<Self, StoreError> {
+    async fn backend_beside(pool: &Pool<Self>) -> Result<Self::Backend, StoreError> {
         let file = pool.connect_options().get_filename().to_string_lossy().into_owned();
         if file.contains(":memory:") || file.contains("sqlx-in-memory") {
             let text = "an in-memory SQLite database is not supported, because consign opens its own connections: \
                  connect the pool to a file";
             return Err(StoreError::Schema(text.into()));
         }
-        Self::beside(pool).await
-    }
-
-    async fn inner(
-        tx: &mut Transaction<Self>,
-    ) -> Result<&mut sqlx::Transaction<'static, sqlx::Sqlite>, StoreError> {
-        tx.inner().await
+        Self::Backend::beside(pool).await
     }
 }
 

@@ -105,7 +105,6 @@ use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 
 use crate::consumer::Interpret;
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
 use crate::dialect::{Change, Dialect};
 
 pub use consign_core::delivery::Message;
@@ -117,6 +116,8 @@ pub use consign_core::value::{Value, ValueType};
 pub use consign_store::mapping::{ComparisonColumn, MarkerMapping};
 #[cfg(feature = "mysql")]
 pub use consign_store::mysql::Inbox as MySqlInbox;
+#[cfg(feature = "postgres")]
+pub use consign_store::postgres::Inbox as PostgresInbox;
 #[cfg(feature = "sqlite")]
 pub use consign_store::sqlite::Inbox as SqliteInbox;
 
@@ -152,7 +153,6 @@ impl<S: InboxStore> BuildConsumer<S> for Inbox<S> {
     }
 }
 
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
 impl<D: consign_store::Backend> BuildConsumer<Self> for consign_store::Inbox<D> {
     fn consumer<T>(&self, name: &str) -> Unkeyed<consign_store::Transaction<D>, T> {
         consumer(name)
@@ -243,7 +243,6 @@ impl<Tx, T> Keyed<Tx, T> {
     }
 }
 
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
 impl<D: Dialect, T: Sync + 'static> Keyed<consign_store::Transaction<D>, T> {
     /// Like [`handle`](Self::handle), but takes a plain function over a sqlx transaction, such as `async fn
     /// award(tx: &mut Transaction<'_, MySql>, paid: &OrderPaid) -> Result<(), HandlerError>`.

@@ -1,4 +1,4 @@
-//! A transactional outbox and idempotent consumer for MySQL, MariaDB and SQLite.
+//! A transactional outbox and idempotent consumer for PostgreSQL, MySQL, MariaDB and SQLite.
 //!
 //! A service cannot atomically update its database and publish to a message broker. If it crashes between the
 //! two, it loses the message or announces a change that never committed. Two patterns solve this:
@@ -19,6 +19,7 @@
 //! # Run a relay
 //!
 //! [`Consign`] starts the relay as a background task. Several instances of a service can run it at once.
+//! The examples use a `MySqlPool`; a `PgPool` or a `SqlitePool` works the same way.
 //!
 //! ```no_run
 //! # #[cfg(all(feature = "mysql", feature = "rabbitmq"))]
@@ -103,6 +104,7 @@
 //!
 //! | Feature | Enables |
 //! |---|---|
+//! | `postgres` | PostgreSQL 14 or later |
 //! | `mysql` | MySQL 8.0.17 or later, and MariaDB 10.6 or later |
 //! | `sqlite` | SQLite |
 //! | `rabbitmq`, `rocketmq` | The RabbitMQ and RocketMQ brokers |
@@ -127,7 +129,7 @@
 //! | Assemble a relay or consumer yourself | [`relay`], [`consumer`], [`adapters`], [`clock`], [`draw`] |
 //! | Run the background tasks of such a relay | [`partitions`], [`retention`], [`faults`] |
 //! | Handle startup, reloading and shutdown | [`opening`], [`reload`], [`shutdown`] |
-//! | Use a database or broker directly | [`mysql`], [`sqlite`], [`embedded`], [`rabbitmq`], [`rocketmq`] |
+//! | Use a database or broker directly | [`postgres`], [`mysql`], [`sqlite`], [`embedded`], [`rabbitmq`], [`rocketmq`] |
 //!
 //! Less common types are in the re-exported crates [`consign_core`], [`consign_store`] and [`consign_broker`].
 
@@ -137,13 +139,11 @@
 pub mod adapters;
 pub mod clock;
 pub mod consumer;
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
 mod dialect;
 pub mod draw;
-#[cfg(all(feature = "http", any(feature = "mysql", feature = "sqlite")))]
+#[cfg(feature = "http")]
 pub mod effects;
 pub mod faults;
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
 pub mod idempotency;
 pub mod inbox;
 pub mod metrics;
@@ -153,7 +153,7 @@ pub mod partitions;
 pub mod relay;
 pub mod reload;
 pub mod retention;
-#[cfg(all(any(feature = "mysql", feature = "sqlite"), any(feature = "embedded", feature = "rabbitmq")))]
+#[cfg(any(feature = "embedded", feature = "rabbitmq"))]
 pub mod service;
 pub mod shutdown;
 pub mod transaction;
@@ -167,18 +167,18 @@ pub use consign_broker::rabbitmq;
 pub use consign_broker::rocketmq;
 #[cfg(feature = "mysql")]
 pub use consign_store::mysql;
+#[cfg(feature = "postgres")]
+pub use consign_store::postgres;
 #[cfg(feature = "sqlite")]
 pub use consign_store::sqlite;
 pub use {consign_broker, consign_core, consign_store, sqlx};
 
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
 pub use dialect::{Change, Dialect, Supported};
 pub use inbox::HandlerError;
 pub use outbox::NewEvent;
-#[cfg(all(any(feature = "mysql", feature = "sqlite"), any(feature = "embedded", feature = "rabbitmq")))]
+#[cfg(any(feature = "embedded", feature = "rabbitmq"))]
 pub use service::{Consign, Running};
 
 // The earlier name, kept so that existing programs compile.
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
 #[doc(hidden)]
 pub use idempotency as once;

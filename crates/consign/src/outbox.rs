@@ -17,5 +17,7 @@ pub use consign_store::append::AppendError;
 pub use consign_store::mapping::{Identifier, OutboxMapping, Statuses};
 #[cfg(feature = "mysql")]
 pub use consign_store::mysql::{Database as MySqlDatabase, Outbox as MySqlOutbox};
+#[cfg(feature = "postgres")]
+pub use consign_store::postgres::{Database as PostgresDatabase, Outbox as PostgresOutbox};
 #[cfg(feature = "sqlite")]
 pub use consign_store::sqlite::{Database as SqliteDatabase, Outbox as SqliteOutbox};

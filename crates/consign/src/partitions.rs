@@ -9,11 +9,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::shutdown::Shutdown;
 
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
 mod outbox;
 
 pub use consign_store::order::Holdings;
-#[cfg(any(feature = "mysql", feature = "sqlite"))]
 pub use outbox::RelayOutbox;
 
 /// Default number of partitions. All relays of an outbox must use the same number.

@@ -77,6 +77,10 @@ pub use consign_core::transaction::{InvalidSpans, Spans};
 pub use consign_store::mysql::{
     Database as MySqlDatabase, Options as MySqlOptions, TransactionMarkers as MySqlMarkers,
 };
+#[cfg(feature = "postgres")]
+pub use consign_store::postgres::{
+    Database as PostgresDatabase, Options as PostgresOptions, TransactionMarkers as PostgresMarkers,
+};
 #[cfg(feature = "sqlite")]
 pub use consign_store::sqlite::{Database as SqliteDatabase, TransactionMarkers as SqliteMarkers};
 pub use consign_store::transaction::{LocalMarkers, MarkerKeeping, MessageCopy};

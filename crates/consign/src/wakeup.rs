@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! producer: COMMIT ─► Notifier ─(one datagram)─► listen ─► Wakeup ─► RelayRuntime: claims now
-//! same process: COMMIT ───────────────────────────────────► Wakeup ─┘
+//! same process: COMMIT ───────────────────────────────────► Wakeup ─┤
+//! PostgreSQL: NOTIFY, COMMIT ─► listen_postgres ──────────► Wakeup ─┘
 //! ```
 //!
 //! Notify after the commit, never before: an earlier claim finds nothing. The relay also polls, so a lost
@@ -33,6 +34,21 @@ use tokio::sync::Notify;
 pub use address::{Address, InvalidAddress};
 pub use listener::{ListenError, listen};
 pub use notifier::Notifier;
+
+/// Wakes a relay for each NOTIFY on `channel`, until `shutdown`. The listener has a connection of its own,
+/// which must not go through a pooler in transaction mode, and reconnects by itself.
+#[cfg(feature = "postgres")]
+pub async fn listen_postgres(
+    database: crate::postgres::Database,
+    channel: String,
+    wakeup: Wakeup,
+    mut shutdown: crate::shutdown::Shutdown,
+) {
+    tokio::select! {
+        never = database.listen(&channel, || wakeup.wake()) => match never {},
+        () = shutdown.requested() => {}
+    }
+}
 
 /// Wakes a relay in this process. Clones wake the same relay, and pending wake-ups are merged into one.
 #[derive(Clone, Debug, Default)]

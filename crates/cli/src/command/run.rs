@@ -26,6 +26,7 @@ use consign_core::finding::{Finding, Severity};
 use consign_core::inbox::Inbox;
 use consign_core::relay::Totals;
 use consign_core::route::DestinationName;
+use consign_store::Database;
 use tokio::task::JoinSet;
 
 use crate::reload::{Reloads, reconfigure, rotate};
@@ -183,6 +184,16 @@ async fn serve(
     };
     for (name, store) in outboxes {
         let wakeup = wakeups[&name].clone();
+        if let (Some(channel), Database::Postgres(database)) =
+            (config.listen_channel(), store.table().database())
+        {
+            keepers.spawn(wakeup::listen_postgres(
+                database.clone(),
+                channel,
+                wakeup.clone(),
+                shutdown.clone(),
+            ));
+        }
         let (destinations, store) = (broker.destinations_of(store.table()), Arc::new(store));
         keepers.spawn(refresh_schema(Arc::clone(&store), tables.clone(), shutdown.clone()));
         keepers.spawn(keep(

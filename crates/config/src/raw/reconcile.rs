@@ -8,6 +8,8 @@ sections! {
         pub url: Option<String>,
         pub password_file: Option<String>,
         pub time_zone: Option<String>,
+        pub schema: Option<String>,
+        pub pooled: bool,
     }
 
     pub struct RawReconcile {

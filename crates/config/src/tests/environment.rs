@@ -120,7 +120,7 @@ fn a_sqlite_url_in_a_variable_works_like_one_that_is_written_out() {
     assert_eq!(config.neighbours["erp"].store.as_ref().unwrap().database, file("c.db"));
     for (from, to, expected) in [
         ("[store]", "[store]\ntls = 'off'", "store.tls: does not apply to sqlite"),
-        ("erp]", "erp]\ntime_zone = 'UTC'", "database.erp.time_zone: applies only to a MySQL"),
+        ("erp]", "erp]\ntime_zone = 'UTC'", "database.erp.time_zone: applies only to a database server"),
         ("${STORE}", "mysql://db/a", "outbox[0].url: must use the same database engine"),
     ] {
         let found = messages(read_with(&replaced(text, from, to), &variables));

@@ -43,7 +43,7 @@ fn a_config_without_a_store_says_what_to_write() {
     assert_eq!(
         error_messages(""),
         ["consign.toml:1: store: the section is missing: write [store] with url = \
-             \"mysql://user@host:3306/database\" or \"sqlite:file.db\""]
+             \"postgres://user@host:5432/database\", \"mysql://user@host:3306/database\" or \"sqlite:file.db\""]
     );
 }
 
@@ -179,7 +179,10 @@ fn invalid_stores_are_rejected() {
             "url = \"mysql://db\"",
             "store.url: the URL has no database name: write mysql://user@host:3306/database",
         ),
-        ("url = \"oracle://db/x\"", "store.url: unsupported URL scheme \"oracle\": use mysql or mariadb"),
+        (
+            "url = \"oracle://db/x\"",
+            "store.url: unsupported URL scheme \"oracle\": use postgres or postgresql or mysql or mariadb",
+        ),
         (
             "url = \"mysql://db/x\"\ntime_zone = \"+25:00\"",
             "store.time_zone: \"+25:00\" is not a time zone: write an offset such as \"+09:00\", or a name such as \"Asia/Tokyo\"",
@@ -534,8 +537,8 @@ fn an_outbox_with_its_own_url_needs_the_same_engine_and_a_distinct_table() {
     for (entries, expected) in [
         (
             "[[outbox]]\nurl = \"sqlite:far.db\"\n",
-            "outbox[0].url: must use the same database engine as store.url: one process cannot mix MySQL \
-             and SQLite",
+            "outbox[0].url: must use the same database engine as store.url: run a separate process for each \
+             engine",
         ),
         (
             "[[outbox]]\nurl = \"mysql://far\"\n",

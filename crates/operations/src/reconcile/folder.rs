@@ -39,6 +39,8 @@ impl Work {
     pub fn take(config: &Config) -> anyhow::Result<Self> {
         let database = match &config.store.database {
             Database::Sqlite { path } => digest(&fs::canonicalize(path).ok()),
+            // Services may share a PostgreSQL database, each with its own schema in the query.
+            Database::MySql { url, .. } if url.is_postgres() => digest(&(url.to_string(), &url.query)),
             Database::MySql { url, .. } => digest(&url.to_string()),
         };
         let (within, user) = (config.reconcile.work_folder.clone(), geteuid().as_raw());

@@ -14,6 +14,7 @@ mod failure;
 mod findings;
 mod handlers;
 mod introspection;
+mod listen;
 mod options;
 mod parameters;
 mod statements;

@@ -65,7 +65,8 @@ async fn lines(config: &Config, inbox: &Inbox) -> anyhow::Result<Vec<Line>> {
             line.findings.extend(progress.cloned());
         }
         lines.push(line);
-        let counts_twice = matches!(config.store.database, Database::MySql { .. });
+        let counts_twice =
+            matches!(&config.store.database, Database::MySql { url, .. } if !url.is_postgres());
         lines.extend(statement_lines(inbox, &consumer.consumer, counts_twice).await?);
     }
     let findings: Vec<Finding> =

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context;
-use consign_store::{mysql, sqlite};
+use consign_store::{mysql, postgres, sqlite};
 
 use super::Store;
 use crate::{Config, ConnectionUrl, Database, OutboxConfig, StoreConfig, Tls};
@@ -57,6 +57,19 @@ async fn open(
     reach: Reach,
 ) -> anyhow::Result<consign_store::Database> {
     match database {
+        Database::MySql { url, time_zone } if url.is_postgres() => {
+            let mut options = postgres::Options::new(url.expose());
+            options.time_zone.clone_from(time_zone);
+            if store.tls == Tls::Off {
+                options.encryption = postgres::Encryption::Off;
+            }
+            options.connections_max = store.connections;
+            let server = postgres::Database::open(&options)?;
+            if reach == Reach::Home {
+                server.reach().await.context("cannot connect to the store")?;
+            }
+            Ok(server.into())
+        }
         Database::MySql { url, time_zone } => {
             let mut options = mysql::Options::new(driver_url(url));
             options.time_zone.clone_from(time_zone);

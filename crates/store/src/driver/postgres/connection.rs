@@ -9,14 +9,16 @@ use consign_core::ports::{CommitError, StoreError};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
-use sqlx::{PgConnection, PgPool, Postgres, raw_sql};
+use sqlx::{PgConnection, PgPool, Postgres, raw_sql, AssertSqlSafe};
 
+use super::options::quoted;
 use super::parameters::Signatures;
 use super::statements::Link;
 use super::{DIALECT, Options, failure};
 use crate::driver::database::Purpose;
 use crate::driver::dialect::Dialect;
 use crate::driver::encryption::{Encryption, Transport};
+use crate::driver::failure::store_error;
 use crate::driver::server::{Pools, Server};
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::unit::Work;
@@ -30,6 +32,10 @@ const BEGIN: &str =
 /// Keeps claims and settles on their indexes. An outbox is often empty when it is analyzed, and a plan for an
 /// empty table would scan the next backlog. The penalty for a disabled plan would turn on JIT compilation.
 const INDEXES_ONLY: &str = "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL jit = off";
+
+/// CREATE SCHEMA IF NOT EXISTS would need the privilege to create schemas even if this one exists.
+const CREATE_SCHEMA: &str = "DO $$ BEGIN IF current_schema() IS NULL THEN \
+    EXECUTE 'CREATE SCHEMA ' || split_part(current_setting('search_path'), ',', 1); END IF; END $$";
 
 /// The connection pools for a PostgreSQL server. Clones share them.
 #[derive(Clone)]
@@ -78,7 +84,30 @@ impl Database {
 
     /// Creates the pools without connecting. Fails if an option is invalid. Requires a tokio runtime.
     pub fn open(options: &Options) -> Result<Self, StoreError> {
-        Ok(Self::with(options.connect_options()?, options.clone(), options.settings()?))
+        let (address, options) = options.resolve()?;
+        let settings = options.settings()?;
+        Ok(Self::with(address, options, settings))
+    }
+
+    /// Creates the database and the configured schema, unless they exist.
+    pub async fn create(&self) -> Result<(), StoreError> {
+        let (address, Sessions { options, .. }) = (&self.pools.connector.address, self.pools.server());
+        let name = address.get_database().unwrap_or(address.get_username());
+        let server = Self::with(address.clone().database("postgres"), options.clone(), Vec::new());
+        // A role that may not connect there can still use a database that exists.
+        if let Ok(mut connection) = server.pools.dedicated().await {
+            let created = raw_sql(AssertSqlSafe(format!("CREATE DATABASE {}", quoted(name)))).execute(&mut connection).await;
+            // The statement also fails if the database exists, whatever the role's privileges.
+            if let Err(error) = created
+                && self.reach().await.is_err()
+            {
+                return Err(store_error(&error));
+            }
+        }
+        if options.schema.is_some() {
+            crate::Database::from(self.clone()).run(CREATE_SCHEMA).await?;
+        }
+        Ok(())
     }
 
     /// Connects to the same database as the application's `pool`, but with separate connections, so that

@@ -1,25 +1,31 @@
 //! Connection settings for PostgreSQL.
 
-use std::fmt;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
+use std::{env, fmt};
 
 use consign_core::ports::StoreError;
+use sqlx::ConnectOptions;
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
+use url::Url;
 
 use crate::driver::encryption::Encryption;
+
+/// How many of [`Options::PARAMETERS`] are passed on to sqlx.
+const NATIVE: usize = 8;
 
 /// Connection settings for a PostgreSQL server. Start with [`Options::new`].
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Options {
-    /// `postgres://user:password@host:port/database`.
+    /// `postgres://user:password@host:port/database`, optionally with [`Self::PARAMETERS`].
     pub url: String,
     /// Overrides the password in the URL.
     pub password: Option<String>,
     /// The time zone of the values in `timestamp` columns, which have none themselves. `None` is UTC.
     pub time_zone: Option<String>,
-    /// The schema of all tables whose names have none. `None` uses the role's `search_path`.
+    /// The schema of all tables whose names have none, or a comma-separated search path. `None` uses the role's `search_path`.
     pub schema: Option<String>,
     /// Whether to keep no prepared statements, for a pooler that does not support them.
     pub pooled: bool,
@@ -36,6 +42,17 @@ pub struct Options {
 }
 
 impl Options {
+    /// The known query parameters of a URL. Others are ignored.
+    #[rustfmt::skip]
+    pub const PARAMETERS: &[&str] = &[
+        "host", "port", "user", "dbname", "options", "application_name", "sslcert", "sslkey",
+        "password", "sslmode", "ssl", "sslrootcert", "channel_binding", "connect_timeout", "schema", "currentSchema",
+        "pgbouncer",
+        // These configure the application's own client, and have no effect here.
+        "connection_limit", "pool_timeout", "socket_timeout", "statement_cache_size", "target_session_attrs",
+        "uselibpqcompat", "serverVersion", "charset", "supa",
+    ];
+
     /// Returns the default options for the server at `url`.
     pub fn new(url: impl Into<String>) -> Self {
         Self {
@@ -52,26 +69,78 @@ impl Options {
         }
     }
 
-    pub(super) fn connect_options(&self) -> Result<PgConnectOptions, StoreError> {
-        let malformed =
-            || StoreError::Data("url is not of the form postgres://user:password@host:port/database".into());
-        if !["postgres://", "postgresql://"].iter().any(|scheme| self.url.starts_with(scheme)) {
+    /// Checks the URL without connecting. The error never quotes the URL.
+    pub fn check(&self) -> Result<(), StoreError> {
+        self.resolve().map(drop)
+    }
+
+    /// Returns sqlx's options, and a copy of these options that includes the URL's parameters.
+    pub(super) fn resolve(&self) -> Result<(PgConnectOptions, Self), StoreError> {
+        // The parsers' own messages may quote parts of the URL.
+        let malformed = || invalid("is not of the form postgres://user:password@host:port/database, with one host");
+        let url = Url::parse(&self.url).ok().filter(|url| matches!(url.scheme(), "postgres" | "postgresql"));
+        let mut url = url.ok_or_else(malformed)?;
+        let mut given: BTreeMap<String, String> = url.query_pairs().into_owned().collect();
+        let mut take = |names: &[&str]| names.iter().filter_map(|name| given.remove(*name)).next_back();
+        let mut resolved = self.clone();
+        resolved.schema = resolved.schema.or(take(&["currentSchema", "schema"]));
+        resolved.pooled |= take(&["pgbouncer"]).is_some_and(|value| value == "true");
+        if let Some(seconds) = take(&["connect_timeout"]) {
+            match seconds.parse().map_err(|_| invalid("has a connect_timeout that is not a number of seconds"))? {
+                // To libpq, 0 means no limit. Here, every wait has one.
+                0_u16 => {}
+                seconds => resolved.connect_timeout = Duration::from_secs(seconds.into()),
+            }
+        }
+        if take(&["channel_binding"]).is_some_and(|value| value == "require") {
+            return Err(invalid(
+                "has channel_binding=require, which is not supported: remove it, and authenticate the server \
+                 with sslmode=verify-full",
+            ));
+        }
+        let authority = take(&["sslrootcert"]);
+        let mode = self.ssl_mode(take(&["sslmode"]).as_deref(), take(&["ssl"]).as_deref(), authority.as_deref())?;
+        // If the URL has no password, sqlx reads ~/.pgpass and logs its malformed lines.
+        let fallback = || url.password().is_none().then(|| env::var("PGPASSWORD").unwrap_or_default());
+        let password = self.password.clone().or(take(&["password"])).or_else(fallback);
+        // sqlx logs the value of a parameter that it does not know.
+        given.retain(|name, _| Self::PARAMETERS[..NATIVE].contains(&name.as_str()));
+        url.query_pairs_mut().clear().extend_pairs(given).extend_pairs(password.map(|it| ("password", it)));
+        let mut address = PgConnectOptions::from_url(&url).map_err(|_| malformed())?;
+        if address.get_host().contains(',') {
             return Err(malformed());
         }
-        // Discard sqlx's error message, which may quote parts of the URL.
-        let mut options = self.url.parse::<PgConnectOptions>().map_err(|_| malformed())?;
-        if let Some(password) = &self.password {
-            options = options.password(password);
+        let authority = authority.filter(|file| file != "system").map(PathBuf::from);
+        if let Some(file) = self.certificate_authority.clone().or(authority) {
+            address = address.ssl_root_cert(file);
         }
-        if let Some(file) = &self.certificate_authority {
-            options = options.ssl_root_cert(file);
-        }
+        let mode = mode.unwrap_or(address.get_ssl_mode());
+        Ok((address.ssl_mode(mode), resolved))
+    }
+
+    /// Combines `encryption` with the URL's `sslmode`, `ssl` and `sslrootcert`.
+    fn ssl_mode(
+        &self,
+        mode: Option<&str>,
+        ssl: Option<&str>,
+        authority: Option<&str>,
+    ) -> Result<Option<PgSslMode>, StoreError> {
+        // libpq lets `sslrootcert` raise the mode. JDBC and node-postgres verify the server if `ssl` is true.
+        let of_url = match (mode, ssl, authority) {
+            (Some("verify-full"), ..) | (None, Some("true" | "1" | ""), _) | (.., Some("system")) => Some(PgSslMode::VerifyFull),
+            (Some("verify-ca"), ..) | (Some("require"), _, Some(_)) => Some(PgSslMode::VerifyCa),
+            (Some("require" | "no-verify"), ..) => Some(PgSslMode::Require),
+            (Some("prefer" | "allow"), ..) => Some(PgSslMode::Prefer),
+            (Some("disable"), ..) | (None, Some("false" | "0"), _) => Some(PgSslMode::Disable),
+            (None, None, _) => None,
+            _ => return Err(invalid("has an unknown TLS mode: set sslmode to disable, prefer, require, verify-ca or verify-full")),
+        };
         Ok(match self.encryption {
-            Encryption::AsUrl => options,
-            Encryption::Off => options.ssl_mode(PgSslMode::Disable),
-            Encryption::Required => options.ssl_mode(PgSslMode::Require),
-            Encryption::VerifyCertificate => options.ssl_mode(PgSslMode::VerifyCa),
-            Encryption::VerifyIdentity => options.ssl_mode(PgSslMode::VerifyFull),
+            Encryption::AsUrl => of_url,
+            Encryption::Off => Some(PgSslMode::Disable),
+            Encryption::Required => Some(PgSslMode::Require),
+            Encryption::VerifyCertificate => Some(PgSslMode::VerifyCa),
+            Encryption::VerifyIdentity => Some(PgSslMode::VerifyFull),
         })
     }
 
@@ -83,9 +152,18 @@ impl Options {
             let interval = if zone.starts_with(['+', '-']) { "INTERVAL " } else { "" };
             format!("TIME ZONE {interval}'{zone}'")
         });
-        let schema = self.schema.iter().map(|name| format!("search_path = \"{}\"", name.replace('"', "\"\"")));
+        let path = |names: &str| names.split(',').map(|name| quoted(name.trim())).collect::<Vec<_>>().join(", ");
+        let schema = self.schema.iter().map(|names| format!("search_path = {}", path(names)));
         Ok(zone.chain(schema).collect())
     }
+}
+
+pub(super) fn quoted(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+fn invalid(problem: &str) -> StoreError {
+    StoreError::Data(format!("the URL {problem}"))
 }
 
 impl fmt::Debug for Options {

@@ -1,0 +1,219 @@
+//! Validates the URLs of database servers and their TLS settings.
+
+use consign_core::declared::nearest_name;
+use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
+use consign_store::postgres;
+
+use super::checker::Checker;
+use super::destination::{TlsFiles, check_client, tls_files};
+use super::raw::RawStore;
+use super::store::Database;
+use super::text::Limit;
+use super::url::ConnectionUrl;
+
+/// The query parameters that the MySQL driver supports. The last five are alternative spellings without a hyphen.
+const MYSQL_KEYS: [&str; 14] = [
+    "ssl-mode",
+    "ssl-ca",
+    "ssl-cert",
+    "ssl-key",
+    "charset",
+    "collation",
+    "socket",
+    "time-zone",
+    "statement-cache-capacity",
+    "sslmode",
+    "sslca",
+    "sslcert",
+    "sslkey",
+    "timezone",
+];
+const SSL_MODES: [&str; 5] = ["disabled", "preferred", "required", "verify_ca", "verify_identity"];
+
+/// How the URLs of one kind of server are written.
+struct Syntax {
+    example: &'static str,
+    /// All known query parameters, and those that an error message lists.
+    keys: &'static [&'static str],
+    listed: usize,
+    /// The parameter for the TLS mode, and two of its values.
+    mode: &'static str,
+    off: &'static str,
+    verified: &'static str,
+    /// The parameters for the certificate authority, the client's certificate and its key.
+    files: [&'static str; 3],
+}
+
+const MYSQL: Syntax = Syntax {
+    example: "mysql://user@host:3306/database",
+    keys: &MYSQL_KEYS,
+    listed: 9,
+    mode: "ssl-mode",
+    off: "disabled",
+    verified: "verify_identity",
+    files: ["ssl-ca", "ssl-cert", "ssl-key"],
+};
+
+const POSTGRES: Syntax = Syntax {
+    example: "postgres://user@host:5432/database",
+    keys: postgres::Options::PARAMETERS,
+    listed: 17,
+    mode: "sslmode",
+    off: "disable",
+    verified: "verify-full",
+    files: ["sslrootcert", "sslcert", "sslkey"],
+};
+
+/// The TLS mode for database connections.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Tls {
+    /// Follow the URL. By default, encrypt if the server supports it, without verifying the certificate.
+    #[default]
+    AsUrl,
+    /// Encryption is explicitly disabled.
+    Off,
+    /// Verify the server's certificate and host name against the public authorities and the CA file.
+    Verified(TlsFiles),
+}
+
+/// Validates the TLS keys of `[store]`.
+pub fn tls(checker: &mut Checker<'_>, raw: &mut RawStore) -> Tls {
+    let files = [&mut raw.tls_ca_file, &mut raw.tls_client_cert_file, &mut raw.tls_client_key_file];
+    let [ca, client_cert, client_key] = files.map(Option::take);
+    let files = tls_files(checker, "store", ca, client_cert, client_key);
+    check_client(checker, "store", &files);
+    let has_files = files != TlsFiles::default();
+    let Some(word) = &raw.tls else { return if has_files { Tls::Verified(files) } else { Tls::AsUrl } };
+    let words = [("verified", Tls::Verified(files)), ("off", Tls::Off)];
+    let tls = checker.choice("store.tls", word, &words).unwrap_or_default();
+    if tls == Tls::Off && has_files {
+        checker.reject(
+            "store.tls",
+            "TLS is \"off\", but TLS files are set: write \"verified\" or remove the files",
+        );
+    }
+    tls
+}
+
+/// Parses the URL of `section` and adds the TLS settings to its query, so that every connection uses them.
+pub fn server_url(
+    checker: &mut Checker<'_>,
+    section: &str,
+    url: &str,
+    password_file: Option<String>,
+    tls: &Tls,
+) -> Option<ConnectionUrl> {
+    let (key, password_key) = (format!("{section}.url"), format!("{section}.password_file"));
+    let schemes = ["postgres", "postgresql", "mysql", "mariadb"];
+    let mut url = checker.url(&key, url, &schemes, (&password_key, password_file))?;
+    let syntax = if url.is_postgres() { &POSTGRES } else { &MYSQL };
+    if url.path.is_none() && !(url.is_postgres() && url.parameter("dbname").is_some()) {
+        checker.reject(&key, format!("the URL has no database name: write {}", syntax.example));
+    }
+    check_query(checker, &key, &url, syntax);
+    if url.is_postgres() {
+        if let Err(StoreError::Data(problem)) = postgres::Options::new(url.expose()).check() {
+            checker.reject(&key, problem);
+        }
+        if *tls != Tls::AsUrl {
+            url.query.retain(|(name, value)| name != "sslrootcert" || value != "system");
+        }
+    }
+    // If a parameter is repeated, the driver uses the last value.
+    let mut append = |key: &str, value: String| url.query.push((key.into(), value));
+    match tls {
+        Tls::AsUrl => {}
+        Tls::Off => append(syntax.mode, syntax.off.into()),
+        Tls::Verified(TlsFiles { ca, client_cert, client_key }) => {
+            append(syntax.mode, syntax.verified.into());
+            for (key, file) in syntax.files.into_iter().zip([ca, client_cert, client_key]) {
+                if let Some(file) = file {
+                    append(key, file.display().to_string());
+                }
+            }
+        }
+    }
+    Some(url)
+}
+
+/// Adds the keys `schema` and `pooled` of `section` to the URL's query, where the driver reads them.
+pub fn add_postgres_keys(
+    checker: &mut Checker<'_>,
+    section: &str,
+    database: &mut Database,
+    schema: Option<String>,
+    pooled: bool,
+) {
+    match database {
+        Database::MySql { url, .. } if url.is_postgres() => {
+            if schema
+                .as_ref()
+                .is_some_and(|names| names.split(',').any(|name| !(1..=63).contains(&name.trim().len())))
+            {
+                checker.reject(
+                    &format!("{section}.schema"),
+                    "must be a name of 1 to 63 bytes, such as \"shop\"",
+                );
+            }
+            url.query.extend(schema.map(|name| ("schema".into(), name)));
+            url.query.extend(pooled.then(|| ("pgbouncer".into(), "true".into())));
+        }
+        _ => checker.forbid(section, &["schema", "pooled"], "applies only to PostgreSQL: remove it"),
+    }
+}
+
+/// Gives a shard the schema and the pooler setting of `[store]`, unless the shard's URL has its own.
+pub fn inherit(shard: &mut ConnectionUrl, home: &ConnectionUrl) {
+    for names in [&["schema", "currentSchema"][..], &["pgbouncer"]] {
+        if names.iter().all(|name| shard.parameter(name).is_none()) {
+            shard.query.extend(home.query.iter().filter(|(name, _)| names.contains(&name.as_str())).cloned());
+        }
+    }
+}
+
+/// The driver ignores unknown parameters, and rejects some values without naming the parameter.
+fn check_query(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl, syntax: &Syntax) {
+    // A query that contains `@` may be the rest of a password.
+    let is_shown = !url.query.iter().any(|(name, value)| name.contains('@') || value.contains('@'));
+    for (name, value) in &url.query {
+        if !syntax.keys.contains(&name.as_str()) {
+            let (text, fix) = if is_shown {
+                (
+                    format!("the URL's query parameter {name:?} is unknown and has no effect"),
+                    suggest_replacement(name, syntax),
+                )
+            } else {
+                (
+                    "the URL has an unknown query parameter that has no effect".into(),
+                    "remove the parameter, or write %3F if the ? is part of the password".into(),
+                )
+            };
+            checker.add_finding(Finding::error("url-key-unknown", key, text, fix));
+        } else if !url.is_postgres()
+            && matches!(name.as_str(), "ssl-mode" | "sslmode")
+            && !SSL_MODES.contains(&value.to_ascii_lowercase().as_str())
+        {
+            checker
+                .reject(key, format!("the URL has an unknown ssl-mode: use one of {}", SSL_MODES.join(", ")));
+        } else if name == "statement-cache-capacity" && value.parse::<usize>().is_err() {
+            checker.reject(key, "statement-cache-capacity in the URL must be a whole number");
+        } else if (syntax.files.contains(&name.as_str())
+            || matches!(name.as_str(), "sslca" | "sslcert" | "sslkey"))
+            && let Err(problem) = Limit::PEM.check_file(value.as_ref())
+        {
+            checker.reject(key, format!("the {name} file {problem}"));
+        }
+    }
+}
+
+fn suggest_replacement(name: &str, Syntax { keys, listed, mode, verified, .. }: &Syntax) -> String {
+    let name = name.to_ascii_lowercase().replace('_', "-");
+    match nearest_name(&name, keys.iter().copied()) {
+        Some(near) => format!("write {near}, or remove it"),
+        None if name.contains("ssl") || name.contains("tls") => {
+            format!("write tls = \"verified\" in [store] instead, or {mode}={verified} in the url")
+        }
+        None => format!("remove it; the supported parameters are {}", keys[..*listed].join(", ")),
+    }
+}

@@ -1,0 +1,65 @@
+//! Receives the notifications by which producers wake a relay.
+
+use std::convert::Infallible;
+use std::time::{Duration, Instant};
+
+use sqlx::postgres::{PgListener, PgPoolOptions};
+use tokio::time::{sleep, timeout};
+
+use super::Database;
+use crate::driver::failure::store_error;
+
+const RECONNECT_DELAY: Duration = Duration::from_secs(1);
+
+impl Database {
+    /// Calls `wake` for each NOTIFY on `channel`, and after each connect, because notifications are not kept
+    /// for an absent listener. Uses a connection of its own, and runs until the future is dropped.
+    ///
+    /// Nothing arrives through a pooler in transaction mode.
+    pub async fn listen(&self, channel: &str, wake: impl Fn() + Send + Sync) -> Infallible {
+        let mut is_reported = false;
+        loop {
+            let connected = || {
+                tracing::info!(channel, "listening for notifications");
+                is_reported = false;
+            };
+            let ended = self.receive(channel, connected, &wake).await;
+            if !std::mem::replace(&mut is_reported, true) {
+                let reason = ended.map_or_else(|error| store_error(&error).to_string(), str::to_owned);
+                tracing::warn!(channel, reason, "cannot listen for notifications; polling until reconnected");
+            }
+            sleep(RECONNECT_DELAY).await;
+        }
+    }
+
+    /// Listens on one connection, and returns why that ended.
+    async fn receive(
+        &self,
+        channel: &str,
+        connected: impl FnOnce(),
+        wake: &impl Fn(),
+    ) -> sqlx::Result<&'static str> {
+        const SILENT: &str = "the server does not respond";
+        let (connector, started) = (&self.pools.connector, Instant::now());
+        let limit = connector.connect_timeout;
+        let pool = PgPoolOptions::new().acquire_timeout(limit).connect_lazy_with(connector.address.clone());
+        let mut listener = PgListener::connect_with(&pool).await?;
+        listener.eager_reconnect(false);
+        let Ok(listening) = timeout(limit, listener.listen(channel)).await else { return Ok(SILENT) };
+        listening?;
+        connected();
+        wake();
+        while connector.admits(started.elapsed()) {
+            if let Ok(received) = timeout(limit, listener.try_recv()).await {
+                let Some(_) = received? else { return Ok("the connection was closed") };
+                wake();
+            } else {
+                // A firewall or a failover may have dropped the connection without closing it.
+                let probe = timeout(limit, sqlx::raw_sql("SELECT 1").execute(&mut listener));
+                let Ok(answer) = probe.await else { return Ok(SILENT) };
+                answer?;
+            }
+        }
+        Ok("the connections to the server were replaced")
+    }
+}
