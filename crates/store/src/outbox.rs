@@ -186,7 +186,8 @@ impl<D: Backend> Outbox<D> {
         }
         let select = select.clone();
         let poll = self.store().read(move |session| {
-            async move { Ok(query(&select).bind(1_u32).fetch_optional(session).await?.is_some()) }.boxed()
+            async move { Ok(query(&select).set("limit", 1_u32).fetch_optional(session).await?.is_some()) }
+                .boxed()
         });
         self.reset_if_stale(poll.await)
     }

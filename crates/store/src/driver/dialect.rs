@@ -30,6 +30,7 @@ impl Deref for Dialect {
 }
 
 /// What a driver declares about its database.
+#[expect(clippy::struct_excessive_bools, reason = "independent capabilities, not states")]
 #[derive(Debug)]
 pub(crate) struct Definition {
     // Running statements.
@@ -53,7 +54,14 @@ pub(crate) struct Definition {
     pub(super) is_savepoint_gone: fn(&dyn DatabaseError) -> bool,
 
     // Relays.
-    // (capabilities of the outbox rules go here)
+    /// Whether a query without a fitting index sorts whole payloads, and fails if they are large.
+    pub(crate) sorts_payloads: bool,
+    /// Whether text with NUL, or an integer beyond its column's range, is an error even in a comparison.
+    pub(crate) rejects_unstorable: bool,
+    /// Whether an INSERT returns a generated id as a row.
+    pub(crate) returns_ids: bool,
+    /// Whether `Database::read` can also write, and commits each statement by itself.
+    pub(crate) autocommits: bool,
 
     // Consumers.
     pub(crate) typing: Typing,

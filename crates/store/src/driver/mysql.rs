@@ -37,6 +37,10 @@ pub(super) static DEFINITION: Definition = Definition {
     is_savepoint_gone: failure::is_savepoint_gone,
 
     // Relays.
+    sorts_payloads: true,
+    rejects_unstorable: false,
+    returns_ids: false,
+    autocommits: true,
 
     // Consumers.
     typing: Typing::Declared,

@@ -40,6 +40,10 @@ pub(super) static DEFINITION: Definition = Definition {
     is_savepoint_gone: failure::is_savepoint_gone,
 
     // Relays.
+    sorts_payloads: false,
+    rejects_unstorable: true,
+    returns_ids: true,
+    autocommits: false,
 
     // Consumers.
     typing: Typing::Declared,

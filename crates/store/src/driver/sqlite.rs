@@ -38,6 +38,10 @@ pub(super) static DEFINITION: Definition = Definition {
     is_savepoint_gone: |answer| answer.message().starts_with("no such savepoint"),
 
     // Relays.
+    sorts_payloads: false,
+    rejects_unstorable: false,
+    returns_ids: false,
+    autocommits: false,
 
     // Consumers.
     typing: Typing::Affinity,

@@ -4,9 +4,10 @@ use consign_core::event::{EventId, NewEvent};
 use consign_core::ports::StoreError;
 
 use crate::driver::dialect::Dialect;
-use crate::driver::failure::{is_duplicate, store_error};
-use crate::driver::session::{Bind, Query, Session, query};
+use crate::driver::failure::store_error;
+use crate::driver::session::{Bind, Insertion, Query, Session, query};
 use crate::driver::{Backend, SqlxBackend};
+use crate::inbox::demand::Typing;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::sql;
@@ -14,11 +15,6 @@ use crate::statement::text::Text;
 use crate::table::append::{AppendError, Appended};
 use crate::table::diagnostic::explain_unexpected_key;
 use crate::table::introspection::{ColumnKind, TableShape};
-
-/// Maximum number of rows per INSERT.
-const ROWS_MAX: usize = 64;
-/// Maximum size of a multi-row INSERT, which avoids the delay described in [`crate::statement::packet`].
-const BYTES_MAX: usize = 12 << 10;
 
 impl<D: SqlxBackend> Outbox<D> {
     /// Appends an event that is published if and only if the producer's transaction commits.
@@ -79,6 +75,9 @@ impl Appending<'_> {
         let Prepared { ids, shape, .. } = self.prepared;
         let events = events.into_iter().map(|event| Appended::new(ids.give(event, shape)?, shape));
         let mut events = events.collect::<Result<Vec<_>, _>>()?;
+        if session.dialect().rejects_unstorable {
+            events.iter().try_for_each(|event| event.check_nul(shape))?;
+        }
         let packet = self.prepared.packet_bytes_max.unwrap_or(usize::MAX);
         if let Some(event) = events.iter().find(|event| event.weight() > packet) {
             // The server would close the connection instead of returning an error.
@@ -88,104 +87,71 @@ impl Appending<'_> {
         if events.iter().any(|event| self.is_numbered(event)) {
             // Insert one by one, because a multi-row INSERT's auto-increment values may have gaps.
             for event in &mut events {
-                let number = self.insert(session, std::slice::from_ref(event)).await?;
                 if self.is_numbered(event) {
-                    event.id = ids.numbered(number);
+                    event.id =
+                        self.insert_numbered(session, event).await.map_err(|error| store_error(&error))?;
+                } else {
+                    self.insert(session, std::slice::from_ref(event)).await?;
                 }
             }
-            return Ok(events.into_iter().map(|event| event.id).collect());
-        }
-        let mut rest = events.as_slice();
-        while !rest.is_empty() {
-            let (chunk, after) = rest.split_at(chunk(rest, BYTES_MAX.min(packet / 2)));
-            self.insert(session, chunk).await?;
-            rest = after;
+        } else {
+            self.insert(session, &events).await?;
         }
         Ok(events.into_iter().map(|event| event.id).collect())
     }
 
-    /// Returns whether the table assigns the event's id, in which case the id is bound as NULL.
+    /// Returns whether the table assigns the event's id.
     fn is_numbered(&self, event: &Appended) -> bool {
         self.prepared.ids.key(event.id.as_str()).is_none()
     }
 
-    /// Inserts the events, and returns the auto-increment value of the INSERT, if any.
-    async fn insert(&self, session: &mut Session<'_>, events: &[Appended]) -> Result<i128, AppendError> {
-        let (dialect, shape) = (session.dialect(), &self.prepared.shape);
-        let present = shape.present();
-        let rendering = dialect.rendering().names(&self.prepared.names).present(&present).rows(events.len());
-        let mut insert = query(&Text::rendered(dialect, &rendering, sql::APPEND));
-        for event in events {
-            insert = self.bind(insert, event, dialect);
+    async fn insert_numbered(
+        &self,
+        session: &mut Session<'_>,
+        event: &Appended,
+    ) -> Result<EventId, sqlx::Error> {
+        let (ids, insert) =
+            (&self.prepared.ids, self.statement(session.dialect(), std::slice::from_ref(event)));
+        if session.dialect().returns_ids {
+            return Ok(EventId::stored(ids.read(&insert.fetch_one(session).await?, "event_id")?));
         }
-        let error = match insert.insert(session).await {
-            Ok(number) => return Ok(number),
-            Err(error) => error,
-        };
-        let failure = store_error(&error);
-        match events {
-            [event] if is_duplicate(&error) => Err(if self.exists(session, event).await? {
-                AppendError::Duplicate(event.id.clone())
-            } else {
-                AppendError::Store(explain_unexpected_key(failure))
-            }),
-            _ => Err(AppendError::Store(failure)),
-        }
+        Ok(ids.numbered(insert.insert(session).await?))
     }
 
-    /// Checks for the event with a locking read, so that the producer's snapshot cannot hide it.
-    async fn exists(&self, session: &mut Session<'_>, event: &Appended) -> Result<bool, AppendError> {
-        let shared = [("shared", true)];
-        let shape = &self.prepared.shape;
-        let text =
-            Text::with_words(session.dialect(), sql::SETTLE_INSPECT, &self.prepared.names, shape, shared);
-        let row =
-            query(&text).bind(self.prepared.ids.bind(event.id.as_str())).once().fetch_optional(session).await;
-        row.map(|row| row.is_some()).map_err(|error| AppendError::Store(store_error(&error)))
+    async fn insert(&self, session: &mut Session<'_>, events: &[Appended]) -> Result<(), AppendError> {
+        let Prepared { ids, names, shape, .. } = self.prepared;
+        let failed = |error| store_error(&error);
+        let inserted = self.statement(session.dialect(), events).insert_new(session).await.map_err(failed)?;
+        let Insertion::Taken { rows, error } = inserted else { return Ok(()) };
+        let [event] = &events[rows] else { return Err(error.into()) };
+        let select = query(&Text::new(session.dialect(), sql::APPEND_EXISTS, names, shape)).once();
+        let found = select.set("event_id", ids.bind(event.id.as_str())).fetch_optional(session).await;
+        Err(match found.map_err(failed)? {
+            Some(_) => AppendError::Duplicate(event.id.clone()),
+            None => explain_unexpected_key(error).into(),
+        })
     }
 
-    fn bind(&self, insert: Query, event: &Appended, dialect: Dialect) -> Query {
-        let shape = &self.prepared.shape;
-        let mut insert = insert
-            .bind(self.prepared.ids.bind(event.id.as_str()))
-            .bind(aggregate_id(event, shape))
-            .bind(event.event_type.as_str())
-            .bind(payload(event, shape, dialect));
-        let delay = Bind::After(event.delay_micros);
-        insert = match dialect {
-            Dialect::MySql | Dialect::Postgres => {
-                insert.bind(&self.prepared.time_zone).bind(delay).bind(&self.prepared.time_zone)
-            }
-            Dialect::Sqlite => insert.bind(delay),
-        };
-        if shape.has("aggregate_type") {
-            insert = insert.bind(&event.aggregate_type);
-        }
-        if shape.has("aggregate_version") {
-            insert = insert.bind(event.aggregate_version);
-        }
-        for (column, text) in [
-            ("business_key", &event.business_key),
-            ("headers", &event.headers),
-            ("destination", &event.destination),
-            ("route_key", &event.route_key),
-        ] {
-            if shape.has(column) {
-                insert = insert.bind(text);
-            }
+    fn statement(&self, dialect: Dialect, events: &[Appended]) -> Query {
+        let Prepared { ids, names, shape, time_zone, .. } = self.prepared;
+        let is_zoned = |column: &str| shape.columns[column].declared.ends_with("with time zone");
+        let words = [
+            ("numbered", events.iter().any(|event| self.is_numbered(event))),
+            ("zoned_available_at", is_zoned("available_at")),
+            ("zoned_created_at", is_zoned("created_at")),
+        ];
+        let mut insert = query(&Text::with_words(dialect, sql::APPEND, names, shape, words));
+        for (place, (name, _)) in events.iter().take(1).flat_map(Appended::texts).enumerate() {
+            insert = insert.list(name, events.iter().map(|event| event.texts()[place].1));
         }
         insert
+            .list("event_id", events.iter().map(|event| ids.bind(event.id.as_str())))
+            .list("aggregate_id", events.iter().map(|event| aggregate_id(event, shape)))
+            .list("aggregate_version", events.iter().map(|event| event.aggregate_version))
+            .list("payload", events.iter().map(|event| payload(event, shape, dialect)))
+            .list("delay", events.iter().map(|event| event.delay_micros))
+            .set("time_zone", time_zone)
     }
-}
-
-/// Returns the number of events for the next INSERT: a power of two, to limit prepared statements.
-fn chunk(events: &[Appended], bytes_max: usize) -> usize {
-    let mut bytes = 0_usize;
-    let fitting = events.iter().take(ROWS_MAX).take_while(|event| {
-        bytes = bytes.saturating_add(event.weight());
-        bytes <= bytes_max
-    });
-    1 << fitting.count().max(1).ilog2()
 }
 
 /// Binds the aggregate id as a number if its column is numeric, so that ids above 2^53 are not rounded.
@@ -202,14 +168,13 @@ fn payload<'e>(event: &'e Appended, shape: &TableShape, dialect: Dialect) -> Bin
     let (Some(payload), Some(column)) = (event.payload.as_deref(), shape.column("payload")) else {
         return event.payload.as_deref().into();
     };
-    let text = std::str::from_utf8(payload).ok().filter(|text| match (dialect, column.kind) {
-        (_, ColumnKind::Text)
-        | (Dialect::MySql | Dialect::Postgres, ColumnKind::Json)
-        | (Dialect::Sqlite, ColumnKind::Bytes) => true,
-        (Dialect::MySql | Dialect::Postgres, _) => false,
+    let text = std::str::from_utf8(payload).ok().filter(|text| match column.kind {
+        ColumnKind::Text => true,
+        kind if !matches!(dialect.typing, Typing::Affinity) => kind == ColumnKind::Json,
+        ColumnKind::Bytes => true,
         // Prefer text, which operators and SQL functions can read. A numeric affinity, such as that of JSON,
         // would convert text that looks like a number, so bind such payloads as bytes.
-        (Dialect::Sqlite, _) => text.trim_start().starts_with(['{', '[', '"']),
+        _ => text.trim_start().starts_with(['{', '[', '"']),
     });
     text.map_or_else(|| payload.into(), Into::into)
 }

@@ -11,8 +11,7 @@ use crate::driver::unit::UnitError;
 use crate::operators::retention::{AttemptLog, Keeping, OnSent};
 use crate::outbox::settling::{Change, Order, micros};
 use crate::sql::{ATTEMPT_INSERT, ATTEMPT_MOVE, ATTEMPT_SETTLE, ATTEMPT_SWEEP};
-use crate::statement::padded;
-use crate::statement::text::{ListText, Text};
+use crate::statement::text::Text;
 use crate::table::diagnostic::cut;
 use crate::table::ids::{IdKind, Ids};
 use crate::table::introspection::TableShape;
@@ -29,10 +28,8 @@ const DETAIL_BYTES_MAX: usize = 1024;
 /// consign's own outbox columns that record a success inline, together with `sent_at`.
 pub(crate) const INLINE_COLUMNS: [&str; 2] = ["consign_sent_by", "consign_claimed_at"];
 
-pub(super) fn has_inline_columns(dialect: Dialect, shape: &TableShape) -> bool {
-    dialect == Dialect::MySql
-        && shape.has("sent_at")
-        && INLINE_COLUMNS.iter().all(|&column| shape.others.contains_key(column))
+pub(super) fn has_inline_columns(_: Dialect, shape: &TableShape) -> bool {
+    shape.has("sent_at") && INLINE_COLUMNS.iter().all(|&column| shape.others.contains_key(column))
 }
 
 #[derive(Debug)]
@@ -44,40 +41,17 @@ pub(crate) struct AttemptTexts {
     texts: Option<Texts>,
     /// The lease duration in microseconds, used to derive an attempt's start from its lease expiry.
     lease: i64,
-    /// Whether the log table has the column `started_at`.
-    started: bool,
     /// Whether settles record successes inline.
     inline: bool,
-}
-
-/// How a statement that copies rows into the log obtains their event ids.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Naming {
-    /// The event id is the column's value.
-    Column,
-    /// The event id is the prefix followed by the column's value.
-    Prefix,
-    /// Each event id is bound separately.
-    Each,
-}
-
-impl Naming {
-    fn of(ids: &Ids) -> Self {
-        match ids.kind() {
-            IdKind::Bytes(_) => Self::Each,
-            IdKind::Text | IdKind::Uuid | IdKind::Number { .. } if ids.prefix().is_empty() => Self::Column,
-            IdKind::Text | IdKind::Uuid | IdKind::Number { .. } => Self::Prefix,
-        }
-    }
 }
 
 #[derive(Debug)]
 struct Texts {
     insert: Text,
-    settle: ListText,
-    sweep: ListText,
+    settle: Text,
+    sweep: Text,
     /// Moves inline successes into the log; `None` if the outbox has no inline columns.
-    moving: Option<ListText>,
+    moving: Option<Text>,
 }
 
 impl AttemptTexts {
@@ -92,8 +66,8 @@ impl AttemptTexts {
         let columns = own_columns(session, "consign_attempt", &["started_at"]).await?;
         let started = columns.as_ref().is_some_and(|columns| columns.contains("started_at"));
         let dialect = session.dialect();
-        let words = [("started", started), ("id_prefix", Naming::of(ids) == Naming::Prefix)];
-        let list = |file| ListText::with_words(dialect, file, names, shape, words);
+        let words = [("started", started), ("id_prefix", !ids.prefix().is_empty())];
+        let text = |file| Text::with_words(dialect, file, names, shape, words);
         let has_inline = has_inline_columns(dialect, shape);
         let wanted = matches!(keeping.attempts, AttemptLog::Inline | AttemptLog::Failures);
         Ok(Self {
@@ -102,12 +76,11 @@ impl AttemptTexts {
             log: keeping.attempts,
             texts: columns.is_some().then(|| Texts {
                 insert: session.own(ATTEMPT_INSERT),
-                settle: list(ATTEMPT_SETTLE),
-                sweep: list(ATTEMPT_SWEEP),
-                moving: has_inline.then(|| list(ATTEMPT_MOVE)),
+                settle: text(ATTEMPT_SETTLE),
+                sweep: text(ATTEMPT_SWEEP),
+                moving: has_inline.then(|| text(ATTEMPT_MOVE)),
             }),
             lease: micros(keeping.lease),
-            started,
             inline: has_inline && wanted && keeping.on_sent == OnSent::Keep,
         })
     }
@@ -116,14 +89,14 @@ impl AttemptTexts {
         self.texts.is_some()
     }
 
-    /// Returns the template flag for `settle_sent.sql`.
+    /// Returns the template flag for the macro `mark_sent`.
     pub(super) const fn word(&self) -> (&'static str, bool) {
         ("inline", self.inline)
     }
 
-    /// Binds the values of an inline success, if successes are recorded inline.
-    pub(super) fn sent(&self, update: Query) -> Query {
-        if self.inline { update.bind(&self.relay).bind(Bind::Before(self.lease)) } else { update }
+    /// Starts a query that records an attempt, in the log or inline.
+    pub(super) fn signed(&self, text: &Text) -> Query {
+        query(text).set("relay", Bind::lossy(&self.relay)).set("lease", self.lease)
     }
 
     /// Returns the template flag for `event_replay.sql`.
@@ -134,9 +107,7 @@ impl AttemptTexts {
     /// Moves inline successes into the log. Call it before a replay, whose next success would overwrite them.
     pub(super) async fn replayed(&self, session: &mut Session<'_>, ids: &[EventId]) -> Result<(), UnitError> {
         let Some(moving) = self.texts.as_ref().and_then(|texts| texts.moving.as_ref()) else { return Ok(()) };
-        let names = || padded(ids).map(EventId::as_str);
-        let insert = self.name(query(moving.sized(ids.len())), names());
-        insert.bind_all(self.ids.bind_all(names())).execute(session).await?;
+        self.copying(moving, ids.iter().map(EventId::as_str)).execute(session).await?;
         Ok(())
     }
 
@@ -155,15 +126,10 @@ impl AttemptTexts {
             Change::Release { why, .. } => ("released", Some(why)),
             Change::Dead { reason } => ("dead", Some(reason)),
         };
-        let detail = detail.map(|detail| cut(detail, DETAIL_BYTES_MAX));
-        let insert = self.name(query(texts.settle.sized(ids.len())), padded(ids).copied());
-        let mut insert = insert.bind(&self.relay).bind(outcome).bind(detail);
-        if self.started {
-            insert = insert.bind(Bind::Before(self.lease));
-        }
-        insert = insert.bind_all(self.ids.bind_all(padded(ids).copied()));
+        let insert = self.copying(&texts.settle, ids.iter().copied()).set("outcome", outcome);
+        let insert = insert.set("detail", Bind::lossy(detail.map(|detail| cut(detail, DETAIL_BYTES_MAX))));
         // The row count is not checked here, because the settle itself detects missing rows.
-        insert.bind(token).execute(session).await?;
+        insert.set("token", token).execute(session).await?;
         Ok(())
     }
 
@@ -175,14 +141,8 @@ impl AttemptTexts {
         ids: &[String],
     ) -> Result<(), UnitError> {
         let Some(texts) = self.texts.as_ref().filter(|_| self.log != AttemptLog::Off) else { return Ok(()) };
-        let names = || padded(ids).map(String::as_str);
-        let insert = self.name(query(texts.sweep.sized(ids.len())), names());
-        let mut insert = insert.bind(&self.relay).bind(cut(detail, DETAIL_BYTES_MAX));
-        if self.started {
-            insert = insert.bind(Bind::Before(self.lease));
-        }
-        insert = insert.bind_all(self.ids.bind_all(names()));
-        insert.execute(session).await?;
+        let insert = self.copying(&texts.sweep, ids.iter().map(String::as_str));
+        insert.set("detail", cut(detail, DETAIL_BYTES_MAX)).execute(session).await?;
         Ok(())
     }
 
@@ -194,25 +154,17 @@ impl AttemptTexts {
         detail: &str,
     ) -> Result<(), UnitError> {
         let Some(texts) = &self.texts else { return Ok(()) };
-        query(&texts.insert)
-            .bind(cut(&order.id, ID_BYTES_MAX))
-            .bind(&order.token)
-            .bind(&self.relay)
-            .bind("fenced")
-            .bind(detail)
-            .execute(session)
-            .await?;
+        let insert = self.signed(&texts.insert).set("event_id", Bind::lossy(cut(&order.id, ID_BYTES_MAX)));
+        insert.set("token", &order.token).set("detail", detail).execute(session).await?;
         Ok(())
     }
 
-    /// Binds the values that the statement needs to build the event ids.
-    fn name<'i>(&self, insert: Query, ids: impl Iterator<Item = &'i str>) -> Query {
-        match Naming::of(&self.ids) {
-            Naming::Column => insert,
-            Naming::Prefix => insert.bind(self.ids.prefix()),
-            Naming::Each => {
-                ids.fold(insert, |insert, id| insert.bind(self.ids.bind(id)).bind(cut(id, ID_BYTES_MAX)))
-            }
+    /// Starts a query that copies the rows of `ids` into the log.
+    fn copying<'i>(&self, text: &Text, ids: impl Iterator<Item = &'i str> + Clone) -> Query {
+        let insert = self.signed(text).list("ids", self.ids.bind_all(ids.clone()));
+        match self.ids.kind() {
+            IdKind::Bytes(_) => insert.list("logged_ids", ids.map(|id| cut(id, ID_BYTES_MAX))),
+            IdKind::Text | IdKind::Uuid | IdKind::Number { .. } => insert.set("prefix", self.ids.prefix()),
         }
     }
 

@@ -1,7 +1,7 @@
-//! Remembers where in `idx_pending` the next claim starts reading.
+//! Remembers where in the pending index the next claim starts reading.
 //!
 //! The start of that index accumulates entries that cost time but yield no rows: rows locked by other relays,
-//! and deleted entries that InnoDB keeps for old snapshots. So each claim continues from the last row that
+//! and deleted entries that the database keeps for old snapshots. So each claim continues from the last row that
 //! was claimed.
 //!
 //! The bookmark is only a hint, and no row is skipped permanently:

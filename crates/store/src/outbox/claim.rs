@@ -11,17 +11,15 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
-use crate::driver::session::{Bind, Row, Session, query};
+use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::bookmark::{Bookmark, Place};
 use crate::outbox::duplicate_ids;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{Change, Skipped};
+use crate::outbox::rejected_rows::{Change, Skipped, check_count};
 use crate::outbox::row::{StoredRow, cut};
-use crate::outbox::settling::count;
-use crate::outbox::settling::micros;
+use crate::outbox::settling::{count, micros};
 use crate::statement::text::Text;
-use crate::statement::{lists, padded};
 
 /// Number of earlier attempts from which a swept row is a suspected poison message.
 pub(crate) const SUSPECT_ATTEMPTS: i64 = 2;
@@ -54,8 +52,7 @@ async fn claim_in(
 ) -> Result<Claimed, UnitError> {
     let limit = request.limit.saturating_add(u32::try_from(skipped.len()).unwrap_or(u32::MAX));
     let found =
-        find(session, prepared, [&prepared.claim_select, &prepared.claim_select_from], bookmark, limit)
-            .await?;
+        find(session, prepared, [&prepared.claim_select, &prepared.claim_resume], bookmark, limit).await?;
     let mut due: Vec<Due> = found
         .into_iter()
         .filter_map(|row| Due::read(&row, prepared).transpose())
@@ -135,7 +132,7 @@ impl Due {
     pub(super) fn read(row: &Row, prepared: &Prepared) -> Result<Option<Self>, sqlx::Error> {
         let Some(id) = prepared.ids.find(row, "event_id")? else { return Ok(None) };
         let attempts: i64 = row.get("attempts")?;
-        let swept = row.get::<i64>("swept")? == 1;
+        let swept = row.get("swept")?;
         let measured = row.get::<Option<i64>>("payload_bytes")?.map(count);
         let stored =
             if prepared.claims_whole && measured.is_none() { Some(stored(row, prepared)?) } else { None };
@@ -194,11 +191,10 @@ async fn select(
     let select = match from {
         None => query(all),
         Some(Place { available_at, event_id }) => {
-            let select = query(onwards).bind(available_at).bind(available_at);
-            select.bind(prepared.ids.bind(event_id)).bind(available_at)
+            query(onwards).set("place", available_at).set("event_id", prepared.ids.bind(event_id))
         }
     };
-    Ok(select.bind(limit).fetch_all(session).await?)
+    Ok(select.set("limit", limit).fetch_all(session).await?)
 }
 
 /// Marks locked rows as SENDING. Fails if a leader with a token other than `leader_token` holds the outbox.
@@ -230,18 +226,10 @@ impl Change for Marking<'_> {
     }
 
     async fn make(&self, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
-        let text = self.prepared.claim_mark.sized(ids.len());
-        let update = query(text).bind(self.token).bind(Bind::After(micros(self.request.length)));
-        let update = update.bind_all(self.prepared.ids.bind_all(padded(ids).map(String::as_str)));
-        let changed = update.execute(session).await?;
-        if changed != ids.len() as u64 {
-            let wanted = ids.len();
-            return Err(StoreError::Mismatch(format!(
-                "the claim changed {changed} rows instead of {wanted}"
-            ))
-            .into());
-        }
-        Ok(())
+        let update = query(&self.prepared.claim_mark)
+            .list("ids", self.prepared.ids.bind_all(ids.iter().map(String::as_str)));
+        let update = update.set("token", self.token).set("lease", micros(self.request.length));
+        check_count("the claim", update.execute(session).await?, ids.len())
     }
 }
 
@@ -252,16 +240,13 @@ async fn fetch(
     ids: &[&str],
 ) -> Result<HashMap<String, StoredRow>, UnitError> {
     let mut rows = HashMap::with_capacity(ids.len());
-    for list in lists(ids) {
-        let select = query(prepared.claim_fetch.sized(list.len()));
-        let select = select.bind_all(prepared.ids.bind_all(padded(list).copied()));
-        let add = &mut |row| {
-            let row = stored(&row, prepared)?;
-            rows.insert(row.event_id.clone(), row);
-            Ok(())
-        };
-        select.bind(token).each(session, add).await?;
-    }
+    let select = query(&prepared.claim_read).list("ids", prepared.ids.bind_all(ids.iter().copied()));
+    let add = &mut |row| {
+        let row = stored(&row, prepared)?;
+        rows.insert(row.event_id.clone(), row);
+        Ok(())
+    };
+    select.set("token", token).each(session, add).await?;
     Ok(rows)
 }
 

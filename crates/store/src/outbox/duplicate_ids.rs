@@ -7,16 +7,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::driver::session::{Bind, Session, query};
+use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::rejected_rows::Change;
 use crate::outbox::settling::micros;
-use crate::sql::{ORDERED_DEFER, REPEATED_IDS};
-use crate::statement::text::ListText;
-use crate::statement::{lists, padded};
-use crate::table::introspection::{TableShape, catalog};
-use crate::table::mapping::OutboxMapping;
+use crate::statement::text::Text;
 
 pub(crate) const POSTPONEMENT: Duration = Duration::from_secs(30);
 
@@ -28,28 +24,8 @@ const REASON: &str = "not published: another unsent row has the same event_id, b
 
 #[derive(Debug)]
 pub(crate) struct RepeatedIds {
-    select: ListText,
-    postpone: ListText,
-}
-
-impl RepeatedIds {
-    /// Returns `None` if a unique key prevents duplicate ids.
-    pub(super) async fn read(
-        session: &mut Session<'_>,
-        mapping: &OutboxMapping,
-        shape: &TableShape,
-        update_words: &[(&'static str, bool)],
-    ) -> Result<Option<Self>, UnitError> {
-        if catalog::has_unique_id(session, mapping, shape).await? {
-            return Ok(None);
-        }
-        let (dialect, names) = (session.dialect(), mapping.names());
-        let words = update_words.iter().copied().chain([("reason", true)]);
-        Ok(Some(Self {
-            select: ListText::with_words(dialect, REPEATED_IDS, names, shape, [("listed", true)]),
-            postpone: ListText::with_words(dialect, ORDERED_DEFER, names, shape, words),
-        }))
-    }
+    pub(super) select: Text,
+    pub(super) postpone: Text,
 }
 
 /// Postpones all unsent rows that share one of `ids`. Returns the shared ids in every spelling found.
@@ -61,14 +37,11 @@ pub(crate) async fn postpone<'i>(
     let mut repeated = BTreeSet::new();
     let Some(texts) = &prepared.repeated_ids else { return Ok(repeated) };
     let ids: BTreeSet<&str> = ids.map(String::as_str).collect();
-    for list in lists(&Vec::from_iter(ids)) {
-        let select = query(texts.select.sized(list.len()));
-        let add = &mut |row| {
-            repeated.extend(prepared.ids.find(&row, "event_id")?);
-            Ok(())
-        };
-        select.bind_all(prepared.ids.bind_all(padded(list).copied())).each(session, add).await?;
-    }
+    let add = &mut |row| {
+        repeated.extend(prepared.ids.find(&row, "event_id")?);
+        Ok(())
+    };
+    query(&texts.select).list("ids", prepared.ids.bind_all(ids)).each(session, add).await?;
     let all: Vec<String> = repeated.iter().cloned().collect();
     if !all.is_empty() {
         prepared.rejected_rows.change(&Postponing { prepared, texts }, session, &all).await?;
@@ -89,11 +62,10 @@ impl Change for Postponing<'_> {
     }
 
     async fn make(&self, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
-        let mut update = query(self.texts.postpone.sized(ids.len())).bind(Bind::After(micros(POSTPONEMENT)));
-        if self.prepared.shape.has("last_error") {
-            update = update.bind(self.prepared.last_error(REASON));
-        }
-        update.bind_all(self.prepared.ids.bind_all(padded(ids).map(String::as_str))).execute(session).await?;
+        let update = query(&self.texts.postpone)
+            .list("ids", self.prepared.ids.bind_all(ids.iter().map(String::as_str)));
+        let update = update.set("delay", micros(POSTPONEMENT)).set("error", self.prepared.last_error(REASON));
+        update.execute(session).await?;
         Ok(())
     }
 }

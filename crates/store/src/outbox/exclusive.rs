@@ -21,10 +21,12 @@ use uuid::Uuid;
 
 use super::Outbox;
 use super::leader_lease::{LeaderLease, Lease, hex};
-use super::prepared::{Prepared, select_words};
-use crate::driver::database::{Backend, Database};
-use crate::sql::{CLAIM_MARK, CLAIM_SELECT, OWNER_RIVALS, SETTLE_DELETE, SETTLE_SENT};
-use crate::statement::text::{ListText, Text};
+use super::prepared::Prepared;
+use crate::driver::database::{Backend, Database, Purpose};
+use crate::driver::session::Session;
+use crate::driver::unit::Pending;
+use crate::sql;
+use crate::statement::text::Text;
 use unclaimed::Unclaimed;
 
 const RESIGN_POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -62,10 +64,10 @@ struct Table {
     leader_lease: LeaderLease,
     /// Selects due ids, with a full scan (0) or from the bookmark (1).
     ids: [Text; 2],
-    rows: ListText,
+    rows: Text,
     other_claims: Text,
-    mark: ListText,
-    sent: ListText,
+    mark: Text,
+    sent: Text,
 }
 
 impl<D: Backend> Outbox<D> {
@@ -201,8 +203,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         let Some(token) = self.shared.leader_token() else { return Ok(()) };
         let (table, relay, asked) = (self.table().await?, self.shared.relay.clone(), self.shared.now());
         let known = Lease { relay: None, token: Some(hex(token)), live: true };
-        // Use autocommit: a relay that is paused before its COMMIT would lock all other relays out.
-        let changing = self.outbox.store().read(move |session| {
+        let changing = self.write_lease(move |session| {
             async move {
                 let to = named.then_some((relay.as_str(), token));
                 table.leader_lease.change(session, &known, to, length).await
@@ -216,7 +217,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
 
     async fn take_over(&self, table: &Arc<Table>) -> Result<(), StoreError> {
         let (table, shared) = (Arc::clone(table), Arc::clone(&self.shared));
-        let taking = self.outbox.store().read(move |session| {
+        let taking = self.write_lease(move |session| {
             async move {
                 let (known, token, asked) =
                     (table.leader_lease.lease(session).await?, Uuid::new_v4().as_u128(), shared.now());
@@ -240,6 +241,20 @@ impl<D: Backend> ExclusiveOutbox<D> {
         taking.await
     }
 
+    /// Uses autocommit if possible: a relay that is paused before its COMMIT locks all other relays out.
+    async fn write_lease<T, W>(&self, unit: W) -> Result<T, StoreError>
+    where
+        T: Send + 'static,
+        W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> Pending<'s, T> + Send + 'static,
+    {
+        let store = self.outbox.store();
+        if store.dialect().autocommits {
+            store.read(unit).await
+        } else {
+            store.transact(Purpose::General, unit).await
+        }
+    }
+
     async fn table(&self) -> Result<Arc<Table>, StoreError> {
         let prepared = self.outbox.prepared().await?;
         let mut kept = self.shared.table.lock().unwrap_or_else(PoisonError::into_inner);
@@ -248,35 +263,21 @@ impl<D: Backend> ExclusiveOutbox<D> {
         }
         let lacking = || {
             StoreError::Schema(
-                "exclusive mode needs MySQL or MariaDB with the table consign_partition: run `consign \
+                "exclusive mode needs a database server with the table consign_partition: run `consign \
                  migrate`"
                     .into(),
             )
         };
         let (dialect, names, shape) = (self.outbox.dialect(), &prepared.names, &prepared.shape);
         let words = || prepared.update_words().chain([("unclaimed", true)]);
-        let unclaimed = |file| ListText::with_words(dialect, file, names, shape, words());
+        let text = |file| Text::with_words(dialect, file, names, shape, words());
         let table = Table {
             leader_lease: self.outbox.reset_if_stale(prepared.leader_lease.clone().ok_or_else(lacking))?,
-            ids: [false, true].map(|from| {
-                Text::with_words(
-                    dialect,
-                    CLAIM_SELECT,
-                    names,
-                    shape,
-                    select_words(shape, [("ids", true), ("from", from)]),
-                )
-            }),
-            rows: ListText::with_words(
-                dialect,
-                CLAIM_SELECT,
-                names,
-                shape,
-                select_words(shape, [("listed", true), ("whole", prepared.claims_whole)]),
-            ),
-            other_claims: Text::new(dialect, OWNER_RIVALS, names, shape),
-            mark: unclaimed(CLAIM_MARK),
-            sent: unclaimed(if prepared.deletes_sent { SETTLE_DELETE } else { SETTLE_SENT }),
+            ids: [sql::LEADER_SELECT, sql::LEADER_RESUME].map(text),
+            rows: text(sql::LEADER_LOCK),
+            other_claims: text(sql::OWNER_RIVALS),
+            mark: text(sql::CLAIM_MARK),
+            sent: text(if prepared.deletes_sent { sql::LEADER_DELETE } else { sql::LEADER_SENT }),
             prepared: Arc::clone(&prepared),
         };
         if !prepared.claims_whole {

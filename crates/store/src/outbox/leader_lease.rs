@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use consign_core::ports::StoreError;
 
-use crate::driver::session::{Bind, Session, query};
+use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::settling::micros;
-use crate::sql::{OWNER_CHANGE, OWNER_COPY, OWNER_SELECT, PARTITION_INSERT};
+use crate::sql::{OWNER_CHANGE, OWNER_COPY, OWNER_INSERT, OWNER_SELECT};
 use crate::statement::text::Text;
 use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
@@ -38,7 +38,7 @@ pub(super) fn hex(token: u128) -> String {
 }
 
 impl LeaderLease {
-    /// Returns `None` on SQLite, or if `consign_partition` does not exist.
+    /// Returns `None` if the database has no row locks, or if `consign_partition` does not exist.
     pub(super) async fn read(
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
@@ -53,7 +53,12 @@ impl LeaderLease {
 
     pub(super) async fn lease(&self, session: &mut Session<'_>) -> Result<Lease, UnitError> {
         let (mut own, mut copy) = (Lease::default(), Lease::default());
-        for row in query(&self.select).bind(&self.outbox).bind(&self.spelled).fetch_all(session).await? {
+        for row in query(&self.select)
+            .set("outbox", &self.outbox)
+            .set("spelled", &self.spelled)
+            .fetch_all(session)
+            .await?
+        {
             let lease = if row.get::<String>("outbox")? == self.outbox { &mut own } else { &mut copy };
             *lease = Lease { relay: row.get("relay")?, token: row.get("token")?, live: row.get("live")? };
         }
@@ -91,14 +96,20 @@ impl LeaderLease {
         }
         let (relay, token) = to.unzip();
         let update = query(&session.own(OWNER_CHANGE))
-            .bind(Bind::After(micros(length)))
-            .bind(relay)
-            .bind(token.map(hex));
+            .set("outbox", &self.outbox)
+            .set("lease", micros(length))
+            .set("relay", relay)
+            .set("token", token.map(hex));
         let changed =
-            update.bind(&self.outbox).bind(&known.token).bind(known.live).execute(session).await? == 1;
+            update.set("known_token", &known.token).set("known_live", known.live).execute(session).await?
+                == 1;
         if changed && self.spelled != self.outbox {
             insert(session, &self.spelled).await?;
-            query(&session.own(OWNER_COPY)).bind(&self.outbox).bind(&self.spelled).execute(session).await?;
+            query(&session.own(OWNER_COPY))
+                .set("outbox", &self.outbox)
+                .set("spelled", &self.spelled)
+                .execute(session)
+                .await?;
         }
         Ok(changed)
     }
@@ -106,6 +117,6 @@ impl LeaderLease {
 
 /// Creates the lease row for `outbox` unless it exists.
 async fn insert(session: &mut Session<'_>, outbox: &str) -> Result<(), UnitError> {
-    query(&session.own(PARTITION_INSERT)).bind(outbox).bind_all([0_u16; 2]).execute(session).await?;
+    query(&session.own(OWNER_INSERT)).set("outbox", outbox).execute(session).await?;
     Ok(())
 }

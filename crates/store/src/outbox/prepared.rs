@@ -3,18 +3,18 @@
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 
-use crate::driver::dialect::Dialect;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::effect::tables::Layout;
 use crate::findings::{ids, names, remedy, status_column};
+use crate::inbox::demand::Typing;
 use crate::operators::retention::{Keeping, OnSent};
 use crate::outbox::attempts::AttemptTexts;
 use crate::outbox::duplicate_ids::RepeatedIds;
 use crate::outbox::leader_lease::LeaderLease;
 use crate::outbox::rejected_rows::RejectedRows;
 use crate::sql;
-use crate::statement::text::{ListText, Text};
+use crate::statement::text::Text;
 use crate::table::ids::Ids;
 use crate::table::introspection::catalog::{self, index_on};
 use crate::table::introspection::{Column, ColumnKind, TableShape};
@@ -32,28 +32,28 @@ pub(crate) struct Prepared {
     pub(crate) time_zone: Option<String>,
     pub(crate) statuses: Statuses,
     pub(crate) ids: Ids,
-    /// The server's packet limit in bytes; `None` for SQLite.
+    /// The server's packet limit in bytes, if it has one.
     pub(crate) packet_bytes_max: Option<usize>,
     /// Payloads above this size are not read.
     pub(crate) payload_bytes_max: u64,
     pub(crate) claim_select: Text,
     /// Like `claim_select`, but starts at a bookmark.
-    pub(crate) claim_select_from: Text,
+    pub(crate) claim_resume: Text,
     /// Whether the two claim queries return small rows in full.
     pub(crate) claims_whole: bool,
-    pub(crate) claim_mark: ListText,
-    pub(crate) claim_fetch: ListText,
-    pub(crate) settle_sent: ListText,
-    pub(crate) settle_retry: ListText,
-    pub(crate) settle_release: ListText,
-    pub(crate) settle_dead: ListText,
-    pub(crate) settle_inspect: ListText,
+    pub(crate) claim_mark: Text,
+    pub(crate) claim_read: Text,
+    pub(crate) settle_sent: Text,
+    pub(crate) settle_retry: Text,
+    pub(crate) settle_release: Text,
+    pub(crate) settle_dead: Text,
+    pub(crate) settle_inspect: Text,
     pub(crate) sweep_select: Text,
-    pub(crate) sweep_return: ListText,
-    pub(crate) sweep_dead: ListText,
+    pub(crate) sweep_return: Text,
+    pub(crate) sweep_dead: Text,
     /// Whether a sent row is deleted.
     pub(crate) deletes_sent: bool,
-    /// The template flags for consign's own columns, and for the timestamps that an UPDATE must preserve.
+    /// The template flags that depend on the table, such as the timestamps that an UPDATE must preserve.
     pub(super) own_words: Vec<(&'static str, bool)>,
     /// `None` if a unique key prevents duplicate ids.
     pub(crate) repeated_ids: Option<RepeatedIds>,
@@ -94,44 +94,49 @@ impl Prepared {
         if let Some(Finding { subject, text, fix, .. }) = warning {
             tracing::warn!(subject, fix, "{text}");
         }
-        if dialect == Dialect::MySql
+        let ids = if dialect.rejects_unstorable { ids.storable_in(&shape.columns["event_id"]) } else { ids };
+        if !matches!(dialect.typing, Typing::Affinity)
             && let Some(reason) = status_column::misread(mapping, &shape)
         {
             return Err(StoreError::Schema(reason).into());
         }
         let log = AttemptTexts::read(session, names, &shape, &ids, keeping, relay).await?;
         let deletes_sent = keeping.on_sent == OnSent::Delete;
-        let mut own_words = vec![log.word(), ("room", shape.others.contains_key(PADDING_COLUMN))];
-        own_words.extend(preserved_timestamps(session, mapping, &shape).await?);
-        let list = |file| ListText::with_words(dialect, file, names, &shape, own_words.iter().copied());
-        let whole = !careful && reads_in_index_order(session, mapping, &shape).await?;
-        let select = |from| {
-            Text::with_words(
-                dialect,
-                sql::CLAIM_SELECT,
-                names,
-                &shape,
-                select_words(&shape, [("whole", whole), ("from", from)]),
-            )
+        let whole = if dialect.sorts_payloads {
+            !careful && reads_in_index_order(session, mapping, &shape).await?
+        } else {
+            // Reading rows whole saves a round trip, which only a server needs.
+            !dialect.locks_all
         };
+        let mut own_words = vec![
+            log.word(),
+            ("room", shape.others.contains_key(PADDING_COLUMN)),
+            ("whole", whole),
+            ("enum_status", status_column::declared(&shape.columns["status"]).is_some()),
+        ];
+        own_words.extend(preserved_timestamps(session, mapping, &shape).await?);
+        let text = |file| Text::with_words(dialect, file, names, &shape, own_words.iter().copied());
         Ok(Self {
             packet_bytes_max: session.packet_bytes_max().await?,
             payload_bytes_max: u64::MAX,
-            claim_select: select(false),
-            claim_select_from: select(true),
+            claim_select: text(sql::CLAIM_SELECT),
+            claim_resume: text(sql::CLAIM_RESUME),
             claims_whole: whole,
-            claim_mark: list(sql::CLAIM_MARK),
-            claim_fetch: list(sql::CLAIM_FETCH),
-            settle_sent: list(if deletes_sent { sql::SETTLE_DELETE } else { sql::SETTLE_SENT }),
-            settle_retry: list(sql::SETTLE_RETRY),
-            settle_release: list(sql::SETTLE_RELEASE),
-            settle_dead: list(sql::SETTLE_DEAD),
-            settle_inspect: list(sql::SETTLE_INSPECT),
-            sweep_select: Text::new(dialect, sql::SWEEP_SELECT, names, &shape),
-            sweep_return: list(sql::SWEEP_RETURN),
-            sweep_dead: list(sql::SWEEP_DEAD),
+            claim_mark: text(sql::CLAIM_MARK),
+            claim_read: text(sql::CLAIM_READ),
+            settle_sent: text(if deletes_sent { sql::SETTLE_DELETE } else { sql::SETTLE_SENT }),
+            settle_retry: text(sql::SETTLE_RETRY),
+            settle_release: text(sql::SETTLE_RELEASE),
+            settle_dead: text(sql::SETTLE_DEAD),
+            settle_inspect: text(sql::SETTLE_INSPECT),
+            sweep_select: text(sql::SWEEP_SELECT),
+            sweep_return: text(sql::SWEEP_RETURN),
+            sweep_dead: text(sql::SWEEP_DEAD),
             deletes_sent,
-            repeated_ids: RepeatedIds::read(session, mapping, &shape, &own_words).await?,
+            repeated_ids: (!catalog::has_unique_id(session, mapping, &shape).await?).then(|| RepeatedIds {
+                select: text(sql::DUPLICATE_SELECT),
+                postpone: text(sql::DUPLICATE_POSTPONE),
+            }),
             own_words,
             log,
             rejected_rows: RejectedRows::default(),
@@ -156,7 +161,7 @@ impl Prepared {
     }
 }
 
-/// Returns the template flags for the timestamps that `ON UPDATE` would change; see `claim_mark.sql`.
+/// Returns the template flags for the timestamps that `ON UPDATE` would change; see `outbox_macros.sql`.
 async fn preserved_timestamps(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
@@ -185,26 +190,11 @@ async fn reads_in_index_order(
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<bool, UnitError> {
-    if session.dialect() != Dialect::MySql
-        || !matches!(shape.columns["status"].kind, ColumnKind::Text | ColumnKind::Integer)
+    if !matches!(shape.columns["status"].kind, ColumnKind::Text | ColumnKind::Integer)
         || shape.columns["available_at"].kind != ColumnKind::DateTime
     {
         return Ok(false);
     }
     let found = index_on(session, mapping, &["status", "available_at", "event_id"]).await?;
     Ok(found.is_some_and(|name| name.eq_ignore_ascii_case("idx_pending")))
-}
-
-/// Returns the template flags for `claim_select.sql`: `asked`, plus those that depend on the table.
-pub(super) fn select_words(
-    shape: &TableShape,
-    asked: [(&'static str, bool); 2],
-) -> [(&'static str, bool); 4] {
-    let is_enum = status_column::declared(&shape.columns["status"]).is_some();
-    [
-        asked[0],
-        asked[1],
-        ("enum_status", is_enum),
-        ("json", shape.columns["payload"].kind == ColumnKind::Json),
-    ]
 }

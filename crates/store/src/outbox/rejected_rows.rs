@@ -3,36 +3,45 @@
 //! Claims and sweeps update many rows in one statement, so one such row would block them forever. The row is
 //! found by bisection, logged and skipped for a minute, and the transaction is retried without it. The relay
 //! engine handles rejected settles itself, because it knows the result of the publish.
+//!
+//! Bisection needs a savepoint from before the failed update. Savepoints are costly (in PostgreSQL, each row
+//! that is locked before one and updated after it needs a MultiXact), so they are set only after a failure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use consign_core::ports::StoreError;
 
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
-use crate::statement::lists;
 
 const SKIP_FOR: Duration = Duration::from_mins(1);
 /// Maximum number of skipped rows, because every claim still reads each of them.
 const ROWS_MAX: usize = 1000;
-/// Maximum number of rows logged individually per list.
+/// Maximum number of rows logged individually per update.
 const NAMED_MAX: usize = 10;
 /// Maximum number of runs of a transaction, while each run finds new rejected rows.
-const TRIES: usize = 4;
+const TRIES: usize = 5;
+/// How long updates use savepoints after one has failed without a savepoint.
+const SAVEPOINTS_FOR: Duration = Duration::from_secs(5);
 
 /// An id that no event has.
 pub(crate) const NO_ROW: &str = "consign-no-such-row";
 
 pub(crate) type Skipped = Arc<BTreeSet<String>>;
 
-/// The skipped rows, each with the time of its next try.
 #[derive(Debug, Default)]
-pub(crate) struct RejectedRows(Mutex<BTreeMap<String, Instant>>);
+pub(crate) struct RejectedRows(Mutex<State>);
 
-/// Begins a trial update, which is always rolled back.
+#[derive(Debug, Default)]
+struct State {
+    /// The skipped rows, each with the time of its next try.
+    rows: BTreeMap<String, Instant>,
+    savepoints_until: Option<Instant>,
+}
+
 const TRY: &str = "SAVEPOINT consign_try";
 const UNDO_TRY: &str = "ROLLBACK TO SAVEPOINT consign_try; RELEASE SAVEPOINT consign_try";
 
@@ -54,45 +63,67 @@ impl RejectedRows {
     where
         F: Future<Output = Result<T, StoreError>>,
     {
-        let mut skipped = self.skipped();
+        let mut before = self.snapshot();
         for _ in 1..TRIES {
-            let result = unit(Arc::clone(&skipped)).await;
-            let known = self.skipped();
-            if !result.as_ref().is_err_and(is_rejection) || known == skipped {
+            let result = unit(Arc::clone(&before.0)).await;
+            let after = self.snapshot();
+            if !result.as_ref().is_err_and(may_concern_rows) || after == before {
                 return result;
             }
-            skipped = known;
+            before = after;
         }
-        unit(skipped).await
+        unit(before.0).await
     }
 
-    /// Updates rows list by list. If some are rejected, records them and fails; the caller must roll back.
+    /// Updates rows. If some are rejected, records them and fails; the caller must roll back.
     pub(crate) async fn change<C: Change>(
         &self,
         change: &C,
         session: &mut Session<'_>,
         ids: &[String],
     ) -> Result<(), UnitError> {
-        for list in lists(ids) {
-            let Err(error) = change.make(session, list).await else { continue };
-            let error = attribute(error, try_out(change, session, &[NO_ROW.into()])).await;
-            if is_rejection(&error.meaning()) {
-                self.note(change.name(), rejected(change, session, list).await?);
-            }
-            return Err(error);
+        if ids.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        if self.state().savepoints_until.is_none_or(|until| until <= Instant::now()) {
+            return change.make(session, ids).await.inspect_err(|error| {
+                if may_concern_rows(&error.meaning()) {
+                    self.state().savepoints_until = Some(Instant::now() + SAVEPOINTS_FOR);
+                }
+            });
+        }
+        session.run(TRY).await?;
+        let mut error = match change.make(session, ids).await {
+            Err(error) if may_concern_rows(&error.meaning()) => error,
+            result => return result,
+        };
+        let _ = session.run(UNDO_TRY).await;
+        if !is_rejection(&error.meaning())
+            && let Ok(()) | Err(UnitError::Store(StoreError::Mismatch(_))) =
+                try_out(change, session, &[NO_ROW.into()]).await
+        {
+            error = caused_by_rows(error);
+        }
+        if is_rejection(&error.meaning()) {
+            self.note(change.name(), rejected(change, session, ids).await?);
+        }
+        Err(error)
     }
 
-    fn skipped(&self) -> Skipped {
-        let mut rows = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        rows.retain(|_, until| Instant::now() < *until);
-        Arc::new(rows.keys().cloned().collect())
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns everything that can make a transaction behave differently from its last run.
+    fn snapshot(&self) -> (Skipped, Option<Instant>) {
+        let mut state = self.state();
+        state.rows.retain(|_, until| Instant::now() < *until);
+        (Arc::new(state.rows.keys().cloned().collect()), state.savepoints_until)
     }
 
     /// Records and logs rejected rows, up to [`ROWS_MAX`] in total.
     fn note(&self, change: &'static str, mut rejected: Vec<(String, StoreError)>) {
-        let mut rows = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let rows = &mut self.state().rows;
         rejected.truncate(ROWS_MAX.saturating_sub(rows.len()));
         for (id, error) in rejected.iter().take(NAMED_MAX) {
             tracing::error!(
@@ -124,9 +155,7 @@ async fn rejected<C: Change>(
         let Err(error) = try_out(change, session, piece).await else { continue };
         match (error.meaning(), piece) {
             // The caller has ruled out a real schema error, so such an error is caused by a row.
-            (meaning, _) if !is_rejection(&meaning) && !matches!(meaning, StoreError::Schema(_)) => {
-                return Err(error);
-            }
+            (meaning, _) if !may_concern_rows(&meaning) => return Err(error),
             (meaning, [id]) => rejected.push((id.clone(), meaning)),
             (_, piece) => {
                 let (front, back) = piece.split_at(piece.len() / 2);
@@ -147,17 +176,22 @@ async fn try_out<C: Change>(change: &C, session: &mut Session<'_>, ids: &[String
     result
 }
 
-/// Reclassifies a schema error as a data error if rows cause it, as when a trigger fails for some events.
-/// `without_rows` runs the statement for [`NO_ROW`], which fails only on a real schema error.
-pub(crate) async fn attribute(
-    error: UnitError,
-    without_rows: impl Future<Output = Result<(), UnitError>>,
-) -> UnitError {
-    let StoreError::Schema(text) = error.meaning() else { return error };
-    match without_rows.await {
-        Ok(()) | Err(UnitError::Store(StoreError::Mismatch(_))) => StoreError::Data(text).into(),
-        Err(_) => error,
+/// Reclassifies a schema error as a data error, as when a trigger fails for some events. The statement must
+/// have succeeded for [`NO_ROW`], which rules out a real schema error.
+pub(crate) fn caused_by_rows(error: UnitError) -> UnitError {
+    if let StoreError::Schema(text) = error.meaning() { StoreError::Data(text).into() } else { error }
+}
+
+/// Fails unless an update changed exactly its rows.
+pub(crate) fn check_count(update: &str, changed: u64, wanted: usize) -> Result<(), UnitError> {
+    if changed == wanted as u64 {
+        return Ok(());
     }
+    Err(StoreError::Mismatch(format!("{update} changed {changed} rows instead of {wanted}")).into())
+}
+
+fn may_concern_rows(error: &StoreError) -> bool {
+    is_rejection(error) || matches!(error, StoreError::Schema(_))
 }
 
 /// Returns whether the database is working but rejected the change.

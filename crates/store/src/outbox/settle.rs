@@ -9,15 +9,14 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
-use crate::driver::session::{Bind, Session, query};
+use crate::driver::session::{Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::effect::follow_up::Detail;
 use crate::effect::results::Endings;
 use crate::outbox::exclusive::unclaimed::Unclaimed;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{self, is_rejection};
+use crate::outbox::rejected_rows::{NO_ROW, caused_by_rows, check_count, is_rejection};
 use crate::outbox::settling::{Change, Groups, Order, groups, orders};
-use crate::statement::{lists, padded};
 
 /// Settles a batch. If the database rejects a single settlement with a provider's response, retries with less
 /// of the response. The relay engine splits a rejected batch down to such a settlement.
@@ -77,13 +76,13 @@ async fn settle_with(
                         Some(unclaimed) => unclaimed.settle(session, &orders).await?,
                         None => orders.iter().collect(),
                     };
-                    change_all(session, &prepared, &groups(claimed)).await?;
+                    change_all(session, &prepared, &groups(claimed), false).await?;
                     finish(session, &prepared, &endings, vec![Settled::Applied; orders.len()]).await
                 }
                 .boxed()
             })
             .await;
-        // In exclusive mode, only the slow path can find out whether a schema error is caused by a row.
+        // Only the slow path can find out whether a schema error is caused by a row.
         if !matches!(quick, Err(StoreError::Mismatch(_) | StoreError::Schema(_))) {
             return quick;
         }
@@ -94,7 +93,9 @@ async fn settle_with(
                 if let Some(unclaimed) = unclaimed {
                     inspect(session, &prepared, &orders).await?;
                     if unclaimed.owns(session).await? {
-                        unclaimed.claim(session, &orders.iter().enumerate().collect::<Vec<_>>()).await?;
+                        unclaimed
+                            .claim(session, &orders.iter().enumerate().collect::<Vec<_>>(), true)
+                            .await?;
                     }
                 }
                 let answers = settle_exactly(session, &prepared, &orders, repeat).await?;
@@ -117,65 +118,39 @@ async fn finish(
     Ok(answers)
 }
 
-/// Runs one statement per group and list; every statement must change exactly its rows.
+/// Runs one update per group, which must change exactly its rows. With `probe`, each update first runs without
+/// rows, to tell a real schema error from one that a row causes.
 async fn change_all(
     session: &mut Session<'_>,
     prepared: &Prepared,
     groups: &Groups<'_>,
+    probe: bool,
 ) -> Result<(), UnitError> {
     for ((token, change), ids) in groups {
         let ids = ids.iter().copied().collect::<Vec<_>>();
-        for list in lists(&ids) {
-            prepared.log.settled(session, token, change, list).await?;
-            let changed = match change_list(session, prepared, token, change, list).await {
-                Ok(changed) => changed,
-                Err(error) => {
-                    let without_rows = async {
-                        change_list(session, prepared, token, change, &[rejected_rows::NO_ROW]).await?;
-                        Ok(())
-                    };
-                    return Err(rejected_rows::attribute(error.into(), without_rows).await);
-                }
-            };
-            if changed != list.len() as u64 {
-                let wanted = list.len();
-                return Err(StoreError::Mismatch(format!(
-                    "recording publish results changed {changed} rows instead of {wanted}"
-                ))
-                .into());
-            }
+        prepared.log.settled(session, token, change, &ids).await?;
+        if probe {
+            update(prepared, token, change, &[NO_ROW]).execute(session).await?;
         }
+        let changed = update(prepared, token, change, &ids).execute(session).await;
+        let changed =
+            changed.map_err(|error| if probe { caused_by_rows(error.into()) } else { error.into() })?;
+        check_count("recording publish results", changed, ids.len())?;
     }
     Ok(())
 }
 
-async fn change_list(
-    session: &mut Session<'_>,
-    prepared: &Prepared,
-    token: &str,
-    change: &Change,
-    ids: &[&str],
-) -> Result<u64, sqlx::Error> {
-    let (texts, delay, error) = match change {
-        Change::Sent => (&prepared.settle_sent, None, None),
-        Change::Retry { delay_micros, why } => (&prepared.settle_retry, Some(*delay_micros), Some(why)),
+fn update(prepared: &Prepared, token: &str, change: &Change, ids: &[&str]) -> Query {
+    let failed = |text, why| query(text).set("error", prepared.last_error(why));
+    let update = match change {
+        Change::Sent => prepared.log.signed(&prepared.settle_sent),
+        Change::Retry { delay_micros, why } => failed(&prepared.settle_retry, why).set("delay", delay_micros),
         Change::Release { delay_micros, why, .. } => {
-            (&prepared.settle_release, Some(*delay_micros), Some(why))
+            failed(&prepared.settle_release, why).set("delay", delay_micros)
         }
-        Change::Dead { reason } => (&prepared.settle_dead, None, Some(reason)),
+        Change::Dead { reason } => failed(&prepared.settle_dead, reason),
     };
-    let mut update = query(texts.sized(ids.len()));
-    if *change == Change::Sent {
-        update = prepared.log.sent(update);
-    }
-    if let Some(delay) = delay {
-        update = update.bind(Bind::After(delay));
-    }
-    if let Some(error) = error.filter(|_| prepared.shape.has("last_error")) {
-        update = update.bind(prepared.last_error(error));
-    }
-    update = update.bind_all(prepared.ids.bind_all(padded(ids).copied()));
-    update.bind(token).execute(session).await
+    update.list("ids", prepared.ids.bind_all(ids.iter().copied())).set("token", token)
 }
 
 struct LockedRow {
@@ -219,7 +194,7 @@ async fn settle_exactly(
         }
         answers.push(answer);
     }
-    change_all(session, prepared, &groups(owned)).await?;
+    change_all(session, prepared, &groups(owned), true).await?;
     Ok(answers)
 }
 
@@ -229,23 +204,19 @@ async fn inspect(
     orders: &[Order],
 ) -> Result<HashMap<String, LockedRow>, UnitError> {
     let ids = orders.iter().map(|order| order.id.as_str()).collect::<BTreeSet<_>>();
-    let ids = ids.into_iter().collect::<Vec<_>>();
     let mut locked = HashMap::with_capacity(ids.len());
-    for list in lists(&ids) {
-        let select = query(prepared.settle_inspect.sized(list.len()));
-        let select = select.bind_all(prepared.ids.bind_all(padded(list).copied()));
-        for row in select.fetch_all(session).await? {
-            let outcome = if prepared.shape.has("last_outcome") { row.get("last_outcome")? } else { None };
-            let found = LockedRow {
-                status: prepared.statuses.read(row.get("status")?),
-                token: row.get("lease_token")?,
-                outcome,
-            };
-            let id = prepared.ids.read(&row, "event_id")?;
-            // Without a unique key, a finished row may have the id of the claimed one.
-            if found.token.is_some() || !locked.contains_key(&id) {
-                locked.insert(id, found);
-            }
+    let select = query(&prepared.settle_inspect).list("ids", prepared.ids.bind_all(ids));
+    for row in select.fetch_all(session).await? {
+        let outcome = if prepared.shape.has("last_outcome") { row.get("last_outcome")? } else { None };
+        let found = LockedRow {
+            status: prepared.statuses.read(row.get("status")?),
+            token: row.get("lease_token")?,
+            outcome,
+        };
+        let id = prepared.ids.read(&row, "event_id")?;
+        // Without a unique key, a finished row may have the id of the claimed one.
+        if found.token.is_some() || !locked.contains_key(&id) {
+            locked.insert(id, found);
         }
     }
     Ok(locked)

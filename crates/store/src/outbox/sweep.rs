@@ -10,13 +10,12 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
-use crate::driver::session::{Bind, Session, query};
+use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
-use crate::outbox::rejected_rows::{Change, Skipped};
+use crate::outbox::rejected_rows::{Change, Skipped, check_count};
 use crate::outbox::settling::{Expired, micros};
-use crate::statement::padded;
-use crate::statement::text::ListText;
+use crate::statement::text::Text;
 
 const RETURNED: &str = "the lease expired before the result of the attempt was recorded";
 
@@ -41,7 +40,7 @@ async fn sweep_in(
     request: SweepRequest,
 ) -> Result<Swept, UnitError> {
     let limit = request.limit.saturating_add(u32::try_from(skipped.len()).unwrap_or(u32::MAX));
-    let rows = query(&prepared.sweep_select).bind(limit).fetch_all(session).await?;
+    let rows = query(&prepared.sweep_select).set("limit", limit).fetch_all(session).await?;
     let (mut returned, mut dead) = (Vec::new(), Vec::new());
     for row in &rows {
         let Some(id) = prepared.ids.find(row, "event_id")? else { continue };
@@ -51,7 +50,7 @@ async fn sweep_in(
         let expired = Expired {
             attempts: row.get("attempts")?,
             age_micros: row.get("age_micros")?,
-            swept_before: row.get::<i64>("swept_before")? == 1,
+            swept_before: row.get("swept_before")?,
         };
         let ids = if expired.is_given_up(request) { &mut dead } else { &mut returned };
         ids.push(id);
@@ -61,9 +60,9 @@ async fn sweep_in(
     dead.sort_unstable();
     let reason = format!("{RETURNED}, and attempts reached the limit of {}", request.attempts_max);
     let back =
-        Sweeping { prepared, texts: &prepared.sweep_return, delay: Some(request.delay), error: RETURNED };
+        Sweeping { prepared, text: &prepared.sweep_return, delay: Some(request.delay), error: RETURNED };
     prepared.rejected_rows.change(&back, session, &returned).await?;
-    let over = Sweeping { prepared, texts: &prepared.sweep_dead, delay: None, error: &reason };
+    let over = Sweeping { prepared, text: &prepared.sweep_dead, delay: None, error: &reason };
     prepared.rejected_rows.change(&over, session, &dead).await?;
     Ok(Swept { returned: length(&returned), dead: length(&dead) })
 }
@@ -71,7 +70,7 @@ async fn sweep_in(
 /// The update that a sweep applies to a list of rows.
 struct Sweeping<'a> {
     prepared: &'a Prepared,
-    texts: &'a ListText,
+    text: &'a Text,
     delay: Option<Duration>,
     error: &'a str,
 }
@@ -82,27 +81,13 @@ impl Change for Sweeping<'_> {
     }
 
     async fn make(&self, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
-        let Self { prepared, texts, delay, error } = *self;
+        let Self { prepared, text, delay, error } = *self;
         prepared.log.swept(session, error, ids).await?;
         // A crash here must roll back the log entries too, because the rows are not updated yet.
         failpoint::pass("sweep.mid_batch");
-        let mut update = query(texts.sized(ids.len()));
-        if let Some(delay) = delay {
-            update = update.bind(Bind::After(micros(delay)));
-        }
-        if prepared.shape.has("last_error") {
-            update = update.bind(prepared.last_error(error));
-        }
-        update = update.bind_all(prepared.ids.bind_all(padded(ids).map(String::as_str)));
-        let changed = update.execute(session).await?;
-        if changed != ids.len() as u64 {
-            let wanted = ids.len();
-            return Err(StoreError::Mismatch(format!(
-                "recovering expired leases changed {changed} rows instead of {wanted}"
-            ))
-            .into());
-        }
-        Ok(())
+        let update = query(text).list("ids", prepared.ids.bind_all(ids.iter().map(String::as_str)));
+        let update = update.set("delay", delay.map(micros)).set("error", prepared.last_error(error));
+        check_count("recovering expired leases", update.execute(session).await?, ids.len())
     }
 }
 

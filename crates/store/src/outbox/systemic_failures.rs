@@ -39,7 +39,11 @@ pub(crate) async fn share(
     let unit = database.transact(purpose, move |session| {
         async move {
             let mut probes = Vec::new();
-            query(&session.own(SYSTEMIC_PURGE)).bind(&owner).execute(session).await.map_err(migrated)?;
+            query(&session.own(SYSTEMIC_PURGE))
+                .set("owner", &owner)
+                .execute(session)
+                .await
+                .map_err(migrated)?;
             for note in &notes {
                 if write(session, &owner, note, started).await.map_err(migrated)? {
                     probes.push(note.scope());
@@ -64,26 +68,22 @@ async fn write(
     started: Instant,
 ) -> Result<bool, UnitError> {
     // Add the time that the note spent waiting for a connection.
-    let since = |ago: Duration| Bind::Before(micros(ago + started.elapsed()));
-    match note {
-        SystemicFailureNote::Failed { scope, ago, reason, pause } => {
-            let pause = pause.map_or(Bind::Null, |pause| Bind::After(micros(pause)));
-            let reason = cut(reason, REASON_BYTES_MAX);
-            let insert = query(&session.own(SYSTEMIC_FAILED)).bind(owner).bind(scope).bind(reason);
-            insert.bind(since(*ago)).bind(pause).execute(session).await?;
-            Ok(false)
+    let since = |ago: &Duration| micros(*ago + started.elapsed());
+    let statement = match note {
+        SystemicFailureNote::Failed { ago, reason, pause, .. } => query(&session.own(SYSTEMIC_FAILED))
+            .set("reason", Bind::lossy(cut(reason, REASON_BYTES_MAX)))
+            .set("ago", since(ago))
+            .set("pause", pause.map(micros)),
+        SystemicFailureNote::Succeeded { ago, .. } => {
+            query(&session.own(SYSTEMIC_SUCCEEDED)).set("ago", since(ago))
         }
-        SystemicFailureNote::Succeeded { scope, ago } => {
-            let update =
-                query(&session.own(SYSTEMIC_SUCCEEDED)).bind_all([since(*ago), since(*ago), since(*ago)]);
-            update.bind(owner).bind(scope).execute(session).await?;
-            Ok(false)
+        SystemicFailureNote::Probe { lease, .. } => {
+            query(&session.own(SYSTEMIC_PROBE)).set("lease", micros(*lease))
         }
-        SystemicFailureNote::Probe { scope, lease } => {
-            let update = query(&session.own(SYSTEMIC_PROBE)).bind(Bind::After(micros(*lease)));
-            Ok(update.bind(owner).bind(scope).execute(session).await? == 1)
-        }
-    }
+    };
+    let changed =
+        statement.set("owner", owner).set("scope", Bind::lossy(note.scope())).execute(session).await?;
+    Ok(matches!(note, SystemicFailureNote::Probe { .. }) && changed == 1)
 }
 
 pub(crate) fn of_outbox(mapping: &OutboxMapping) -> String {
@@ -158,7 +158,7 @@ fn finding(failure: &SystemicFailure) -> Finding {
 }
 
 async fn known(session: &mut Session<'_>, owner: &str) -> Result<Vec<SystemicFailure>, UnitError> {
-    let select = query(&session.own(SYSTEMIC_SELECT)).bind(owner);
+    let select = query(&session.own(SYSTEMIC_SELECT)).set("owner", owner);
     let rows = select.fetch_all(session).await.map_err(migrated)?;
     Ok(rows.iter().map(failure).collect::<Result<_, _>>()?)
 }

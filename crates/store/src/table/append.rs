@@ -113,14 +113,40 @@ impl Appended {
         if self.aggregate_version.is_some() && !shape.has("aggregate_version") {
             return Err(AppendError::NoColumn { field: "aggregate_version" });
         }
-        fits(shape, "event_type", Some(&self.event_type))?;
-        fits(shape, "aggregate_type", self.aggregate_type.as_deref())?;
-        fits(shape, "business_key", self.business_key.as_deref())?;
-        fits(shape, "headers", self.headers.as_deref())?;
-        fits(shape, "destination", self.destination.as_deref())?;
-        fits(shape, "route_key", self.route_key.as_deref())?;
+        let [texts @ .., _aggregate_id] = self.texts();
+        texts.into_iter().try_for_each(|(field, text)| fits(shape, field, text))?;
         self.check_aggregate_id(shape)?;
         self.check_payload(shape)
+    }
+
+    /// Rejects the character NUL, for a database that cannot store it in text or jsonb.
+    pub(crate) fn check_nul(&self, shape: &TableShape) -> Result<(), AppendError> {
+        let payload = self.payload.as_deref().and_then(|bytes| std::str::from_utf8(bytes).ok());
+        for (field, text) in self.texts().into_iter().chain([("payload", payload)]) {
+            let (Some(text), Some(column)) = (text, shape.column(field)) else { continue };
+            let escaped = column.declared == "jsonb" && text.replace(r"\\", "").contains(r"\u0000");
+            if escaped || column.kind != ColumnKind::Bytes && text.contains('\0') {
+                let problem = format!(
+                    "{} cannot store the character NUL (\\u0000): remove or encode it",
+                    column.declared
+                );
+                return Err(AppendError::Unfit { field, problem });
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the text fields, each with the standard name of its column.
+    pub(crate) fn texts(&self) -> [(&'static str, Option<&str>); 7] {
+        [
+            ("event_type", Some(&self.event_type)),
+            ("aggregate_type", self.aggregate_type.as_deref()),
+            ("business_key", self.business_key.as_deref()),
+            ("headers", self.headers.as_deref()),
+            ("destination", self.destination.as_deref()),
+            ("route_key", self.route_key.as_deref()),
+            ("aggregate_id", self.aggregate_id.as_deref()),
+        ]
     }
 
     fn check_aggregate_id(&self, shape: &TableShape) -> Result<(), AppendError> {

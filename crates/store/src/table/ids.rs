@@ -49,7 +49,7 @@ impl UuidBytes {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IdKind {
     Text,
-    /// MariaDB's UUID type, which is read and written as text but accepts only UUIDs.
+    /// A UUID type, which is read and written as text but accepts only UUIDs.
     Uuid,
     Bytes(UuidBytes),
     Number {

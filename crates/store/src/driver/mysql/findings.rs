@@ -207,7 +207,7 @@ async fn claim_plan(
 ) -> Result<Finding, UnitError> {
     const LIMIT: u32 = 100;
     let claim = Text::new(Dialect::MySql, CLAIM_SELECT, mapping.names(), shape);
-    let explain = AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {}", claim.sql()));
+    let explain = AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {}", claim.sql().replace(":limit", "?")));
     let row = query(explain).bind(LIMIT).persistent(false).fetch_one(connection).await?;
     let cell = |name: &str| row.try_get_unchecked::<Option<String>, _>(name).map(Option::unwrap_or_default);
     let (access, key, extra) = (cell("type")?, cell("key")?, cell("Extra")?);

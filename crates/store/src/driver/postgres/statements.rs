@@ -110,7 +110,9 @@ fn decode(row: &PgRow, column: usize) -> sqlx::Result<Option<Decoded<'_>>> {
         "UUID" => Decoded::Uuid(uuid::Uuid::from_slice(bytes).map_err(|_| uncast(row, column))?),
         // The first byte is the version of the format.
         "JSONB" => Decoded::Bytes(bytes.get(1..).unwrap_or_default()),
-        "TEXT" | "VARCHAR" | "CHAR" | "\"CHAR\"" | "NAME" | "JSON" | "BYTEA" | "XML" | "citext" => {
+        // char(n) is padded with spaces.
+        "CHAR" => Decoded::Bytes(&bytes[..bytes.iter().rposition(|&byte| byte != b' ').map_or(0, |last| last + 1)]),
+        "TEXT" | "VARCHAR" | "\"CHAR\"" | "NAME" | "JSON" | "BYTEA" | "XML" | "citext" => {
             Decoded::Bytes(bytes)
         }
         _ if matches!(row.column(column).type_info().kind(), sqlx::postgres::PgTypeKind::Enum(_)) => {

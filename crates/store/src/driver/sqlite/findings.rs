@@ -197,7 +197,7 @@ async fn claim_plan(
     shape: &TableShape,
 ) -> Result<Finding, UnitError> {
     let claim = Text::new(Dialect::Sqlite, CLAIM_SELECT, mapping.names(), shape);
-    let explain = AssertSqlSafe(format!("EXPLAIN QUERY PLAN {}", claim.sql()));
+    let explain = AssertSqlSafe(format!("EXPLAIN QUERY PLAN {}", claim.sql().replace(":limit", "?")));
     let rows = query(explain).bind(100_u32).persistent(false).fetch_all(connection).await?;
     let steps = rows.iter().map(|row| row.try_get::<String, _>("detail")).collect::<Result<Vec<_>, _>>()?;
     let plan = steps.join("; ");

@@ -19,7 +19,6 @@ use crate::outbox::claim::{Due, find, fitting, into_claims, mark};
 use crate::outbox::duplicate_ids;
 use crate::outbox::leader_lease::hex;
 use crate::outbox::rejected_rows::Skipped;
-use crate::statement::{lists, padded};
 
 const OTHER_RELAYS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -131,15 +130,13 @@ impl Unit {
         ids: &[String],
     ) -> Result<(Vec<Due>, Vec<i64>), UnitError> {
         let (prepared, mut rows) = (&*self.table.prepared, HashMap::with_capacity(ids.len()));
-        for list in lists(ids) {
-            let select = query(self.table.rows.sized(list.len()))
-                .bind_all(prepared.ids.bind_all(padded(list).map(String::as_str)));
-            for row in select.fetch_all(session).await? {
-                if let Some(due) = Due::read(&row, prepared)?
-                    && rows.insert(due.id.clone(), (due, row.get::<i64>("checksum")?)).is_some()
-                {
-                    self.shared.fall_back_to_claims("two rows have the same event id");
-                }
+        let select =
+            query(&self.table.rows).list("ids", prepared.ids.bind_all(ids.iter().map(String::as_str)));
+        for row in select.fetch_all(session).await? {
+            if let Some(due) = Due::read(&row, prepared)?
+                && rows.insert(due.id.clone(), (due, row.get::<i64>("checksum")?)).is_some()
+            {
+                self.shared.fall_back_to_claims("two rows have the same event id");
             }
         }
         for id in ids.iter().filter(|id| !rows.contains_key(*id)) {

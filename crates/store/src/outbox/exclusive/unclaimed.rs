@@ -9,12 +9,11 @@ use consign_core::ports::StoreError;
 use consign_core::settle::SettleBatch;
 
 use super::{Shared, Table};
-use crate::driver::session::{Bind, Query, Session, query};
+use crate::driver::session::{Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::leader_lease::hex;
-use crate::outbox::rejected_rows::{NO_ROW, attribute};
+use crate::outbox::rejected_rows::{NO_ROW, caused_by_rows};
 use crate::outbox::settling::{Change, Order, micros};
-use crate::statement::{lists, padded};
 
 pub(crate) struct Unclaimed {
     table: Arc<Table>,
@@ -56,12 +55,9 @@ impl Unclaimed {
         let mut sent: Vec<(&str, i64)> =
             direct.iter().map(|(place, order)| (&*order.id, self.checksums[place])).collect();
         sent.sort_unstable();
-        let mut changed = 0;
-        for list in lists(&sent) {
-            let statement = self.table.prepared.log.sent(query(self.table.sent.sized(list.len())));
-            changed += self.bind(statement, list).execute(session).await?;
-        }
-        self.claim(session, &rest).await?;
+        let update = self.table.prepared.log.signed(&self.table.sent);
+        let changed = self.bind(update, &sent).execute(session).await?;
+        self.claim(session, &rest, false).await?;
         if changed != sent.len() as u64 || !self.owns(session).await? {
             return Err(StoreError::Mismatch(
                 "a row or the leader lease has changed since it was read".into(),
@@ -77,11 +73,12 @@ impl Unclaimed {
         Ok(lease.live && lease.token == Some(hex(self.leader_token)))
     }
 
-    /// Claims the rows that are unchanged since they were read.
+    /// Claims the rows that are unchanged since they were read. For `probe`, see `settle::change_all`.
     pub(crate) async fn claim(
         &self,
         session: &mut Session<'_>,
         orders: &[(usize, &Order)],
+        probe: bool,
     ) -> Result<(), UnitError> {
         let mut by_token: BTreeMap<&str, Vec<(&str, i64)>> = BTreeMap::new();
         for (place, order) in orders {
@@ -91,22 +88,19 @@ impl Unclaimed {
                 .extend(self.checksums.get(place).map(|checksum| (&*order.id, *checksum)));
         }
         for (token, rows) in by_token {
-            for list in lists(&rows) {
-                let mark = |list: &[(&str, i64)]| {
-                    let update = query(self.table.mark.sized(list.len())).bind(token);
-                    self.bind(update.bind(Bind::After(micros(self.lease))), list)
-                };
-                if let Err(error) = mark(list).execute(session).await {
-                    let without_rows = async { Ok(mark(&[(NO_ROW, 0)]).execute(session).await.map(drop)?) };
-                    return Err(attribute(error.into(), without_rows).await);
-                }
+            let mark = || query(&self.table.mark).set("token", token).set("lease", micros(self.lease));
+            if probe {
+                self.bind(mark(), &[(NO_ROW, 0)]).execute(session).await?;
             }
+            let marked = self.bind(mark(), &rows).execute(session).await;
+            marked.map_err(|error| if probe { caused_by_rows(error.into()) } else { error.into() })?;
         }
         Ok(())
     }
 
     fn bind(&self, statement: Query, list: &[(&str, i64)]) -> Query {
-        let statement = statement.bind_all(self.table.prepared.ids.bind_all(padded(list).map(|(id, _)| *id)));
-        statement.bind_all(padded(list).map(|(_, checksum)| checksum))
+        let statement =
+            statement.list("ids", self.table.prepared.ids.bind_all(list.iter().map(|(id, _)| *id)));
+        statement.list("checksums", list.iter().map(|(_, checksum)| checksum))
     }
 }

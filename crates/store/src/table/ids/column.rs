@@ -8,13 +8,15 @@ use uuid::Uuid;
 use super::{IdKind, IdSettings, UuidBytes};
 use crate::driver::session::{Bind, ColumnKey, Row};
 use crate::table::append::{AppendError, generate_id};
-use crate::table::introspection::TableShape;
+use crate::table::introspection::{Column, TableShape};
 
 /// The id format of an outbox.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Ids {
     kind: IdKind,
     prefix: String,
+    /// The largest number that the column stores, if ids that it cannot store must never be bound.
+    storable_max: Option<i64>,
 }
 
 /// An id in the type of its column.
@@ -27,7 +29,17 @@ pub(crate) enum Key<'i> {
 
 impl Ids {
     pub(crate) fn new(kind: IdKind, settings: &IdSettings) -> Self {
-        Self { kind, prefix: settings.prefix.clone().unwrap_or_default() }
+        Self { kind, prefix: settings.prefix.clone().unwrap_or_default(), storable_max: None }
+    }
+
+    /// Treats ids with NUL, and numbers beyond the range of `column`, as ids that no row can have.
+    pub(crate) fn storable_in(self, column: &Column) -> Self {
+        let max = match column.declared.as_str() {
+            "smallint" => i16::MAX.into(),
+            "integer" => i32::MAX.into(),
+            _ => i64::MAX,
+        };
+        Self { storable_max: Some(max), ..self }
     }
 
     pub(crate) const fn kind(&self) -> IdKind {
@@ -45,7 +57,11 @@ impl Ids {
 
     /// Converts an event id to its column value; `None` if no row of this table can have the id.
     pub(crate) fn key<'i>(&self, id: &'i str) -> Option<Key<'i>> {
-        self.kind.key(id.strip_prefix(self.prefix.as_str())?)
+        self.kind.key(id.strip_prefix(self.prefix.as_str())?).filter(|key| match (key, self.storable_max) {
+            (Key::Text(text), Some(_)) => !text.contains('\0'),
+            (Key::Number(number), Some(max)) => (i128::from(-max - 1)..=max.into()).contains(number),
+            (Key::Bytes(_), _) | (_, None) => true,
+        })
     }
 
     /// Returns the event id for a UUID; `None` if the table uses numeric ids.
@@ -136,7 +152,8 @@ impl Ids {
             } else {
                 format!("{:?} followed by ", self.prefix)
             };
-            return Err(unfit(format!("{:?} is not {before}{}", id.as_str(), self.kind.meaning())));
+            let storable = if self.storable_max.is_some() { " that the column can store" } else { "" };
+            return Err(unfit(format!("{:?} is not {before}{}{storable}", id.as_str(), self.kind.meaning())));
         };
         if let Key::Text(text) = key
             && let Some(length) = column.excess(text)

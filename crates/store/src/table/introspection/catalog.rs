@@ -137,7 +137,12 @@ pub(crate) async fn about(
     file: File,
     table: &Identifier,
 ) -> Result<Vec<Row>, sqlx::Error> {
-    query(&session.own(file)).bind(table.schema()).bind(table.local()).fetch_all(session).await
+    let text = session.own(file);
+    // TRANSITIONAL: only some drivers' catalog queries have named parameters.
+    if text.sql().contains(":table") {
+        return query(&text).set("table", table.quoted('"')).fetch_all(session).await;
+    }
+    query(&text).bind(table.schema()).bind(table.local()).fetch_all(session).await
 }
 
 /// Returns a table's name as MySQL spells it, with the schema only if that is not the session's database.

@@ -28,7 +28,7 @@ on_both_servers!(
 /// Maximum pause after a slow full scan before the next one, however many claims run meanwhile.
 const REST_MAX: Duration = Duration::from_secs(10);
 
-const SELECT: &str = include_str!("../../../src/driver/mysql/sql/claim_select.sql");
+const SELECT: &str = include_str!("../../../src/sql/outbox/claim_select.sql");
 
 /// Inserts `count` rows that have been due for `seconds`, one microsecond apart or with equal timestamps.
 async fn backlog(bench: &Bench, prefix: &str, count: usize, seconds: u32, apart: bool) {

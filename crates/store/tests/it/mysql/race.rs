@@ -58,7 +58,7 @@ async fn eight_claimers_take_two_hundred_rows_once(server: Server) {
 async fn every_worker_gets_its_share_in_one_round(server: Server) {
     let bench = Bench::contract(server).await;
     bench.fill(40).await;
-    let select = include_str!("../../../src/driver/mysql/sql/claim_select.sql");
+    let select = include_str!("../../../src/sql/outbox/claim_select.sql");
     let mut open = Vec::new();
     for _ in 0..4 {
         let mut tx = bench.begin().await;

@@ -1,9 +1,0 @@
--- Purpose: extends a pause that has ended, so that one process sends a probe while the others keep waiting.
--- Locks: the write lock.
--- Index: primary key.
--- Guards: `paused_until`, so that only one process changes the row. That process sends the probe.
-UPDATE "consign_trouble"
-SET "paused_until" = strftime('%Y-%m-%d %H:%M:%f000', 'now', ?)
-WHERE "owner" = ?
-    AND "scope" = ?
-    AND "paused_until" <= strftime('%Y-%m-%d %H:%M:%f000', 'now');

@@ -1,0 +1,92 @@
+-- Purpose: the fragments of the statements that append, claim and settle. The outbox has the alias `due` in a claim's queries.
+
+-- The rows that a claim may take. The clock is in the session's time zone, which is the producers'.
+
+-- @define is_due
+due."status" = 'NEW'
+    AND due."available_at" <= @now
+    AND @usable_id(due."event_id")
+
+-- The same rows from the bookmark (:place, :event_id) on, but from ten seconds ago at the latest, to catch late commits. Only
+-- the database interprets the bookmark's timestamp, which @place returns.
+
+-- @define is_due_from_bookmark
+@is_due
+    AND (due."available_at", due."event_id") >= (@least(@timestamp(:place), @before(@now, 10000000)), :event_id)
+-- @define place
+@printed(due."available_at")
+
+-- The columns that `claim::Due` reads. With `whole`, small payloads are returned with their rows to save a second query, and
+-- their `payload_bytes` is NULL. Other payloads are only measured, since the claim may skip them.
+
+-- @define claim_columns
+due."event_id" AS event_id,
+    @next_attempt AS attempts,
+    @place AS place,
+-- ? last_outcome: COALESCE("last_outcome" = 'swept', FALSE) AS swept,
+-- ? !last_outcome: "locked_until" IS NOT NULL AS swept,
+-- ? delay: @delay AS delay_micros,
+-- ? !whole: @measured_payload AS payload_bytes
+-- ? whole: CASE WHEN @is_small("payload") THEN NULL ELSE @payload_size("payload") END AS payload_bytes,
+-- ? whole: CASE WHEN @is_small("payload") THEN @bytes("payload") END AS payload,
+-- ? whole: @event_columns
+-- @define measured_payload
+@payload_size("payload")
+
+-- A condition in a statement that finds its rows by id. It must not make the database choose another index.
+
+-- @define recheck(condition)
+{condition}
+
+-- The rows of :ids that the claim with :token still holds.
+
+-- @define is_held
+"event_id" IN (:ids)
+    AND @recheck("status" = 'SENDING')
+    AND "lease_token" = :token
+
+-- The lease token in the form in which it was bound.
+
+-- @define token
+"lease_token"
+
+-- The assignments of a successful publish. `inline` records the success in the row itself, which saves a log row. It precedes
+-- `locked_until`, because MySQL assigns from left to right.
+
+-- @define mark_sent
+"status" = 'SENT',
+-- ? inline: consign_sent_by = :relay, consign_claimed_at = @before("locked_until", :lease),
+-- ? room: consign_room = NULL,
+    "lease_token" = NULL,
+    "locked_until" = NULL
+-- ? sent_at: , "sent_at" = @now
+-- ? last_outcome: , "last_outcome" = 'confirmed'
+-- ? last_error: , "last_error" = NULL
+    @keep(created_at) @keep(available_at)
+
+-- In exclusive mode, rows stay NEW while they are published. The leader remembers the @checksum of each row, which detects
+-- edits, requeues and settles. It covers the id and every column of the message, but not the application's other columns.
+-- Each database with exclusive mode defines it.
+
+-- @define is_unchanged
+@recheck("status" = 'NEW')
+    AND @checksum IN (:checksums)
+
+-- The public form of an id that is not binary, for the attempt log.
+
+-- @define logged_id
+-- ? !id_prefix: @left(@text("event_id"), 255)
+-- ? id_prefix: @left(@concat(:prefix, @text("event_id")), 255)
+
+-- The time that a producer stores in `column`. It is in the relay's time zone, regardless of the producer's session.
+
+-- @define relay_now(column)
+@now
+
+-- The end of append.sql.
+
+-- @define append_end
+
+-- The end of a statement that locks the leader's lease.
+
+-- @define limit_idle_time

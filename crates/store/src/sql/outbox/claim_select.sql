@@ -1,0 +1,11 @@
+-- Purpose: selects and locks due events for a claim, oldest first.
+-- Locks: the rows read, in (available_at, event_id) order; at most LIMIT of them.
+-- Index: the pending index (status, available_at, event_id), without a sort, which in MySQL would lock every due row. The hint
+--   makes MySQL use it despite missing statistics; it is ignored on MariaDB or if the index is absent.
+-- Guards: SKIP LOCKED, so that relays and operators never wait for each other.
+SELECT @index_hint(due, "idx_pending") @claim_columns
+FROM "outbox_event" AS due
+WHERE @is_due
+ORDER BY due."available_at", due."event_id"
+LIMIT :limit
+@skip_locked;

@@ -1,0 +1,7 @@
+-- Purpose: like leader_sent.sql, in an outbox that keeps no sent rows.
+-- Locks: rows by id ascending, then their index entries.
+-- Index: the key on the id.
+-- Guards: the rows must still be NEW and have unchanged checksums.
+DELETE FROM "outbox_event"
+WHERE "event_id" IN (:ids)
+    AND @is_unchanged;

@@ -1,0 +1,8 @@
+-- Purpose: like leader_select.sql, but resumes where the leader's last read ended. See claim_resume.sql.
+-- Locks: none.
+-- Index: only the pending index.
+SELECT @index_hint(due, "idx_pending") due."event_id" AS event_id
+FROM "outbox_event" AS due
+WHERE @is_due_from_bookmark
+ORDER BY due."status", due."available_at", due."event_id"
+LIMIT :limit;

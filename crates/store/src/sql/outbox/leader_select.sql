@@ -1,0 +1,8 @@
+-- Purpose: lists the ids of due events for the leader (exclusive mode), oldest first, including those that are in flight.
+-- Locks: none.
+-- Index: only the pending index, as in claim_select.sql.
+SELECT @index_hint(due, "idx_pending") due."event_id" AS event_id
+FROM "outbox_event" AS due
+WHERE @is_due
+ORDER BY due."available_at", due."event_id"
+LIMIT :limit;

@@ -1,0 +1,12 @@
+-- Purpose: marks claimed events as DEAD.
+-- Locks: rows by id ascending, then their index entries.
+-- Index: the key on the id.
+-- Guards: `status` and `lease_token`, so that only rows that this claim still holds are changed.
+UPDATE "outbox_event"
+SET "status" = 'DEAD',
+    "lease_token" = NULL,
+    "locked_until" = NULL
+-- ? last_outcome: , "last_outcome" = 'dead'
+-- ? last_error: , "last_error" = COALESCE(:error, "last_error")
+    @keep(created_at) @keep(available_at) @keep(sent_at)
+WHERE @is_held;

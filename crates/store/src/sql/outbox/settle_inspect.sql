@@ -1,0 +1,11 @@
+-- Purpose: after a settle changed too few rows, shows which rows the claim still holds.
+-- Locks: rows by id ascending, until the transaction ends, so that the result stays true.
+-- Index: the key on the id.
+SELECT "event_id" AS event_id,
+    @text("status") AS status,
+    @token AS lease_token
+-- ? last_outcome: , "last_outcome" AS last_outcome
+FROM "outbox_event"
+WHERE "event_id" IN (:ids)
+ORDER BY "event_id"
+@for_update;
