@@ -11,6 +11,7 @@
 //! | `introspection.rs` | [`Catalog`]: table definitions |
 //! | `findings.rs` | [`Checks`]: the database's part of `consign doctor` |
 //! | `handlers.rs` | [`Handlers`]: the statements of consumers |
+//! | `walk.rs` | how `consign reconcile` reads the tables of applications |
 //! | `sql/` | its macros, its DDL, and the statements that are not portable |
 //!
 //! Code outside this folder never names a database. It asks the dialect for a capability.

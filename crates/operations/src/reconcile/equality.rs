@@ -1,6 +1,7 @@
 //! Equality of values in a declared check.
 
 use crate::output::shortened;
+use consign_core::json::Json;
 use consign_store::walk::{Cell, plain_number};
 
 use super::key::text;
@@ -8,11 +9,16 @@ use super::key::text;
 /// The maximum number of characters of a value in a message.
 const SHOWN: usize = 200;
 
-/// Compares by value if one side is a number by its type, two `TIMESTAMP`s by their instants, and anything else byte by byte.
+/// Compares by value if one side is a number or JSON by its type, two timestamps with time zones by their
+/// instants, and anything else byte by byte.
 pub fn are_equal(one: &Cell, other: &Cell) -> bool {
     match (one, other) {
         (Cell::Number(number), Cell::Text(text)) | (Cell::Text(text), Cell::Number(number)) => {
             plain_number(text).as_ref() == Some(number)
+        }
+        (Cell::Json(json), Cell::Text(text) | Cell::Bytes(text) | Cell::Number(text))
+        | (Cell::Text(text) | Cell::Bytes(text) | Cell::Number(text), Cell::Json(json)) => {
+            Json::parse(text.as_bytes()).is_ok_and(|parsed| parsed.canonical() == *json)
         }
         (Cell::Timestamp(_, one), Cell::Timestamp(_, other))
         | (
@@ -66,5 +72,12 @@ mod tests {
         assert!(are_equal(&summer, &Cell::Text("2026-10-25 02:30:00".into())));
         assert!(contrasted([&summer, &winter])[1].ends_with("(Unix time 1792891800)"));
         assert!(!are_same_key(&[summer], &[winter]));
+    }
+
+    #[test]
+    fn json_equals_any_text_of_the_same_value() {
+        let equals = |text: &str| are_equal(&Cell::Json(r#"{"a":1.5}"#.into()), &Cell::Text(text.into()));
+
+        assert_eq!([r#"{"a": 1.50}"#, r#"{"a": "1.5"}"#, "{"].map(equals), [true, false, false]);
     }
 }

@@ -1,8 +1,8 @@
 //! Reduces an error message to a pattern without ids and values, so that similar errors can be grouped.
 
 /// A quoted text after one of these words names a part of the schema or the topology, and is kept.
-const NAMING: [&str; 8] =
-    ["column", "table", "constraint", "field", "type", "destination", "queue", "exchange"];
+const NAMING: [&str; 9] =
+    ["column", "table", "relation", "constraint", "field", "type", "destination", "queue", "exchange"];
 /// A number of three digits after one of these words is an HTTP status.
 const ANSWERING: [&str; 3] = ["answered", "status", "http"];
 
@@ -91,6 +91,7 @@ mod tests {
         for (one, other) in [
             ("the provider answered 500", "the provider answered 403"),
             ("Data too long for column 'name' at row 1", "Data too long for column 'city' at row 1"),
+            (r#"relation "orders" does not exist (42P01)"#, r#"relation "users" does not exist (42P01)"#),
             (r#"no route takes event type "OrderV1""#, r#"no route takes event type "OrderV2""#),
             ("it doesn't exist", "it doesn't fit"),
         ] {

@@ -8,6 +8,7 @@ use consign_core::value::Value;
 use sqlx::error::DatabaseError;
 
 use crate::inbox::demand::Typing;
+use crate::operators::walk::Scanning;
 use crate::sql::{File, Files, MACROS, PORTABLE};
 use crate::statement::Rendering;
 use crate::statement::macros::Macros;
@@ -68,8 +69,9 @@ pub(crate) struct Definition {
     /// Rejects a value that a column would alter, because the stored value must compare equal later.
     pub(crate) check_value: fn(&Value, &Column) -> Result<(), String>,
     // Operator commands.
-    // (capabilities of the operators' rules go here)
-
+    /// Returns whether an error shows that a value is not valid for the type that it is compared with.
+    pub(super) is_unfit_value: fn(&dyn DatabaseError) -> bool,
+    pub(crate) scanning: Scanning,
     // Tables and migrations.
     // (capabilities of schema, table and findings go here)
 }

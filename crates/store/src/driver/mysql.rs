@@ -10,6 +10,7 @@ use crate::inbox::demand::Typing;
 pub(crate) mod connection;
 mod handlers;
 mod statements;
+mod walk;
 pub(crate) mod each;
 pub(crate) mod failure;
 pub(crate) mod findings;
@@ -47,6 +48,8 @@ pub(super) static DEFINITION: Definition = Definition {
     check_value: value::check_value,
 
     // Operator commands.
+    is_unfit_value: |_| false,
+    scanning: walk::SCANNING,
 
     // Tables and migrations.
 };

@@ -18,6 +18,7 @@ mod listen;
 mod options;
 mod parameters;
 mod statements;
+mod walk;
 
 pub use connection::Database;
 pub use options::Options;
@@ -50,6 +51,8 @@ pub(super) static DEFINITION: Definition = Definition {
     check_value: handlers::check_value,
 
     // Operator commands.
+    is_unfit_value: failure::is_unfit_value,
+    scanning: walk::SCANNING,
 
     // Tables and migrations.
 };

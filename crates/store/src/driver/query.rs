@@ -20,6 +20,7 @@ pub(crate) struct Query {
     positional: Vec<Bind<'static>>,
     named: Vec<(Cow<'static, str>, Parameter)>,
     persistent: bool,
+    searching: bool,
 }
 
 enum Parameter {
@@ -47,7 +48,13 @@ struct Piece {
 }
 
 pub(crate) fn query(text: &Text) -> Query {
-    Query { text: text.clone(), positional: Vec::new(), named: Vec::new(), persistent: true }
+    Query {
+        text: text.clone(),
+        positional: Vec::new(),
+        named: Vec::new(),
+        persistent: true,
+        searching: false,
+    }
 }
 
 fn owned<'v>(values: impl IntoIterator<Item: Into<Bind<'v>>>) -> Vec<Bind<'static>> {
@@ -101,6 +108,13 @@ impl Query {
         self
     }
 
+    /// Finds no rows, instead of failing, if a value cannot be stored in the column that it is compared with,
+    /// such as a malformed UUID. Use it for an operator's input, and only in a read-only session.
+    pub(crate) const fn searching(mut self) -> Self {
+        self.searching = true;
+        self
+    }
+
     /// Runs the statement, and returns how many rows it changed.
     pub(crate) async fn execute(self, session: &mut Session<'_>) -> Result<u64, sqlx::Error> {
         let mut changed = 0;
@@ -134,7 +148,11 @@ impl Query {
     /// Streams the rows to `take`, so that large rows are not all in memory at once.
     pub(crate) async fn each(self, session: &mut Session<'_>, take: Take<'_>) -> Result<(), sqlx::Error> {
         for piece in self.pieces() {
-            session.fetch(self.bound(&piece)?, take).await?;
+            match session.fetch(self.bound(&piece)?, take).await {
+                Err(sqlx::Error::Database(error))
+                    if self.searching && (self.text.dialect().is_unfit_value)(&*error) => {}
+                fetched => fetched?,
+            }
         }
         Ok(())
     }

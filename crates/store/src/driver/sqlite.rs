@@ -13,6 +13,7 @@ use crate::inbox::demand::Typing;
 pub(crate) mod connection;
 mod handlers;
 mod statements;
+mod walk;
 pub(crate) mod execute;
 pub(crate) mod failure;
 pub(crate) mod findings;
@@ -48,6 +49,8 @@ pub(super) static DEFINITION: Definition = Definition {
     check_value: value::check_value,
 
     // Operator commands.
+    is_unfit_value: |_| false,
+    scanning: walk::SCANNING,
 
     // Tables and migrations.
 };

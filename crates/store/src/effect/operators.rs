@@ -24,8 +24,8 @@ use crate::outbox::settling::{count, micros};
 use crate::sql::{
     EFFECT_COUNT, EVENTS_STANDING, IN_DOUBT_SELECT, RESULT_PAGE, RESULT_RESOLVE, RESULT_SELECT,
 };
-use crate::statement::text::{ListText, Text};
-use crate::statement::{LIST_MAX, padded};
+use crate::statement::LIST_MAX;
+use crate::statement::text::Text;
 use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
 
@@ -144,8 +144,7 @@ impl<D: Backend> Outbox<D> {
 
 async fn purge(session: &mut Session<'_>, prepared: &Prepared, before: &str) -> Result<bool, UnitError> {
     let Prepared { names, shape, ids, .. } = prepared;
-    let standing =
-        ListText::with_words(session.dialect(), EVENTS_STANDING, names, shape, [("unlocked", true)]);
+    let standing = Text::new(session.dialect(), EVENTS_STANDING, names, shape);
     let mut skipped = 0;
     loop {
         let page = query(&session.own(RESULT_PAGE)).bind(names[OutboxMapping::TABLE].as_str()).bind(before);
@@ -154,8 +153,7 @@ async fn purge(session: &mut Session<'_>, prepared: &Prepared, before: &str) -> 
         if old.is_empty() {
             return Ok(false);
         }
-        let select =
-            query(standing.sized(old.len())).bind_all(ids.bind_all(padded(&old).map(String::as_str)));
+        let select = query(&standing).list("ids", ids.bind_all(old.iter().map(String::as_str)));
         let existing = select.fetch_all(session).await?;
         let existing: HashSet<String> =
             existing.iter().map(|row| ids.read(row, "event_id")).collect::<Result<_, _>>()?;

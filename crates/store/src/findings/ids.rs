@@ -62,7 +62,7 @@ pub(crate) async fn misread(
     let Some(kind @ IdKind::Bytes(_)) = IdKind::of(column, order) else { return Ok(None) };
     let ids = Ids::new(kind, &IdSettings::default());
     let sample = Text::new(session.dialect(), REPLAY_PAGE, mapping.names(), shape);
-    let rows = query(&sample).bind(SAMPLE).once().fetch_all(session).await?;
+    let rows = query(&sample).set("limit", SAMPLE).once().fetch_all(session).await?;
     let sample = rows.iter().map(|row| Ok(ids.read(row, "event_id")?.parse().ok()));
     let sample: Vec<Uuid> = sample.collect::<Result<Option<_>, sqlx::Error>>()?.unwrap_or_default();
     Ok(order.corrected(&sample).map(|right| {

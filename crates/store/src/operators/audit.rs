@@ -5,13 +5,12 @@ use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::migrated;
-use crate::driver::session::{Row, Session, query};
+use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::record::draft::AuditDraft;
 use crate::operators::record::{Audit, AuditLine};
 use crate::sql::{AUDIT_INSERT, AUDIT_SELECT};
-use crate::statement::packet;
-use crate::statement::text::{RowsText, Text};
+use crate::statement::text::Text;
 
 impl Database {
     /// Returns up to `limit` audit entries with an id below `before`, newest first.
@@ -25,7 +24,8 @@ impl Database {
                 by: Audit { actor: row.get("actor")?, detail: row.get("detail")? },
             })
         };
-        self.list(query(&Text::own(self.dialect(), AUDIT_SELECT)).bind(before).bind(limit), line).await
+        let select = query(&Text::own(self.dialect(), AUDIT_SELECT));
+        self.list(select.set("before", before).set("limit", limit), line).await
     }
 
     /// Writes an audit entry in its own transaction, for an action that changes no other row.
@@ -42,17 +42,11 @@ pub(crate) async fn insert(session: &mut Session<'_>, draft: &AuditDraft) -> Res
 
 /// Writes several audit entries. Call it in the transaction that performs the actions.
 pub(crate) async fn insert_all(session: &mut Session<'_>, drafts: &[AuditDraft]) -> Result<(), UnitError> {
-    let texts = RowsText::rendered(session.dialect(), &session.dialect().rendering(), AUDIT_INSERT);
-    let weigh = |draft: &AuditDraft| {
-        let detail = draft.detail.as_deref().map_or(0, str::len);
-        packet::weight(4, draft.actor.len() + draft.action.len() + draft.subject.len() + detail)
-    };
-    for drafts in packet::pieces(drafts, |rest| packet::rows(rest, weigh)) {
-        let mut insert = query(texts.sized(drafts.len()));
-        for draft in drafts {
-            insert = insert.bind(&draft.actor).bind(draft.action).bind(&draft.subject).bind(&draft.detail);
-        }
-        insert.execute(session).await.map_err(migrated)?;
-    }
+    let insert = query(&session.own(AUDIT_INSERT))
+        .list("actor", drafts.iter().map(|draft| Bind::lossy(&draft.actor)))
+        .list("action", drafts.iter().map(|draft| draft.action))
+        .list("subject", drafts.iter().map(|draft| Bind::lossy(&draft.subject)))
+        .list("detail", drafts.iter().map(|draft| Bind::lossy(&draft.detail)));
+    insert.execute(session).await.map_err(migrated)?;
     Ok(())
 }

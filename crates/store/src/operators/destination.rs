@@ -2,24 +2,25 @@
 
 use consign_core::route::{RouteTable, Rule};
 
-use crate::table::introspection::TableShape;
+use crate::driver::session::Query;
 
 /// Selects the events that name a destination, and those that name none but are routed there by their type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DestinationFilter {
     /// The name of the destination.
     pub name: String,
+    /// The rules in order. The first match wins.
     routes: Vec<RoutedTypes>,
 }
 
 /// A routing rule in the form that the SQL statements compare.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct RoutedTypes {
+struct RoutedTypes {
     /// Number of leading characters of the event type to compare with `text`.
-    pub(crate) characters: i64,
-    pub(crate) text: String,
+    characters: i64,
+    text: String,
     /// Whether the rule routes to the filter's destination.
-    pub(crate) here: bool,
+    here: bool,
 }
 
 impl DestinationFilter {
@@ -39,23 +40,16 @@ impl DestinationFilter {
         types.push(RoutedTypes { characters: 0, text: String::new(), here: false });
         Self { name, routes: types }
     }
-
-    /// Returns the rules in order. The first match wins, and the list is never empty.
-    pub(crate) fn routes(&self) -> &[RoutedTypes] {
-        &self.routes
-    }
 }
 
-/// Returns the template flags for a statement that filters by destination.
-pub(crate) fn words(filter: Option<&DestinationFilter>, shape: &TableShape) -> [(&'static str, bool); 2] {
-    [
-        ("by_destination", filter.is_some()),
-        ("by_own_destination", filter.is_some() && shape.has("destination")),
-    ]
-}
-
-pub(crate) fn rows(filter: Option<&DestinationFilter>) -> usize {
-    filter.map_or(1, |filter| filter.routes.len())
+/// Sets the parameters of a statement that was rendered with the flag `by_destination`.
+pub(crate) fn filtered(select: Query, filter: Option<&DestinationFilter>) -> Query {
+    let Some(DestinationFilter { name, routes }) = filter else { return select };
+    select
+        .set("destination", name)
+        .cases("characters", routes.iter().map(|types| types.characters))
+        .cases("event_types", routes.iter().map(|types| &types.text))
+        .cases("here", routes.iter().map(|types| types.here))
 }
 
 /// A length above that of any event type, so that the whole type is compared.

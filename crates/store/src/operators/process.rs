@@ -6,8 +6,8 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
-use crate::driver::failure::{is_duplicate, migrated};
-use crate::driver::session::{Bind, Row, query};
+use crate::driver::failure::migrated;
+use crate::driver::session::{Bind, Insertion, Row, query};
 use crate::outbox::settling::micros;
 use crate::sql::{PROCESS_FORGET, PROCESS_INSERT, PROCESS_RENEW, PROCESS_SELECT};
 use crate::statement::text::Text;
@@ -26,8 +26,10 @@ impl Database {
     ) -> Result<bool, StoreError> {
         let [renew, insert] = [PROCESS_RENEW, PROCESS_INSERT].map(|file| {
             query(&Text::own(self.dialect(), file))
-                .bind(Bind::After(micros(duration)))
-                .bind_all([facts, subject, holder])
+                .set("subject", subject)
+                .set("holder", holder)
+                .set("facts", Bind::lossy(facts))
+                .set("duration", micros(duration))
         });
         let unit = self.transact(Purpose::General, move |session| {
             async move {
@@ -35,10 +37,7 @@ impl Database {
                     return Ok(true);
                 }
                 query(&session.own(PROCESS_FORGET)).execute(session).await?;
-                match insert.execute(session).await {
-                    Err(error) if is_duplicate(&error) => Ok(false),
-                    inserted => Ok(inserted? == 1),
-                }
+                Ok(matches!(insert.insert_new(session).await?, Insertion::Inserted))
             }
             .boxed()
         });
@@ -47,7 +46,7 @@ impl Database {
 
     /// Returns every subject that is currently held, with its facts.
     pub async fn held(&self) -> Result<Vec<(String, String)>, StoreError> {
-        let select = query(&Text::own(self.dialect(), PROCESS_SELECT)).bind(SUBJECTS_MAX);
+        let select = query(&Text::own(self.dialect(), PROCESS_SELECT)).set("limit", SUBJECTS_MAX);
         self.list(select, |row: &Row| Ok((row.get("subject")?, row.get("facts")?))).await
     }
 }

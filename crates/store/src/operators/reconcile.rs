@@ -8,15 +8,14 @@ use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::migrated;
-use crate::driver::session::{Row, Session, query};
+use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::settling::count;
 use crate::sql::{
     DISCREPANCY_FORGET, DISCREPANCY_INSERT, DISCREPANCY_SELECT, RECONCILE_FORGET, RECONCILE_INSERT,
     RECONCILE_SELECT,
 };
-use crate::statement::packet;
-use crate::statement::text::{RowsText, Text};
+use crate::statement::text::Text;
 use crate::table::diagnostic::cut;
 
 /// Maximum number of discrepancies listed per check. All are counted.
@@ -82,22 +81,18 @@ impl Database {
         let check = check.to_owned();
         let unit = self.transact(Purpose::General, move |session| {
             async move {
-                let last = query(&session.own(RECONCILE_SELECT)).bind(&check).bind(1).fetch_optional(session);
-                let run = 1 + last.await.map_err(migrated)?.map_or(Ok(0), |row| row.get::<i64>("run"))?;
+                let last = query(&session.own(RECONCILE_SELECT)).set("check", &check).set("limit", 1);
+                let last = last.fetch_optional(session).await.map_err(migrated)?;
+                let run = 1 + last.map_or(Ok(0), |row| row.get::<i64>("run"))?;
                 let Counts { left, right, missing, extra, different, unjudged } =
                     outcome.clone().unwrap_or_default();
                 let failure = outcome.as_ref().err().map(|failure| cut(failure, TEXT_BYTES_MAX));
-                let insert = query(&session.own(RECONCILE_INSERT)).bind(&check).bind(run);
-                insert
-                    .bind_all([left, right, missing, extra, different, unjudged])
-                    .bind(failure)
-                    .execute(session)
-                    .await?;
-                query(&session.own(RECONCILE_FORGET))
-                    .bind(&check)
-                    .bind(run - RUNS_KEPT)
-                    .execute(session)
-                    .await?;
+                let insert = query(&session.own(RECONCILE_INSERT)).set("check", &check).set("run", run);
+                let insert = insert.set("left", left).set("right", right).set("missing", missing);
+                let insert = insert.set("extra", extra).set("different", different).set("unjudged", unjudged);
+                insert.set("failure", Bind::lossy(failure)).execute(session).await?;
+                let forget = query(&session.own(RECONCILE_FORGET)).set("check", &check);
+                forget.set("run", run - RUNS_KEPT).execute(session).await?;
                 if outcome.is_ok() {
                     replace(session, &check, &found).await?;
                 }
@@ -110,14 +105,14 @@ impl Database {
 
     /// Returns the latest runs of a check, newest first.
     pub async fn runs(&self, check: &str, limit: u32) -> Result<Vec<Run>, StoreError> {
-        self.list(query(&Text::own(self.dialect(), RECONCILE_SELECT)).bind(check).bind(limit), run).await
+        let select = query(&Text::own(self.dialect(), RECONCILE_SELECT));
+        self.list(select.set("check", check).set("limit", limit), run).await
     }
 
     /// Returns the latest successful run of a check.
     pub async fn last_complete_run(&self, check: &str) -> Result<Option<Run>, StoreError> {
-        let (dialect, words) = (self.dialect(), ["complete".to_owned()].into());
-        let text = Text::rendered(dialect, &dialect.rendering().present(&words), RECONCILE_SELECT);
-        Ok(self.list(query(&text).bind(check).bind(1), run).await?.pop())
+        let text = Text::own_where(self.dialect(), RECONCILE_SELECT, [("complete", true)]);
+        Ok(self.list(query(&text).set("check", check).set("limit", 1), run).await?.pop())
     }
 
     /// Returns up to `limit` discrepancies of the latest successful run, skipping the first `from`.
@@ -127,8 +122,8 @@ impl Database {
         from: u32,
         limit: u32,
     ) -> Result<Vec<DiscrepancyRecord>, StoreError> {
-        let select = query(&Text::own(self.dialect(), DISCREPANCY_SELECT)).bind(check).bind(from).bind(limit);
-        self.list(select, discrepancy).await
+        let select = query(&Text::own(self.dialect(), DISCREPANCY_SELECT)).set("check", check);
+        self.list(select.set("from", from).set("limit", limit), discrepancy).await
     }
 }
 
@@ -137,29 +132,30 @@ async fn replace(
     check: &str,
     found: &[DiscrepancyRecord],
 ) -> Result<(), UnitError> {
-    let select = query(&session.own(DISCREPANCY_SELECT)).bind(check).bind(0).bind(NAMED_MAX);
+    let select = query(&session.own(DISCREPANCY_SELECT)).set("check", check).set("from", 0);
     let mut since = HashMap::new();
-    for row in select.fetch_all(session).await.map_err(migrated)? {
+    for row in select.set("limit", NAMED_MAX).fetch_all(session).await.map_err(migrated)? {
         let known = discrepancy(&row)?;
         since.insert((known.kind, known.key), known.first_seen_at);
     }
-    query(&session.own(DISCREPANCY_FORGET)).bind(check).execute(session).await?;
-    let texts = RowsText::rendered(session.dialect(), &session.dialect().rendering(), DISCREPANCY_INSERT);
-    let weigh = |record: &DiscrepancyRecord| {
-        packet::weight(8, check.len() + record.key.len() + record.detail.len() + ID_BYTES_MAX)
+    query(&session.own(DISCREPANCY_FORGET)).set("check", check).execute(session).await?;
+    // A known key is looked up in the form that was stored, which may lack NUL characters.
+    let first_seen_at = |record: &DiscrepancyRecord| {
+        let key = cut(&record.key, TEXT_BYTES_MAX);
+        let mut take = |key| since.remove(&(record.kind.clone(), key)).flatten();
+        take(key.to_owned()).or_else(|| take(key.replace('\0', "\u{fffd}")))
     };
-    let mut lines = 0_u32..;
-    for records in packet::pieces(found, |rest| packet::rows(rest, weigh)) {
-        let mut insert = query(texts.sized(records.len()));
-        for DiscrepancyRecord { kind, key, event_id, place, detail, .. } in records {
-            let key = cut(key, TEXT_BYTES_MAX);
-            let first_seen_at = since.remove(&(kind.clone(), key.to_owned())).flatten();
-            insert = insert.bind(check).bind(lines.next()).bind(kind).bind(key);
-            insert = insert.bind(event_id.as_deref().map(|id| cut(id, ID_BYTES_MAX))).bind(place.as_deref());
-            insert = insert.bind(cut(detail, TEXT_BYTES_MAX)).bind(first_seen_at);
-        }
-        insert.execute(session).await?;
-    }
+    let ids = found.iter().map(|record| record.event_id.as_deref().map(|id| cut(id, ID_BYTES_MAX)));
+    let insert = query(&session.own(DISCREPANCY_INSERT))
+        .set("check", check)
+        .list("line", 0..found.len() as u64)
+        .list("kind", found.iter().map(|record| &record.kind))
+        .list("key", found.iter().map(|record| Bind::lossy(cut(&record.key, TEXT_BYTES_MAX))))
+        .list("event_id", ids.map(Bind::lossy))
+        .list("place", found.iter().map(|record| &record.place))
+        .list("detail", found.iter().map(|record| Bind::lossy(cut(&record.detail, TEXT_BYTES_MAX))))
+        .list("first_seen_at", found.iter().map(first_seen_at));
+    insert.execute(session).await?;
     Ok(())
 }
 

@@ -14,18 +14,33 @@ use crate::driver::session::{Bind, ColumnKey, Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::settling::count;
 use crate::sql::ROW_WALK;
+use crate::statement::LIST_MAX;
 use crate::statement::text::{Text, taken};
-use crate::statement::{lists, padded};
 use crate::table::introspection::{Column, ColumnKind, Index, TableShape, catalog};
 use crate::table::mapping::{Identifier, MarkerMapping, Names};
 
 mod cell;
 
+pub(crate) use cell::Form;
+use cell::StorageClass;
 pub use cell::{Cell, plain_number};
-use cell::{Form, StorageClass};
 
 /// Number of columns that precede the table's own in `row_walk.sql`.
 const LEADING: usize = 2;
+
+/// What a driver declares for table scans. The functions take a column's declared type in lower case.
+#[derive(Debug)]
+pub(crate) struct Scanning {
+    pub(crate) form: fn(ColumnKind, &str) -> Form,
+    /// Returns whether the type sorts in the order of its comparisons, which paging needs.
+    pub(crate) is_ordered: fn(&str) -> bool,
+    /// The hidden key of a table that declares none.
+    pub(crate) row_id: Option<&'static str>,
+    /// Whether an index serves `(a, b) > (?, ?)`. Otherwise it serves only the equivalent with OR.
+    pub(crate) seeks_by_row: bool,
+    /// Whether each value has its own type, whatever its column declares.
+    pub(crate) has_storage_classes: bool,
+}
 
 /// The key of a row, column by column. An empty position precedes all rows. On SQLite, an extra last element
 /// holds each value's storage class, because SQLite sorts by class first.
@@ -149,34 +164,35 @@ impl Database {
         let shape = shape.ok_or_else(|| {
             unfit(format!("table {table} does not exist, or the account is not allowed to read it"))
         })?;
-        let quote = self.dialect().quote;
+        let dialect = self.dialect();
+        let quote = dialect.quote;
         let qualified = |name: &str| {
             let name = name.replace(quote, &format!("{quote}{quote}"));
             format!("{}.{quote}{name}{quote}", table.quoted(quote))
         };
-        let read = |name: &String| {
-            let column = shape.others.get(&name.to_ascii_lowercase()).ok_or_else(|| {
-                let known: Vec<&str> = shape.others.keys().map(String::as_str).collect();
+        let column = |name: &String| {
+            shape.others.get(&name.to_ascii_lowercase()).ok_or_else(|| {
+                let known: Vec<&str> = shape.others.values().map(|column| column.name.as_str()).collect();
                 unfit(format!("{table} has no column {name}: it has {}", known.join(", ")))
-            })?;
-            Ok::<_, StoreError>(Read {
-                name: qualified(&column.name),
-                kind: column.kind,
-                form: Form::of(column),
             })
+        };
+        let read = |name: &String| {
+            let Column { name, kind, declared, .. } = column(name)?;
+            let form = (dialect.scanning.form)(*kind, &declared.to_ascii_lowercase());
+            Ok::<_, StoreError>(Read { name: qualified(name), kind: *kind, form })
         };
         if let Some(at) = &rows.at {
             if read(at)?.kind == ColumnKind::Integer {
                 return Err(unfit(format!("{table}.{at} holds numbers: set `at` to a timestamp column")));
             }
-            names.insert("at", Identifier::column(at).map_err(unfit)?);
+            names.insert("at", Identifier::column(&column(at)?.name).map_err(unfit)?);
         }
-        let mut key: Vec<Read> = match key(self.dialect(), &shape, &indexes) {
-            Some(key) => key.iter().map(read).collect::<Result<_, _>>()?,
-            None if self.dialect() == Dialect::Sqlite && !is_view => {
-                vec![Read::new(qualified("_rowid_"), ColumnKind::Integer)]
+        let mut key: Vec<Read> = match (key(dialect, &shape, &indexes), dialect.scanning.row_id) {
+            (Some(key), _) => key.iter().map(read).collect::<Result<_, _>>()?,
+            (None, Some(row_id)) if !is_view => {
+                vec![Read { name: qualified(row_id), kind: ColumnKind::Integer, form: Form::Bytes }]
             }
-            None => {
+            (None, _) => {
                 return Err(unfit(format!(
                     "{table} has no key that can be scanned in order: give it a primary key without ENUM, \
                      SET, BIT and FLOAT columns, or name the table behind the view"
@@ -193,18 +209,11 @@ impl Database {
     }
 }
 
-/// Chooses a unique key whose sort order matches its comparisons. That excludes an ENUM, which sorts by
-/// number but compares by text, and an untyped SQLite column, which compares by each value's type.
+/// Chooses a unique key whose sort order matches its comparisons.
 fn key(dialect: Dialect, shape: &TableShape, indexes: &[Index]) -> Option<Vec<String>> {
     let orders = |column: &Column| {
-        let declared = column.declared.to_ascii_lowercase();
-        let is_odd = match dialect {
-            Dialect::MySql | Dialect::Postgres => {
-                ["enum", "set", "bit"].iter().any(|odd| declared.starts_with(odd))
-            }
-            Dialect::Sqlite => declared.is_empty(),
-        };
-        !column.nullable && !is_odd && column.kind != ColumnKind::Float
+        let is_ordered = (dialect.scanning.is_ordered)(&column.declared.to_ascii_lowercase());
+        !column.nullable && is_ordered && column.kind != ColumnKind::Float
     };
     let keys = indexes.iter().filter(|index| {
         let mut parts = index.parts.iter();
@@ -239,11 +248,15 @@ impl TableWalk {
         // `only` filters the result anyway. As part of the range it lets the database use an index that begins with it.
         let only = self.only.as_ref().map(|(read, _)| format!("{} = ? AND ", read.name)).unwrap_or_default();
         let mut found = Vec::new();
-        for list in lists(values) {
-            let list: Vec<&str> = padded(list).copied().collect();
+        for list in values.chunks(LIST_MAX) {
             let range = format!("{only}{} IN ({})", column.name, vec!["?"; list.len()].join(", "));
-            let values =
-                self.only.iter().map(|(_, text)| text.as_str()).chain(list).map(Into::into).collect();
+            let values = self
+                .only
+                .iter()
+                .map(|(_, text)| text.as_str())
+                .chain(list.iter().copied())
+                .map(Bind::lossy)
+                .collect();
             found.extend(self.fetch(&range, values, u32::MAX).await?.kept);
         }
         Ok(found)
@@ -257,13 +270,13 @@ impl TableWalk {
         rows: u32,
     ) -> Result<Page<TypedRow>, StoreError> {
         let dialect = self.database.dialect();
-        let key = self.key.iter().map(|read| match dialect {
-            Dialect::MySql | Dialect::Postgres => format!("NULL, {}", self.selected(read)),
-            Dialect::Sqlite => read.form.selected(dialect, &read.name),
+        let key = self.key.iter().map(|read| {
+            let form = if read.kind == ColumnKind::Bytes { Form::Bytes } else { Form::Printed };
+            form.selected(dialect, &read.name)
         });
         let columns = self.columns.iter().map(|read| read.form.selected(dialect, &read.name));
         let columns: Vec<String> = key.chain(columns).collect();
-        let select = self.select(&columns.join(", "), range, None).bind_all(values).bind(rows);
+        let select = self.select(&columns.join(", "), range, None).bind_all(values).bind(rows).once();
         let found =
             self.database.read(|session| async { Ok(select.fetch_all(session).await?) }.boxed()).await?;
         let mut page = Page::default();
@@ -290,7 +303,8 @@ impl TableWalk {
         session: &mut Session<'_>,
         lacking: &LackingEvent,
     ) -> Result<Vec<u8>, UnitError> {
-        let payload = self.selected(&Read::new(format!("({}\n)", lacking.payload), ColumnKind::Text));
+        let cast = self.database.dialect().rendering().render("@bytes(@text('payload'))");
+        let payload = cast.replace("'payload'", &format!("({}\n)", lacking.payload));
         let same: Vec<String> = self.key.iter().map(|read| format!("{} = ?", read.name)).collect();
         let values = (0..self.key.len()).map(|place| self.bind(&lacking.row, place));
         let values: Vec<_> = values.collect::<Result<_, _>>()?;
@@ -321,7 +335,7 @@ impl TableWalk {
             format!("{}({condition}\n)", by.unwrap_or_default())
         };
         // Substitute from last to first, so that SQL from the config is never searched for markers.
-        let sql = frame.replacen("'key'", &self.key_names(), 1).replacen(
+        let sql = frame.replacen("'limit'", "?", 1).replacen("'key'", &self.key_names(), 1).replacen(
             "'range'",
             &narrowed(&self.part, range),
             1,
@@ -334,38 +348,25 @@ impl TableWalk {
         query(&Text::written(dialect, sql)).bind_all(self.only.iter().chain(&self.part).map(|(_, text)| text))
     }
 
-    /// Returns the condition for rows after a position, and the key column for each placeholder. Each
-    /// database can seek in an index with only one of these two forms.
+    /// Returns the condition for rows after a position, and the key column for each placeholder.
     fn behind(&self) -> (String, Vec<usize>) {
         let places = 0..self.key.len();
-        match self.database.dialect() {
-            Dialect::Sqlite => (
-                format!("({}) > ({})", self.key_names(), vec!["?"; places.len()].join(", ")),
-                places.collect(),
-            ),
-            Dialect::MySql | Dialect::Postgres => {
-                let step = |last: usize| {
-                    let same = self.key[..last].iter().map(|read| format!("{} = ?", read.name));
-                    same.chain([format!("{} > ?", self.key[last].name)]).collect::<Vec<_>>().join(" AND ")
-                };
-                (
-                    places.clone().map(step).collect::<Vec<_>>().join(" OR "),
-                    places.flat_map(|last| 0..=last).collect(),
-                )
-            }
+        if self.database.dialect().scanning.seeks_by_row {
+            let row = format!("({}) > ({})", self.key_names(), vec!["?"; places.len()].join(", "));
+            return (row, places.collect());
         }
+        let step = |last: usize| {
+            let same = self.key[..last].iter().map(|read| format!("{} = ?", read.name));
+            same.chain([format!("{} > ?", self.key[last].name)]).collect::<Vec<_>>().join(" AND ")
+        };
+        (
+            places.clone().map(step).collect::<Vec<_>>().join(" OR "),
+            places.flat_map(|last| 0..=last).collect(),
+        )
     }
 
     fn key_names(&self) -> String {
         self.key.iter().map(|read| read.name.as_str()).collect::<Vec<_>>().join(", ")
-    }
-
-    fn selected(&self, read: &Read) -> String {
-        match (self.database.dialect(), read.kind) {
-            (Dialect::MySql | Dialect::Postgres, ColumnKind::Bytes) => read.name.clone(),
-            (Dialect::MySql | Dialect::Postgres, _) => format!("CAST({} AS CHAR)", read.name),
-            (Dialect::Sqlite, _) => format!("CAST({} AS BLOB)", read.name),
-        }
     }
 
     /// Converts one column of a position to a bind value.
@@ -387,13 +388,12 @@ impl TableWalk {
         let mut places = (LEADING..).step_by(2);
         let (mut position, mut classes) = (Position::new(), Vec::new());
         for place in places.by_ref().take(self.key.len()) {
-            position.push(match self.database.dialect() {
-                Dialect::MySql | Dialect::Postgres => row.get(place + 1)?,
-                Dialect::Sqlite => {
-                    let class = StorageClass::read(row, place)?;
-                    classes.push(class as u8);
-                    class.key(row, place + 1)?
-                }
+            position.push(if self.database.dialect().scanning.has_storage_classes {
+                let class = StorageClass::read(row, place)?;
+                classes.push(class as u8);
+                class.key(row, place + 1)?
+            } else {
+                row.get(place + 1)?
             });
         }
         position.extend((!classes.is_empty()).then_some(classes));
@@ -408,10 +408,6 @@ impl TableWalk {
 }
 
 impl Read {
-    const fn new(name: String, kind: ColumnKind) -> Self {
-        Self { name, kind, form: Form::Text }
-    }
-
     /// Binds numbers as numbers, because MySQL compares a number with text in floating point.
     fn bind<'v>(&self, value: &'v [u8]) -> Bind<'v> {
         match (self.kind, std::str::from_utf8(value)) {

@@ -6,17 +6,14 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Backend, Purpose};
-use crate::driver::session::{Session, query};
-use crate::driver::unit::UnitError;
+use crate::driver::session::query;
 use crate::effect::CallUpdate;
 use crate::operators::audit;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::outbox::Outbox;
-use crate::sql::{DEAD_EVENT_REQUEUE, EVENT_DISCARD, EVENT_REPLAY, EVENT_RESOLVE, EVENTS_STANDING, File};
-use crate::statement::text::ListText;
-use crate::statement::{lists, padded};
-use crate::table::ids::Ids;
+use crate::sql::{DEAD_EVENT_REQUEUE, EVENT_DISCARD, EVENT_REPLAY, EVENT_RESOLVE, EVENTS_LOCK, File};
+use crate::statement::text::Text;
 
 /// An operator action: the template flag for the required status, the UPDATE, and the audit name.
 #[derive(Clone, Copy)]
@@ -70,70 +67,42 @@ impl<D: Backend> Outbox<D> {
     ) -> Result<Vec<EventId>, StoreError> {
         let (dialect, names, prepared) = (self.dialect(), self.mapping().names(), self.prepared().await?);
         let shape = &prepared.shape;
-        let eligible =
-            ListText::with_words(dialect, EVENTS_STANDING, names, shape, [(decision.eligible, true)]);
+        let eligible = Text::with_words(dialect, EVENTS_LOCK, names, shape, [(decision.eligible, true)]);
         let words = prepared.update_words().chain([prepared.log.moved_word()]);
-        let update = ListText::with_words(dialect, decision.file, names, shape, words);
+        let update = Text::with_words(dialect, decision.file, names, shape, words);
         let (audit, mut ids) = (audit.clone(), ids.to_vec());
         // Change rows in key order to avoid deadlocks.
         ids.sort_unstable_by(|one, other| one.as_str().cmp(other.as_str()));
         ids.dedup();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let mut decided = Vec::with_capacity(ids.len());
-                for list in lists(&ids) {
-                    let found = lock(session, &prepared.ids, &eligible, list).await?;
-                    if found.is_empty() {
-                        continue;
-                    }
-                    if decision.action == REPLAY.action {
-                        prepared.log.replayed(session, &found).await?;
-                    }
-                    change(session, &prepared.ids, &update, &found).await?;
-                    let drafts = found.iter().map(|id| AuditDraft::new(&audit, decision.action, id.as_str()));
-                    audit::insert_all(session, &drafts.collect::<Vec<_>>()).await?;
-                    if let Some(call_update) = &call_update {
-                        call_update.follow(session, &prepared, &found).await?;
-                    }
-                    decided.extend(found);
+                let listed = |text, ids: &[EventId]| {
+                    query(text).list("ids", prepared.ids.bind_all(ids.iter().map(EventId::as_str)))
+                };
+                let mut found = Vec::with_capacity(ids.len());
+                for row in listed(&eligible, &ids).fetch_all(session).await? {
+                    found.push(EventId::stored(prepared.ids.read(&row, "event_id")?));
                 }
-                Ok(decided)
+                if found.is_empty() {
+                    return Ok(found);
+                }
+                if decision.action == REPLAY.action {
+                    prepared.log.replayed(session, &found).await?;
+                }
+                let (changed, wanted) = (listed(&update, &found).execute(session).await?, found.len());
+                if changed != wanted as u64 {
+                    let text = format!("the operator action changed {changed} rows instead of {wanted}");
+                    return Err(StoreError::Mismatch(text).into());
+                }
+                let drafts = found.iter().map(|id| AuditDraft::new(&audit, decision.action, id.as_str()));
+                audit::insert_all(session, &drafts.collect::<Vec<_>>()).await?;
+                if let Some(call_update) = &call_update {
+                    call_update.follow(session, &prepared, &found).await?;
+                }
+                Ok(found)
             }
             .boxed()
         });
         unit.await
     }
-}
-
-/// Locks the listed events that have the required status, and returns their ids.
-async fn lock(
-    session: &mut Session<'_>,
-    names: &Ids,
-    eligible: &ListText,
-    list: &[EventId],
-) -> Result<Vec<EventId>, UnitError> {
-    let select =
-        query(eligible.sized(list.len())).bind_all(names.bind_all(padded(list).map(EventId::as_str)));
-    let rows = select.fetch_all(session).await?;
-    let found = rows.iter().map(|row| Ok(EventId::stored(names.read(row, "event_id")?)));
-    Ok(found.collect::<Result<_, sqlx::Error>>()?)
-}
-
-async fn change(
-    session: &mut Session<'_>,
-    names: &Ids,
-    update: &ListText,
-    found: &[EventId],
-) -> Result<(), UnitError> {
-    let statement = query(update.sized(found.len()));
-    let statement = statement.bind_all(names.bind_all(padded(found).map(EventId::as_str)));
-    let changed = statement.execute(session).await?;
-    if changed != found.len() as u64 {
-        let wanted = found.len();
-        return Err(StoreError::Mismatch(format!(
-            "the operator action changed {changed} rows instead of {wanted}"
-        ))
-        .into());
-    }
-    Ok(())
 }

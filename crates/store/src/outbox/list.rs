@@ -3,24 +3,24 @@
 use consign_core::ports::StoreError;
 
 use crate::driver::database::Backend;
-use crate::driver::session::{Row, query};
+use crate::driver::session::{Query, Row, query};
 use crate::operators::record::{EventFilter, ListedEvent};
 use crate::operators::walk::age;
 use crate::outbox::Outbox;
+use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::count;
-use crate::sql::EVENT_LIST;
+use crate::sql::{EVENT_LIST, File};
 use crate::statement::text::Text;
 
 impl<D: Backend> Outbox<D> {
     /// Returns one page of events. It uses keyset pagination, so later pages cost no more than the first.
     pub async fn list(&self, filter: EventFilter<'_>) -> Result<Vec<ListedEvent>, StoreError> {
         let prepared = self.prepared().await?;
-        let words = [("newest", filter.newest_first), ("behind", filter.behind.is_some())];
-        let text =
-            Text::with_words(self.dialect(), EVENT_LIST, self.mapping().names(), &prepared.shape, words);
-        let mut select = query(&text).bind(prepared.statuses.word(filter.status));
+        let words =
+            [(filter.status, true), ("newest", filter.newest_first), ("behind", filter.behind.is_some())];
+        let mut select = self.search_query(EVENT_LIST, &prepared, words).set("status", filter.status);
         if let Some((due_at, event_id)) = filter.behind {
-            select = select.bind(due_at).bind(due_at).bind(prepared.ids.bind(event_id));
+            select = select.set("due_at", due_at).set("id", prepared.ids.bind(event_id));
         }
         let event = |row: &Row| {
             Ok(ListedEvent {
@@ -33,6 +33,16 @@ impl<D: Backend> Outbox<D> {
                 last_error: if row.has("last_error") { row.get("last_error")? } else { None },
             })
         };
-        self.store().list(select.bind(filter.limit), event).await
+        self.store().list(select.set("limit", filter.limit), event).await
+    }
+
+    /// Renders a [searching](Query::searching) query on the outbox table.
+    pub(super) fn search_query<'w>(
+        &self,
+        file: File,
+        prepared: &Prepared,
+        flags: impl IntoIterator<Item = (&'w str, bool)>,
+    ) -> Query {
+        query(&Text::with_words(self.dialect(), file, &prepared.names, &prepared.shape, flags)).searching()
     }
 }

@@ -11,10 +11,7 @@ use crate::driver::unit::UnitError;
 use crate::operators::retention::{PurgeStep, Retention, SentPosition};
 use crate::outbox::Outbox;
 use crate::sql::{ATTEMPT_PAGE, ATTEMPT_PURGE, SENT_PAGE, SENT_PURGE};
-use crate::statement::packet;
-use crate::statement::padded;
-use crate::statement::text::{ListText, Text};
-use crate::table::ids::Ids;
+use crate::statement::text::Text;
 
 impl<D: Backend> Retention for Outbox<D> {
     async fn before(&self, age: Duration) -> Result<String, StoreError> {
@@ -43,13 +40,13 @@ impl<D: Backend> Retention for Outbox<D> {
         // Change rows in key order to avoid deadlocks.
         ids.sort_unstable();
         let prepared = self.prepared().await?;
-        let texts = ListText::new(self.dialect(), SENT_PURGE, self.mapping().names(), &prepared.shape);
-        let date = before.to_owned();
+        let delete = query(&Text::new(self.dialect(), SENT_PURGE, &prepared.names, &prepared.shape))
+            .list("ids", prepared.ids.bind_all(ids.iter().map(String::as_str)))
+            .set("before", before);
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let started = Instant::now();
-                let purged = delete(session, &prepared.ids, &texts, &date, &ids).await?;
-                Ok((purged, started.elapsed()))
+                Ok((delete.execute(session).await?, started.elapsed()))
             }
             .boxed()
         });
@@ -92,21 +89,16 @@ impl<D: Backend> Outbox<D> {
         rows: u32,
     ) -> Result<(PurgeStep, Vec<String>), StoreError> {
         let prepared = self.prepared().await?;
-        let text = Text::with_words(
-            self.dialect(),
-            SENT_PAGE,
-            self.mapping().names(),
-            &prepared.shape,
-            [("after", after.is_some())],
-        );
-        let (before, after) = (before.to_owned(), after.cloned());
+        let words = [("after", after.is_some())];
+        let select =
+            query(&Text::with_words(self.dialect(), SENT_PAGE, &prepared.names, &prepared.shape, words))
+                .set("before", before)
+                .set("due_at", after.map(|position| &position.due_at))
+                .set("id", after.map(|position| prepared.ids.bind(&position.event_id)))
+                .set("limit", rows);
         let reading = self.store().read(move |session| {
             async move {
-                let mut select = query(&text).bind(&before).bind(&before);
-                if let Some(SentPosition { due_at, event_id }) = &after {
-                    select = select.bind(due_at).bind(due_at).bind(prepared.ids.bind(event_id));
-                }
-                let found = select.bind(rows).fetch_all(session).await?;
+                let found = select.fetch_all(session).await?;
                 let mut step = PurgeStep { examined: found.len() as u64, ..PurgeStep::default() };
                 step.more = step.examined == u64::from(rows);
                 let mut ids = Vec::new();
@@ -129,25 +121,8 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-async fn delete(
-    session: &mut Session<'_>,
-    names: &Ids,
-    texts: &ListText,
-    before: &str,
-    ids: &[String],
-) -> Result<u64, UnitError> {
-    let mut purged = 0;
-    let weigh = |id: &String| packet::weight(1, id.len());
-    for list in packet::pieces(ids, |rest| packet::list(rest, weigh)) {
-        let names = names.bind_all(padded(list).map(String::as_str));
-        let statement = query(texts.sized(list.len())).bind_all(names);
-        purged += statement.bind(before).execute(session).await?;
-    }
-    Ok(purged)
-}
-
 async fn purge_attempts(session: &mut Session<'_>, before: &str, rows: u32) -> Result<PurgeStep, UnitError> {
-    let select = query(&session.own(ATTEMPT_PAGE)).bind(before).bind(rows);
+    let select = query(&session.own(ATTEMPT_PAGE)).set("before", before).set("limit", rows);
     let found = select.fetch_all(session).await?;
     let mut step = PurgeStep { examined: found.len() as u64, ..PurgeStep::default() };
     let mut range: Option<(i64, i64)> = None;
@@ -161,8 +136,8 @@ async fn purge_attempts(session: &mut Session<'_>, before: &str, rows: u32) -> R
     }
     let Some((first, last)) = range else { return Ok(step) };
     let started = Instant::now();
-    let statement = query(&session.own(ATTEMPT_PURGE)).bind(first).bind(last).bind(before);
-    step.purged = statement.execute(session).await?;
+    let statement = query(&session.own(ATTEMPT_PURGE)).set("first", first).set("last", last);
+    step.purged = statement.set("before", before).execute(session).await?;
     step.took = started.elapsed();
     step.more = step.old == u64::from(rows);
     Ok(step)

@@ -12,8 +12,7 @@ use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::count;
 use crate::sql::{ATTEMPT_ERRORS, OUTBOX_SAMPLE};
-use crate::statement::text::{ListText, Text};
-use crate::statement::{lists, padded};
+use crate::statement::text::Text;
 
 /// Without the column `last_error`, the errors of this many events are read from the attempt log.
 const LOGGED_ERRORS_MAX: usize = 1_024;
@@ -23,12 +22,12 @@ impl<D: Backend> Outbox<D> {
     /// next. This way, neither a backlog nor many scheduled events can hide an event that waits for a retry.
     pub async fn waiting(&self, limit: u32) -> Result<WaitingEvents, StoreError> {
         let prepared = self.reset_if_stale(self.prepared().await)?;
-        let mut events = self.sample(&prepared, &["SENDING", "NEW"], None, limit).await?;
+        let mut events = self.sample(&prepared, None, limit).await?;
         let claimed = events.iter().flatten().filter(|event| event.claimed).count();
         let truncated = claimed.max(events.len() - claimed) >= limit as usize;
         if truncated {
             for part in ["later", "recent"] {
-                events.extend(self.sample(&prepared, &["NEW"], Some(part), limit).await?);
+                events.extend(self.sample(&prepared, Some(part), limit).await?);
             }
         }
         let mut seen = HashSet::new();
@@ -46,17 +45,12 @@ impl<D: Backend> Outbox<D> {
     async fn sample(
         &self,
         prepared: &Prepared,
-        statuses: &[&str],
         part: Option<&str>,
         limit: u32,
     ) -> Result<Vec<Option<WaitingEvent>>, StoreError> {
-        let (dialect, mut present) = (self.dialect(), prepared.shape.present());
-        present.extend(part.map(str::to_owned));
-        let rendering = dialect.rendering().names(&prepared.names).present(&present);
-        let text = Text::rendered(dialect, &rendering.rows(statuses.len()), OUTBOX_SAMPLE);
-        let select = statuses
-            .iter()
-            .fold(query(&text), |select, status| select.bind(prepared.statuses.word(status)).bind(limit));
+        let words = part.map(|part| (part, true));
+        let text = Text::with_words(self.dialect(), OUTBOX_SAMPLE, &prepared.names, &prepared.shape, words);
+        let select = query(&text).set("limit", limit);
         self.reset_if_stale(self.store().list(select, |row| event(row, prepared)).await)
     }
 
@@ -64,20 +58,10 @@ impl<D: Backend> Outbox<D> {
         // A rescheduled event became due later than it was created, unlike an event in a backlog.
         let was_rescheduled =
             |event: &&WaitingEvent| !matches!(event.due, Due::Since(overdue) if overdue >= event.age);
-        let ids: Vec<&str> = events
-            .iter()
-            .filter(was_rescheduled)
-            .take(LOGGED_ERRORS_MAX)
-            .map(|event| &*event.event_id)
-            .collect();
-        let texts = ListText::rendered(self.dialect(), &self.dialect().rendering(), ATTEMPT_ERRORS);
-        let mut errors: HashMap<String, Option<String>> = HashMap::new();
-        for list in lists(&ids) {
-            let select = query(texts.sized(list.len())).bind_all(padded(list).copied());
-            errors.extend(
-                self.store().list(select, |row| Ok((row.get("event_id")?, row.get("detail")?))).await?,
-            );
-        }
+        let ids = events.iter().filter(was_rescheduled).take(LOGGED_ERRORS_MAX).map(|event| &event.event_id);
+        let select = query(&Text::own(self.dialect(), ATTEMPT_ERRORS)).list("ids", ids);
+        let errors = self.store().list(select, |row| Ok((row.get("event_id")?, row.get("detail")?))).await?;
+        let mut errors: HashMap<String, Option<String>> = errors.into_iter().collect();
         for event in events {
             event.last_error = errors.remove(&event.event_id).flatten().filter(|error| !error.is_empty());
         }

@@ -9,7 +9,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Backend, Database};
-use crate::driver::session::{Row, Session, query};
+use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::findings::unclaimable;
 use crate::operators::status::{OutboxStatus, PENDING_MAX, Stuck, UnsentRows, UntakenRows, route_name};
@@ -17,15 +17,12 @@ use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::count;
 use crate::sql::{
-    ATTEMPT_COUNT, EVENTS_STANDING, OUTBOX_EXPIRED, OUTBOX_PENDING, OUTBOX_STATUS, OUTBOX_WAITING,
+    ATTEMPT_COUNT, ATTEMPTS_FENCED, EVENTS_STANDING, OUTBOX_EXPIRED, OUTBOX_PENDING, OUTBOX_STATUS,
+    OUTBOX_WAITING,
 };
-use crate::statement::text::{ListText, Text};
-use crate::statement::{lists, padded};
+use crate::statement::text::Text;
 use crate::table::introspection::TableShape;
-use crate::table::mapping::{OutboxMapping, Statuses};
-
-/// The statuses of rows that may be pending.
-const OPEN: [&str; 2] = ["SENDING", "NEW"];
+use crate::table::mapping::OutboxMapping;
 
 impl<D: Backend> Outbox<D> {
     /// Counts rows by status, and all logged fenced settles. Use it if the database has one outbox.
@@ -41,25 +38,22 @@ impl<D: Backend> Outbox<D> {
     /// Returns only [`OutboxStatus::oldest_pending`], which is cheap enough to poll.
     pub async fn oldest_pending(&self) -> Result<Option<Duration>, StoreError> {
         let prepared = self.reset_if_stale(self.prepared().await)?;
-        let text = self.pending(&prepared.shape);
-        let statuses = self.mapping().statuses().clone();
-        let reading = self.store().read(move |session| oldest(session, text, statuses).boxed());
+        let text = Text::new(self.dialect(), OUTBOX_PENDING, &prepared.names, &prepared.shape);
+        let reading = self.store().read(move |session| oldest(session, text).boxed());
         self.reset_if_stale(reading.await)
     }
 
     /// Counts the NEW, SENDING and DEAD rows.
     pub async fn unsent(&self) -> Result<UnsentRows, StoreError> {
         let prepared = self.reset_if_stale(self.prepared().await)?;
-        let text = Text::new(self.dialect(), OUTBOX_STATUS, self.mapping().names(), &prepared.shape);
-        let words =
-            ["NEW", "SENDING", "DEAD"].map(|status| self.mapping().statuses().word(status).to_owned());
+        let [new, sending, dead] = ["NEW", "SENDING", "DEAD"]
+            .map(|status| self.search_query(OUTBOX_STATUS, &prepared, [(status, true)]));
         let reading = self.store().read(move |session| {
             async move {
-                let [new, sending, dead] = words;
                 Ok(UnsentRows {
-                    new: rows(session, &text, new).await?,
-                    sending: rows(session, &text, sending).await?,
-                    dead: rows(session, &text, dead).await?,
+                    new: counted(session, new).await?,
+                    sending: counted(session, sending).await?,
+                    dead: counted(session, dead).await?,
                 })
             }
             .boxed()
@@ -67,26 +61,20 @@ impl<D: Backend> Outbox<D> {
         self.reset_if_stale(reading.await)
     }
 
-    fn pending(&self, shape: &TableShape) -> Text {
-        let (dialect, present) = (self.dialect(), shape.present());
-        let rendering = dialect.rendering().names(self.mapping().names()).present(&present);
-        Text::rendered(dialect, &rendering.rows(OPEN.len()), OUTBOX_PENDING)
-    }
-
     async fn count_all(&self, several: bool) -> Result<OutboxStatus, StoreError> {
         let prepared = self.prepared().await?;
-        let (dialect, names, statuses) = (self.dialect(), self.mapping().names(), self.mapping().statuses());
-        let rows = Text::new(dialect, OUTBOX_STATUS, names, &prepared.shape);
-        let pending = self.pending(&prepared.shape);
+        let (dialect, names) = (self.dialect(), self.mapping().names());
+        let rows = |status| self.search_query(OUTBOX_STATUS, &prepared, [(status, true)]);
+        let pending = Text::new(dialect, OUTBOX_PENDING, names, &prepared.shape);
         let expired = Text::new(dialect, OUTBOX_EXPIRED, names, &prepared.shape);
         let mut counter = Counter::new(self.store());
         let mut status = OutboxStatus {
-            new: counter.rows("new", &rows, statuses.word("NEW")).await?,
-            sending: counter.rows("sending", &rows, statuses.word("SENDING")).await?,
-            sent: counter.rows("sent", &rows, statuses.word("SENT")).await?,
-            dead: counter.rows("dead", &rows, statuses.word("DEAD")).await?,
-            discarded: counter.rows("discarded", &rows, statuses.word("DISCARDED")).await?,
-            oldest_pending: counter.oldest("oldest_pending_seconds", &pending, statuses).await?,
+            new: counter.rows("new", rows("NEW")).await?,
+            sending: counter.rows("sending", rows("SENDING")).await?,
+            sent: counter.rows("sent", rows("SENT")).await?,
+            dead: counter.rows("dead", rows("DEAD")).await?,
+            discarded: counter.rows("discarded", rows("DISCARDED")).await?,
+            oldest_pending: counter.oldest("oldest_pending_seconds", pending).await?,
             expired: counter.number("expired", &expired).await?,
             untaken: counter.untaken(self.mapping(), &prepared.shape).await?,
             ..OutboxStatus::default()
@@ -131,25 +119,18 @@ impl<D: Backend> Outbox<D> {
         prepared: &Prepared,
         counter: &mut Counter<'_>,
     ) -> Result<Option<u64>, StoreError> {
-        let (dialect, names, shape) = (self.dialect(), self.mapping().names(), &prepared.shape);
-        let late = Text::with_words(dialect, ATTEMPT_COUNT, names, shape, [("each", true)]);
-        let here = ListText::with_words(dialect, EVENTS_STANDING, names, shape, [("unlocked", true)]);
+        let here = Text::new(self.dialect(), EVENTS_STANDING, &prepared.names, &prepared.shape);
         let ids = prepared.ids.clone();
         let number = counter.run("fenced", move |session| {
             async move {
-                let late = query(&late).fetch_all(session).await?;
+                let late = query(&session.own(ATTEMPTS_FENCED)).fetch_all(session).await?;
                 let late: Vec<String> =
                     late.iter().map(|row| row.get("event_id")).collect::<Result<_, sqlx::Error>>()?;
-                let mut count = 0;
-                for list in lists(&late) {
-                    let select = query(here.sized(list.len()));
-                    let select = select.bind_all(ids.bind_all(padded(list).map(String::as_str)));
-                    let rows = select.fetch_all(session).await?;
-                    let own = rows.iter().map(|row| ids.read(row, "event_id"));
-                    let own: HashSet<String> = own.collect::<Result<_, sqlx::Error>>()?;
-                    count += list.iter().filter(|id| own.contains(*id)).count() as u64;
-                }
-                Ok(count)
+                let select = query(&here).list("ids", ids.bind_all(late.iter().map(String::as_str)));
+                let rows = select.fetch_all(session).await?;
+                let own: HashSet<String> =
+                    rows.iter().map(|row| ids.read(row, "event_id")).collect::<Result<_, _>>()?;
+                Ok(late.iter().filter(|id| own.contains(*id)).count() as u64)
             }
             .boxed()
         });
@@ -157,21 +138,15 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-async fn rows(session: &mut Session<'_>, text: &Text, status: String) -> Result<u64, UnitError> {
-    let row = query(text).bind(status).fetch_one(session).await?;
-    Ok(count(row.get(0)?))
+/// Runs a counting query. A search for a status that an enum lacks returns no row, which counts as zero.
+async fn counted(session: &mut Session<'_>, select: Query) -> Result<u64, UnitError> {
+    Ok(select.fetch_optional(session).await?.map_or(Ok(0), |row| row.get(0).map(count))?)
 }
 
 /// Returns the age of the oldest pending event among the first SENDING and NEW rows.
-async fn oldest(
-    session: &mut Session<'_>,
-    text: Text,
-    statuses: Statuses,
-) -> Result<Option<Duration>, UnitError> {
-    let select =
-        OPEN.iter().fold(query(&text), |select, status| select.bind(statuses.word(status)).bind(PENDING_MAX));
+async fn oldest(session: &mut Session<'_>, text: Text) -> Result<Option<Duration>, UnitError> {
     let mut oldest = None;
-    for row in select.fetch_all(session).await? {
+    for row in query(&text).set("limit", PENDING_MAX).fetch_all(session).await? {
         if row.get("pending")? {
             oldest = oldest.max(row.get::<Option<i64>>("age_micros")?);
         }
@@ -211,36 +186,15 @@ impl<'a> Counter<'a> {
         name: &'static str,
         text: &Text,
     ) -> Result<Option<u64>, StoreError> {
-        let text = text.clone();
-        let number = self.run(name, move |session| {
-            async move {
-                let row = query(&text).fetch_one(session).await?;
-                Ok(count(row.get(0)?))
-            }
-            .boxed()
-        });
-        number.await
+        self.rows(name, query(text)).await
     }
 
-    async fn rows(
-        &mut self,
-        name: &'static str,
-        text: &Text,
-        status: &str,
-    ) -> Result<Option<u64>, StoreError> {
-        let (text, status) = (text.clone(), status.to_owned());
-        self.run(name, move |session| async move { rows(session, &text, status).await }.boxed()).await
+    async fn rows(&mut self, name: &'static str, select: Query) -> Result<Option<u64>, StoreError> {
+        self.run(name, move |session| counted(session, select).boxed()).await
     }
 
-    async fn oldest(
-        &mut self,
-        name: &'static str,
-        text: &Text,
-        statuses: &Statuses,
-    ) -> Result<Option<Duration>, StoreError> {
-        let (text, statuses) = (text.clone(), statuses.clone());
-        let age = self.run(name, move |session| oldest(session, text, statuses).boxed()).await?;
-        Ok(age.flatten())
+    async fn oldest(&mut self, name: &'static str, text: Text) -> Result<Option<Duration>, StoreError> {
+        Ok(self.run(name, move |session| oldest(session, text).boxed()).await?.flatten())
     }
 
     async fn types(&mut self, text: &Text) -> Result<Option<Vec<(String, u64)>>, StoreError> {

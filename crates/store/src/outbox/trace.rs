@@ -7,7 +7,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::Backend;
-use crate::driver::session::{Row, Session, query};
+use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::trace::{Searched, Sought, TracedAttempt, TracedEvent};
 use crate::outbox::Outbox;
@@ -15,29 +15,18 @@ use crate::outbox::attempts::has_inline_columns;
 use crate::outbox::claim::stored;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::row::StoredRow;
-use crate::sql::{ATTEMPT_FIND, CLAIM_FETCH, EVENT_SEARCH};
-use crate::statement::text::Text;
+use crate::sql::{ATTEMPT_FIND, ATTEMPT_INLINE, EVENT_SEARCH, EVENT_TRACE};
 use crate::table::introspection::catalog::own_columns;
 use crate::table::mapping::STATUSES;
 
 impl<D: Backend> Outbox<D> {
     /// Returns the event's row, whatever its status.
     pub async fn trace(&self, event_id: &EventId) -> Result<Option<TracedEvent>, StoreError> {
-        let (id, prepared) = (event_id.clone(), self.prepared().await?);
-        let names = self.mapping().names();
-        let text =
-            Text::with_words(self.dialect(), CLAIM_FETCH, names, &prepared.shape, [("followed", true)]);
-        let reading = self.store().read(move |session| {
-            async move {
-                let select = query(&text).bind(prepared.ids.bind(id.as_str()));
-                let row = select.fetch_optional(session).await?;
-                let traced = row.map(|row| event(&row, &prepared)).transpose()?;
-                // The column's collation may treat different ids as equal, so compare them exactly.
-                Ok(traced.filter(|traced| traced.event_id == id.as_str()))
-            }
-            .boxed()
-        });
-        reading.await
+        let (id, prepared) = (event_id.as_str(), self.prepared().await?);
+        let select = self.search_query(EVENT_TRACE, &prepared, []).set("id", prepared.ids.bind(id));
+        let traced = self.store().list(select, |row| event(row, &prepared)).await?;
+        // The column's collation may treat different ids as equal, so compare them exactly.
+        Ok(traced.into_iter().find(|traced| traced.event_id == id))
     }
 
     /// Returns the event's latest publish attempts, newest first; `None` if attempts are not recorded.
@@ -47,15 +36,15 @@ impl<D: Backend> Outbox<D> {
         limit: u32,
     ) -> Result<Option<Vec<TracedAttempt>>, StoreError> {
         let (id, prepared) = (event_id.clone(), self.prepared().await?);
-        let (dialect, shape) = (self.dialect(), &prepared.shape);
-        let words = [("followed", true), ("inline", true)];
-        let inline = has_inline_columns(dialect, shape)
-            .then(|| Text::with_words(dialect, CLAIM_FETCH, &prepared.names, shape, words));
+        let inline = has_inline_columns(self.dialect(), &prepared.shape)
+            .then(|| self.search_query(ATTEMPT_INLINE, &prepared, []));
         let reading = self.store().read(move |session| {
             async move {
                 let logged = attempts(session, &id, limit).await?;
-                let Some(text) = inline else { return Ok(logged) };
-                let Some(success) = success(session, &text, &prepared, &id).await? else { return Ok(logged) };
+                let Some(select) = inline else { return Ok(logged) };
+                let Some(success) = success(session, select, &prepared, &id).await? else {
+                    return Ok(logged);
+                };
                 let mut all = logged.unwrap_or_default();
                 // The log can have newer entries: fenced settles, or attempts after a manual replay.
                 all.insert(
@@ -81,26 +70,20 @@ impl<D: Backend> Outbox<D> {
         if !prepared.shape.has(column) {
             return Ok(Searched::default());
         }
-        let mapping = self.mapping().clone();
+        let outbox = self.erased();
         let reading = self.store().read(move |session| {
             async move {
+                let mapping = outbox.mapping();
                 let actual = mapping.names()[column].as_str().to_ascii_lowercase();
                 let indexes = session.indexes(mapping.table()).await?;
                 let indexed =
                     indexes.iter().any(|index| !index.partial && index.columns().first() == Some(&actual));
-                let words = [("by_key", by_key), ("indexed", indexed)];
-                let text = Text::with_words(
-                    session.dialect(),
-                    EVENT_SEARCH,
-                    mapping.names(),
-                    &prepared.shape,
-                    words,
-                );
-                let statuses = STATUSES.map(|status| mapping.statuses().word(status).to_owned());
-                let places = if indexed { std::slice::from_ref(&value) } else { &statuses[..] };
                 let mut found = Found::default();
-                for place in places {
-                    let select = query(&text).bind(&value).bind(place).bind(depth).bind(limit + 1);
+                // With an index, one query covers all statuses.
+                for &status in if indexed { &STATUSES[..1] } else { &STATUSES[..] } {
+                    let words = [("by_key", by_key), ("indexed", indexed), (status, true)];
+                    let select = outbox.search_query(EVENT_SEARCH, &prepared, words).set("value", &value);
+                    let select = select.set("depth", depth).set("limit", limit + 1);
                     found.add(&select.fetch_all(session).await?, &prepared, depth)?;
                 }
                 Ok(found.newest(limit))
@@ -139,7 +122,7 @@ async fn attempts(
         return Ok(None);
     };
     let text = session.own_where(ATTEMPT_FIND, [("started_at", columns.contains("started_at"))]);
-    let rows = query(&text).bind(event_id).bind(limit).fetch_all(session).await?;
+    let rows = query(&text).searching().set("id", event_id).set("limit", limit).fetch_all(session).await?;
     let attempts = rows.iter().map(|row| {
         Ok(TracedAttempt {
             relay: row.get("relay")?,
@@ -155,11 +138,11 @@ async fn attempts(
 /// Returns the success that is recorded inline in the event's row.
 async fn success(
     session: &mut Session<'_>,
-    text: &Text,
+    select: Query,
     prepared: &Prepared,
     event_id: &EventId,
 ) -> Result<Option<TracedAttempt>, UnitError> {
-    let select = query(text).bind(prepared.ids.bind(event_id.as_str()));
+    let select = select.set("id", prepared.ids.bind(event_id.as_str()));
     let Some(row) = select.fetch_optional(session).await? else { return Ok(None) };
     let Some(relay) = row.get("sent_by")? else { return Ok(None) };
     let recorded_at = row.get("sent_at")?;

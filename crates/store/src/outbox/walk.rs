@@ -18,9 +18,8 @@ use crate::outbox::claim::stored;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::row::StoredRow;
 use crate::outbox::settling::count;
-use crate::sql::CLAIM_FETCH;
-use crate::statement::text::{ListText, Text};
-use crate::statement::{lists, padded};
+use crate::sql::{EVENT_REVISIT, EVENT_WALK};
+use crate::statement::text::Text;
 use crate::table::append::AppendError;
 use crate::table::headers;
 
@@ -45,10 +44,10 @@ impl<D: Backend> Outbox<D> {
     ) -> Result<Page<T>, StoreError> {
         let prepared = self.prepared().await?;
         let behind = behind.first().map(|id| String::from_utf8_lossy(id));
-        let words = [("walked", true), ("paged", true), ("behind", behind.is_some())];
-        let text =
-            Text::with_words(self.dialect(), CLAIM_FETCH, self.mapping().names(), &prepared.shape, words);
-        let select = query(&text).bind_all(prepared.ids.bind_all(behind.as_deref())).bind(rows);
+        let words = [("behind", behind.is_some())];
+        let text = Text::with_words(self.dialect(), EVENT_WALK, &prepared.names, &prepared.shape, words);
+        let select =
+            query(&text).set("id", behind.as_deref().map(|id| prepared.ids.bind(id))).set("limit", rows);
         let reading = self.store().read(move |session| {
             async move {
                 let mut page = Page::default();
@@ -75,15 +74,9 @@ impl<D: Backend> Outbox<D> {
     /// Like [`Outbox::revisit`], but includes unpublishable rows.
     pub async fn revisit_rows(&self, event_ids: &[&str]) -> Result<Vec<OutboxRow>, StoreError> {
         let prepared = self.prepared().await?;
-        let names = self.mapping().names();
-        let text =
-            ListText::with_words(self.dialect(), CLAIM_FETCH, names, &prepared.shape, [("walked", true)]);
-        let mut events = Vec::new();
-        for list in lists(event_ids) {
-            let select = query(text.sized(list.len())).bind_all(prepared.ids.bind_all(padded(list).copied()));
-            events.extend(self.store().list(select, |row| walked(row, &prepared)).await?);
-        }
-        Ok(events)
+        let select = query(&Text::new(self.dialect(), EVENT_REVISIT, &prepared.names, &prepared.shape));
+        let select = select.list("ids", prepared.ids.bind_all(event_ids.iter().copied()));
+        self.store().list(select, |row| walked(row, &prepared)).await
     }
 
     /// Appends the missing event for a business row, after locking and rechecking that row. The event id

@@ -1,3 +1,4 @@
 //! Behaviour that only PostgreSQL has. `CONSIGN_TEST_POSTGRES_URL` must name a superuser.
 
+mod operators;
 pub mod server;

@@ -40,6 +40,11 @@ pub(super) fn is_savepoint_gone(answer: &dyn DatabaseError) -> bool {
     answer.try_downcast_ref::<PgDatabaseError>().is_some_and(|server| matches!(server.code(), "25P01" | "3B001"))
 }
 
+/// A malformed or out-of-range value or date, or a character that the database cannot store.
+pub(super) fn is_unfit_value(answer: &dyn DatabaseError) -> bool {
+    matches!(answer.code().as_deref(), Some("22P02" | "22003" | "22007" | "22008" | "22021" | "22P05"))
+}
+
 /// A server that has become read-only may be an old primary. The other errors concern prepared statements.
 pub(super) fn retires_connections(error: &sqlx::Error) -> bool {
     server_error(error).is_some_and(|server| matches!(server.code(), "25006" | "0A000" | "26000" | "42P05"))

@@ -5,9 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::driver::dialect::Dialect;
 use crate::driver::session::{Bind, Row};
-use crate::table::introspection::{Column, ColumnKind};
 
-/// A value with its type: that of its column on MySQL, and its own storage class on SQLite.
+/// A value with its type: that of its column on a server, and its own storage class on SQLite.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Cell {
@@ -20,8 +19,11 @@ pub enum Cell {
     Bytes(String),
     /// Any other binary value, in hexadecimal digits.
     Hex(String),
-    /// A MySQL `TIMESTAMP` in the session's time zone, which alone is ambiguous, and in Unix seconds.
+    /// An instant (MySQL's `TIMESTAMP`, PostgreSQL's `timestamptz`) in the session's time zone, which alone is
+    /// ambiguous, and in Unix seconds.
     Timestamp(String, String),
+    /// A value of a native JSON type, in canonical form.
+    Json(String),
 }
 
 impl Cell {
@@ -33,6 +35,7 @@ impl Cell {
             | Self::Text(text)
             | Self::Bytes(text)
             | Self::Hex(text)
+            | Self::Json(text)
             | Self::Timestamp(text, _) => Some(text),
         }
     }
@@ -40,12 +43,14 @@ impl Cell {
 
 /// How the declared type of a column is selected and read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(crate) enum Form {
     Number,
+    /// A bit field or a boolean, which is read as a number.
     Bits,
     Single,
     Double,
     Text,
+    Json,
     /// A type that the server has to print, such as MariaDB's UUID.
     Printed,
     Time,
@@ -55,64 +60,37 @@ pub(super) enum Form {
 }
 
 impl Form {
-    pub(super) fn of(column: &Column) -> Self {
-        let declared = column.declared.to_ascii_lowercase();
-        let name = declared.split(['(', ' ']).next().unwrap_or_default();
-        match (column.kind, name) {
-            _ if declared == "binary(16)" => Self::Uuid,
-            (ColumnKind::Integer | ColumnKind::Decimal, _) | (ColumnKind::Other, "year") => Self::Number,
-            // MySQL rounds a `DOUBLE(10, 2)` in floating point, so 1.14 is stored as 1.1400000000000001. It prints all declared digits.
-            (ColumnKind::Float, _) if declared.contains(',') => Self::Number,
-            (ColumnKind::Float, "float") => Self::Single,
-            (ColumnKind::Float, _) => Self::Double,
-            (ColumnKind::Text | ColumnKind::Json, _) => Self::Text,
-            (ColumnKind::DateTime, "timestamp") => Self::Timestamp,
-            (ColumnKind::DateTime, _) | (ColumnKind::Other, "date" | "time") => Self::Time,
-            (ColumnKind::Other, "bit") => Self::Bits,
-            (ColumnKind::Other, "uuid" | "inet4" | "inet6") => Self::Printed,
-            (ColumnKind::Bytes | ColumnKind::Other, _) => Self::Bytes,
-        }
-    }
-
     /// Returns two SQL expressions for a column: the extra information that [`Form::read`] needs, and the
     /// value.
     ///
     /// A cast to text would lose data: MySQL prints 6 digits of a FLOAT and SQLite 15 of a REAL, and MySQL's
     /// cast returns NULL for invalid text and for a result above `max_allowed_packet`.
     pub(super) fn selected(self, dialect: Dialect, name: &str) -> String {
-        match (dialect, self) {
-            (Dialect::Sqlite, _) => format!("typeof({name}), {name}"),
-            (Dialect::MySql | Dialect::Postgres, Self::Timestamp) => {
-                format!("CAST(UNIX_TIMESTAMP({name}) AS CHAR), CAST({name} AS CHAR)")
+        let call = match self {
+            Self::Timestamp => "@cell_timestamp('column')",
+            Self::Bits => "@cell_bits('column')",
+            Self::Number | Self::Printed | Self::Time => "@cell_printed('column')",
+            Self::Single | Self::Double | Self::Text | Self::Json | Self::Uuid | Self::Bytes => {
+                "@cell_raw('column')"
             }
-            (Dialect::MySql | Dialect::Postgres, Self::Bits) => {
-                format!("NULL, CAST(CAST({name} AS UNSIGNED) AS CHAR)")
-            }
-            (Dialect::MySql | Dialect::Postgres, Self::Number | Self::Printed | Self::Time) => {
-                format!("NULL, CAST({name} AS CHAR)")
-            }
-            (
-                Dialect::MySql | Dialect::Postgres,
-                Self::Single | Self::Double | Self::Text | Self::Uuid | Self::Bytes,
-            ) => {
-                format!("NULL, {name}")
-            }
-        }
+        };
+        dialect.rendering().render(call).replace("'column'", name)
     }
 
     pub(super) fn read(self, dialect: Dialect, row: &Row, place: usize) -> Result<Cell, sqlx::Error> {
-        let form = match dialect {
-            Dialect::MySql | Dialect::Postgres => self,
-            Dialect::Sqlite => match (StorageClass::read(row, place)?, self) {
+        let form = if dialect.scanning.has_storage_classes {
+            match (StorageClass::read(row, place)?, self) {
                 (StorageClass::Integer, _) => {
                     return Ok(Cell::Number(row.get::<i64>(place + 1)?.to_string()));
                 }
                 (StorageClass::Real, _) => Self::Double,
-                (StorageClass::Text, Self::Time | Self::Timestamp) => Self::Time,
+                (StorageClass::Text, Self::Time) => Self::Time,
                 (StorageClass::Text, _) => Self::Text,
                 (StorageClass::Blob, Self::Uuid) => Self::Uuid,
                 (StorageClass::Blob, _) => Self::Bytes,
-            },
+            }
+        } else {
+            self
         };
         if matches!(form, Self::Single | Self::Double) {
             return Ok(row.get::<Option<f64>>(place + 1)?.map_or(Cell::Null, |number| form.float(number)));
@@ -147,6 +125,9 @@ impl Form {
             (Err(error), _) => Cell::Hex(hex::encode(error.as_bytes())),
             (Ok(text), Self::Number | Self::Bits | Self::Single | Self::Double) => Cell::Number(number(text)),
             (Ok(text), Self::Time | Self::Timestamp) => Cell::Text(time(text)),
+            (Ok(text), Self::Json) => {
+                Json::parse(text.as_bytes()).map(|json| json.canonical()).map_or(Cell::Text(text), Cell::Json)
+            }
             (Ok(text), Self::Text | Self::Printed) => Cell::Text(text),
             (Ok(text), Self::Uuid | Self::Bytes) => Cell::Bytes(text),
         }

@@ -10,7 +10,6 @@ use consign_core::settle::{SettleBatch, Settled};
 use consign_store::record::Audit;
 use consign_store::retention::{AttemptLog, Keeping, OnSent, Retention};
 
-use crate::mysql::server::Server;
 use crate::site::{Place, Site};
 
 const DAY: Duration = Duration::from_hours(24);
@@ -25,7 +24,7 @@ on_every_database!(
 mod on_servers {
     use super::a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log;
 
-    on_both_servers!(a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log);
+    on_every_server!(a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log);
 }
 
 /// Creates twenty sent rows, half of them sent eight days ago. One of those was replayed, and one was due
@@ -143,8 +142,8 @@ async fn every_finished_attempt_is_logged_in_the_same_transaction(place: Place) 
     }
 }
 
-async fn a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log(server: Server) {
-    let site = Site::migrated(Place::Server(server)).await;
+async fn a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log(place: Place) {
+    let site = Site::migrated(place).await;
     // Returns the number of attempts reported for the event and the number of rows in the log.
     let send = async |id: &str, on_sent| {
         let outbox = site.outbox_keeping(Keeping { on_sent, ..Keeping::default() }).await;
@@ -163,19 +162,25 @@ async fn a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log(s
     };
 
     site.insert("kept").await;
-    let room = "SELECT COUNT(consign_room) FROM outbox_event";
-    assert_eq!(site.number(room).await, 1);
-    assert_eq!((send("kept", OnSent::Keep).await, site.number(room).await), ((1, 0), 0));
+    // Only MySQL reserves room in a row, and hides consign's columns.
+    let (mysql, room) = (place != Place::Postgres, "SELECT COUNT(consign_room) FROM outbox_event");
+    assert!(!mysql || site.number(room).await == 1);
+    assert_eq!(send("kept", OnSent::Keep).await, (1, 0));
+    assert!(!mysql || site.number(room).await == 0);
     let audit = Audit { actor: "ada".into(), detail: None };
     site.outbox().await.replay(&[EventId::stored("kept")], &audit).await.unwrap();
     assert_eq!(send("kept", OnSent::Keep).await, (2, 1), "a replay moves the first success to the log");
     site.insert("deleted").await;
     assert_eq!(send("deleted", OnSent::Delete).await, (1, 2));
 
-    let with = site.rows("SELECT * FROM outbox_event").await;
-    site.run("ALTER TABLE outbox_event DROP consign_sent_by, DROP consign_claimed_at, DROP consign_room")
-        .await;
-    assert_eq!(site.rows("SELECT * FROM outbox_event").await, with, "SELECT * never saw these columns");
+    let drop = "ALTER TABLE outbox_event DROP consign_sent_by, DROP consign_claimed_at";
+    if mysql {
+        let with = site.rows("SELECT * FROM outbox_event").await;
+        site.run(&format!("{drop}, DROP consign_room")).await;
+        assert_eq!(site.rows("SELECT * FROM outbox_event").await, with, "SELECT * never saw these columns");
+    } else {
+        site.run(drop).await;
+    }
     site.insert("unmigrated").await;
     assert_eq!(send("unmigrated", OnSent::Keep).await, (1, 3));
 }

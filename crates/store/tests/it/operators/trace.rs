@@ -39,15 +39,17 @@ async fn a_row_is_reported_as_a_relay_reads_it_with_or_without_optional_columns(
 async fn a_search_without_an_index_reports_how_far_back_it_went(place: Place) {
     let site = Site::migrated(place).await;
     // 30,000 sent events, a microsecond apart.
-    site.run(
+    let due = "CONCAT('2026-01-01 00:00:00.', 100000 + n)";
+    let due = if place == Place::Postgres { &format!("CAST({due} AS TIMESTAMPTZ)") } else { due };
+    site.run(&format!(
         "INSERT INTO outbox_event (event_id, event_type, status, aggregate_id, business_key, available_at, created_at)
          WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9),
          numbers AS (SELECT a.n + 10 * b.n + 100 * c.n + 1000 * d.n + 10000 * e.n AS n
                      FROM ten a, ten b, ten c, ten d, ten e WHERE e.n < 3)
-         SELECT n, 'T', 'SENT', n % 14990, n % 14990, CONCAT('2026-01-01 00:00:00.', 100000 + n),
+         SELECT n, 'T', 'SENT', n % 14990, n % 14990, {due},
              '2026-01-01 00:00:00.000000'
          FROM numbers",
-    )
+    ))
     .await;
     let outbox = site.outbox().await;
     let sought = [Sought::Aggregate("7"), Sought::Key("7")];
@@ -70,7 +72,7 @@ async fn a_search_without_an_index_reports_how_far_back_it_went(place: Place) {
         let found = outbox.search(sought, SEARCHED_MAX, 20).await.unwrap();
         assert_eq!((found.events.len(), found.more, found.back_to), (3, false, None), "{sought:?}");
     }
-    assert_eq!(outbox.search(Sought::Key("none"), SEARCHED_MAX, 20).await.unwrap().events, [""; 0]);
+    assert_eq!(outbox.search(Sought::Key("no\0ne"), SEARCHED_MAX, 20).await.unwrap().events, [""; 0]);
 }
 
 async fn a_message_is_found_by_its_key_and_its_content(place: Place) {

@@ -5,31 +5,31 @@ use std::time::Duration;
 use consign_core::ports::StoreError;
 use consign_store::Schema;
 use consign_store::reconcile::{Counts, DiscrepancyRecord};
-use consign_store::walk::{Position, Rows};
+use consign_store::walk::{Cell, Position, Rows};
 
 use crate::site::{Place, Site};
 
 on_every_database!(
     every_row_is_returned_once_for_any_key_type,
+    a_value_gives_the_same_cell_on_every_database,
     a_subject_has_one_lease_holder_and_a_failed_run_keeps_the_earlier_state,
 );
 
 async fn every_row_is_returned_once_for_any_key_type(place: Place) {
     let site = Site::empty(place).await;
     let database = site.database().await;
-    let bytes = [[0xff, 0], [0, 0xff], [b'a', b'b']].map(|bytes| Site::bytes(&bytes));
+    let [time, binary, collated] = match place {
+        Place::Server(_) => ["DATETIME(6)", "BINARY(2)", "VARCHAR(9)"],
+        Place::Postgres => ["TIMESTAMPTZ", "BYTEA", "VARCHAR(9) COLLATE \"und-x-icu\""],
+        Place::File => ["DATETIME(6)", "BLOB", "VARCHAR(9)"],
+    };
+    let bytes = ["ff00", "00ff", "6162"].map(|digits| literal(place, digits));
     let keys = [
         ("BIGINT", ["9007199254740992", "9007199254740993", "-1"]),
         ("DECIMAL(12, 2)", ["9.5", "10.25", "100"]),
-        ("VARCHAR(9)", ["'a'", "'B'", "'é '"]),
-        (
-            "DATETIME(6)",
-            ["'2026-01-01 00:00:00.000001'", "'2026-01-01 00:00:00.000002'", "'1999-01-01 00:00:00'"],
-        ),
-        (
-            if matches!(place, Place::File) { "BLOB" } else { "BINARY(2)" },
-            bytes.each_ref().map(String::as_str),
-        ),
+        (collated, ["'a'", "'B'", "'é '"]),
+        (time, ["'2026-01-01 00:00:00.000001'", "'2026-01-01 00:00:00.000002'", "'1999-01-01 00:00:00'"]),
+        (binary, bytes.each_ref().map(String::as_str)),
     ];
     for (number, (kind, values)) in keys.into_iter().enumerate() {
         let table = format!("t{number}");
@@ -63,6 +63,61 @@ async fn every_row_is_returned_once_for_any_key_type(place: Place) {
     assert!(matches!(&refused, Err(StoreError::Schema(text)) if text.contains("no key")), "{refused:?}");
 }
 
+fn literal(place: Place, hex: &str) -> String {
+    if place == Place::Postgres { format!("'\\x{hex}'") } else { format!("x'{hex}'") }
+}
+
+async fn a_value_gives_the_same_cell_on_every_database(place: Place) {
+    const UUID: &str = "0190a1b2-0000-7000-8000-0000000000ff";
+    const TIME: &str = "'2026-01-01 10:00:00.500'";
+    let (site, postgres) = (Site::empty(place).await, place == Place::Postgres);
+    let uuid = literal(place, &UUID.replace('-', ""));
+    let uuid = if postgres { format!("'{UUID}'") } else { uuid };
+    let choice = if place == Place::File { "TEXT" } else { "ENUM('a', 'b')" };
+    // The type on MySQL and SQLite, the type on PostgreSQL, a value, and its text.
+    let cases = [
+        ("BIGINT", "BIGINT", "-9007199254740993", "-9007199254740993"),
+        ("DECIMAL(12, 4)", "NUMERIC", "1200.50", "1200.5"),
+        ("FLOAT", "REAL", "0.1", "0.1"),
+        ("DOUBLE", "FLOAT8", "1e20", "100000000000000000000"),
+        ("BOOLEAN", "BOOLEAN", "TRUE", "1"),
+        ("BINARY(16)", "UUID", &uuid, UUID),
+        ("DATETIME(6)", "TIMESTAMP(3)", TIME, "2026-01-01 10:00:00.5"),
+        ("TIMESTAMP(6)", "TIMESTAMPTZ(3)", TIME, "2026-01-01 10:00:00.5"),
+        ("DATE", "DATE", "'2026-01-01'", "2026-01-01"),
+        ("TEXT", "TEXT", "'é '", "é "),
+        ("CHAR(4)", "CHAR(4)", "'a'", "a"),
+        (choice, "choice", "'b'", "b"),
+        ("JSON", "JSONB", r#"'{"aa":1.5,"b":[]}'"#, r#"{"aa":1.5,"b":[]}"#),
+        ("BLOB", "BYTEA", &literal(place, "ff00"), "ff00"),
+    ];
+    let quoted = |sql: String| if postgres { sql.replace('`', "\"") } else { sql };
+    let (mut sql, mut values, mut columns) = (String::new(), String::new(), Vec::new());
+    for (number, (other, own, value, _)) in cases.iter().enumerate() {
+        sql.extend([format!(", `C{number}` {} NULL", if postgres { own } else { other })]);
+        values.extend([", ", value]);
+        columns.push(format!("C{number}"));
+    }
+    let types = if postgres { "CREATE TYPE choice AS ENUM ('a', 'b');" } else { "" };
+    site.run(&quoted(format!(
+        "{types} CREATE TABLE `Order` (`Id` INT PRIMARY KEY{sql}); INSERT INTO `Order` VALUES (1{values})"
+    )))
+    .await;
+    let (only, condition) = (Some(("C11".into(), "b".into())), Some(quoted("`Id` = 1".into())));
+    let rows = Rows { table: "Order".into(), only, condition, columns, at: Some("C7".into()) };
+
+    let walk = site.database().await.walk(rows).await.unwrap();
+    let row = walk.typed_page(&Position::new(), 9).await.unwrap().kept.remove(0);
+
+    assert_eq!(row.cells.iter().map(Cell::text).collect::<Vec<_>>(), cases.map(|case| Some(case.3)));
+    assert!(
+        row.cells[..5].iter().all(|cell| matches!(cell, Cell::Number(_))) && row.age.is_some(),
+        "{row:?}"
+    );
+    let is_instant = matches!(&row.cells[7], Cell::Timestamp(_, instant) if instant.ends_with("00.5"));
+    assert_eq!(is_instant, place != Place::File, "{row:?}");
+}
+
 async fn a_subject_has_one_lease_holder_and_a_failed_run_keeps_the_earlier_state(place: Place) {
     const HOUR: Duration = Duration::from_hours(1);
     let site = Site::empty(place).await;
@@ -83,7 +138,7 @@ async fn a_subject_has_one_lease_holder_and_a_failed_run_keeps_the_earlier_state
     let counts = Counts { missing: 1, ..Counts::default() };
     let found = DiscrepancyRecord {
         kind: "missing".into(),
-        key: "键".repeat(2000),
+        key: "键\0".repeat(2000),
         event_id: None,
         place: None,
         detail: String::new(),

@@ -1,5 +1,0 @@
--- Purpose: acquires a subject (a named entry) that no process holds.
--- Locks: the row.
--- Guards: the primary key, which rejects a second holder.
-INSERT INTO `consign_process` (`held_until`, `facts`, `subject`, `holder`)
-VALUES (UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND, ?, ?, ?);

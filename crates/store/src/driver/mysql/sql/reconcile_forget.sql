@@ -1,6 +1,0 @@
--- Purpose: deletes the oldest runs of a check.
--- Locks: the deleted rows.
--- Index: primary key.
-DELETE FROM `consign_reconcile`
-WHERE `check_name` = ?
-    AND `run` <= ?;

@@ -1,0 +1,32 @@
+//! How table scans read MySQL's types.
+
+use crate::operators::walk::{Form, Scanning};
+use crate::table::introspection::ColumnKind;
+
+pub(super) const SCANNING: Scanning = Scanning {
+    form,
+    // These types sort by number but compare by text.
+    is_ordered: |declared| !["enum", "set", "bit"].iter().any(|odd| declared.starts_with(odd)),
+    row_id: None,
+    seeks_by_row: false,
+    has_storage_classes: false,
+};
+
+fn form(kind: ColumnKind, declared: &str) -> Form {
+    match (kind, declared.split(['(', ' ']).next().unwrap_or_default()) {
+        _ if declared == "binary(16)" => Form::Uuid,
+        (ColumnKind::Integer | ColumnKind::Decimal, _) | (ColumnKind::Other, "year") => Form::Number,
+        // MySQL rounds a `DOUBLE(10, 2)` in floating point, so 1.14 is stored as 1.1400000000000001. It
+        // prints all declared digits.
+        (ColumnKind::Float, _) if declared.contains(',') => Form::Number,
+        (ColumnKind::Float, "float") => Form::Single,
+        (ColumnKind::Float, _) => Form::Double,
+        (ColumnKind::Text, _) => Form::Text,
+        (ColumnKind::Json, _) => Form::Json,
+        (ColumnKind::DateTime, "timestamp") => Form::Timestamp,
+        (ColumnKind::DateTime, _) | (ColumnKind::Other, "date" | "time") => Form::Time,
+        (ColumnKind::Other, "bit") => Form::Bits,
+        (ColumnKind::Other, "uuid" | "inet4" | "inet6") => Form::Printed,
+        (ColumnKind::Bytes | ColumnKind::Other, _) => Form::Bytes,
+    }
+}

@@ -1,0 +1,21 @@
+//! How table scans read PostgreSQL's types.
+
+use crate::operators::walk::{Form, Scanning};
+use crate::table::introspection::ColumnKind;
+
+pub(super) const SCANNING: Scanning = Scanning {
+form, is_ordered: |_| true, row_id: None, seeks_by_row: true, has_storage_classes: false };
+
+fn form(kind: ColumnKind, declared: &str) -> Form {
+    match (kind, declared) {
+        (_, "boolean") => Form::Bits,
+        (ColumnKind::Integer | ColumnKind::Decimal, _) => Form::Number,
+        (ColumnKind::Float, "real") => Form::Single,
+        (ColumnKind::Float, _) => Form::Double,
+        (ColumnKind::Json, _) => Form::Json,
+        (ColumnKind::Bytes, _) => Form::Bytes,
+        (ColumnKind::DateTime, _) if declared.ends_with("with time zone") => Form::Timestamp,
+        // The cast to text removes the padding of char(n), as MySQL does, and prints times without trailing zeros.
+        (ColumnKind::DateTime | ColumnKind::Text | ColumnKind::Other, _) => Form::Printed,
+    }
+}

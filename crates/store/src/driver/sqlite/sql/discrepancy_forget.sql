@@ -1,5 +1,0 @@
--- Purpose: deletes a check's previous discrepancies, in the transaction that records the new run.
--- Locks: the write lock.
--- Index: primary key.
-DELETE FROM "consign_discrepancy"
-WHERE "check_name" = ?;

@@ -1,9 +1,0 @@
--- Purpose: returns all process entries that have not expired.
--- Locks: none.
--- Index: primary key, in order.
-SELECT "subject" AS subject,
-    "facts" AS facts
-FROM "consign_process"
-WHERE "held_until" > strftime('%Y-%m-%d %H:%M:%f000', 'now')
-ORDER BY "subject"
-LIMIT ?;

@@ -1,0 +1,113 @@
+-- Purpose: the fragments that the statements of operator commands share.
+
+-- The status that a flag of its name selects. A literal lets the database use a partial index, which a parameter does not.
+
+-- @define chosen_status
+-- ? NEW: 'NEW'
+-- ? SENDING: 'SENDING'
+-- ? SENT: 'SENT'
+-- ? DEAD: 'DEAD'
+-- ? DISCARDED: 'DISCARDED'
+-- ? !NEW !SENDING !SENT !DEAD !DISCARDED: :status
+
+-- The rows after (>) or before (<) a position in `idx_pending`, in the form that the database can seek to.
+
+-- @define seek(direction, time, id)
+("available_at", "event_id") {direction} ({time}, {id})
+
+-- When an event was sent, or else the given estimate.
+
+-- @define sent_or(estimate)
+-- ? sent_at: COALESCE("sent_at", {estimate})
+-- ? !sent_at: {estimate}
+
+-- Whether a timestamp column holds a point in time that can be printed and compared.
+
+-- @define is_time(value)
+TRUE
+
+-- @textual lets string functions read an enum. @exact compares case and accents. @uncollated takes the collation of the column
+-- that it is compared with, so that the index of that column applies.
+
+-- @define textual(value)
+{value}
+-- @define exact(text)
+{text}
+-- @define uncollated(text)
+{text}
+
+-- @define payload_prefix(payload, length)
+@left(@bytes({payload}), {length})
+
+-- A large value of the row `listed`, in a query with ORDER BY.
+
+-- @define unsorted(value)
+{value}
+
+-- Precedes a branch of a UNION that is in parentheses, because it has its own ORDER BY and LIMIT.
+
+-- @define branch
+
+-- @define pending_rows(status)
+@branch (SELECT @index_hint(waiting, "idx_pending") @micros_between("created_at", @now)
+-- ? delay: - @delay
+        AS age_micros,
+    COALESCE("available_at" <= @now OR "attempts" > 0
+-- ? last_outcome: OR "last_outcome" IS NOT NULL
+        , FALSE) AS pending
+FROM "outbox_event" AS waiting
+WHERE "status" = {status}
+ORDER BY waiting."available_at", waiting."event_id"
+LIMIT :limit)
+
+-- @define sampled_rows(status)
+@branch (SELECT @index_hint(sampled, "idx_pending") "event_id" AS event_id,
+    @text("event_type") AS event_type,
+    "status" = 'SENDING' AS claimed,
+    @integer("attempts") AS attempts,
+    @micros_between("created_at", @now) AS age_micros,
+    @micros_between("available_at", @now) AS overdue_micros,
+    COALESCE("locked_until" > @now, FALSE) AS leased
+-- ? destination: , @text("destination") AS destination
+-- ? last_outcome: , @text("last_outcome") AS last_outcome
+-- ? last_error: , @left(@text("last_error"), 1024) AS last_error
+FROM "outbox_event" AS sampled
+WHERE "status" = {status}
+-- ? later: AND "available_at" > @now
+-- ? recent: AND "available_at" <= @now
+ORDER BY sampled."available_at", sampled."event_id" -- ? !recent
+-- ? recent: ORDER BY sampled."available_at" DESC, sampled."event_id" DESC
+LIMIT :limit)
+
+-- @define dead_event_columns
+"event_id" AS event_id,
+    @text("status") AS status,
+    @text("event_type") AS event_type,
+    @text("aggregate_id") AS aggregate_id,
+    @integer(COALESCE("attempts", 0)) AS attempts,
+    @printed("created_at") AS created_at
+-- ? aggregate_type: , @text("aggregate_type") AS aggregate_type
+-- ? business_key: , @text("business_key") AS business_key
+-- ? destination: , @text("destination") AS destination
+-- ? last_error: , @text("last_error") AS last_error
+-- ? last_outcome: , @text("last_outcome") AS last_outcome
+
+-- @define walked_columns
+"event_id" AS event_id,
+    @bytes("payload") AS payload,
+    @integer("attempts") AS attempts,
+    @event_columns,
+    @text("status") AS status
+-- ? sent_at: , @seconds_between("sent_at", @now) AS sent_seconds
+
+-- The columns of a table scan; see `Form` in operators/walk/cell.rs. Each gives two values: the extra information that its form
+-- needs, and the column's value.
+
+-- @define cell_raw(column)
+NULL, {column}
+-- @define cell_printed(column)
+NULL, @text({column})
+-- @define cell_bits(column)
+NULL, @text(CAST({column} AS INTEGER))
+-- @define cell_timestamp(column)
+@text(EXTRACT(EPOCH FROM {column})), @text(CAST({column} AS TIMESTAMP))
