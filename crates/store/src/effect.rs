@@ -10,9 +10,8 @@ use consign_core::effect::{Answer, InDoubtCall, LearntBy, Verdict, key_of};
 use consign_core::event::EventId;
 use consign_core::route::DestinationName;
 
-use crate::driver::session::{Query, Row};
+use crate::driver::session::{Bind, Query, Row};
 use crate::outbox::settling::count;
-use crate::statement::packet;
 use crate::table::diagnostic::cut;
 
 mod before_call;
@@ -151,23 +150,21 @@ fn answer(row: &Row) -> Result<Answer, sqlx::Error> {
     })
 }
 
-/// Binds the columns from `outcome` to `follow_up`.
-fn bind_answer(statement: Query, answer: &Answer) -> Query {
+/// Binds the columns from `outcome` to `follow_up`, with one list item for each answer.
+fn bind_answers<'a>(statement: Query, answers: &(impl Iterator<Item = &'a Answer> + Clone)) -> Query {
+    let each = || answers.clone();
     statement
-        .bind(answer.verdict.word())
-        .bind(answer.learnt_by.word())
-        .bind(answer.status)
-        .bind(answer.reference.as_deref().map(name))
-        .bind(answer.request_id.as_deref().map(name))
-        .bind(Some(&*answer.body).filter(|body| !body.is_empty()))
-        .bind(answer.body_cut)
-        .bind(&answer.follow_up)
+        .list("outcome", each().map(|answer| answer.verdict.word()))
+        .list("learnt_by", each().map(|answer| answer.learnt_by.word()))
+        .list("status", each().map(|answer| answer.status))
+        .list("reference", each().map(|answer| answer.reference.as_deref().map(name)))
+        .list("request_id", each().map(|answer| answer.request_id.as_deref().map(name)))
+        .list("body", each().map(|answer| Some(&*answer.body).filter(|body| !body.is_empty())))
+        .list("body_cut", each().map(|answer| answer.body_cut))
+        .list("follow_up", each().map(|answer| &answer.follow_up))
 }
 
-fn name(text: &str) -> &str {
-    cut(text, NAME_BYTES_MAX)
-}
-
-fn lists<'l, 'i>(ids: &'l [&'i str]) -> impl Iterator<Item = &'l [&'i str]> {
-    packet::pieces(ids, |rest| packet::list(rest, |id| packet::weight(1, id.len())))
+/// Converts a provider's reference or request id to a value that every database can store.
+fn name(text: &str) -> Bind<'_> {
+    Bind::lossy(cut(text, NAME_BYTES_MAX))
 }

@@ -16,12 +16,13 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::driver::SqlxBackend;
 use crate::driver::database::{Backend, Database, Live, Purpose};
-use crate::driver::failure::{is_duplicate, migrated, store_error};
-use crate::driver::session::{Bind, Query, Row, Session, query};
+use crate::driver::failure::{migrated, store_error};
+use crate::driver::session::{Bind, Insertion, Query, Row, Session, query};
 use crate::driver::unit::{UnitError, shielded};
 use crate::outbox::settling::{count, micros};
 use crate::sql::{
-    REQUEST_ANSWER, REQUEST_COUNT, REQUEST_FORGET, REQUEST_INSERT, REQUEST_SELECT, TRANSACTION_NOW,
+    REQUEST_ANSWER, REQUEST_COUNT, REQUEST_EXPIRE, REQUEST_FORGET, REQUEST_INSERT, REQUEST_SELECT,
+    TRANSACTION_NOW,
 };
 use crate::statement::text::Text;
 use crate::table::append::AppendError;
@@ -148,23 +149,24 @@ impl<D: Backend> Once<D> {
     /// Counts the responses and markers that are older than their retention periods.
     pub async fn old(&self) -> Result<Forgotten, StoreError> {
         let Requests { database, settings, .. } = &*self.requests;
-        let ages = [settings.answers_kept, settings.markers_kept].map(|kept| Bind::Before(micros(kept)));
+        let select = query(&Text::own(database.dialect(), REQUEST_COUNT))
+            .set("answer_age", micros(settings.answers_kept))
+            .set("marker_age", micros(settings.markers_kept));
         let read = |row: &Row| {
             Ok(Forgotten { answers: count(row.get("answers")?), markers: count(row.get("markers")?) })
         };
-        let counted =
-            database.list(query(&Text::own(database.dialect(), REQUEST_COUNT)).bind_all(ages), read).await?;
-        Ok(counted.first().copied().unwrap_or_default())
+        Ok(database.list(select, read).await?.pop().unwrap_or_default())
     }
 
     /// Purges up to `rows` expired responses and up to `rows` expired markers in one short transaction.
     pub async fn forget(&self, rows: u32) -> Result<Forgotten, StoreError> {
         let Requests { database, settings, .. } = &*self.requests;
         let [answers, markers] =
-            [(false, settings.answers_kept), (true, settings.markers_kept)].map(|(spent, kept)| {
-                let text = Text::own_where(database.dialect(), REQUEST_FORGET, [("markers", spent)]);
-                query(&text).bind(spent).bind(Bind::Before(micros(kept))).bind(rows)
-            });
+            [(REQUEST_EXPIRE, settings.answers_kept), (REQUEST_FORGET, settings.markers_kept)].map(
+                |(file, kept)| {
+                    query(&Text::own(database.dialect(), file)).set("age", micros(kept)).set("limit", rows)
+                },
+            );
         let unit = database.transact(Purpose::General, |session| {
             async {
                 let answers = answers.execute(session).await.map_err(migrated)?;
@@ -183,17 +185,11 @@ impl Requests {
         session: &mut Session<'_>,
         call: &Call,
     ) -> Result<Option<Result<Answer, Refusal>>, UnitError> {
-        let keyed = |statement: Query| statement.bind(caller(call)).bind(call.token());
-        let insert = keyed(keyed(query(&self.insert)).bind(&call.fingerprint().0[..]));
-        let marked = match insert.execute(session).await {
-            Ok(rows) => rows == 1,
-            // A concurrent request committed its marker between this statement's check and its insert.
-            Err(error) if is_duplicate(&error) => false,
-            Err(error) => return Err(migrated(error)),
-        };
-        if !marked {
-            // If the marker was purged just now, report the request as running: the next try then succeeds.
-            let marker = keyed(query(&self.select)).fetch_optional(session).await?;
+        let insert = keyed(&self.insert, call).set("fingerprint", &call.fingerprint().0[..]);
+        if let Insertion::Taken { .. } = insert.insert_new(session).await.map_err(migrated)? {
+            // Without a visible marker, the request is running, or its marker was purged just now and the next
+            // try succeeds.
+            let marker = keyed(&self.select, call).fetch_optional(session).await?;
             return Ok(Some(marker.map_or(Ok(Err(Refusal::Running)), |marker| earlier(&marker, call))?));
         }
         if !self.settings.dated_tokens {
@@ -204,9 +200,10 @@ impl Requests {
     }
 }
 
-/// Returns the `caller` value. A short name is bound as text, because in SQLite a blob never equals text.
-fn caller(call: &Call) -> Bind<'_> {
-    call.hashed_caller().map_or_else(|| call.caller().into(), |hash| Bind::Bytes(hash.into()))
+/// Binds the request's key. A short caller name is bound as text, because in SQLite a blob never equals text.
+fn keyed(text: &Text, call: &Call) -> Query {
+    let caller: Bind<'_> = call.hashed_caller().map_or_else(|| call.caller().into(), Into::into);
+    query(text).set("caller", caller).set("token", call.token())
 }
 
 fn earlier(marker: &Row, call: &Call) -> Result<Result<Answer, Refusal>, sqlx::Error> {
@@ -265,9 +262,10 @@ impl<D: Backend> Run<D> {
     async fn commit(self, answer: Answer) -> Result<Answer, StoreError> {
         let Self { once, call, mut live } = self;
         let database = &once.requests.database;
-        let update =
-            query(&once.requests.answer).bind(answer.status).bind(&*answer.headers).bind(&*answer.body);
-        let changed = update.bind(caller(&call)).bind(call.token()).execute(&mut live.session()).await;
+        let update = keyed(&once.requests.answer, &call).set("status", answer.status);
+        let update = update.set("headers", &*answer.headers).set("body", &*answer.body);
+        // This also fails if the handler ignored an error that aborted the transaction.
+        let changed = update.execute(&mut live.session()).await;
         if changed.map_err(|error| database.classify_sql(&error))? != 1 {
             return Err(StoreError::Contended(
                 "the transaction was rolled back before the response was stored, for example after a \

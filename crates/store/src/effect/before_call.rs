@@ -7,14 +7,11 @@ use consign_failpoint as failpoint;
 
 use super::EffectRecords;
 use super::tables::{Known, Origin, Table, Tables};
-use crate::driver::dialect::Dialect;
-use crate::driver::session::{Bind, Session, query};
+use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::micros;
-use crate::sql::{EFFECT_ADOPT, IN_DOUBT_INSERT};
-use crate::statement::padded;
-use crate::statement::text::Text;
+use crate::sql::{EFFECT_SAME_OUTBOX, IN_DOUBT_ADOPT, IN_DOUBT_INSERT, RESULT_ADOPT};
 use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
 
@@ -28,7 +25,7 @@ pub(super) struct Call {
 /// The call's idempotency key and history, or the id conflict that forbids the call.
 pub(super) type Departed = Result<(String, Past), IdConflict>;
 
-/// Records the calls as in doubt and returns one result per call, in order.
+/// Records the calls, which are sorted by id, as in doubt and returns one result per call, in order.
 pub(super) async fn depart(
     session: &mut Session<'_>,
     prepared: &Prepared,
@@ -36,7 +33,7 @@ pub(super) async fn depart(
 ) -> Result<Vec<Departed>, UnitError> {
     let tables = Tables::of(session, prepared).await?;
     insert(session, tables, calls).await?;
-    // A locking read: if two outboxes use the same id concurrently, at least one sees the other's record.
+    // If two outboxes use the same id concurrently, the locks ensure that at least one sees the other's record.
     let known = tables.read(session, &calls.iter().map(Call::id).collect::<Vec<_>>(), true).await?;
     failpoint::pass("effect.before_doubt");
     let mut departed = Vec::with_capacity(calls.len());
@@ -54,14 +51,15 @@ pub(super) async fn depart(
 }
 
 async fn insert(session: &mut Session<'_>, tables: Tables<'_>, calls: &[Call]) -> Result<(), sqlx::Error> {
-    let mut insert = query(&session.own_list_where(IN_DOUBT_INSERT, calls.len(), tables.word()));
-    for Call { copy, request } in padded(calls) {
-        insert = insert.bind(&copy.id).bind(tables.outbox).bind(copy.destination.as_str());
-        insert = insert.bind(&copy.token).bind(Bind::After(micros(copy.within)));
-        if tables.migrated {
-            insert = insert.bind(request.as_ref().map(|request| &request.digest));
-        }
-    }
+    // An upsert cannot change a row twice, and only the first call with an id would be recorded anyway.
+    let firsts = || calls.chunk_by(|one, other| one.id() == other.id()).map(|same| &same[0]);
+    let insert = tables
+        .query(session, IN_DOUBT_INSERT)
+        .list("id", firsts().map(Call::id))
+        .list("destination", firsts().map(|call| call.copy.destination.as_str()))
+        .list("token", firsts().map(|call| &call.copy.token))
+        .list("within", firsts().map(|call| micros(call.copy.within)))
+        .list("digest", firsts().map(|call| call.request.as_ref().map(|request| &request.digest)));
     insert.execute(session).await.map(drop)
 }
 
@@ -117,9 +115,9 @@ async fn adopt(
     for other in known.others.get(call.id()).into_iter().flatten() {
         if is_former_name(session, tables, call, other).await? {
             tables.delete(session, Table::InDoubt, &[call.id()]).await?;
-            for table in Table::BOTH {
-                let update = query(&session.own_where(EFFECT_ADOPT, table.word())).bind(tables.outbox);
-                update.bind(call.id()).bind(&other.outbox).execute(session).await?;
+            for file in [IN_DOUBT_ADOPT, RESULT_ADOPT] {
+                let update = tables.query(session, file).set("id", call.id()).set("former", &other.outbox);
+                update.execute(session).await?;
             }
             return Ok(true);
         }
@@ -137,16 +135,13 @@ async fn is_former_name(
     let Ok(named) = Identifier::table(&record.outbox) else { return Ok(false) };
     let own = &tables.prepared.names[OutboxMapping::TABLE];
     if named.local().eq_ignore_ascii_case(own.local()) {
-        let current: Option<String> = match session.dialect() {
-            Dialect::MySql | Dialect::Postgres => {
-                query(&Text::written(session.dialect(), "SELECT DATABASE()"))
-                    .fetch_one(session)
-                    .await?
-                    .get(0)?
-            }
-            Dialect::Sqlite => None,
-        };
-        if named.schema().or(current.as_deref()) == own.schema().or(current.as_deref()) {
+        let quote = session.dialect().quote;
+        let select = query(&session.own(EFFECT_SAME_OUTBOX))
+            .set("schema", named.schema())
+            .set("own_schema", own.schema())
+            .set("table", named.quoted(quote))
+            .set("own_table", own.quoted(quote));
+        if select.fetch_one(session).await?.get("same")? {
             return Ok(true);
         }
     }

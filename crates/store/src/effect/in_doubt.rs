@@ -13,7 +13,7 @@ use super::results;
 use super::tables::Tables;
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::migrated;
-use crate::driver::session::{Bind, Query, query};
+use crate::driver::session::{Query, query};
 use crate::outbox::Outbox;
 use crate::outbox::settling::micros;
 use crate::sql::{IN_DOUBT_ATTEMPT_ENDED, IN_DOUBT_RETRY};
@@ -91,7 +91,10 @@ impl InDoubtTable {
 
     /// Runs `update` on the in-doubt record that has `token`, and returns whether it matched.
     async fn change(&self, update: Query, copy: &Departure, token: &str) -> Result<bool, StoreError> {
-        let update = update.bind(&copy.id).bind(self.outbox.mapping().table().as_str()).bind(token);
+        let update = update
+            .set("id", &copy.id)
+            .set("outbox", self.outbox.mapping().table().as_str())
+            .set("token", token);
         let store = self.outbox.store();
         store
             .transact(Purpose::Claim, |session| async { Ok(update.execute(session).await? == 1) }.boxed())
@@ -116,8 +119,8 @@ impl InDoubtLog for InDoubtTable {
 
     async fn depart_again(&self, copy: &Departure, last: &str) -> Result<bool, StoreError> {
         let update =
-            query(&Text::own(self.outbox.dialect(), IN_DOUBT_RETRY)).bind(Bind::After(micros(copy.within)));
-        self.change(update.bind(&copy.token), copy, last).await
+            query(&Text::own(self.outbox.dialect(), IN_DOUBT_RETRY)).set("within", micros(copy.within));
+        self.change(update.set("next_token", &copy.token), copy, last).await
     }
 
     async fn land(&self, copy: &Departure, cleared: bool) -> Result<(), StoreError> {

@@ -13,7 +13,7 @@ use super::tables::{Known, Table, Tables};
 use super::{EffectRecords, InDoubtRecord, ResultRecord, results};
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::migrated;
-use crate::driver::session::{Bind, Row, Session, query};
+use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::audit;
 use crate::operators::record::Audit;
@@ -21,9 +21,7 @@ use crate::operators::record::draft::AuditDraft;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::{count, micros};
-use crate::sql::{
-    EFFECT_COUNT, EVENTS_STANDING, IN_DOUBT_SELECT, RESULT_PAGE, RESULT_RESOLVE, RESULT_SELECT,
-};
+use crate::sql::{EFFECT_COUNT, IN_DOUBT_LIST, RESULT_EVENTS, RESULT_LIST, RESULT_PAGE, RESULT_RESOLVE};
 use crate::statement::LIST_MAX;
 use crate::statement::text::Text;
 use crate::table::introspection::catalog;
@@ -83,35 +81,37 @@ impl<D: Backend> Outbox<D> {
         grace: Duration,
         limit: u32,
     ) -> Result<OpenEffects, StoreError> {
-        let (outbox, ago) = (self.mapping().table().as_str(), || Bind::Before(micros(grace)));
         let listed = |file| {
-            query(&Text::own_where(self.dialect(), file, [("listed", true), ("by_destination", true)]))
+            query(&Text::own_where(self.dialect(), file, [("by_destination", true)]))
+                .set("outbox", self.mapping().table().as_str())
+                .set("destination", destination)
+                .set("grace", micros(grace))
+                .set("limit", limit)
         };
-        let counts = listed(EFFECT_COUNT).bind(ago()).bind_all([outbox, destination, outbox, destination]);
         let read = |row: &Row| Ok((count(row.get("doubtful")?), count(row.get("doubled")?)));
-        let (doubtful, doubled) = self.store().list(counts, read).await?.pop().unwrap_or_default();
+        let (doubtful, doubled) =
+            self.store().list(listed(EFFECT_COUNT), read).await?.pop().unwrap_or_default();
         let mut open = OpenEffects { doubtful, doubled, ..OpenEffects::default() };
         if limit > 0 {
-            let doubts = listed(IN_DOUBT_SELECT).bind(outbox).bind(destination).bind(ago()).bind(limit);
-            open.doubts = self.store().list(doubts, InDoubtRecord::read).await?;
-            let doubles = listed(RESULT_SELECT).bind(outbox).bind(true).bind(destination).bind(limit);
-            open.doubles = self.store().list(doubles, ResultRecord::read).await?;
+            open.doubts = self.store().list(listed(IN_DOUBT_LIST), InDoubtRecord::read).await?;
+            open.doubles =
+                self.store().list(listed(RESULT_LIST).set("doubled", true), ResultRecord::read).await?;
         }
         Ok(open)
     }
 
     /// Returns the newest results that need no operator action.
     pub async fn latest_results(&self, limit: u32) -> Result<Vec<ResultRecord>, StoreError> {
-        let select = query(&Text::own_where(self.dialect(), RESULT_SELECT, [("listed", true)]));
-        self.store()
-            .list(select.bind(self.mapping().table().as_str()).bind(false).bind(limit), ResultRecord::read)
-            .await
+        let select =
+            query(&Text::own(self.dialect(), RESULT_LIST)).set("outbox", self.mapping().table().as_str());
+        self.store().list(select.set("doubled", false).set("limit", limit), ResultRecord::read).await
     }
 
     /// Marks a duplicate execution as resolved. Returns false if the event has no unresolved one.
     pub async fn resolve_double(&self, id: &EventId, audit: &Audit) -> Result<bool, StoreError> {
-        let update =
-            query(&Text::own(self.dialect(), RESULT_RESOLVE)).bind(id).bind(self.mapping().table().as_str());
+        let update = query(&Text::own(self.dialect(), RESULT_RESOLVE))
+            .set("id", id)
+            .set("outbox", self.mapping().table().as_str());
         let line = AuditDraft::new(audit, "event_double_resolve", id.as_str());
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
@@ -144,16 +144,18 @@ impl<D: Backend> Outbox<D> {
 
 async fn purge(session: &mut Session<'_>, prepared: &Prepared, before: &str) -> Result<bool, UnitError> {
     let Prepared { names, shape, ids, .. } = prepared;
-    let standing = Text::new(session.dialect(), EVENTS_STANDING, names, shape);
+    let events = Text::new(session.dialect(), RESULT_EVENTS, names, shape);
     let mut skipped = 0;
     loop {
-        let page = query(&session.own(RESULT_PAGE)).bind(names[OutboxMapping::TABLE].as_str()).bind(before);
-        let page = page.bind(LIST_MAX as u64).bind(skipped).fetch_all(session).await?;
+        let page = query(&session.own(RESULT_PAGE))
+            .set("outbox", names[OutboxMapping::TABLE].as_str())
+            .set("before", before);
+        let page = page.set("limit", LIST_MAX as u64).set("offset", skipped).fetch_all(session).await?;
         let old: Vec<String> = page.iter().map(|row| row.get(0)).collect::<Result<_, _>>()?;
         if old.is_empty() {
             return Ok(false);
         }
-        let select = query(&standing).list("ids", ids.bind_all(old.iter().map(String::as_str)));
+        let select = query(&events).list("ids", old.iter().map(|id| ids.bind(id)));
         let existing = select.fetch_all(session).await?;
         let existing: HashSet<String> =
             existing.iter().map(|row| ids.read(row, "event_id")).collect::<Result<_, _>>()?;

@@ -9,15 +9,15 @@ use consign_core::settle::{SettleBatch, Settled, Transition};
 
 use super::follow_up::Detail;
 use super::tables::{Table, Tables};
-use super::{EffectRecords, bind_answer, name};
-use crate::driver::session::{Bind, Session, query};
+use super::{EffectRecords, NAME_BYTES_MAX, bind_answers, name};
+use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::outbox::append::Appending;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::micros;
-use crate::sql::{EFFECT_DOUBLE, IN_DOUBT_LATE_RESPONSE, RESULT_INSERT};
-use crate::statement::packet;
+use crate::sql::{IN_DOUBT_DOUBLE, IN_DOUBT_LATE_RESPONSE, RESULT_DOUBLE, RESULT_INSERT};
 use crate::table::append::AppendError;
+use crate::table::diagnostic::cut;
 
 /// The provider responses in a batch, each with its index and whether it finishes its event.
 #[derive(Debug)]
@@ -67,12 +67,11 @@ pub(super) async fn save_response(
     ending: &Ending,
 ) -> Result<(), sqlx::Error> {
     if ending.conclusive {
-        bind_answer(query(&session.own_where(IN_DOUBT_LATE_RESPONSE, tables.word())), &ending.answer)
-            .bind(&ending.event.id)
-            .bind(tables.outbox)
-            .bind_all(digest(tables, ending))
-            .execute(session)
-            .await?;
+        let update = tables
+            .query(session, IN_DOUBT_LATE_RESPONSE)
+            .set("id", &ending.event.id)
+            .set("digest", digest(tables, ending));
+        bind_answers(update, &std::iter::once(&ending.answer)).execute(session).await?;
         for table in Table::BOTH {
             compare(session, tables, table, ending, ending.answer.done_as()).await?;
         }
@@ -92,16 +91,13 @@ async fn compare(
     ending: &Ending,
     reference: Option<&str>,
 ) -> Result<(), sqlx::Error> {
-    let Some(reference) = reference.map(name).filter(|_| !ending.harmless) else { return Ok(()) };
+    let Some(reference) = reference.filter(|_| !ending.harmless) else { return Ok(()) };
     let Ending { event, destination, .. } = ending;
-    let update = query(&session.own_where(EFFECT_DOUBLE, table.word()))
-        .bind(reference)
-        .bind(&event.id)
-        .bind(tables.outbox)
-        .bind(reference);
+    let file = if table == Table::InDoubt { IN_DOUBT_DOUBLE } else { RESULT_DOUBLE };
+    let update = tables.query(session, file).set("id", &event.id).set("reference", name(reference));
     if update.execute(session).await? > 0 {
         tracing::error!(
-            event_id = %event.id, %destination, reference,
+            event_id = %event.id, %destination, reference = cut(reference, NAME_BYTES_MAX),
             "the provider executed the same HTTP call twice: run `consign effects list`"
         );
     }
@@ -155,26 +151,16 @@ async fn insert(
     endings: &[&Ending],
     known: &EffectRecords,
 ) -> Result<(), sqlx::Error> {
-    const REST_BYTES: usize = 400;
-    for rows in
-        packet::pieces(endings, |rest| packet::rows(rest, |ending| REST_BYTES + ending.answer.body.len()))
-    {
-        let insert = rows.iter().fold(
-            query(&session.own_list_where(RESULT_INSERT, rows.len(), tables.word())),
-            |insert, ending| {
-                let insert = insert
-                    .bind(&ending.event.id)
-                    .bind(tables.outbox)
-                    .bind(ending.destination.as_str())
-                    .bind(&ending.key);
-                let left =
-                    known.doubt(ending.event.id.as_str()).map(|doubt| Bind::Before(micros(doubt.since)));
-                bind_answer(insert, &ending.answer).bind_all(digest(tables, ending)).bind(left)
-            },
-        );
-        insert.execute(session).await?;
-    }
-    Ok(())
+    let since = |ending: &&Ending| known.doubt(ending.event.id.as_str()).map(|doubt| micros(doubt.since));
+    let insert = tables
+        .query(session, RESULT_INSERT)
+        .list("id", endings.iter().map(|ending| &ending.event.id))
+        .list("destination", endings.iter().map(|ending| ending.destination.as_str()))
+        .list("key", endings.iter().map(|ending| &ending.key))
+        .list("digest", endings.iter().map(|ending| digest(tables, ending)))
+        .list("since", endings.iter().map(since));
+    let insert = bind_answers(insert, &endings.iter().map(|ending| &ending.answer));
+    insert.execute(session).await.map(drop)
 }
 
 async fn append(

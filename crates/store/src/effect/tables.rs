@@ -3,7 +3,7 @@
 //! Rows are keyed by event id and outbox, and store a digest of their request. Unmigrated tables are keyed by
 //! event id alone and lack the digest. Every statement works with both layouts.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -11,17 +11,15 @@ use consign_core::effect::{Fingerprint, IdConflict, Verdict};
 use consign_core::route::DestinationName;
 use uuid::Uuid;
 
-use super::{EffectRecords, InDoubtRecord, ResultRecord, lists};
-use crate::driver::dialect::Dialect;
-use crate::driver::session::{Row, Session, query};
+use super::{EffectRecords, InDoubtRecord, ResultRecord};
+use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::prepared::Prepared;
 use crate::sql::{
-    CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT, EFFECT_DELETE, EXTEND_CONSIGN_EFFECT,
-    IN_DOUBT_NEW_KEY, IN_DOUBT_SELECT, RESULT_SELECT,
+    CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT, EXTEND_CONSIGN_EFFECT, File, IN_DOUBT_DELETE,
+    IN_DOUBT_NEW_KEY, IN_DOUBT_SELECT, IN_DOUBT_SHARE_IDS, RESTORE_CONSIGN_EFFECT, RESULT_DELETE,
+    RESULT_SELECT,
 };
-use crate::statement::padded;
-use crate::statement::text::taken;
 use crate::table::introspection::catalog::own_columns;
 use crate::table::mapping::{Identifier, Names, OutboxMapping};
 
@@ -29,8 +27,6 @@ use crate::table::mapping::{Identifier, Names, OutboxMapping};
 const LAYOUT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Maximum rounding error of a `created_at` column without fractional seconds.
 const ROUNDING_MICROS: i64 = 1_000_000;
-/// See `sqlite/sql/create_consign_effect_doubt.sql`.
-const DROP_ID_INDEX: &str = "DROP INDEX IF EXISTS \"consign_effect_doubt_id\"";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Table {
@@ -40,10 +36,6 @@ pub(super) enum Table {
 
 impl Table {
     pub(super) const BOTH: [Self; 2] = [Self::InDoubt, Self::Results];
-
-    pub(super) fn word(self) -> [(&'static str, bool); 1] {
-        [("doubt", self == Self::InDoubt)]
-    }
 
     const fn name(self) -> &'static str {
         match self {
@@ -67,17 +59,14 @@ pub(crate) async fn migration(session: &mut Session<'_>) -> Result<Vec<String>, 
         let create = session.own(file).sql();
         let name = Identifier::table(table.name()).expect("the constant is a valid table name");
         let names = Names::from([(Table::Results.name(), name)]);
-        let extend = |restore| {
-            let words: BTreeSet<String> = taken([("restore", restore)]).collect();
-            dialect.rendering().names(&names).present(&words).render(dialect.template(EXTEND_CONSIGN_EFFECT))
-        };
-        match (table.is_migrated(session).await?, dialect) {
-            (None, _) => statements.push(create),
-            (Some(false), Dialect::MySql | Dialect::Postgres) => statements.push(extend(false)),
-            (Some(false), Dialect::Sqlite) => {
-                statements.push([extend(false), create, extend(true)].join(";\n"));
-            }
-            (Some(true), _) => {}
+        let render = |file| dialect.rendering().names(&names).render(dialect.template(file));
+        // Only a database that cannot alter the table in place has a statement to restore its rows.
+        let [extend, restore] = [EXTEND_CONSIGN_EFFECT, RESTORE_CONSIGN_EFFECT].map(render);
+        match table.is_migrated(session).await? {
+            None => statements.push(create),
+            Some(false) if !restore.is_empty() => statements.push([extend, create, restore].join(";\n")),
+            Some(false) if !extend.is_empty() => statements.push(extend),
+            Some(_) => {}
         }
     }
     Ok(statements)
@@ -181,8 +170,9 @@ impl<'p> Tables<'p> {
         Ok(Self { prepared, outbox: prepared.names[OutboxMapping::TABLE].as_str(), migrated })
     }
 
-    pub(super) const fn word(self) -> [(&'static str, bool); 1] {
-        [("digest", self.migrated)]
+    /// Returns a statement for the current layout, with `:outbox` set.
+    pub(super) fn query(self, session: &Session<'_>, file: File) -> Query {
+        query(&session.own_where(file, [("digest", self.migrated)])).set("outbox", self.outbox)
     }
 
     /// Reads the records of `ids`. Results come last, so that a concurrent settle cannot hide a call.
@@ -193,13 +183,10 @@ impl<'p> Tables<'p> {
         locked: bool,
     ) -> Result<Known, sqlx::Error> {
         let mut known = Known::default();
-        for list in lists(ids) {
-            for (table, file) in Table::BOTH.into_iter().zip([IN_DOUBT_SELECT, RESULT_SELECT]) {
-                let words = [("locked", locked), ("digest", self.migrated)];
-                let select = query(&session.own_list_where(file, list.len(), words));
-                for row in select.bind_all(padded(list)).fetch_all(session).await? {
-                    self.add(&mut known, table, &row)?;
-                }
+        for (table, file) in Table::BOTH.into_iter().zip([IN_DOUBT_SELECT, RESULT_SELECT]) {
+            let select = query(&session.own_where(file, [("locked", locked), ("digest", self.migrated)]));
+            for row in select.list("ids", ids).fetch_all(session).await? {
+                self.add(&mut known, table, &row)?;
             }
         }
         Ok(known)
@@ -231,11 +218,8 @@ impl<'p> Tables<'p> {
         table: Table,
         ids: &[&str],
     ) -> Result<(), sqlx::Error> {
-        for list in lists(ids) {
-            let delete = query(&session.own_list_where(EFFECT_DELETE, list.len(), table.word()));
-            delete.bind_all(padded(list)).bind(self.outbox).execute(session).await?;
-        }
-        Ok(())
+        let file = if table == Table::InDoubt { IN_DOUBT_DELETE } else { RESULT_DELETE };
+        self.query(session, file).list("ids", ids).execute(session).await.map(drop)
     }
 
     /// Deletes the records of an event and gives its next call a random idempotency key.
@@ -243,14 +227,15 @@ impl<'p> Tables<'p> {
         for table in Table::BOTH {
             self.delete(session, table, &[id]).await?;
         }
-        let insert = query(&session.own(IN_DOUBT_NEW_KEY)).bind(id).bind(self.outbox);
-        insert.bind(Uuid::new_v4().to_string()).execute(session).await.map(drop)
+        let insert = self.query(session, IN_DOUBT_NEW_KEY).set("id", id);
+        insert.set("key", Uuid::new_v4().to_string()).execute(session).await.map(drop)
     }
 
     /// Allows several outboxes to have an in-doubt record with the same event id.
     pub(super) async fn allow_shared_ids(self, session: &mut Session<'_>) -> Result<(), sqlx::Error> {
-        if self.migrated && session.dialect() == Dialect::Sqlite {
-            session.run(DROP_ID_INDEX).await?;
+        let statement = session.own(IN_DOUBT_SHARE_IDS).sql();
+        if self.migrated && !statement.is_empty() {
+            session.run(statement).await?;
         }
         Ok(())
     }

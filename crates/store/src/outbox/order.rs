@@ -92,20 +92,6 @@ pub struct BlockedAggregate {
 }
 
 impl OrderSettings {
-    /// Returns the template flags for ordered statements. `shared` limits them to the relay's partitions.
-    pub(crate) fn words(self, shape: &TableShape, shared: bool) -> [(&'static str, bool); 6] {
-        let block = self.dead == DeadHead::Block;
-        let (typed, numbered) = (shape.has("aggregate_type"), shape.has("sequence"));
-        [
-            ("block", block),
-            ("block_typed", block && typed),
-            ("block_sequence", block && numbered),
-            ("block_created", block && !numbered),
-            ("shared", shared),
-            ("shared_typed", shared && typed),
-        ]
-    }
-
     /// Converts claimed rows into claims. A malformed row counts as DEAD, so under [`DeadHead::Block`] the
     /// later rows of its chain are released immediately.
     pub(crate) fn deal(

@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
+use consign_core::relay::DeadHead;
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
@@ -19,9 +20,9 @@ use crate::outbox::order::{OrderSettings, index_columns};
 use crate::outbox::prepared::Prepared;
 use crate::sql::{
     ORDERED_CHAIN, ORDERED_CHAINS, ORDERED_DEFER, ORDERED_DEFER_LOCK, ORDERED_LOCK, ORDERED_PAGE,
-    ORDERED_SCAN,
+    ORDERED_SCAN, ORDERED_SCAN_CHAINS,
 };
-use crate::statement::text::{ListText, RowsText, Text, taken};
+use crate::statement::text::Text;
 use crate::table::cache::Cached;
 use crate::table::introspection::TableShape;
 use crate::table::introspection::catalog::index_on;
@@ -65,19 +66,19 @@ struct Texts {
     page: Text,
     page_shared: Text,
     chains: ChainTexts,
-    lock: ListText,
-    defer_lock: ListText,
-    defer: ListText,
+    lock: Text,
+    defer_lock: Text,
+    defer: Text,
 }
 
 #[derive(Debug)]
 enum ChainTexts {
     /// With the aggregate index and LATERAL: one statement reads all chains of similar length.
-    Together(ListText),
+    Together(Text),
     /// With the aggregate index but no LATERAL: one statement reads a few chains, one subquery each.
-    Each(RowsText),
+    Each(Text),
     /// Without the aggregate index: one statement scans all unfinished rows.
-    Scanned(ListText),
+    Scanned(Text),
 }
 
 impl<D: Backend> Outbox<D> {
@@ -172,35 +173,34 @@ impl Texts {
         if let Some(index) = index {
             names.insert("idx_aggregate", index);
         }
-        let text = |shared| Text::with_words(dialect, page, &names, shape, settings.words(shape, shared));
-        let mut present = shape.present();
-        let words = settings.words(shape, false).into_iter().chain([("chain", true), ("repeats", repeats)]);
-        present.extend(taken(words));
-        let rendering = dialect.rendering().names(&names).present(&present);
-        let list = |file| ListText::with_words(dialect, file, &names, shape, prepared.update_words());
+        let render = |file, shared| {
+            let words =
+                [("block", settings.dead == DeadHead::Block), ("shared", shared), ("repeats", repeats)];
+            Text::with_words(dialect, file, &names, shape, prepared.update_words().chain(words))
+        };
+        let text = |file| render(file, false);
         Ok(Self {
-            page: text(false),
-            page_shared: text(true),
+            page: text(page),
+            page_shared: render(page, true),
             chains: if !indexed {
-                ChainTexts::Scanned(ListText::rendered(dialect, &rendering, ORDERED_SCAN))
+                ChainTexts::Scanned(text(ORDERED_SCAN_CHAINS))
             } else if !repeats && has_lateral(session).await? {
                 // This statement finds the rows of a chain by their ids, which must be unique.
-                ChainTexts::Together(ListText::rendered(dialect, &rendering, ORDERED_CHAINS))
+                ChainTexts::Together(text(ORDERED_CHAINS))
             } else {
-                ChainTexts::Each(RowsText::rendered(dialect, &rendering, ORDERED_CHAIN))
+                ChainTexts::Each(text(ORDERED_CHAIN))
             },
-            lock: list(ORDERED_LOCK),
-            defer_lock: list(ORDERED_DEFER_LOCK),
-            defer: list(ORDERED_DEFER),
+            lock: text(ORDERED_LOCK),
+            defer_lock: text(ORDERED_DEFER_LOCK),
+            defer: text(ORDERED_DEFER),
         })
     }
 }
 
-/// Returns whether the server supports LATERAL. MySQL does since 8.0.14 (manual, Lateral Derived Tables);
-/// MariaDB and SQLite do not. Any unrelated error will recur in the real statements.
+/// Returns whether the server supports LATERAL. PostgreSQL does, and MySQL since 8.0.14 (manual, Lateral
+/// Derived Tables); MariaDB and SQLite do not. Any unrelated error will recur in the real statements.
 async fn has_lateral(session: &mut Session<'_>) -> Result<bool, UnitError> {
-    let probe =
-        "SELECT 1 FROM (SELECT 1 AS one) AS row_of JOIN LATERAL (SELECT row_of.one AS same) AS lateral_row";
+    let probe = "SELECT 1 FROM (SELECT 1 AS one) AS a CROSS JOIN LATERAL (SELECT a.one AS same) AS b";
     match session.run(probe).await {
         Ok(()) => Ok(true),
         Err(error) if error.as_database_error().is_some() => Ok(false),

@@ -12,16 +12,16 @@ use futures_util::FutureExt;
 
 use crate::driver::SqlxBackend;
 use crate::driver::database::{Backend, Database, Purpose};
-use crate::driver::failure::{self, migrated};
-use crate::driver::session::{Bind, Query, Row, Session, query};
+use crate::driver::failure::migrated;
+use crate::driver::session::{Insertion, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::settling::micros;
 use crate::sql::{
-    TRANSACTION_CONFIRM, TRANSACTION_ENDED, TRANSACTION_FENCE, TRANSACTION_FORGET, TRANSACTION_LOOK,
+    File, TRANSACTION_CONFIRM, TRANSACTION_ENDED, TRANSACTION_FENCE, TRANSACTION_FORGET, TRANSACTION_LOOK,
     TRANSACTION_MARK, TRANSACTION_NOW, TRANSACTION_PUT_OFF, TRANSACTION_STANDING, TRANSACTION_UNCONFIRMED,
     TRANSACTION_UNFOUND,
 };
-use crate::statement::{LIST_MAX, lists, padded};
+use crate::statement::LIST_MAX;
 use crate::transaction::{LocalMarkers, MarkerKeeping, MarkerRow, StoredTransaction, marker, put_off};
 
 /// The markers in `consign_transaction`. Clones share the same connections.
@@ -52,20 +52,20 @@ impl<D: Backend> TransactionMarkers<D> {
     ) -> Result<Mark, StoreError> {
         let row = MarkerRow::new(message, self.keeping.copy)?;
         let inserted = query(&session.own(TRANSACTION_MARK))
-            .bind(key)
-            .bind(&message.topic)
-            .bind(&message.event_id)
-            .bind(&message.event_type)
-            .bind(&message.business_key)
-            .bind(&row.headers)
-            .bind(row.payload)
-            .bind(&row.digest)
-            .bind(Bind::After(micros(self.keeping.first_look)))
-            .execute(session)
+            .set("key", key)
+            .set("topic", &message.topic)
+            .set("event_id", &message.event_id)
+            .set("event_type", &message.event_type)
+            .set("business_key", &message.business_key)
+            .set("headers", &row.headers)
+            .set("payload", row.payload)
+            .set("digest", &row.digest)
+            .set("delay", micros(self.keeping.first_look))
+            .insert_new(session)
             .await;
         match inserted {
-            Ok(_) => Ok(Mark::Inserted),
-            Err(error) if failure::is_duplicate(&error) => Ok(Mark::Taken),
+            Ok(Insertion::Inserted) => Ok(Mark::Inserted),
+            Ok(Insertion::Taken { .. }) => Ok(Mark::Taken),
             Err(error) => Err(self.database.classify(&migrated(error))),
         }
     }
@@ -97,7 +97,7 @@ impl<D: Backend> MarkerStore for TransactionMarkers<D> {
         let key = key.clone();
         let reading = self.database.read(move |session| {
             async move {
-                let select = query(&session.own(TRANSACTION_LOOK)).bind(key.as_str());
+                let select = query(&session.own(TRANSACTION_LOOK)).set("key", &key);
                 let row = select.fetch_one(session).await.map_err(migrated)?;
                 let state: Option<String> = row.get("state")?;
                 Ok(Look { marker: marker(state.as_deref())?, now_micros: row.get("now_micros")? })
@@ -111,11 +111,10 @@ impl<D: Backend> MarkerStore for TransactionMarkers<D> {
         let (key, topic) = (key.clone(), topic.to_owned());
         let unit = self.database.transact(Purpose::General, move |session| {
             async move {
-                let insert = query(&session.own(TRANSACTION_FENCE)).bind(key.as_str()).bind(&topic);
-                match insert.execute(session).await {
-                    Ok(_) => Ok(Fence::Inserted),
-                    Err(error) if failure::is_duplicate(&error) => Ok(Fence::Taken),
-                    Err(error) => Err(migrated(error)),
+                let insert = query(&session.own(TRANSACTION_FENCE)).set("key", &key).set("topic", topic);
+                match insert.insert_new(session).await.map_err(migrated)? {
+                    Insertion::Inserted => Ok(Fence::Inserted),
+                    Insertion::Taken { .. } => Ok(Fence::Taken),
                 }
             }
             .boxed()
@@ -151,13 +150,8 @@ impl<D: Backend> MarkerStore for TransactionMarkers<D> {
         keys.sort_unstable();
         let unit = self.database.transact(Purpose::General, move |session| {
             async move {
-                let mut confirmed = 0;
-                for list in lists(&keys) {
-                    let text = session.own_list(TRANSACTION_CONFIRM, list.len());
-                    let update = query(&text).bind(evidence.word()).bind_all(padded(list));
-                    confirmed += update.execute(session).await.map_err(migrated)?;
-                }
-                Ok(confirmed)
+                let update = query(&session.own(TRANSACTION_CONFIRM)).set("evidence", evidence.word());
+                update.list("keys", &keys).execute(session).await.map_err(migrated)
             }
             .boxed()
         });
@@ -168,17 +162,9 @@ impl<D: Backend> MarkerStore for TransactionMarkers<D> {
         let spans = *spans;
         let unit = self.database.transact(Purpose::General, move |session| {
             async move {
-                let keep = micros(spans.keep());
-                let ended = query(&session.own(TRANSACTION_ENDED));
-                let ended = keys(
-                    session,
-                    ended.bind(Bind::Before(keep)).bind(limit).bind(Bind::Before(keep)).bind(limit),
-                )
-                .await?;
-                let keep_unfound = micros(spans.keep_unconfirmed());
-                let unfound =
-                    query(&session.own(TRANSACTION_UNFOUND)).bind(Bind::Before(keep_unfound)).bind(limit);
-                let unfound = keys(session, unfound).await?;
+                let [keep, keep_unfound] = [spans.keep(), spans.keep_unconfirmed()].map(micros);
+                let ended = keys(session, TRANSACTION_ENDED, keep, limit).await?;
+                let unfound = keys(session, TRANSACTION_UNFOUND, keep_unfound, limit).await?;
                 let more = [ended.len(), unfound.len()].iter().any(|&found| found >= limit as usize);
                 Ok(Forgotten {
                     ended: delete(session, ended, keep).await?,
@@ -215,15 +201,12 @@ async fn due(
     limit: u32,
     pause: Pause,
 ) -> Result<Vec<StoredTransaction>, UnitError> {
-    let select = query(&session.own(TRANSACTION_UNCONFIRMED)).bind(limit);
+    let select = query(&session.own(TRANSACTION_UNCONFIRMED)).set("limit", limit);
     let rows = select.fetch_all(session).await.map_err(migrated)?;
     let mut found = rows.iter().map(stored).collect::<Result<Vec<_>, _>>()?;
     for (pause, keys) in put_off(&mut found, pause) {
-        for list in lists(&keys) {
-            let text = session.own_list(TRANSACTION_PUT_OFF, list.len());
-            let update = query(&text).bind(Bind::After(micros(pause))).bind_all(padded(list));
-            update.execute(session).await?;
-        }
+        let update = query(&session.own(TRANSACTION_PUT_OFF)).set("delay", micros(pause));
+        update.list("keys", keys).execute(session).await?;
     }
     Ok(found)
 }
@@ -243,7 +226,13 @@ fn stored(row: &Row) -> Result<StoredTransaction, sqlx::Error> {
     })
 }
 
-async fn keys(session: &mut Session<'_>, select: Query) -> Result<Vec<String>, UnitError> {
+async fn keys(
+    session: &mut Session<'_>,
+    file: File,
+    age_micros: i64,
+    limit: u32,
+) -> Result<Vec<String>, UnitError> {
+    let select = query(&session.own(file)).set("age", age_micros).set("limit", limit);
     let rows = select.fetch_all(session).await.map_err(migrated)?;
     let mut keys = rows.iter().map(|row| row.get(0)).collect::<Result<Vec<String>, sqlx::Error>>()?;
     // Change rows in key order to avoid deadlocks.
@@ -252,11 +241,9 @@ async fn keys(session: &mut Session<'_>, select: Query) -> Result<Vec<String>, U
 }
 
 async fn delete(session: &mut Session<'_>, keys: Vec<String>, keep_micros: i64) -> Result<u64, UnitError> {
-    let mut deleted = 0;
-    for list in lists(&keys) {
-        let text = session.own_list(TRANSACTION_FORGET, list.len());
-        let statement = query(&text).bind_all(padded(list));
-        deleted += statement.bind(Bind::Before(keep_micros)).execute(session).await?;
-    }
-    Ok(deleted)
+    Ok(query(&session.own(TRANSACTION_FORGET))
+        .list("keys", keys)
+        .set("age", keep_micros)
+        .execute(session)
+        .await?)
 }

@@ -66,7 +66,7 @@ async fn only_one_of_many_concurrent_calls_is_recorded_as_the_first(place: Place
 #[test]
 fn a_locked_in_doubt_record_does_not_block_calls_for_other_ids() {
     consign_conformance::waiting::run(async {
-        for place in [Place::MYSQL, Place::MARIADB] {
+        for place in [Place::MYSQL, Place::MARIADB, Place::POSTGRES] {
             let (site, outbox) = site(place).await;
             let doubts = outbox.doubts();
             let held = site
@@ -109,7 +109,7 @@ async fn result_and_follow_up_are_written_under_the_lease_token_or_not_at_all(pl
     let (site, outbox) = site(place).await;
     site.insert("e").await;
     let results = async || {
-        site.lines("SELECT CONCAT_WS('|', reference, second_reference, doubled) FROM consign_effect_result")
+        site.lines("SELECT CONCAT_WS('|', reference, second_reference, CASE WHEN doubled THEN 1 ELSE 0 END) FROM consign_effect_result")
             .await
     };
     let events = async || site.lines("SELECT status FROM outbox_event ORDER BY status").await;

@@ -6,6 +6,7 @@ use consign_core::once::{Answer, Call, Fingerprint, Refusal};
 use consign_core::ports::StoreError;
 use consign_store::once::{Begun, Forgotten, Once, OnceSettings};
 use consign_store::{Database, Schema};
+use futures_util::FutureExt;
 use futures_util::future::join_all;
 
 use crate::site::{Place, Site};
@@ -29,11 +30,11 @@ async fn site(place: Place) -> (Site, OnceSettings) {
     (site, settings)
 }
 
-fn call(caller: &str, token: &str, body: &str) -> Call {
+pub fn call(caller: &str, token: &str, body: &str) -> Call {
     Call::new(caller, token, Fingerprint::of("POST", "/", "application/json", body.as_bytes())).unwrap()
 }
 
-fn answer() -> Answer {
+pub fn answer() -> Answer {
     Answer { status: 201, headers: b"etag: 1\n".into(), body: vec![0, 255].into() }
 }
 
@@ -60,6 +61,7 @@ async fn statuses(site: &Site, settings: OnceSettings, calls: Vec<Call>, work: &
     }
     let mut statuses = match site.database().await {
         Database::MySql(server) => on!(server),
+        Database::Postgres(server) => on!(server),
         Database::Sqlite(file) => on!(file),
         _ => unreachable!("unexpected result"),
     };
@@ -89,11 +91,15 @@ async fn an_unfinished_request_runs_again(place: Place) {
     );
     let mut hanging = None;
     // SQLite has no deadlocks or sessions, and its writers take turns.
-    if let Database::MySql(server) = site.database().await {
-        assert_eq!(
-            statuses(&site, settings, vec![key()], "ROLLBACK; INSERT INTO api_order VALUES (1)").await,
-            [500]
-        );
+    if place != Place::SQLITE {
+        let server = site.database().await;
+        // MySQL begins the next transaction by itself, as it does after a deadlock.
+        let work = if place == Place::POSTGRES {
+            "ROLLBACK; BEGIN; INSERT INTO api_order VALUES (1)"
+        } else {
+            "ROLLBACK; INSERT INTO api_order VALUES (1)"
+        };
+        assert_eq!(statuses(&site, settings, vec![key()], work).await, [500]);
         let mut hasty = settings;
         (hasty.wait, hasty.silent_max) = (Duration::ZERO, Duration::from_mins(5));
         let running = Once::new(server.clone(), settings).begin(key()).await.unwrap();
@@ -103,17 +109,26 @@ async fn an_unfinished_request_runs_again(place: Place) {
         ));
         drop(running);
         (hasty.wait, hasty.silent_max) = (settings.wait, Duration::from_secs(3));
-        let Ok(Begun::Run(mut run)) = Once::new(server, hasty).begin(key()).await else {
-            panic!("expected the request to run again")
-        };
-        sqlx::query(ORDER).execute(&mut **run.tx()).await.unwrap();
-        hanging = Some(run);
+        macro_rules! hang {
+            ($server:expr) => {{
+                let Ok(Begun::Run(mut run)) = Once::new($server, hasty).begin(key()).await else {
+                    panic!("expected the request to run again")
+                };
+                sqlx::query(ORDER).execute(&mut **run.tx()).await.unwrap();
+                run.finish(answer()).boxed_local()
+            }};
+        }
+        hanging = Some(match server {
+            Database::MySql(server) => hang!(server),
+            Database::Postgres(server) => hang!(server),
+            _ => unreachable!("not a server"),
+        });
     }
 
     assert_eq!(statuses(&site, settings, vec![key(); 4], ORDER).await, [200, 200, 200, 201]);
 
-    if let Some(run) = hanging {
-        assert!(run.finish(answer()).await.is_err());
+    if let Some(finish) = hanging {
+        assert!(finish.await.is_err());
     }
     assert_eq!(site.number(ORDERS).await, 1);
 }

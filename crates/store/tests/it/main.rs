@@ -59,6 +59,7 @@ mod operation;
 mod operators;
 mod ordered;
 mod oversize;
+mod partitions;
 mod postgres;
 mod rejected_rows;
 mod site;

@@ -20,7 +20,6 @@ mod online_migration;
 mod ordered;
 mod outbox;
 mod parking;
-mod partitions;
 mod purge;
 mod race;
 mod rejected_rows;

@@ -1,14 +1,26 @@
-//! Findings and status for ordered mode.
+//! Findings, status and concurrent transactions in ordered mode.
 
 use consign_conformance::ordered::OrderedRow;
+use consign_conformance::store::request::{claim, ids};
+use consign_conformance::store::settlement::sent;
 use consign_core::finding::Severity;
 use consign_core::relay::DeadHead;
 use consign_store::PayloadColumn;
 use consign_store::order::{BlockedAggregate, OrderSettings};
 
+use crate::mysql::server::settle;
 use crate::site::{Place, Site};
 
 on_every_database!(the_requirements_of_ordering_are_reported, blocked_aggregates_are_reported);
+
+mod on_servers {
+    use super::*;
+
+    on_every_server!(
+        a_locked_row_blocks_only_later_rows_of_its_aggregate,
+        a_row_that_commits_late_waits_for_its_aggregate_and_is_not_lost
+    );
+}
 
 pub const BLOCK: OrderSettings = OrderSettings { partitions: 0, dead: DeadHead::Block };
 
@@ -50,4 +62,34 @@ async fn blocked_aggregates_are_reported(place: Place) {
             BlockedAggregate { aggregate_type: None, aggregate_id: "1".into(), dead: 1, waiting: 2 };
         assert_eq!((status.blocked, status.relays, status.free), (vec![blocked], vec![], 0));
     }
+}
+
+pub fn rows(aggregate: u32, count: u32) -> Vec<OrderedRow> {
+    (0..count).map(|step| OrderedRow::new(format!("{aggregate}-{step:05}"), aggregate.to_string())).collect()
+}
+
+/// An operator, or a relay that is committing, may hold a lock on one of an aggregate's rows.
+async fn a_locked_row_blocks_only_later_rows_of_its_aggregate(place: Place) {
+    let site = Site::ordered(place, PayloadColumn::Json).await;
+    site.append(&[rows(1, 3), rows(2, 2)].concat(), 0, true).await;
+    let held = site.hold("SELECT event_id FROM outbox_event WHERE event_id = '1-00001' FOR UPDATE").await;
+
+    let claimed = claim(&site.outbox().await.ordered(BLOCK), 10).await;
+
+    held.release().await;
+    assert_eq!(ids(&claimed), ["1-00000", "2-00000", "2-00001"]);
+    assert_eq!(site.lines("SELECT status FROM outbox_event WHERE event_id = '1-00002'").await, ["NEW"]);
+}
+
+async fn a_row_that_commits_late_waits_for_its_aggregate_and_is_not_lost(place: Place) {
+    let site = Site::ordered(place, PayloadColumn::Json).await;
+    let outbox = site.outbox().await.ordered(BLOCK);
+    let late = site.hold("INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload) VALUES ('late', '1', 'T', '1')").await;
+    site.append(&rows(1, 2), 0, true).await;
+    let first = claim(&outbox, 1).await;
+    late.commit().await;
+
+    assert!(claim(&outbox, 10).await.claims.is_empty(), "a row of the aggregate is SENDING");
+    settle(&outbox, first.claims.into_iter().map(sent).collect()).await;
+    assert_eq!(ids(&claim(&outbox, 10).await), ["late", "1-00001"]);
 }

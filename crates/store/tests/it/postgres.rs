@@ -1,4 +1,5 @@
 //! Behaviour that only PostgreSQL has. `CONSIGN_TEST_POSTGRES_URL` must name a superuser.
 
+mod aborted_transactions;
 mod operators;
 pub mod server;

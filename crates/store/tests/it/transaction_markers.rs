@@ -11,9 +11,9 @@ use consign_core::transaction::{Spans, UnknownReason, Verdict};
 use consign_store::mysql::{Database, Options};
 use consign_store::transaction::{LocalMarkers, MarkerKeeping, MessageCopy};
 use consign_store::{Backend, TransactionMarkers};
-use sqlx::raw_sql;
+use consign_testkit::servers::proxied;
 
-use crate::mysql::server::Server;
+use crate::postgres::server::{open, options};
 use crate::site::{Held, Place, Site};
 
 on_every_database!(
@@ -21,6 +21,7 @@ on_every_database!(
     an_open_local_transaction_makes_the_answer_unknown_and_then_commits,
     keys_distinguish_case_and_spaces,
     a_committed_transaction_is_returned_once_per_interval_until_it_is_confirmed,
+    an_unconfirmed_transaction_backs_off_and_keeps_its_age,
     a_broken_row_does_not_block_other_transactions,
     markers_that_the_broker_may_still_check_are_not_purged,
 );
@@ -28,10 +29,9 @@ on_every_database!(
 mod on_servers {
     use super::*;
 
-    on_both_servers!(
+    on_every_server!(
         an_old_snapshot_does_not_hide_the_rollback_marker,
-        an_unresponsive_server_makes_the_answer_unknown,
-        an_unconfirmed_transaction_backs_off_and_keeps_its_age,
+        an_unresponsive_server_makes_the_answer_unknown
     );
 }
 
@@ -39,7 +39,7 @@ const HOUR: Duration = Duration::from_hours(1);
 const PAUSE: Pause = Pause { first: HOUR, longest: Duration::from_hours(24) };
 
 /// Returns markers whose transactions are due for their first check at once.
-fn markers<D: Backend>(database: D, copy: MessageCopy) -> TransactionMarkers<D> {
+pub fn markers<D: Backend>(database: D, copy: MessageCopy) -> TransactionMarkers<D> {
     let name = StoreName::new("orders").expect("a name");
     TransactionMarkers::new(database, name, MarkerKeeping { copy, first_look: Duration::ZERO })
 }
@@ -72,7 +72,20 @@ async fn produce(site: &Site, copy: MessageCopy, number: u32, meanwhile: impl Fu
             commit(markers(file.database().await, copy), file.pool.begin().await.unwrap(), number, meanwhile)
                 .await;
         }
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
+        Site::Postgres(scratch) => {
+            commit(markers(open(scratch), copy), scratch.pool.begin().await.unwrap(), number, meanwhile)
+                .await;
+        }
+    }
+}
+
+async fn mark(site: &Site, tx: &mut Held) -> Result<Mark, StoreError> {
+    let (copy, key, order) = (MessageCopy::UntilConfirmed, &key(1), &order());
+    match (tx, site) {
+        (Held::Server(tx), Site::Server(bench)) => markers(bench.database(), copy).mark(tx, key, order).await,
+        (Held::Postgres(tx), Site::Postgres(own)) => markers(open(own), copy).mark(tx, key, order).await,
+        (Held::File(tx), Site::File(file)) => markers(file.database().await, copy).mark(tx, key, order).await,
+        _ => unreachable!("the transaction belongs to the site"),
     }
 }
 
@@ -81,11 +94,11 @@ fn hours_ago(site: &Site, hours: u32) -> String {
     site.ago(hours * HOUR).replace("NOW(6)", "UTC_TIMESTAMP(6)")
 }
 
-fn key(number: u32) -> TransactionKey {
+pub fn key(number: u32) -> TransactionKey {
     TransactionKey::draw(*b"producer", 1, number)
 }
 
-fn order() -> TransactionMessage {
+pub fn order() -> TransactionMessage {
     TransactionMessage::new("orders", "OrderPaid", "{\"orderId\":42}").with_header("traceparent", "00-ab")
 }
 
@@ -107,37 +120,25 @@ async fn a_late_local_transaction_cannot_commit_behind_a_rollback_marker(place: 
     let (site, checker) = migrated(place).await;
     site.run("CREATE TABLE purchase_order (id BIGINT PRIMARY KEY)").await;
     let mut tx = match &site {
-        Site::Server(_) => site.hold("INSERT INTO purchase_order VALUES (42)").await,
+        Site::Server(_) | Site::Postgres(_) => site.hold("INSERT INTO purchase_order VALUES (42)").await,
         // On SQLite, a write would lock the file and so block the check.
         Site::File(file) => Held::File(file.pool.begin().await.unwrap()),
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
 
     assert!(matches!(answer(&checker).await, Verdict::Rollback(_)));
 
-    let (copy, key, order) = (MessageCopy::UntilConfirmed, key(1), order());
-    let marked = match (&mut tx, &site) {
-        (Held::Server(tx), Site::Server(bench)) => {
-            markers(bench.database(), copy).mark(tx, &key, &order).await
-        }
-        (Held::File(tx), Site::File(file)) => {
-            markers(file.database().await, copy).mark(tx, &key, &order).await
-        }
-        _ => unreachable!("the transaction belongs to the site"),
-    };
-    assert_eq!(marked, Ok(Mark::Taken));
+    assert_eq!(mark(&site, &mut tx).await, Ok(Mark::Taken));
     tx.release().await;
     assert_eq!(site.number("SELECT COUNT(*) FROM purchase_order").await, 0);
-    assert_eq!(checker.look(&key).await.expect("the query succeeds").marker, Some(Marker::RolledBack));
+    assert_eq!(checker.look(&key(1)).await.expect("the query succeeds").marker, Some(Marker::RolledBack));
     assert!(matches!(answer(&checker).await, Verdict::Rollback(_)), "a second check must agree");
 }
 
 async fn an_open_local_transaction_makes_the_answer_unknown_and_then_commits(place: Place) {
     let (site, checker) = migrated(place).await;
     let hasty = match &site {
-        Site::Server(_) => site.database().await,
+        Site::Server(_) | Site::Postgres(_) => site.database().await,
         Site::File(file) => file.hasty_database().await.into(),
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     let meanwhile = async {
         let verdict = answer(&markers(hasty, MessageCopy::UntilConfirmed)).await;
@@ -152,29 +153,34 @@ async fn an_open_local_transaction_makes_the_answer_unknown_and_then_commits(pla
 }
 
 /// A producer's REPEATABLE READ snapshot may predate the rollback marker, but the unique key still applies.
-async fn an_old_snapshot_does_not_hide_the_rollback_marker(server: Server) {
-    let bench = Site::migrated(Place::Server(server)).await.into_bench();
-    let markers = markers(bench.database(), MessageCopy::UntilConfirmed);
-    let mut tx = bench.begin().await;
-    let look = "SELECT CAST(COUNT(*) AS CHAR) FROM consign_transaction";
-    raw_sql(look).execute(&mut *tx).await.expect("the snapshot begins");
+async fn an_old_snapshot_does_not_hide_the_rollback_marker(place: Place) {
+    let (site, markers) = migrated(place).await;
+    let mut tx = site.hold("SELECT COUNT(*) FROM consign_transaction").await;
     assert_eq!(markers.fence(&key(1), "orders").await, Ok(Fence::Inserted));
-    let seen = raw_sql(look).fetch_one(&mut *tx).await.expect("a row");
-    let seen: String = sqlx::Row::try_get_unchecked(&seen, 0).expect("text");
-    assert_eq!(seen, "0", "the snapshot must not show the marker");
+    // This fails with a subquery of two rows if the snapshot shows the marker.
+    tx.run("SELECT (SELECT 1 FROM consign_transaction UNION ALL SELECT 2)").await;
 
-    // MariaDB may instead report that the row changed since the snapshot. Either error rejects the marker.
-    let marked = markers.mark(&mut tx, &key(1), &order()).await;
+    // MariaDB and PostgreSQL report that the row changed since the snapshot. That also rejects the marker.
+    let marked = mark(&site, &mut tx).await;
     assert!(matches!(marked, Ok(Mark::Taken) | Err(StoreError::Contended(_))), "{marked:?}");
 }
 
-async fn an_unresponsive_server_makes_the_answer_unknown(server: Server) {
-    let (site, direct) = migrated(Place::Server(server)).await;
-    let (asked, bench) = (question(&direct).await, site.into_bench());
-    let (proxy, options) = bench.proxied().await;
-    drop(proxy);
-    let options = Options { connect_timeout: Duration::from_secs(1), ..options };
-    let unreachable = markers(Database::open(&options).expect("valid options"), MessageCopy::Digest);
+async fn an_unresponsive_server_makes_the_answer_unknown(place: Place) {
+    let (site, direct) = migrated(place).await;
+    let (asked, limit) = (question(&direct).await, Duration::from_secs(1));
+    // Each proxy is dropped at once.
+    let database: consign_store::Database = match &site {
+        Site::Server(bench) => {
+            Database::open(&Options { connect_timeout: limit, ..bench.proxied().await.1 }).unwrap().into()
+        }
+        Site::Postgres(scratch) => {
+            let mut options = options(proxied(&scratch.url()).await.1);
+            options.connect_timeout = limit;
+            consign_store::postgres::Database::open(&options).unwrap().into()
+        }
+        Site::File(_) => unreachable!("a file has no server"),
+    };
+    let unreachable = markers(database, MessageCopy::Digest);
 
     let verdict = check(&unreachable, &asked, &Spans::default()).await;
 
@@ -182,7 +188,7 @@ async fn an_unresponsive_server_makes_the_answer_unknown(server: Server) {
         matches!(verdict, Verdict::Unknown(UnknownReason::Store(StoreError::Unavailable(_)))),
         "{verdict:?}"
     );
-    assert_eq!(bench.number("SELECT COUNT(*) FROM consign_transaction").await, 0);
+    assert_eq!(site.number("SELECT COUNT(*) FROM consign_transaction").await, 0);
 }
 
 async fn keys_distinguish_case_and_spaces(place: Place) {
@@ -217,17 +223,18 @@ async fn a_committed_transaction_is_returned_once_per_interval_until_it_is_confi
 }
 
 /// The interval between checks grows, and the age is measured from the local transaction.
-async fn an_unconfirmed_transaction_backs_off_and_keeps_its_age(server: Server) {
-    let (site, markers) = migrated(Place::Server(server)).await;
+async fn an_unconfirmed_transaction_backs_off_and_keeps_its_age(place: Place) {
+    let (site, markers) = migrated(place).await;
     produce(&site, MessageCopy::Digest, 1, async {}).await;
-    let pause = "SELECT TIMESTAMPDIFF(MINUTE, UTC_TIMESTAMP(6), due_at) FROM consign_transaction";
+    let pause = site.millis_until("due_at").replace("NOW(6)", "UTC_TIMESTAMP(6)");
+    let pause = &format!("SELECT {pause} - 1 FROM consign_transaction");
 
     let young = readable(markers.unconfirmed(10, PAUSE).await);
-    let first = site.number(pause).await;
-    let older = "due_at = UTC_TIMESTAMP(6), created_at = created_at - INTERVAL 5 HOUR";
+    let first = site.number(pause).await / 60_000;
+    let older = format!("due_at = {}, created_at = {}", hours_ago(&site, 0), hours_ago(&site, 5));
     site.run(&format!("UPDATE consign_transaction SET {older}")).await;
     let old = readable(markers.unconfirmed(10, PAUSE).await);
-    let second = site.number(pause).await;
+    let second = site.number(pause).await / 60_000;
 
     assert!(young[0].age < HOUR, "{:?}", young[0].age);
     assert!(old[0].age >= 5 * HOUR && old[0].age < 6 * HOUR, "{:?}", old[0].age);

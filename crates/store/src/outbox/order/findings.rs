@@ -33,7 +33,7 @@ pub(crate) fn columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
             "outbox-order-sequence",
             format!("{table}.{}", column.name),
             format!("the column's type is {}, which may not sort in numeric order", column.declared),
-            "change the column to BIGINT NOT NULL AUTO_INCREMENT with a unique key",
+            "make it a BIGINT NOT NULL auto-increment or identity column with a unique key",
         ));
     }
     if let Some(column) = shape.column("aggregate_id")

@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 use super::partition::Fence;
 use super::{ChainTexts, Texts};
 use crate::driver::database::{Database, Purpose};
-use crate::driver::session::{Bind, Row, Session, query};
+use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::claim::{SUSPECT_ATTEMPTS, delay, mark, stored};
 use crate::outbox::duplicate_ids::{self, POSTPONEMENT};
@@ -22,9 +22,6 @@ use crate::outbox::rejected_rows::Skipped;
 use crate::outbox::row::StoredRow;
 use crate::outbox::settling::count;
 use crate::outbox::settling::micros;
-use crate::statement::text::{ListText, RowsText};
-use crate::statement::{bucket, lists, padded};
-use crate::table::ids::Ids;
 
 /// Maximum number of chains that one statement reads.
 const CHAINS_MAX: usize = 32;
@@ -120,14 +117,11 @@ impl Claiming {
         partitions: Option<&str>,
         limit: usize,
     ) -> Result<Vec<Waiting>, UnitError> {
-        let select = match partitions {
-            None => query(&self.texts.page),
-            Some(numbers) => {
-                query(&self.texts.page_shared).bind(self.settings.partitions).bind(numbers.to_owned())
-            }
-        };
+        let text = if partitions.is_some() { &self.texts.page_shared } else { &self.texts.page };
+        let select =
+            query(text).set("partition_count", self.settings.partitions).set("partitions", partitions);
         let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-        let rows = select.bind(limit).fetch_all(session).await?;
+        let rows = select.set("limit", limit).fetch_all(session).await?;
         Ok(rows.iter().filter_map(|row| self.waiting(row).transpose()).collect::<Result<_, _>>()?)
     }
 
@@ -137,16 +131,35 @@ impl Claiming {
         session: &mut Session<'_>,
         wanted: &[(String, u32)],
     ) -> Result<BTreeMap<String, Vec<Waiting>>, UnitError> {
-        let ids = &self.prepared.ids;
-        let rows = match &self.texts.chains {
-            ChainTexts::Together(texts) => together(session, ids, texts, wanted).await?,
-            ChainTexts::Each(texts) => each(session, ids, texts, wanted).await?,
-            ChainTexts::Scanned(texts) => scanned(session, ids, texts, wanted).await?,
-        };
+        let head = |(head, _): &(String, u32)| self.prepared.ids.bind(head).into_owned();
+        let mut selects = Vec::new();
+        match &self.texts.chains {
+            ChainTexts::Together(text) => {
+                // Chains of similar length share one LIMIT, which reads at most twice the rows needed.
+                let mut by_length: BTreeMap<u32, Vec<_>> = BTreeMap::new();
+                for chain in wanted {
+                    by_length.entry(chain.1.next_power_of_two()).or_default().push(head(chain));
+                }
+                for (length, heads) in by_length {
+                    selects.push(query(text).list("heads", heads).set("length", length));
+                }
+            }
+            ChainTexts::Each(text) => selects.extend(wanted.chunks(CHAINS_MAX).map(|part| {
+                query(text)
+                    .list("heads", part.iter().map(head))
+                    .list("lengths", part.iter().map(|chain| chain.1))
+            })),
+            ChainTexts::Scanned(text) => {
+                let longest = wanted.iter().map(|chain| chain.1).max();
+                selects.push(query(text).list("heads", wanted.iter().map(head)).set("length", longest));
+            }
+        }
         let mut chains: BTreeMap<String, Vec<Waiting>> = BTreeMap::new();
-        for row in &rows {
-            let Some(row) = self.waiting(row)? else { continue };
-            chains.entry(row.head.clone()).or_default().push(row);
+        for select in selects {
+            for row in select.fetch_all(session).await? {
+                let Some(row) = self.waiting(&row)? else { continue };
+                chains.entry(row.head.clone()).or_default().push(row);
+            }
         }
         Ok(chains)
     }
@@ -161,28 +174,23 @@ impl Claiming {
         let mut rows = HashMap::with_capacity(planned.len());
         let longest = self.prepared.payload_bytes_max;
         let (long, short): (Vec<_>, Vec<_>) = planned.iter().partition(|row| row.payload_bytes > longest);
-        for list in lists(&long) {
-            let ids = self.prepared.ids.bind_all(padded(list).map(|row| row.id.as_str()));
-            let select = query(self.texts.defer_lock.sized(list.len()));
-            for row in select.bind_all(ids).fetch_all(session).await? {
-                let id = self.prepared.ids.read(&row, 0)?;
-                let bytes = long.iter().find(|row| row.id == id).map_or(0, |row| row.payload_bytes);
-                rows.insert(id.clone(), StoredRow::too_long(id, bytes, longest));
+        let ids = &self.prepared.ids;
+        let select = query(&self.texts.defer_lock).list("ids", long.iter().map(|row| ids.bind(&row.id)));
+        for row in select.fetch_all(session).await? {
+            let id = ids.read(&row, 0)?;
+            let bytes = long.iter().find(|row| row.id == id).map_or(0, |row| row.payload_bytes);
+            rows.insert(id.clone(), StoredRow::too_long(id, bytes, longest));
+        }
+        let select = query(&self.texts.lock).list("ids", short.iter().map(|row| ids.bind(&row.id)));
+        let add = &mut |row| {
+            let (delay, row) = (delay(&row, &self.prepared)?, stored(&row, &self.prepared)?);
+            if !delay.is_zero() {
+                delays.insert(row.event_id.clone(), delay);
             }
-        }
-        for list in lists(&short) {
-            let ids = self.prepared.ids.bind_all(padded(list).map(|row| row.id.as_str()));
-            let select = query(self.texts.lock.sized(list.len())).bind_all(ids);
-            let add = &mut |row| {
-                let (delay, row) = (delay(&row, &self.prepared)?, stored(&row, &self.prepared)?);
-                if !delay.is_zero() {
-                    delays.insert(row.event_id.clone(), delay);
-                }
-                rows.insert(row.event_id.clone(), row);
-                Ok(())
-            };
-            select.each(session, add).await?;
-        }
+            rows.insert(row.event_id.clone(), row);
+            Ok(())
+        };
+        select.each(session, add).await?;
         Ok(rows)
     }
 
@@ -194,22 +202,12 @@ impl Claiming {
         ids: &[String],
     ) -> Result<usize, UnitError> {
         let names = &self.prepared.ids;
-        let mut moved = 0;
-        for list in lists(ids) {
-            let select = query(self.texts.defer_lock.sized(list.len()));
-            let select = select.bind_all(names.bind_all(padded(list).map(String::as_str)));
-            let rows = select.fetch_all(session).await?;
-            let free: Vec<String> = rows.iter().map(|row| names.read(row, 0)).collect::<Result<_, _>>()?;
-            if free.is_empty() {
-                continue;
-            }
-            let update = query(self.texts.defer.sized(free.len()))
-                .bind(Bind::After(delay_micros))
-                .bind_all(names.bind_all(padded(&free).map(String::as_str)));
-            update.execute(session).await?;
-            moved += free.len();
-        }
-        Ok(moved)
+        let select = query(&self.texts.defer_lock).list("ids", ids.iter().map(|id| names.bind(id)));
+        let rows = select.fetch_all(session).await?;
+        let free: Vec<String> = rows.iter().map(|row| names.read(row, 0)).collect::<Result<_, _>>()?;
+        let update = query(&self.texts.defer).list("ids", free.iter().map(|id| names.bind(id)));
+        update.set("delay", delay_micros).execute(session).await?;
+        Ok(free.len())
     }
 
     /// Reads a waiting row; `None` if its id or its head's id is unusable.
@@ -231,61 +229,4 @@ impl Claiming {
             suspect: attempts >= SUSPECT_ATTEMPTS && flag(7)?,
         }))
     }
-}
-
-/// Reads chains of similar length under one LIMIT, which reads at most twice the rows needed.
-async fn together(
-    session: &mut Session<'_>,
-    ids: &Ids,
-    texts: &ListText,
-    wanted: &[(String, u32)],
-) -> Result<Vec<Row>, sqlx::Error> {
-    let mut by_length: BTreeMap<u32, Vec<&str>> = BTreeMap::new();
-    for (head, length) in wanted {
-        by_length.entry(length.next_power_of_two()).or_default().push(head);
-    }
-    let mut rows = Vec::new();
-    for (length, heads) in by_length {
-        for list in lists(&heads) {
-            let names = ids.bind_all(padded(list).copied());
-            let select = query(texts.sized(list.len())).bind(length).bind_all(names);
-            rows.extend(select.fetch_all(session).await?);
-        }
-    }
-    Ok(rows)
-}
-
-async fn each(
-    session: &mut Session<'_>,
-    ids: &Ids,
-    texts: &RowsText,
-    wanted: &[(String, u32)],
-) -> Result<Vec<Row>, sqlx::Error> {
-    let mut rows = Vec::new();
-    for part in wanted.chunks(CHAINS_MAX) {
-        let mut select = query(texts.sized(bucket(part.len())));
-        // The statement is sized for a power of two, so pad it with chains of length 0.
-        for place in 0..bucket(part.len()) {
-            let (head, length) = part.get(place).map_or((&part[0].0, 0), |(head, rows)| (head, *rows));
-            select = select.bind(ids.bind(head)).bind(length);
-        }
-        rows.extend(select.fetch_all(session).await?);
-    }
-    Ok(rows)
-}
-
-async fn scanned(
-    session: &mut Session<'_>,
-    ids: &Ids,
-    texts: &ListText,
-    wanted: &[(String, u32)],
-) -> Result<Vec<Row>, sqlx::Error> {
-    let longest = wanted.iter().map(|(_, length)| *length).max().unwrap_or(0);
-    let mut rows = Vec::new();
-    for list in lists(wanted) {
-        let heads = ids.bind_all(padded(list).map(|(head, _)| head.as_str()));
-        let select = query(texts.sized(list.len())).bind_all(heads);
-        rows.extend(select.bind(longest).fetch_all(session).await?);
-    }
-    Ok(rows)
 }

@@ -45,8 +45,8 @@ async fn findings(
         findings.push(Finding::error(
             "outbox-order-sequence",
             format!("{table}.{}", column.name),
-            "the column allows NULL, and rows without a sequence number sort before all others",
-            "change the column to BIGINT NOT NULL AUTO_INCREMENT with a unique key",
+            "the column allows NULL, and rows without a sequence number have no defined order",
+            "make it a BIGINT NOT NULL auto-increment or identity column with a unique key",
         ));
     }
     if aggregate_index(session, mapping, &shape).await?.is_some() {

@@ -12,18 +12,16 @@ use uuid::Uuid;
 use super::{Held, OrderedOutbox};
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::migrated;
-use crate::driver::session::{Bind, Session, query};
+use crate::driver::session::{Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::order::share::{Holder, Rebalance, Slot, rebalance};
 use crate::outbox::order::{Holdings, OrderSettings};
 use crate::outbox::settling::count;
 use crate::outbox::settling::micros;
 use crate::sql::{
-    PARTITION_GIVE, PARTITION_HELD, PARTITION_INSERT, PARTITION_LOCK, PARTITION_RENEW, PARTITION_TAKE,
+    File, PARTITION_GIVE, PARTITION_HELD, PARTITION_INSERT, PARTITION_LOCK, PARTITION_RENEW, PARTITION_TAKE,
     RELAY_LEAVE, RELAY_LIVE, RELAY_SEEN,
 };
-use crate::statement::text::Text;
-use crate::statement::{lists, padded};
 use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
 
@@ -82,7 +80,7 @@ impl<D: Backend> OrderedOutbox<D> {
         let known = if before.relay == relay { before.clone() } else { Held::default() };
         let held = Held { relay: relay.into(), ..known };
         let work = self.outbox.store().transact(Purpose::Settle, move |session| {
-            async move { key.rebalance(session, held, lease).await.map_err(explained) }.boxed()
+            async move { key.rebalance(session, held, lease).await.map_err(migrated) }.boxed()
         });
         let (held, relays, taken) = work.await?;
         let gone = before.tokens.keys().filter(|number| !held.tokens.contains_key(number)).count();
@@ -106,9 +104,10 @@ impl<D: Backend> OrderedOutbox<D> {
         let key = Key::new(self.outbox.mapping(), self.settings().partitions);
         let leaving = self.outbox.store().transact(Purpose::Settle, move |session| {
             async move {
-                let numbers: Vec<u16> = held.tokens.keys().copied().collect();
-                key.give(session, &held.relay, &numbers).await.map_err(explained)?;
-                key.leave(session, &held.relay).await.map_err(explained)
+                let give = key.query(session, PARTITION_GIVE).set("relay", &held.relay);
+                give.list("numbers", held.tokens.keys()).execute(session).await.map_err(migrated)?;
+                let leave = key.query(session, RELAY_LEAVE).set("relay", &held.relay);
+                leave.execute(session).await.map(drop).map_err(migrated)
             }
             .boxed()
         });
@@ -116,17 +115,13 @@ impl<D: Backend> OrderedOutbox<D> {
     }
 }
 
-/// Adds the advice to migrate, because an older release may not have created the partition tables.
-fn explained(error: UnitError) -> UnitError {
-    match error {
-        UnitError::Sql(error) => migrated(error),
-        UnitError::Store(error) => error.into(),
-    }
-}
-
 impl Key {
     fn new(mapping: &OutboxMapping, partitions: u16) -> Self {
         Self { outbox: mapping.table().as_str().into(), partitions }
+    }
+
+    fn query(&self, session: &Session<'_>, file: File) -> Query {
+        query(&session.own(file)).set("outbox", &self.outbox).set("partition_count", self.partitions)
     }
 
     /// Returns the held partitions, the number of live relays, and the number of new partitions.
@@ -136,46 +131,47 @@ impl Key {
         mut held: Held,
         lease: Duration,
     ) -> Result<(Held, u16, u16), UnitError> {
-        query(&session.own(RELAY_SEEN))
-            .bind(&self.outbox)
-            .bind(self.partitions)
-            .bind(&held.relay)
-            .bind(Bind::After(micros(lease)))
-            .execute(session)
-            .await?;
+        let relay = held.relay.clone();
+        let leasing = |session: &Session<'_>, file| {
+            self.query(session, file).set("relay", &relay).set("lease", micros(lease))
+        };
+        leasing(session, RELAY_SEEN).execute(session).await?;
         let mut slots = self.lock(session, &held).await?;
         if slots.len() < usize::from(self.partitions) {
-            self.insert(session, &slots).await?;
+            let present: BTreeSet<u16> = slots.iter().map(|slot| slot.number).collect();
+            let missing = (0..self.partitions).filter(|number| !present.contains(number));
+            let insert = self.query(session, PARTITION_INSERT).list("numbers", missing);
+            insert.once().execute(session).await?;
             slots = self.lock(session, &held).await?;
         }
         // Read the relays after taking the lock, so that each relay sees all that rebalanced before it.
-        let relays = self.live(session).await?;
+        let rows = self.query(session, RELAY_LIVE).fetch_all(session).await?;
+        let relays = rows.iter().map(|row| row.get(0)).collect::<Result<BTreeSet<String>, _>>()?;
         let Rebalance { keep, take, give } = rebalance(&slots, &relays, &held.relay);
         let taken = u16::try_from(take.len()).unwrap_or(u16::MAX);
         held.tokens.retain(|number, _| keep.contains(number));
         // Renew only after a third of the lease, so that an idle relay does not write every second.
         let now = Instant::now();
         if held.renewed.is_none_or(|renewed| now.duration_since(renewed) >= lease / 3) {
-            self.renew(session, &keep, lease).await?;
+            leasing(session, PARTITION_RENEW).list("numbers", &keep).execute(session).await?;
             held.renewed = Some(now);
         }
-        self.give(session, &held.relay, &give).await?;
+        leasing(session, PARTITION_GIVE).list("numbers", &give).execute(session).await?;
         // Newly acquired partitions get a new token. The others keep theirs.
         let token = Uuid::new_v4().simple().to_string();
-        self.take(session, &held.relay, &token, &take, lease).await?;
+        leasing(session, PARTITION_TAKE).set("token", &token).list("numbers", &take).execute(session).await?;
         held.tokens.extend(take.into_iter().map(|number| (number, token.clone())));
         Ok((held, u16::try_from(relays.len()).unwrap_or(u16::MAX), taken))
     }
 
     async fn lock(&self, session: &mut Session<'_>, held: &Held) -> Result<Vec<Slot>, UnitError> {
-        let select = query(&session.own(PARTITION_LOCK)).bind(&self.outbox).bind(self.partitions);
-        let rows = select.fetch_all(session).await?;
+        let rows = self.query(session, PARTITION_LOCK).fetch_all(session).await?;
         let slots = rows.iter().map(|row| {
             let number: i64 = row.get(0)?;
             let number = u16::try_from(number).unwrap_or(u16::MAX);
             let relay: Option<String> = row.get(1)?;
             let token: Option<String> = row.get(2)?;
-            let live = row.get::<i64>(3)? == 1;
+            let live = row.get::<bool>(3)?;
             let mine = relay.as_deref() == Some(held.relay.as_str());
             let holder = match (live, mine) {
                 (true, true) if held.tokens.get(&number) == token.as_ref() => Holder::Me,
@@ -186,80 +182,6 @@ impl Key {
             Ok(Slot { number, holder })
         });
         Ok(slots.collect::<Result<_, sqlx::Error>>()?)
-    }
-
-    async fn insert(&self, session: &mut Session<'_>, present: &[Slot]) -> Result<(), UnitError> {
-        const ROWS_MAX: usize = 128;
-        let present: BTreeSet<u16> = present.iter().map(|slot| slot.number).collect();
-        let missing: Vec<u16> = (0..self.partitions).filter(|number| !present.contains(number)).collect();
-        let dialect = session.dialect();
-        for part in missing.chunks(ROWS_MAX) {
-            let text = Text::rendered(dialect, &dialect.rendering().rows(part.len()), PARTITION_INSERT);
-            let mut insert = query(&text).once();
-            for number in part {
-                insert = insert.bind(&self.outbox).bind(self.partitions).bind(number);
-            }
-            insert.execute(session).await?;
-        }
-        Ok(())
-    }
-
-    async fn live(&self, session: &mut Session<'_>) -> Result<BTreeSet<String>, UnitError> {
-        let select = query(&session.own(RELAY_LIVE)).bind(&self.outbox).bind(self.partitions);
-        let rows = select.fetch_all(session).await?;
-        Ok(rows.iter().map(|row| row.get(0)).collect::<Result<_, sqlx::Error>>()?)
-    }
-
-    async fn renew(
-        &self,
-        session: &mut Session<'_>,
-        numbers: &[u16],
-        lease: Duration,
-    ) -> Result<(), UnitError> {
-        for list in lists(numbers) {
-            let text = session.own_list(PARTITION_RENEW, list.len());
-            let update = query(&text)
-                .bind(Bind::After(micros(lease)))
-                .bind(&self.outbox)
-                .bind(self.partitions)
-                .bind_all(padded(list));
-            update.execute(session).await?;
-        }
-        Ok(())
-    }
-
-    async fn take(
-        &self,
-        session: &mut Session<'_>,
-        relay: &str,
-        token: &str,
-        numbers: &[u16],
-        lease: Duration,
-    ) -> Result<(), UnitError> {
-        for list in lists(numbers) {
-            let text = session.own_list(PARTITION_TAKE, list.len());
-            let mut update = query(&text).bind(relay).bind(token).bind(Bind::After(micros(lease)));
-            update = update.bind(&self.outbox).bind(self.partitions);
-            update = update.bind_all(padded(list));
-            update.execute(session).await?;
-        }
-        Ok(())
-    }
-
-    async fn give(&self, session: &mut Session<'_>, relay: &str, numbers: &[u16]) -> Result<(), UnitError> {
-        for list in lists(numbers) {
-            let text = session.own_list(PARTITION_GIVE, list.len());
-            let update =
-                query(&text).bind(&self.outbox).bind(self.partitions).bind(relay).bind_all(padded(list));
-            update.execute(session).await?;
-        }
-        Ok(())
-    }
-
-    async fn leave(&self, session: &mut Session<'_>, relay: &str) -> Result<(), UnitError> {
-        let delete = query(&session.own(RELAY_LEAVE)).bind(&self.outbox).bind(self.partitions).bind(relay);
-        delete.execute(session).await?;
-        Ok(())
     }
 }
 
@@ -281,10 +203,7 @@ impl Fence {
 
     /// Returns the partitions that the relay still holds, and locks them until the claim ends.
     pub(super) async fn held(&self, session: &mut Session<'_>) -> Result<Vec<u16>, UnitError> {
-        let select = query(&session.own(PARTITION_HELD))
-            .bind(&self.key.outbox)
-            .bind(self.key.partitions)
-            .bind(&self.held.relay);
+        let select = self.key.query(session, PARTITION_HELD).set("relay", &self.held.relay);
         let rows = select.fetch_all(session).await.map_err(migrated)?;
         let mut held = Vec::with_capacity(rows.len());
         for row in &rows {

@@ -27,7 +27,7 @@ impl<D: Backend> OrderedOutbox<D> {
                 if partitions > 0 {
                     spread(session, &table, partitions, &mut status).await?;
                 }
-                for row in query(&blocked).bind(BLOCKED_MAX).fetch_all(session).await? {
+                for row in query(&blocked).set("limit", BLOCKED_MAX).fetch_all(session).await? {
                     status.blocked.push(BlockedAggregate {
                         aggregate_id: row.get::<Option<String>>(0)?.unwrap_or_default(),
                         dead: count(row.get(1)?),
@@ -49,7 +49,8 @@ async fn spread(
     partitions: u16,
     status: &mut OrderStatus,
 ) -> Result<(), UnitError> {
-    let select = query(&session.own(PARTITION_STATUS)).bind(table).bind(partitions);
+    let select =
+        query(&session.own(PARTITION_STATUS)).set("outbox", table).set("partition_count", partitions);
     for row in select.fetch_all(session).await.map_err(migrated)? {
         let partitions = count(row.get(1)?);
         match row.get(0)? {

@@ -23,21 +23,24 @@ mod on_servers {
     on_both_servers!(an_error_caused_by_one_row_is_never_treated_as_an_outage);
 }
 
-/// A trigger that rejects the INSERT of rows which meet `condition`.
+/// A trigger or constraint that rejects the INSERT of rows which meet `condition`.
 fn rejecting(site: &Site, table: &str, condition: &str) -> String {
     let body = match site {
         Site::Server(_) => {
             format!("IF {condition} THEN SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = 31000; END IF")
         }
         Site::File(_) => format!("WHEN {condition} BEGIN SELECT RAISE(ROLLBACK, 'no'); END"),
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
+        Site::Postgres(_) => {
+            return format!("ALTER TABLE {table} ADD CHECK (NOT {})", condition.replace("NEW.", ""));
+        }
     };
     format!("CREATE TRIGGER {table}_picky BEFORE INSERT ON {table} FOR EACH ROW {body}")
 }
 
 async fn a_call_is_recorded_whatever_the_response_contains(place: Place) {
     let site = Site::empty(place).await;
-    let column = if place == Place::SQLITE { "VARCHAR(1000)" } else { "VARCHAR(1000) CHARACTER SET utf8mb3" };
+    let column =
+        if let Place::Server(_) = place { "VARCHAR(1000) CHARACTER SET utf8mb3" } else { "VARCHAR(1000)" };
     site.run(&format!(
         "CREATE TABLE outbox_event (event_id VARCHAR(64) PRIMARY KEY, event_type VARCHAR(64), payload {column})"
     ))
@@ -54,6 +57,7 @@ async fn a_call_is_recorded_whatever_the_response_contains(place: Place) {
         ("emoji", ("re_🎉", "r", emoji), ("\"re_🎉\"", r#"{"body":"Thanks 🎉"}"#, "re_🎉")),
         ("long-body", ("re_1", "r", &long), ("\"re_1\"", "null", "re_1")),
         ("long-reference", (&long, "r", "1"), ("null", "null", &long[..255])),
+        ("not-text", ("re_1", "r\0", "\0~"), ("\"re_1\"", "null", "re_1")),
         ("body", ("re_1", "r", "\"banned\""), ("\"re_1\"", "null", "re_1")),
         ("reference", ("banned", "r", "1"), ("null", "null", "banned")),
         ("request-id", ("re_1", "banned", "1"), ("null", "null", "")),
@@ -61,7 +65,8 @@ async fn a_call_is_recorded_whatever_the_response_contains(place: Place) {
         write(&site, &outbox, id, "{}").await;
         let reply = Reply::Decided(Answer {
             request_id: Some(request_id.into()),
-            body: body.to_owned().into(),
+            // `~` stands for a byte that is not valid UTF-8.
+            body: body.bytes().map(|byte| if byte == b'~' { 0xff } else { byte }).collect(),
             follow_up: Some("Done".into()),
             ..confirmation(reference)
         });

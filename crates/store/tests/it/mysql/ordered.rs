@@ -1,6 +1,5 @@
-//! Ordered claims on MySQL and MariaDB: locks, indexes and findings.
+//! Ordered claims on MySQL and MariaDB: index hints, column types and collations.
 
-use consign_conformance::ordered::OrderedRow;
 use consign_conformance::store::request;
 use consign_conformance::store::settlement::sent;
 use consign_core::finding::Severity;
@@ -10,34 +9,13 @@ use consign_store::order::OrderSettings;
 
 use crate::findings::with_code;
 use crate::mysql::server::{Bench, Server, ids, settle};
-use crate::ordered::BLOCK;
-use crate::site::{Place, Site};
+use crate::ordered::{BLOCK, rows};
+use crate::site::Site;
 
 on_both_servers!(
-    a_locked_row_blocks_only_later_rows_of_its_aggregate,
     the_contracts_table_gains_an_index_and_is_claimed_by_it,
     partitions_and_column_types_that_affect_the_order_are_reported,
 );
-
-fn rows(aggregate: u32, count: u32) -> Vec<OrderedRow> {
-    (0..count).map(|step| OrderedRow::new(format!("{aggregate}-{step:05}"), aggregate.to_string())).collect()
-}
-
-/// An operator, or a relay that is committing, may hold a lock on one of an aggregate's rows.
-async fn a_locked_row_blocks_only_later_rows_of_its_aggregate(server: Server) {
-    let site = Site::ordered(Place::Server(server), PayloadColumn::Json).await;
-    site.append(&[rows(1, 3), rows(2, 2)].concat(), 0, true).await;
-    let bench = site.into_bench();
-    let mut tx = bench.begin().await;
-    let lock = sqlx::query("SELECT event_id FROM outbox_event WHERE event_id = '1-00001' FOR UPDATE");
-    lock.fetch_one(&mut *tx).await.expect("the row is locked");
-
-    let claimed = request::claim(&bench.outbox().ordered(BLOCK), 10).await;
-
-    tx.rollback().await.expect("the lock is released");
-    assert_eq!(ids(&claimed), ["1-00000", "2-00000", "2-00001"]);
-    assert_eq!(bench.status_of("1-00002").await, "NEW");
-}
 
 async fn the_contracts_table_gains_an_index_and_is_claimed_by_it(server: Server) {
     let site = Site::Server(Bench::contract(server).await);

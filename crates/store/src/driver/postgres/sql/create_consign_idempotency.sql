@@ -1,8 +1,8 @@
 -- Purpose: the idempotency keys and stored responses of an API. Each row is written in its request's transaction.
--- Why: callers and tokens are text, which other languages bind by default, and are compared byte by byte.
+-- Why: callers and tokens are bytes, because a token may contain NUL and a long caller is stored as a binary hash.
 CREATE TABLE "consign_idempotency" (
-    "caller" VARCHAR(64) COLLATE "C" NOT NULL,
-    "token" VARCHAR(255) COLLATE "C" NOT NULL,
+    "caller" BYTEA NOT NULL,
+    "token" BYTEA NOT NULL,
     "fingerprint" BYTEA NOT NULL,
     "fingerprint_version" SMALLINT NOT NULL DEFAULT 1,
     "status" SMALLINT NULL,

@@ -2,7 +2,5 @@
 -- Locks: the write lock, held by the migration, which rolls back completely if a step fails.
 -- Why: SQLite cannot change a primary key, so the rows are copied out, the table is recreated, and `restore` copies them back.
 --   Renaming is avoided because it fails if a view refers to a missing table. `digest` is the last column.
--- ? !restore: CREATE TABLE "consign_effect_copy" AS SELECT * FROM "consign_effect_result";
--- ? !restore: DROP TABLE "consign_effect_result";
--- ? restore: INSERT INTO "consign_effect_result" SELECT *, NULL FROM "consign_effect_copy";
--- ? restore: DROP TABLE "consign_effect_copy";
+CREATE TABLE "consign_effect_copy" AS SELECT * FROM "consign_effect_result";
+DROP TABLE "consign_effect_result";

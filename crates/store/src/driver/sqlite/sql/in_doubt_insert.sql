@@ -6,9 +6,9 @@ INSERT INTO "consign_effect_doubt" ("event_id", "outbox", "destination", "token"
 -- ? digest:     "digest",
     "doubtful_since") VALUES
 -- @row
-    (?, ?, ?, ?, strftime('%Y-%m-%d %H:%M:%f000', 'now', ?),
--- ? digest:     ?,
-    strftime('%Y-%m-%d %H:%M:%f000', 'now'))
+    (:id, :outbox, :destination, :token, @after(@utc_now, :within),
+-- ? digest:     :digest,
+    @utc_now)
 -- @end
 ON CONFLICT DO UPDATE SET
     "destination" = excluded."destination",

@@ -2,5 +2,5 @@
 -- Locks: the write lock, held by the transaction.
 -- Guards: the primary key lets only one request run.
 INSERT INTO "consign_idempotency" ("caller", "token", "fingerprint")
-SELECT ?, ?, ?
-WHERE NOT EXISTS (SELECT 1 FROM "consign_idempotency" WHERE "caller" = ? AND "token" = ?);
+SELECT :caller, :token, :fingerprint
+WHERE NOT EXISTS (SELECT 1 FROM "consign_idempotency" WHERE "caller" = :caller AND "token" = :token);

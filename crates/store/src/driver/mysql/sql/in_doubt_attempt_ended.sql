@@ -1,9 +1,0 @@
--- Purpose: records that an attempt has stopped sending. With `cleared`, it was the only attempt and had no effect.
--- Locks: the row.
--- Index: primary key.
--- Guards: the token, so that nothing changes if another attempt has started since.
-UPDATE `consign_effect_doubt`
-SET `quiet_since` = LEAST(`quiet_since`, UTC_TIMESTAMP(6))
--- ? cleared: , `doubtful_since` = NULL
-WHERE `event_id` = ? AND `outbox` = ?
-    AND `token` = ?;

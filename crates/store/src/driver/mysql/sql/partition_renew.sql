@@ -1,8 +1,0 @@
--- Purpose: renews a relay's partition leases.
--- Locks: rows by primary key ascending; they are already locked.
--- Index: primary key.
-UPDATE `consign_partition`
-SET `lease_until` = NOW(6) + INTERVAL ? MICROSECOND
-WHERE `outbox` = ?
-    AND `partition_count` = ?
-    AND `partition_number` IN (?);

@@ -1,8 +1,0 @@
--- Purpose: lists the relays with a live heartbeat.
--- Locks: none.
--- Index: primary key.
-SELECT `relay` AS relay
-FROM `consign_relay`
-WHERE `outbox` = ?
-    AND `partition_count` = ?
-    AND `seen_until` > NOW(6);

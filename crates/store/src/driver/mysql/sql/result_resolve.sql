@@ -1,4 +1,0 @@
--- Purpose: records that an operator resolved an HTTP call that was executed twice. Both references are kept.
--- Locks: the row.
--- Index: primary key.
-UPDATE `consign_effect_result` SET `doubled` = FALSE WHERE `event_id` = ? AND `outbox` = ? AND `doubled` = TRUE;

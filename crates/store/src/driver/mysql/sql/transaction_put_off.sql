@@ -1,7 +1,0 @@
--- Purpose: postpones the next verification of the selected transactions.
--- Locks: rows by primary key; they are already locked.
--- Index: primary key.
-UPDATE `consign_transaction`
-SET `due_at` = UTC_TIMESTAMP(6) + INTERVAL ? MICROSECOND,
-    `attempts` = `attempts` + 1
-WHERE `transaction_key` IN (?);

@@ -1,0 +1,54 @@
+-- Purpose: PostgreSQL's spellings of the macros for ordered claims.
+
+-- NULL sorts last, so an event without `created_at` follows the other events of its aggregate.
+
+-- @define undated
+'infinity'
+
+-- Hash-partitioned tables use the same function and survive pg_upgrade, so its values do not change between versions.
+
+-- @define in_partitions(row)
+(hashtextextended(@aggregate_name({row}) COLLATE "C", 0) & 2147483647) % :partition_count
+    IN (SELECT @integer(unnest(string_to_array(:partitions, ','))))
+
+-- The earliest rows of an aggregate that have a status.
+--
+-- PostgreSQL has no index hints, and the statistics of an outbox usually say that no row is NEW or SENDING. With equality
+-- conditions, the planner may then read the whole backlog through `idx_pending`, or the whole table in order of `sequence`, for
+-- each lookup. Only `idx_aggregate` can serve this row comparison and order. The scan ends after `limit` rows, even if those
+-- have a later status.
+
+-- @define earliest(of, status, limit)
+(SELECT * FROM (
+    SELECT entry."event_id", entry."status", entry."aggregate_id", entry."available_at", entry."attempts", entry."payload"
+-- ? aggregate_type: , entry."aggregate_type"
+-- ? sequence: , entry."sequence"
+-- ? !sequence: , entry."created_at"
+-- ? last_outcome: , entry."last_outcome"
+-- ? !last_outcome: , entry."locked_until"
+    FROM "outbox_event" AS entry
+    WHERE (entry."aggregate_id", entry."status") >= ({of}."aggregate_id", {status})
+        AND entry."aggregate_id" <= {of}."aggregate_id"
+-- ? aggregate_type: AND (entry."status" <> {status} OR @same(entry."aggregate_type", {of}."aggregate_type"))
+    ORDER BY entry."aggregate_id", entry."status", @aggregate_order(entry)
+    LIMIT {limit}
+) AS entry WHERE entry."status" = {status})
+
+-- @define earliest_new(of, limit)
+SELECT earliest."event_id" FROM @earliest({of}, 'NEW', {limit}) AS earliest
+-- @define has_sending_row(of)
+EXISTS @earliest({of}, 'SENDING', 1)
+-- @define follows_dead(of, row)
+EXISTS (SELECT 1 FROM @earliest({of}, 'DEAD', 1) AS dead WHERE @precedes(dead, {row}))
+
+-- The chains of the rows `head`, for ordered_chain.sql and ordered_chains.sql.
+
+-- @define chains_of(length)
+SELECT follower."event_id" AS event_id,
+    head."event_id" AS head,
+    @has_sending_row(head) AS held,
+    @is_behind_dead(follower) AS dead,
+    @link_columns(follower)
+FROM head
+CROSS JOIN LATERAL @earliest(head, 'NEW', {length}) AS follower
+ORDER BY @aggregate_order(follower)

@@ -1,0 +1,14 @@
+-- Purpose: locks the rows that an ordered claim chose, and returns them with the values that they will have once claimed.
+-- Locks: the rows, without waiting.
+-- Index: the key on event_id.
+-- Guards: `status` = 'NEW', which is checked on the latest version of each row, and SKIP LOCKED. If a row is skipped, the caller
+--   also drops the later events of its aggregate.
+SELECT "event_id" AS event_id,
+    @bytes("payload") AS payload,
+    @next_attempt AS attempts,
+    @event_columns
+-- ? delay: , @delay AS delay_micros
+FROM "outbox_event"
+WHERE "event_id" IN (:ids)
+    AND @recheck("status" = 'NEW')
+@skip_locked;

@@ -1,0 +1,115 @@
+-- Purpose: the fragments that the statements of ordered claims share. `row`, `of` and `other` are table aliases.
+
+-- The order within an aggregate. @undated stands for a missing `created_at`, and must sort where the database sorts NULL.
+
+-- @define aggregate_order(row)
+-- ? sequence: {row}."sequence"
+-- ? !sequence: {row}."created_at", {row}."event_id"
+-- @define undated
+'1000-01-01'
+-- @define precedes(row, other)
+-- ? sequence: {row}."sequence" < {other}."sequence"
+-- ? !sequence: (COALESCE({row}."created_at", @undated), {row}."event_id")
+-- ? !sequence:     < (COALESCE({other}."created_at", @undated), {other}."event_id")
+
+-- @define same_aggregate(row, of)
+{row}."aggregate_id" = {of}."aggregate_id"
+-- ? aggregate_type: AND @same({row}."aggregate_type", {of}."aggregate_type")
+
+-- Lookups in `idx_aggregate`, where the first entry of a status is the earliest. The redundant sort by aggregate_id makes both
+-- MySQL and MariaDB read that index in order. The hints prevent a scan of all SENDING or DEAD rows per row.
+
+-- @define earliest_new(of, limit)
+SELECT earliest."event_id" AS event_id FROM "outbox_event" AS earliest @force_index("idx_aggregate")
+    WHERE @same_aggregate(earliest, {of}) AND earliest."status" = 'NEW'
+    ORDER BY earliest."aggregate_id", @aggregate_order(earliest)
+    LIMIT {limit}
+-- @define has_sending_row(of)
+EXISTS (SELECT 1 FROM "outbox_event" AS sending @force_index("idx_aggregate")
+    WHERE @same_aggregate(sending, {of}) AND sending."status" = 'SENDING')
+-- @define follows_dead(of, row)
+EXISTS (SELECT 1 FROM "outbox_event" AS dead @force_index("idx_aggregate")
+    WHERE @same_aggregate(dead, {of}) AND dead."status" = 'DEAD' AND @precedes(dead, {row}))
+
+-- Whether an earlier DEAD event blocks the row. The aggregate is searched only if any row is DEAD.
+
+-- @define is_behind_dead(row)
+-- ? !block: FALSE
+-- ? block: EXISTS (SELECT 1 FROM "outbox_event" AS any_dead WHERE any_dead."status" = 'DEAD') AND @follows_dead({row}, {row})
+
+-- The last columns of a waiting row: its attempts, and whether a sweep ended the latest one.
+
+-- @define attempt_history(row)
+@integer(COALESCE({row}."attempts", 0)) AS attempts,
+-- ? last_outcome: COALESCE({row}."last_outcome" = 'swept', FALSE) AS swept
+-- ? !last_outcome: {row}."locked_until" IS NOT NULL AS swept
+
+-- The columns of a chain's row that follow `held` and `dead`.
+
+-- @define link_columns(row)
+@micros_between(@now, {row}."available_at") AS wait_micros,
+    @payload_size({row}."payload") AS payload_bytes,
+    @attempt_history({row})
+
+-- The payload size of a row from a derived table. A driver either carries it through that table or looks it up afterwards.
+
+-- @define carried_size
+, @payload_size("payload") AS payload_bytes
+-- @define size_of(row)
+{row}.payload_bytes
+-- @define looked_up_size(row)
+(SELECT MAX(@payload_size(measured."payload")) FROM "outbox_event" AS measured WHERE measured."event_id" = {row}."event_id")
+
+-- Limits a query to the relay's partitions, which :partitions lists with commas. Drivers that lock rows spell @in_partitions.
+-- Every relay may claim an event without an aggregate.
+
+-- @define own_partitions(row)
+-- ? shared: AND ({row}."aggregate_id" IS NULL OR @in_partitions({row}))
+-- @define aggregate_name(row)
+CONCAT_WS('/',
+-- ? aggregate_type: {row}."aggregate_type",
+    {row}."aggregate_id")
+
+-- What precedes a branch of a UNION that has its own ORDER BY and LIMIT.
+
+-- @define union_branch
+
+-- For tables without `idx_aggregate`: all NEW rows, each with its aggregate's first event, its place in the aggregate, and any
+-- blocker. Payloads stay out of the sorts. An event without an aggregate is its own first event.
+
+-- @define by_aggregate
+PARTITION BY "aggregate_id"
+-- ? aggregate_type: , "aggregate_type"
+-- @define and_has_id
+AND "event_id" IS NOT NULL
+-- @define scanned_rows
+SELECT waiting."event_id" AS event_id,
+    waiting.head AS head,
+    waiting.held AS held,
+    waiting.dead AS dead,
+    @micros_between(@now, waiting."available_at") AS wait_micros,
+    @looked_up_size(waiting) AS payload_bytes,
+    @attempt_history(waiting)
+FROM (
+    SELECT "event_id", "status", "attempts", "available_at", "aggregate_id"
+-- ? aggregate_type: , "aggregate_type"
+-- ? last_outcome: , "last_outcome"
+-- ? !last_outcome: , "locked_until"
+        , CASE WHEN "aggregate_id" IS NULL THEN "event_id"
+            ELSE FIRST_VALUE("event_id") OVER (@by_aggregate ORDER BY "status" <> 'NEW', @aggregate_order(unfinished))
+            END AS head
+        , ROW_NUMBER() OVER (@by_aggregate ORDER BY "status" <> 'NEW', @aggregate_order(unfinished)) AS place
+        , CASE WHEN "aggregate_id" IS NULL THEN 0
+            ELSE MAX(CASE WHEN "status" = 'SENDING' THEN 1 ELSE 0 END) OVER (@by_aggregate)
+            END AS held
+        , CASE WHEN "aggregate_id" IS NULL THEN 0
+            ELSE MAX(CASE WHEN "status" = 'DEAD' THEN 1 ELSE 0 END)
+                OVER (@by_aggregate ORDER BY @aggregate_order(unfinished) ROWS UNBOUNDED PRECEDING)
+            END AS dead
+    FROM "outbox_event" AS unfinished
+-- ? block: WHERE "status" IN ('NEW', 'SENDING', 'DEAD')
+-- ? !block: WHERE "status" IN ('NEW', 'SENDING')
+        @and_has_id
+) AS waiting
+WHERE waiting."status" = 'NEW'
+    AND @usable_id(waiting."event_id")
