@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use consign_core::declared::Syntax;
 use consign_core::declared::nearest_name;
 use consign_core::finding::Finding;
 
@@ -45,6 +46,8 @@ pub struct Checker<'a> {
     /// The key of a secret that is written directly in the config file.
     inline_secret: Option<String>,
     owner: Owner,
+    /// The syntax of the store's database, for declared statements.
+    pub(crate) syntax: Syntax,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +66,16 @@ impl<'a> Checker<'a> {
         owner: Owner,
     ) -> Self {
         let problems = source.foreign().to_vec();
-        Self { source, environment, directory, problems, findings: Vec::new(), inline_secret: None, owner }
+        Self {
+            source,
+            environment,
+            directory,
+            problems,
+            findings: Vec::new(),
+            inline_secret: None,
+            owner,
+            syntax: Syntax::Common,
+        }
     }
 
     pub fn into_reports(self) -> (Vec<Problem>, Vec<Finding>) {

@@ -229,6 +229,9 @@ impl Config {
     fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Self> {
         let written = Written::of(&raw);
         let store = store::store(checker, raw.store);
+        if store.as_ref().is_some_and(|store| store.database.postgres_url().is_some()) {
+            checker.syntax = consign_core::declared::Syntax::Postgres;
+        }
         let outboxes = outbox::outboxes(checker, raw.outbox, store.as_ref());
         let inbox = store::inbox(checker, raw.inbox);
         horizon::check_sent_retention(checker, &outboxes, &inbox);

@@ -33,7 +33,8 @@ pub use key::{InvalidKey, KeyRefusal, KeyTemplate};
 
 pub use crate::spelling::nearest_name;
 pub use crate::statement::{
-    ExpectRows, InsertShape, InvalidRowCount, InvalidStatement, Role, SetShape, Statement, UpdateShape,
+    ExpectRows, InsertShape, InvalidRowCount, InvalidStatement, Role, SetShape, Statement, Syntax,
+    UpdateShape,
 };
 
 /// The header that carries the aggregate's version.

@@ -26,6 +26,17 @@ pub struct Statement {
     pub expect_rows: ExpectRows,
 }
 
+/// The rules by which a statement's text is read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Syntax {
+    /// Only text that every database reads alike. Use it for MySQL, MariaDB and SQLite.
+    #[default]
+    Common,
+    /// PostgreSQL's strings and operators.
+    Postgres,
+}
+
 /// How many rows a statement must change for the operation to count as applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpectRows {
@@ -136,12 +147,22 @@ impl Statement {
         known: impl IntoIterator<Item = &'a str>,
         expect_rows: ExpectRows,
     ) -> Result<Self, InvalidStatement> {
+        Self::parse_as(Syntax::Common, sql, known, expect_rows)
+    }
+
+    /// Like [`Statement::parse`], by the rules of `syntax`.
+    pub fn parse_as<'a>(
+        syntax: Syntax,
+        sql: &str,
+        known: impl IntoIterator<Item = &'a str>,
+        expect_rows: ExpectRows,
+    ) -> Result<Self, InvalidStatement> {
         let known: Vec<&str> = known.into_iter().collect();
         let mut out = String::with_capacity(sql.len());
         let mut parameters = Vec::new();
         let mut first_word = None;
         let mut ended = false;
-        let pieces = pieces(sql)?;
+        let pieces = pieces(sql, syntax)?;
         for &piece in &pieces {
             match piece {
                 Piece::Parameter(name) if !known.contains(&name) => return Err(unknown(name, &known)),
@@ -167,7 +188,8 @@ impl Statement {
             }
         }
         let word = first_word.ok_or(InvalidStatement::Empty)?.to_uppercase();
-        if !matches!(word.as_str(), "INSERT" | "UPDATE" | "DELETE" | "REPLACE" | "WITH") {
+        let merges = syntax == Syntax::Postgres && word == "MERGE";
+        if !merges && !matches!(word.as_str(), "INSERT" | "UPDATE" | "DELETE" | "REPLACE" | "WITH") {
             return Err(InvalidStatement::Kind { word });
         }
         let (shape, upsert) = (shape::recognize(&pieces), upsert::recognize(&pieces));
@@ -282,6 +304,18 @@ mod tests {
             "UPDATE t SET a = : amount",
         ] {
             assert!(matches!(parse(sql), Err(InvalidStatement::Ambiguous { .. })), "{sql}");
+        }
+    }
+
+    #[test]
+    fn postgresql_has_its_own_strings_and_operators() {
+        let parse = |sql: &str| Statement::parse_as(Syntax::Postgres, sql, KNOWN, ExpectRows::default());
+        let sql = r#"UPDATE "T\" SET a = '\' || E'a''\':x' || $$:x;'$$ || $q$ $$:x $q$ || b[1:2] #>> c @> :amount::int --:x"#;
+
+        assert_eq!(parse(sql).unwrap().sql(), sql.replace(":amount", "?"));
+        assert!(parse(r#"UPDATE "T" SET "A" = "A" + 1 WHERE "Id" = :user_id"#).unwrap().shape().is_some());
+        for sql in ["UPDATE t SET a = $1 || $2", "UPDATE t SET a = b ? 'c'", "UPDATE t SET a = $q$ :amount"] {
+            assert!(parse(sql).is_err(), "{sql}");
         }
     }
 

@@ -63,7 +63,7 @@ macro_rules! drivers {
             $(#[cfg(feature = $feature)] pub use super::$module;)*
         }
 
-        const DIALECTS: &[Dialect] = &[$(#[cfg(feature = $feature)] $module::DIALECT,)*];
+        pub(crate) const DIALECTS: &[Dialect] = &[$(#[cfg(feature = $feature)] $module::DIALECT,)*];
 
         impl Database {
             pub(crate) fn driver(&self) -> &dyn Driver {

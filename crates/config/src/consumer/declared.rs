@@ -269,7 +269,8 @@ fn statements(
         };
         let sql_key = format!("{key}.sql");
         let Some(sql) = checker.required(&sql_key, raw.sql, "sql = \"UPDATE …\"") else { continue };
-        statements.extend(checker.valid(&sql_key, Statement::parse(&sql, bindings.known_names(), rows)));
+        let statement = Statement::parse_as(checker.syntax, &sql, bindings.known_names(), rows);
+        statements.extend(checker.valid(&sql_key, statement));
     }
     statements
 }

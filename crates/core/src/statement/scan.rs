@@ -1,16 +1,17 @@
 //! Splits SQL into tokens, to find the `:name` parameters outside strings and comments.
 //!
 //! MySQL, SQLite and PostgreSQL quote and comment in slightly different ways. Text that they would parse
-//! differently is rejected, because a wrong guess moves a parameter into or out of a string.
+//! differently is rejected, because a wrong guess moves a parameter into or out of a string. Only
+//! [`Syntax::Postgres`] follows the rules of one database.
 
-use super::InvalidStatement;
+use super::{InvalidStatement, Syntax};
 
 /// A token. The tokens of a statement cover its whole text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Piece<'a> {
     /// White space or a comment.
     Space(&'a str),
-    /// A keyword, a name or a number.
+    /// A keyword, a name or a number. PostgreSQL's names may have double quotes.
     Word(&'a str),
     /// A quoted string or name, quotes included.
     Quoted(&'a str),
@@ -21,11 +22,14 @@ pub(super) enum Piece<'a> {
     Other(&'a str),
 }
 
-pub(super) fn pieces(sql: &str) -> Result<Vec<Piece<'_>>, InvalidStatement> {
+pub(super) fn pieces(sql: &str, syntax: Syntax) -> Result<Vec<Piece<'_>>, InvalidStatement> {
     let mut pieces = Vec::new();
     let mut rest = sql;
     while let Some(first) = rest.chars().next() {
-        let piece = next(rest, first)?;
+        let piece = match syntax {
+            Syntax::Common => next(rest, first)?,
+            Syntax::Postgres => next_in_postgres(rest, first)?,
+        };
         let length = match piece {
             Piece::Space(text) | Piece::Word(text) | Piece::Quoted(text) | Piece::Other(text) => text.len(),
             Piece::Parameter(name) => name.len() + 1,
@@ -54,6 +58,35 @@ fn next(rest: &str, first: char) -> Result<Piece<'_>, InvalidStatement> {
             Ok(Piece::Word(leading(rest, |character| is_word(character) || character == '$')))
         }
         other => Ok(Piece::Other(&rest[..other.len_utf8()])),
+    }
+}
+
+/// Follows section 4.1 of the PostgreSQL manual.
+fn next_in_postgres(rest: &str, first: char) -> Result<Piece<'_>, InvalidStatement> {
+    let through =
+        |end: Option<usize>, what| end.map(|end| &rest[..end]).ok_or(InvalidStatement::Unclosed { what });
+    let following = &rest[first.len_utf8()..];
+    let tag = leading(following, is_word);
+    match first {
+        '\'' => through(closing(rest, first, false), "single quote").map(Piece::Quoted),
+        '"' => through(closing(rest, first, false), "double quote").map(Piece::Word),
+        'e' | 'E' if following.starts_with('\'') => {
+            through(closing(following, '\'', true).map(|end| end + 1), "single quote").map(Piece::Quoted)
+        }
+        '$' if following[tag.len()..].starts_with('$') && !tag.starts_with(char::is_numeric) => {
+            let (quote, body) = rest.split_at(tag.len() + 2);
+            through(body.find(quote).map(|at| at + 2 * quote.len()), "dollar quote").map(Piece::Quoted)
+        }
+        '-' if following.starts_with('-') => {
+            Ok(Piece::Space(leading(rest, |character| !"\r\n".contains(character))))
+        }
+        // A colon before a number belongs to an array slice.
+        ':' if following.starts_with(|next: char| next.is_ascii_digit() || next == ']') => {
+            Ok(Piece::Other(":"))
+        }
+        '#' | '@' => Ok(Piece::Other(&rest[..1])),
+        '?' => ambiguous("? is an unnamed parameter: write :name, or jsonb_exists() for the JSON operator"),
+        _ => next(rest, first),
     }
 }
 

@@ -305,7 +305,7 @@ fn parameters(pieces: &[Piece<'_>]) -> usize {
 /// Returns the piece's text if it is a simple identifier, and neither a keyword nor reserved for adapters.
 fn plain_name(piece: Piece<'_>) -> Option<&str> {
     let (name, quoted) = match piece {
-        Piece::Word(word) => (word, false),
+        Piece::Word(word) => (word.trim_matches('"'), word.starts_with('"')),
         Piece::Quoted(text) => (text.strip_prefix('`')?.strip_suffix('`')?, true),
         Piece::Space(_) | Piece::Parameter(_) | Piece::Semicolon | Piece::Other(_) => return None,
     };

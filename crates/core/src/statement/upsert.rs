@@ -42,6 +42,7 @@ pub(super) fn recognize(pieces: &[Piece<'_>]) -> Option<Upsert> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::Syntax;
     use super::super::scan::pieces;
     use super::*;
 
@@ -67,7 +68,7 @@ mod tests {
             ("INSERT INTO t (a) VALUES (1) ON CONFLICT (a) DO UPDATE SET a = 2", None),
             ("UPDATE t SET a = REPLACE(a, 'x', 'y')", None),
         ] {
-            assert_eq!(recognize(&pieces(sql).unwrap()), upsert, "{sql}");
+            assert_eq!(recognize(&pieces(sql, Syntax::Common).unwrap()), upsert, "{sql}");
         }
     }
 }

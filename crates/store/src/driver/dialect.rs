@@ -4,10 +4,11 @@ use std::ops::Deref;
 use std::sync::OnceLock;
 
 use consign_core::ports::StoreError;
-use consign_core::value::Value;
+use consign_core::value::{Value, ValueType};
 use sqlx::error::DatabaseError;
 
 use crate::inbox::demand::Typing;
+use crate::inbox::handlers::ExecuteEach;
 use crate::operators::walk::Scanning;
 use crate::sql::{File, Files, MACROS, PORTABLE};
 use crate::statement::Rendering;
@@ -68,6 +69,17 @@ pub(crate) struct Definition {
     pub(crate) typing: Typing,
     /// Rejects a value that a column would alter, because the stored value must compare equal later.
     pub(crate) check_value: fn(&Value, &Column) -> Result<(), String>,
+    /// Converts the text of a comparison column to the form that `Value::same_as_stored` expects.
+    pub(crate) read_value: fn(String, &Column) -> String,
+    /// Returns whether a type that only this database has stores a kind of value exactly.
+    pub(crate) stores_exactly: fn(ValueType, &Column) -> bool,
+    /// The column type to recommend for the timestamps of markers.
+    pub(crate) marker_time_type: &'static str,
+    pub(crate) execute_each: ExecuteEach,
+    /// Returns whether a contention error was caused by another session.
+    pub(super) is_lock_wait: fn(&dyn DatabaseError) -> bool,
+    /// Whether a connection can still roll back after a statement's future was dropped.
+    pub(crate) survives_cancellation: bool,
     // Operator commands.
     /// Returns whether an error shows that a value is not valid for the type that it is compared with.
     pub(super) is_unfit_value: fn(&dyn DatabaseError) -> bool,

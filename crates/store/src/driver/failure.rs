@@ -50,10 +50,9 @@ pub(crate) fn is_duplicate(error: &sqlx::Error) -> bool {
 /// Returns whether a statement failed because another session holds a lock. A lock can block one message for
 /// hours while all others succeed, and is still not that message's fault.
 pub(crate) fn is_lock_wait(error: &dyn DatabaseError) -> bool {
-    // A trigger can raise the same codes, so check the text too. consign's sessions get errors in English.
-    const TEXTS: [&str; 4] = ["lock wait timeout", "deadlock", "nowait", "is locked"];
-    let message = error.message().to_ascii_lowercase();
-    matches!(answer(error), StoreError::Contended(_)) && TEXTS.iter().any(|text| message.contains(text))
+    let dialect =
+        DIALECTS.iter().find(|known| matches!((known.classify)(error), Some(StoreError::Contended(_))));
+    dialect.is_some_and(|dialect| (dialect.is_lock_wait)(error))
 }
 
 /// Returns whether a savepoint no longer exists, which means that the transaction that set it has ended.

@@ -46,6 +46,12 @@ pub(super) static DEFINITION: Definition = Definition {
     // Consumers.
     typing: Typing::Declared,
     check_value: value::check_value,
+    read_value: |text, _| text,
+    stores_exactly: |_, _| false,
+    marker_time_type: "DATETIME(6)",
+    execute_each: |open, statement, values| Box::pin(each::in_sets(open, statement, values)),
+    is_lock_wait: failure::is_lock_wait,
+    survives_cancellation: false,
 
     // Operator commands.
     is_unfit_value: |_| false,

@@ -10,6 +10,7 @@ use crate::driver::dialect::{Definition, Dialect};
 use crate::inbox::demand::Typing;
 
 mod connection;
+mod each;
 mod failure;
 mod findings;
 mod handlers;
@@ -19,6 +20,7 @@ mod options;
 mod parameters;
 mod statements;
 mod walk;
+mod value;
 
 pub use connection::Database;
 pub use options::Options;
@@ -48,7 +50,13 @@ pub(super) static DEFINITION: Definition = Definition {
 
     // Consumers.
     typing: Typing::Declared,
-    check_value: handlers::check_value,
+    check_value: value::check_value,
+    read_value: value::read_value,
+    stores_exactly: value::stores_exactly,
+    marker_time_type: "TIMESTAMPTZ",
+    execute_each: |open, statement, values| Box::pin(each::in_one_block(open, statement, values)),
+    is_lock_wait: failure::is_lock_wait,
+    survives_cancellation: false,
 
     // Operator commands.
     is_unfit_value: failure::is_unfit_value,

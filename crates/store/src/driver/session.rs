@@ -23,7 +23,7 @@ impl<'c> Session<'c> {
     }
 
     /// Returns sqlx's connection, for the driver that created the session.
-    pub(crate) fn sqlx<C: 'static>(&mut self) -> &mut C {
+    pub(super) fn sqlx<C: 'static>(&mut self) -> &mut C {
         self.0.as_any().downcast_mut().expect("the session belongs to this driver")
     }
 

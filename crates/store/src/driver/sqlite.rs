@@ -47,6 +47,12 @@ pub(super) static DEFINITION: Definition = Definition {
     // Consumers.
     typing: Typing::Affinity,
     check_value: value::check_value,
+    read_value: |text, _| text,
+    stores_exactly: |_, _| false,
+    marker_time_type: "DATETIME(6)",
+    execute_each: |open, statement, values| Box::pin(execute::in_runs(open, statement, values)),
+    is_lock_wait: |answer| answer.message().contains("is locked"),
+    survives_cancellation: true,
 
     // Operator commands.
     is_unfit_value: |_| false,

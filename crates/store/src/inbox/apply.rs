@@ -1,16 +1,16 @@
 //! Deduplicates one operation inside a transaction that the caller manages.
 
 use consign_core::delivery::Message;
-use consign_core::guard::{Guard, Verdict};
+use consign_core::guard::Verdict;
 use consign_core::inbox::{ProcessError, Processed, cutoff};
 use consign_core::operation::Operation;
 use consign_core::ports::{Advance, StoreError};
 use futures_util::FutureExt;
 
+use crate::driver::SqlxBackend;
 use crate::driver::failure;
-use crate::driver::session::Session;
+use crate::driver::session::{Insertion, Session};
 use crate::driver::unit::UnitError;
-use crate::driver::{Backend, SqlxBackend};
 use crate::inbox::marker::Prepared;
 use crate::inbox::progress::Wanted;
 use crate::inbox::{Inbox, record};
@@ -20,84 +20,50 @@ use crate::table::diagnostic::explain_unexpected_key;
 const BEGIN: &str = "SAVEPOINT consign_operation";
 const KEEP: &str = "RELEASE SAVEPOINT consign_operation";
 const UNDO: &str = "ROLLBACK TO SAVEPOINT consign_operation";
+const DISCARD: &str = "ROLLBACK TO SAVEPOINT consign_operation; RELEASE SAVEPOINT consign_operation";
 
-#[cfg(feature = "mysql")]
-impl Inbox<crate::driver::mysql::Database> {
+impl<D: SqlxBackend> Inbox<D> {
     /// Records an operation's marker in the caller's transaction, for applications that run their own
     /// consumer loop.
     ///
     /// Make the business change in the same transaction if and only if the result is [`Processed::Applied`].
     /// For every result, acknowledge the message only after the commit. A [`Processed::Conflict`] is recorded
     /// in the same transaction. A savepoint keeps the transaction usable after a duplicate key or a failed
-    /// guard. Any isolation level works. `applied_at` uses the time zone of the caller's session.
+    /// guard. `applied_at` uses the time zone of the caller's session.
+    ///
+    /// Any isolation level works. Above READ COMMITTED, PostgreSQL reports a marker that is newer than the
+    /// transaction's snapshot as [`StoreError::Contended`]. On SQLite, start the transaction with the
+    /// database's `begin` or with `BEGIN IMMEDIATE`: a deferred one may find the file locked at its first write.
     ///
     /// A message older than the [cut-off](cutoff) of a marker purge fails with [`cutoff::REASON`] until it is
     /// [released](cutoff::release).
     ///
     /// # Errors
     /// [`ProcessError::Gap`] and [`ProcessError::Handler`] leave the transaction unchanged. After
-    /// [`ProcessError::Store`], roll back and receive the message again. A session without a strict
+    /// [`ProcessError::Store`], roll back and receive the message again. A MySQL session without a strict
     /// `sql_mode` also gets that error, because the server would truncate values.
     ///
     /// # Cancel safety
-    /// This method is not cancel safe. If sqlx is cancelled while it prepares a statement, the connection
-    /// loses protocol synchronization and even ROLLBACK may hang. If you drop the future, close the
-    /// connection.
+    /// On SQLite, dropping the future leaves the transaction unchanged. On a server, this method is not cancel
+    /// safe: if sqlx is cancelled while it prepares a statement, the connection loses protocol synchronization
+    /// and even ROLLBACK may hang. If you drop the future, close the connection.
     pub async fn apply(
         &self,
-        tx: &mut sqlx::Transaction<'_, sqlx::MySql>,
+        tx: &mut sqlx::Transaction<'_, D::Sqlx>,
         operation: &Operation,
         message: &Message,
     ) -> Result<Processed, ProcessError> {
-        self.apply_in(&mut self.database().session(tx), operation, message).await
-    }
-}
-
-#[cfg(feature = "postgres")]
-impl Inbox<crate::driver::postgres::Database> {
-    /// TRANSITIONAL: one generic `apply` replaces the three.
-    pub async fn apply(
-        &self,
-        tx: &mut sqlx::Transaction<'_, sqlx::Postgres>,
-        operation: &Operation,
-        message: &Message,
-    ) -> Result<Processed, ProcessError> {
-        self.apply_in(&mut self.database().session(tx), operation, message).await
-    }
-}
-
-#[cfg(feature = "sqlite")]
-impl Inbox<crate::driver::sqlite::Database> {
-    /// Records an operation's marker in the caller's transaction, for applications that run their own
-    /// consumer loop.
-    ///
-    /// Make the business change in the same transaction if and only if the result is [`Processed::Applied`].
-    /// For every result, acknowledge the message only after the commit. A [`Processed::Conflict`] is recorded
-    /// in the same transaction. A savepoint keeps the transaction usable after a duplicate key or a failed
-    /// guard. Start the transaction with [`Database::begin`](crate::driver::sqlite::Database::begin) or
-    /// `BEGIN IMMEDIATE`: a deferred transaction may find the file locked at its first write.
-    ///
-    /// A message older than the [cut-off](cutoff) of a marker purge fails with [`cutoff::REASON`] until it is
-    /// [released](cutoff::release).
-    ///
-    /// # Errors
-    /// [`ProcessError::Gap`] and [`ProcessError::Handler`] leave the transaction unchanged, and so does
-    /// dropping the future. After [`ProcessError::Store`], roll back and receive the message again.
-    pub async fn apply(
-        &self,
-        tx: &mut sqlx::Transaction<'_, sqlx::Sqlite>,
-        operation: &Operation,
-        message: &Message,
-    ) -> Result<Processed, ProcessError> {
+        if !self.store().dialect().survives_cancellation {
+            return self.apply_in(&mut self.database().session(tx), operation, message).await;
+        }
         // sqlx rolls this nested transaction back if the future is dropped.
-        let mut nested = sqlx::Acquire::begin(&mut **tx).await.map_err(|error| self.process_error(error))?;
+        let mut nested =
+            sqlx::Connection::begin(&mut **tx).await.map_err(|error| self.process_error(error))?;
         let processed = self.apply_in(&mut self.database().session(&mut nested), operation, message).await?;
         nested.commit().await.map_err(|error| self.process_error(error))?;
         Ok(processed)
     }
-}
 
-impl<D: Backend> Inbox<D> {
     async fn apply_in(
         &self,
         session: &mut Session<'_>,
@@ -105,29 +71,29 @@ impl<D: Backend> Inbox<D> {
         message: &Message,
     ) -> Result<Processed, ProcessError> {
         let prepared = self.prepared().await.map_err(ProcessError::Store)?;
-        begin(session).await.map_err(|error| self.process_error(error))?;
-        let applied = match insert(session, &prepared, operation).await {
-            Ok(Processed::Applied) => self.check_cutoff(&operation.consumer, message).await,
-            other => other,
-        };
-        if let Ok(Processed::Applied) = applied {
-            session.run(KEEP).await.map_err(|error| self.process_error(error))?;
-            return Ok(Processed::Applied);
-        }
-        let undone = session.run(UNDO).await.map_err(|error| self.process_error(error));
-        match applied {
-            Ok(processed) => undone.map(|()| processed),
-            Err(NotApplied::Process(error)) => undone.and(Err(error)),
-            Err(NotApplied::Taken(key_error)) => {
-                undone?;
-                let compared = self.compare(session, &prepared, operation, message, &key_error).await;
-                compared.map_err(|error| self.process_error(error))
+        // The message is never the cause here: the caller's transaction may be aborted already.
+        let begun = session.begin_operation(BEGIN).await;
+        begun.map_err(|error| ProcessError::Store(self.store().classify(&error)))?;
+        let result = match insert(session, &prepared, operation).await {
+            Ok(Insertion::Inserted) => match advance(session, &prepared, operation).await {
+                Ok(Processed::Applied) => self.check_cutoff(&operation.consumer, message).await,
+                other => other,
+            },
+            Ok(Insertion::Taken { error, .. }) => {
+                self.compare(session, &prepared, operation, message, error).await.map_err(NotApplied::Unit)
             }
+            Err(error) => Err(error.into()),
+        };
+        let end = if matches!(result, Ok(Processed::Stale) | Err(_)) { DISCARD } else { KEEP };
+        let ended = session.run(end).await.map_err(|error| self.process_error(error));
+        match result {
+            Ok(processed) => ended.map(|()| processed),
+            Err(NotApplied::Process(error)) => ended.and(Err(error)),
             Err(NotApplied::Unit(error)) => {
                 let error = self.process_error(error);
                 // A deadlock also removes the savepoint, so report it instead of the failed rollback.
                 if matches!(error, ProcessError::Handler(_)) {
-                    undone?;
+                    ended?;
                 }
                 Err(error)
             }
@@ -153,19 +119,24 @@ impl<D: Backend> Inbox<D> {
         Ok(Processed::Applied)
     }
 
-    /// Decides whether a duplicate-key error on the marker means a duplicate message or a conflict.
+    /// Decides whether a taken key means a duplicate message or a conflict.
     async fn compare(
         &self,
         session: &mut Session<'_>,
         prepared: &Prepared,
         operation: &Operation,
         message: &Message,
-        key_error: &sqlx::Error,
+        key_error: StoreError,
     ) -> Result<Processed, UnitError> {
-        let reading = prepared.reading(&[operation])?;
-        // A locking read returns the latest marker instead of one from an older snapshot.
-        let Some(existing) = reading.run_locked(session).await?.pop().flatten() else {
-            return Err(explain_unexpected_key(failure::store_error(key_error)).into());
+        // A trigger may have written rows, although the marker was not inserted.
+        session.run(UNDO).await?;
+        let Some(existing) = prepared.reading(&[operation])?.run_latest(session).await?.pop().flatten()
+        else {
+            // An INSERT that skips a taken key does not lock the existing marker.
+            if session.dialect().errors_abort {
+                return Err(StoreError::Contended("the marker was deleted concurrently".into()).into());
+            }
+            return Err(explain_unexpected_key(key_error).into());
         };
         match operation.same_as(&existing) {
             Ok(true) => Ok(Processed::Duplicate),
@@ -195,8 +166,6 @@ enum NotApplied {
     Unit(UnitError),
     /// A guard or the purge cut-off rejected the operation.
     Process(ProcessError),
-    /// The marker violated a unique key.
-    Taken(sqlx::Error),
 }
 
 impl<E: Into<UnitError>> From<E> for NotApplied {
@@ -205,40 +174,22 @@ impl<E: Into<UnitError>> From<E> for NotApplied {
     }
 }
 
-/// Inserts the marker and checks the guard.
 async fn insert(
     session: &mut Session<'_>,
     prepared: &Prepared,
     operation: &Operation,
-) -> Result<Processed, NotApplied> {
-    for (insert, _) in prepared.inserts(&[operation])? {
-        match insert.execute(session).await {
-            Ok(_) => {}
-            Err(error) if failure::is_duplicate(&error) => return Err(NotApplied::Taken(error)),
-            Err(error) => return Err(error.into()),
-        }
-    }
-    match &operation.guard {
-        Some(guard) => advance(session, prepared, &operation.consumer, guard).await,
-        None => Ok(Processed::Applied),
-    }
+) -> Result<Insertion, UnitError> {
+    let (insert, _) = prepared.inserts(&[operation])?.remove(0);
+    Ok(insert.insert_new(session).await?)
 }
 
-/// Sets the savepoint. Fails if the session's SQL mode would silently truncate a key or a compared value.
-async fn begin(session: &mut Session<'_>) -> Result<(), UnitError> {
-    // TRANSITIONAL
-    if session.dialect() == crate::driver::dialect::Dialect::MySql {
-        return crate::driver::mysql::connection::begin_operation(session.sqlx(), BEGIN).await;
-    }
-    Ok(session.run(BEGIN).await?)
-}
-
+/// Checks the operation's guard, and saves the progress of its aggregate.
 async fn advance(
     session: &mut Session<'_>,
     prepared: &Prepared,
-    consumer: &str,
-    guard: &Guard,
+    operation: &Operation,
 ) -> Result<Processed, NotApplied> {
+    let Operation { consumer, guard: Some(guard), .. } = operation else { return Ok(Processed::Applied) };
     let aggregate = guard.aggregate.as_str();
     let wanted = Wanted::new(consumer, &[aggregate])?;
     let current = prepared.progress.lock(session, &wanted).await.map_err(failure::migrated)?;
@@ -257,14 +208,6 @@ async fn advance(
         }
     };
     let advances = [Advance { aggregate, progress, first: current.is_none() }];
-    for (statement, first) in prepared.progress.save(consumer, &advances)? {
-        match statement.execute(session).await {
-            Ok(_) => {}
-            Err(error) if failure::is_duplicate(&error) => {
-                return Err(prepared.progress.classify_duplicate(session, &first, &error).await?.into());
-            }
-            Err(error) => return Err(failure::migrated(error).into()),
-        }
-    }
+    prepared.progress.save(session, prepared.progress.saving(consumer, &advances)?).await?;
     Ok(Processed::Applied)
 }

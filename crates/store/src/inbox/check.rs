@@ -17,7 +17,7 @@ impl<D: Backend> Inbox<D> {
         let reading = self.store().read(move |session| {
             async move {
                 let shape = catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await?;
-                Ok(demand.findings(mapping.table(), shape.as_ref(), session.dialect().typing))
+                Ok(demand.findings(mapping.table(), shape.as_ref(), session.dialect()))
             }
             .boxed()
         });

@@ -7,12 +7,13 @@ use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::migrated;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
+use crate::inbox::record::WHOLE_PAYLOAD;
 use crate::inbox::{Inbox, cutoff, parking};
 use crate::operators::audit;
 use crate::operators::record::draft::{AuditDraft, ParkedDraft};
 use crate::operators::record::{Audit, ConflictFilter, ConflictRecord, LIST_PAYLOAD_BYTES};
 use crate::outbox::settling::count;
-use crate::sql::{CONFLICT_RESOLVE, CONFLICT_SELECT, MARKER_DELETE};
+use crate::sql::{CONFLICT_LOCK, CONFLICT_RESOLVE, CONFLICT_SELECT, MARKER_DELETE};
 use crate::statement::text::Text;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::MarkerMapping;
@@ -76,19 +77,17 @@ async fn list(session: &mut Session<'_>, filter: &ConflictFilter) -> Result<Vec<
         ("unresolved", filter.unresolved_only),
     ];
     let text = session.own_where(CONFLICT_SELECT, words);
-    let payload_bytes = i64::try_from(LIST_PAYLOAD_BYTES).unwrap_or(i64::MAX);
-    let mut select = query(&text).bind(payload_bytes).bind(payload_bytes);
-    for value in [&filter.consumer, &filter.key].into_iter().flatten() {
-        select = select.bind(value);
-    }
-    let rows = select.bind(filter.limit).fetch_all(session).await.map_err(migrated)?;
+    let select = query(&text).set("bytes_max", LIST_PAYLOAD_BYTES as u64).set("limit", filter.limit);
+    let select = select.set("consumer", &filter.consumer).set("key", &filter.key);
+    let rows = select.fetch_all(session).await.map_err(migrated)?;
     Ok(rows.iter().map(record).collect::<Result<_, _>>()?)
 }
 
 /// Reads one conflict. Set `locked` before resolving it, so that two operators cannot both do so.
 async fn find(session: &mut Session<'_>, id: i64, locked: bool) -> Result<Option<ConflictRecord>, UnitError> {
-    let text = session.own_where(CONFLICT_SELECT, [("id", true), ("locked", locked)]);
-    let select = query(&text).bind(i64::MAX).bind(i64::MAX).bind(id).bind(1);
+    let text =
+        if locked { session.own(CONFLICT_LOCK) } else { session.own_where(CONFLICT_SELECT, [("id", true)]) };
+    let select = query(&text).set("bytes_max", WHOLE_PAYLOAD).set("id", id).set("limit", 1);
     let row = select.fetch_optional(session).await.map_err(migrated)?;
     Ok(row.as_ref().map(record).transpose()?)
 }
@@ -106,7 +105,7 @@ fn record(row: &Row) -> Result<ConflictRecord, sqlx::Error> {
         message_type: row.get("message_type")?,
         source: row.get("source")?,
         headers: parking::headers_of(row)?.0,
-        payload: row.get::<Vec<u8>>("payload")?.into(),
+        payload: parking::payload_of(row)?,
         payload_bytes: count(row.get("payload_bytes")?),
         existing_payload: row.get::<Option<Vec<u8>>>("existing_payload")?.map(Into::into),
         existing_payload_bytes: row.get::<Option<i64>>("existing_payload_bytes")?.map(count),
@@ -124,7 +123,7 @@ async fn delete_marker(
     conflict: &ConflictRecord,
 ) -> Result<(), UnitError> {
     let text = Text::new(session.dialect(), MARKER_DELETE, mapping.names(), &TableShape::default());
-    let delete = query(&text).bind(&conflict.consumer).bind(&conflict.business_key);
+    let delete = query(&text).set("consumer", &conflict.consumer).set("key", &conflict.business_key);
     delete.execute(session).await?;
     Ok(())
 }
@@ -136,7 +135,7 @@ async fn resolve(
     audit: &Audit,
     action: &'static str,
 ) -> Result<bool, UnitError> {
-    let update = query(&session.own(CONFLICT_RESOLVE)).bind(resolution).bind(conflict.id);
+    let update = query(&session.own(CONFLICT_RESOLVE)).set("resolution", resolution).set("id", conflict.id);
     if update.execute(session).await.map_err(migrated)? == 0 {
         return Ok(false);
     }

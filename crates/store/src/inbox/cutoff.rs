@@ -17,6 +17,7 @@ use futures_util::FutureExt;
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
+use crate::inbox::record::attempt;
 use crate::outbox::settling::count;
 use crate::sql::{CUTOFF_RECORD, CUTOFF_SELECT, TRANSACTION_NOW};
 
@@ -57,8 +58,8 @@ impl Cutoffs {
 
 /// Reads the cut-off. A missing table means no cut-off, because consumers without guards do not need it.
 async fn select(session: &mut Session<'_>, consumer: &str) -> Result<Option<Duration>, UnitError> {
-    let row = query(&session.own(CUTOFF_SELECT)).bind(consumer).fetch_optional(session).await;
-    match row.map_err(UnitError::from) {
+    let select = query(&session.own(CUTOFF_SELECT)).set("consumer", consumer);
+    match attempt(session, |session| async { Ok(select.fetch_optional(session).await?) }.boxed()).await {
         Ok(None) => Ok(None),
         Ok(Some(row)) => Ok(row.get::<Option<i64>>(0)?.map(|micros| Duration::from_micros(count(micros)))),
         Err(error) if matches!(error.meaning(), StoreError::Schema(_)) => Ok(None),
@@ -76,8 +77,8 @@ pub(super) async fn announce(
         async move {
             for consumer in consumers {
                 query(&session.own(CUTOFF_RECORD))
-                    .bind(consumer)
-                    .bind(cutoff_micros)
+                    .set("consumer", consumer)
+                    .set("cutoff", cutoff_micros)
                     .execute(session)
                     .await?;
             }

@@ -7,13 +7,14 @@ use crate::driver::database::{Backend, Purpose};
 use crate::driver::failure::migrated;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
+use crate::inbox::record::WHOLE_PAYLOAD;
 use crate::inbox::{Inbox, cutoff, parking};
 use crate::operators::audit;
 use crate::operators::record::draft::{AuditDraft, ParkedDraft};
 use crate::operators::record::{Audit, DeadDeliveryRecord, DeadFilter, LIST_PAYLOAD_BYTES};
 use crate::outbox::settling::count;
 use crate::outbox::settling::micros;
-use crate::sql::{DEAD_DELIVERY_RESOLVE, DEAD_DELIVERY_SELECT};
+use crate::sql::{DEAD_DELIVERY_LOCK, DEAD_DELIVERY_RESOLVE, DEAD_DELIVERY_SELECT, File};
 
 impl<D: Backend> Inbox<D> {
     /// Returns the matching dead letters, oldest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].
@@ -25,7 +26,7 @@ impl<D: Backend> Inbox<D> {
 
     /// Returns one dead letter with its full payload.
     pub async fn dead_delivery(&self, id: i64) -> Result<Option<DeadDeliveryRecord>, StoreError> {
-        let reading = self.store().read(move |session| async move { find(session, id, false).await }.boxed());
+        let reading = self.store().read(move |session| async move { Ok(find(session, DEAD_DELIVERY_SELECT, id).await?.as_ref().map(record).transpose()?) }.boxed());
         reading.await
     }
 
@@ -38,12 +39,15 @@ impl<D: Backend> Inbox<D> {
         let audit = audit.clone();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let Some(mut dead) = find(session, id, true).await? else { return Ok(false) };
+                let Some(row) = find(session, DEAD_DELIVERY_LOCK, id).await? else { return Ok(false) };
+                let mut dead = record(&row)?;
                 if dead.resolved_at.is_some() {
                     return Ok(false);
                 }
                 cutoff::add_release(session, &dead.consumer, &mut dead.headers).await?;
-                parking::insert(session, &ParkedDraft::requeued(&dead)?).await?;
+                let parked = ParkedDraft::requeued(&dead)?;
+                require_exact_id(&parked, &row)?;
+                parking::insert(session, &parked).await?;
                 resolve(session, &dead, "requeued", &audit, "dead_delivery_requeue").await
             }
             .boxed()
@@ -56,8 +60,8 @@ impl<D: Backend> Inbox<D> {
         let audit = audit.clone();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let Some(dead) = find(session, id, true).await? else { return Ok(false) };
-                resolve(session, &dead, "discarded", &audit, "dead_delivery_discard").await
+                let Some(row) = find(session, DEAD_DELIVERY_LOCK, id).await? else { return Ok(false) };
+                resolve(session, &record(&row)?, "discarded", &audit, "dead_delivery_discard").await
             }
             .boxed()
         });
@@ -74,29 +78,28 @@ async fn list(session: &mut Session<'_>, filter: &DeadFilter) -> Result<Vec<Dead
     let words = texts.map(|(word, text)| (word, text.is_some()));
     let others = [("older_than", filter.older_than.is_some()), ("unresolved", filter.unresolved_only)];
     let text = session.own_where(DEAD_DELIVERY_SELECT, words.into_iter().chain(others));
-    let mut select = query(&text).bind(i64::try_from(LIST_PAYLOAD_BYTES).unwrap_or(i64::MAX));
-    for (_, value) in texts {
-        if let Some(value) = value {
-            select = select.bind(value);
-        }
-    }
-    if let Some(age) = filter.older_than {
-        select = select.bind(Bind::Before(micros(age)));
-    }
-    let rows = select.bind(filter.limit).fetch_all(session).await.map_err(migrated)?;
+    let select = query(&text).set("bytes_max", LIST_PAYLOAD_BYTES as u64).set("limit", filter.limit);
+    let select = texts.into_iter().fold(select, |select, (name, text)| select.set(name, Bind::lossy(text)));
+    let rows =
+        select.set("older_than", filter.older_than.map(micros)).fetch_all(session).await.map_err(migrated)?;
     Ok(rows.iter().map(record).collect::<Result<_, _>>()?)
 }
 
-/// Reads one dead letter. Set `locked` before resolving it, so that two operators cannot both do so.
-async fn find(
-    session: &mut Session<'_>,
-    id: i64,
-    locked: bool,
-) -> Result<Option<DeadDeliveryRecord>, UnitError> {
-    let text = session.own_where(DEAD_DELIVERY_SELECT, [("id", true), ("locked", locked)]);
-    let select = query(&text).bind(i64::MAX).bind(id).bind(1);
-    let row = select.fetch_optional(session).await.map_err(migrated)?;
-    Ok(row.as_ref().map(record).transpose()?)
+/// Reads one dead letter with its full payload, by the statement `file`.
+async fn find(session: &mut Session<'_>, file: File, id: i64) -> Result<Option<Row>, UnitError> {
+    let select = query(&session.own_where(file, [("id", true)])).set("id", id).set("limit", 1);
+    select.set("bytes_max", WHOLE_PAYLOAD).fetch_optional(session).await.map_err(migrated)
+}
+
+/// Fails if the database replaced characters of the message id, which could then give another message's key.
+fn require_exact_id(parked: &ParkedDraft, row: &Row) -> Result<(), UnitError> {
+    let is_replaced = parked.message.id.as_ref().is_some_and(|id| id.contains(char::REPLACEMENT_CHARACTER));
+    if is_replaced && parked.digest != row.get::<String>("content_digest")? {
+        let reason = "the message id contained NUL, which this database cannot store: discard the dead letter, \
+                      and resend the message with another id";
+        return Err(StoreError::Data(reason.into()).into());
+    }
+    Ok(())
 }
 
 fn record(row: &Row) -> Result<DeadDeliveryRecord, sqlx::Error> {
@@ -111,7 +114,7 @@ fn record(row: &Row) -> Result<DeadDeliveryRecord, sqlx::Error> {
         reason: row.get("reason")?,
         attempts: attempts.map(|attempts| u32::try_from(attempts.max(0)).unwrap_or(u32::MAX)),
         headers: parking::headers_of(row)?.0,
-        payload: row.get::<Vec<u8>>("payload")?.into(),
+        payload: parking::payload_of(row)?,
         payload_bytes: count(row.get("payload_bytes")?),
         count: count(row.get("count")?),
         first_seen_at: row.get("first_seen_at")?,
@@ -128,7 +131,7 @@ async fn resolve(
     audit: &Audit,
     action: &'static str,
 ) -> Result<bool, UnitError> {
-    let update = query(&session.own(DEAD_DELIVERY_RESOLVE)).bind(resolution).bind(dead.id);
+    let update = query(&session.own(DEAD_DELIVERY_RESOLVE)).set("resolution", resolution).set("id", dead.id);
     if update.execute(session).await.map_err(migrated)? == 0 {
         return Ok(false);
     }

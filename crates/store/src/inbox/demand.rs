@@ -3,6 +3,7 @@
 use consign_core::finding::Finding;
 use consign_core::value::ValueType;
 
+use crate::driver::dialect::Dialect;
 use crate::table::introspection::{Column, ColumnKind, TableShape};
 use crate::table::mapping::{ComparisonColumn, Identifier};
 
@@ -26,7 +27,7 @@ pub struct MarkerDemand {
 /// How a database enforces the declared type of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Typing {
-    /// MySQL converts every value to the declared type or rejects it.
+    /// A server converts every value to the declared type or rejects it.
     Declared,
     /// SQLite keeps text as text unless it looks like a number.
     Affinity,
@@ -38,7 +39,7 @@ impl MarkerDemand {
         &self,
         table: &Identifier,
         shape: Option<&TableShape>,
-        typing: Typing,
+        dialect: Dialect,
     ) -> Vec<Finding> {
         let Some(shape) = shape else {
             let text = "the table does not exist";
@@ -48,7 +49,16 @@ impl MarkerDemand {
         findings.extend(self.key_lengths(table, shape));
         for wanted in &self.columns {
             match shape.others.get(&wanted.name.as_str().to_ascii_lowercase()) {
-                Some(column) => findings.extend(fit(table, column, wanted.kind, typing)),
+                Some(column) if (dialect.stores_exactly)(wanted.kind, column) => {}
+                Some(column) => {
+                    findings.extend(fit(
+                        table,
+                        column,
+                        wanted.kind,
+                        dialect.typing,
+                        dialect.marker_time_type,
+                    ));
+                }
                 None => findings.push(Finding::error(
                     "comparison-column-missing",
                     table.as_str(),
@@ -112,7 +122,14 @@ impl MarkerDemand {
 }
 
 /// Reports a comparison column that cannot store values of type `kind` exactly.
-fn fit(table: &Identifier, column: &Column, kind: ValueType, typing: Typing) -> Option<Finding> {
+fn fit(
+    table: &Identifier,
+    column: &Column,
+    kind: ValueType,
+    typing: Typing,
+    time_type: &str,
+) -> Option<Finding> {
+    let use_time_type = &format!("change the column to {time_type}");
     let error = |text: &str, fix: &str| {
         let text = format!("the column's type is {}, {text}", column.declared);
         Some(Finding::error("comparison-column-type", subject(table, column), text, fix))
@@ -155,18 +172,18 @@ fn fit(table: &Identifier, column: &Column, kind: ValueType, typing: Typing) -> 
             _ => error("but the consumer binds JSON", "change the column to a text type"),
         },
         ValueType::Timestamp => match (column.kind, typing) {
-            (ColumnKind::DateTime, Typing::Declared) if column.declared.starts_with("timestamp") => {
-                error("so its value depends on the session's time zone", "change the column to DATETIME(6)")
+            (ColumnKind::DateTime, Typing::Declared)
+                if column.declared.starts_with("timestamp") && !column.declared.ends_with("time zone") =>
+            {
+                error("so its value depends on the session's time zone", use_time_type)
             }
             (ColumnKind::DateTime, Typing::Declared) if column.fraction.unwrap_or(0) < 6 => warning(
                 "which drops microseconds: a duplicate that differs only in them is not detected as a \
                  conflict, or is rejected",
-                "change the column to DATETIME(6)",
+                use_time_type,
             ),
             (ColumnKind::DateTime | ColumnKind::Text | ColumnKind::Bytes, _) | (_, Typing::Affinity) => None,
-            (_, Typing::Declared) => {
-                error("but the consumer binds a timestamp", "change the column to DATETIME(6)")
-            }
+            (_, Typing::Declared) => error("but the consumer binds a timestamp", use_time_type),
         },
     }
 }
@@ -211,15 +228,17 @@ mod tests {
         }
     }
 
-    fn findings(demand: &MarkerDemand, shape: &TableShape, typing: Typing) -> Vec<(Severity, String)> {
-        let found = demand.findings(&Identifier::table("consumed_operation").unwrap(), Some(shape), typing);
+    fn findings(demand: &MarkerDemand, shape: &TableShape) -> Vec<(Severity, String)> {
+        let found = demand.findings(
+            &Identifier::table("consumed_operation").unwrap(),
+            Some(shape),
+            crate::driver::DIALECTS[0],
+        );
         found.into_iter().map(|finding| (finding.severity, finding.text)).collect()
     }
 
-    fn verdict(kind: ValueType, column: Column, typing: Typing) -> Option<Severity> {
-        let mut shape = TableShape::default();
-        shape.others.insert("amount".into(), column);
-        findings(&demand(&[("Amount", kind)]), &shape, typing).first().map(|(severity, _)| *severity)
+    fn verdict(kind: ValueType, column: &Column, typing: Typing) -> Option<Severity> {
+        fit(&Identifier::table("t").unwrap(), column, kind, typing, "").map(|finding| finding.severity)
     }
 
     #[test]
@@ -243,12 +262,12 @@ mod tests {
             (ValueType::Timestamp, ColumnKind::DateTime, "DATETIME", Affinity, None),
             (ValueType::Timestamp, ColumnKind::Text, "TEXT", Affinity, None),
         ] {
-            let found = verdict(kind, column("amount", column_kind, declared), typing);
+            let found = verdict(kind, &column("amount", column_kind, declared), typing);
 
             assert_eq!(found, expected, "{kind} in {declared}");
         }
         let exact = Column { fraction: Some(6), ..column("amount", ColumnKind::DateTime, "datetime(6)") };
-        assert_eq!(verdict(ValueType::Timestamp, exact, Typing::Declared), None);
+        assert_eq!(verdict(ValueType::Timestamp, &exact, Typing::Declared), None);
     }
 
     #[test]
@@ -259,7 +278,7 @@ mod tests {
             ..demand(&[("currency", ValueType::String)])
         };
 
-        let found = findings(&demand, &TableShape::default(), Typing::Declared);
+        let found = findings(&demand, &TableShape::default());
 
         assert_eq!(
             found.iter().map(|(_, text)| text.as_str()).collect::<Vec<_>>(),
@@ -279,7 +298,7 @@ mod tests {
         shape.columns.insert("consumer_name".into(), short(11));
         shape.columns.insert("business_key".into(), short(64));
 
-        let found = findings(&demand(&[]), &shape, Typing::Declared);
+        let found = findings(&demand(&[]), &shape);
 
         assert_eq!(
             found.iter().map(|(severity, _)| *severity).collect::<Vec<_>>(),

@@ -1,9 +1,63 @@
 //! What a driver provides for the statements of consumers.
 
+use std::any::Any;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use consign_core::declared::Statement;
+use consign_core::ports::EachError;
+use consign_core::value::Value;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+
+use crate::driver::Statements;
 use crate::driver::unit::Pending;
+use crate::inbox::transaction::Open;
+
+/// Maximum number of cached plans. A config has a few statements per consumer.
+const PLANS_MAX: usize = 256;
 
 /// Runs statements from a config or a handler. Their parameters are `?` in every database.
-pub(crate) trait Handlers {
+pub(crate) trait Handlers: Statements + Send {
     /// Prepares a statement, and counts its placeholders.
     fn placeholders<'a>(&'a mut self, sql: &'a str) -> Pending<'a, usize>;
+
+    /// Runs a statement, and counts the rows that it matched.
+    fn handle<'a>(&'a mut self, plans: &'a Plans, sql: &'a str, values: &'a [Value]) -> Pending<'a, u64>;
+
+    /// Sets the guard savepoint, if the driver did not set it when the transaction began.
+    fn watch(&mut self) -> Pending<'_, ()> {
+        async { Ok(self.script("SAVEPOINT consign_unit").await?) }.boxed()
+    }
+
+    /// Sets a savepoint in the caller's transaction. Fails if the session would silently alter values.
+    fn begin_operation<'a>(&'a mut self, savepoint: &'a str) -> Pending<'a, ()> {
+        async { Ok(self.script(savepoint).await?) }.boxed()
+    }
+}
+
+/// Runs a statement once for each list of values, and returns the row counts. It works on the transaction and
+/// not on one connection, so that each of its steps has a time limit of its own.
+pub(crate) type ExecuteEach = for<'a> fn(&'a mut Open, &'a Statement, &'a [&'a [Value]]) -> Counts<'a>;
+
+pub(crate) type Counts<'a> = BoxFuture<'a, Result<Vec<u64>, EachError>>;
+
+/// What a driver has found out about each statement, in a type of its own.
+#[derive(Debug, Default)]
+pub(crate) struct Plans(Mutex<HashMap<String, Arc<dyn Any + Send + Sync>>>);
+
+impl Plans {
+    pub(crate) fn known<T: Any + Send + Sync>(&self, sql: &str) -> Option<Arc<T>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql).cloned()?.downcast().ok()
+    }
+
+    pub(crate) fn keep<T: Any + Send + Sync>(&self, sql: &str, plan: T) -> Arc<T> {
+        let plan = Arc::new(plan);
+        let mut plans = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if plans.len() >= PLANS_MAX {
+            plans.clear();
+        }
+        plans.insert(sql.to_owned(), Arc::clone(&plan) as _);
+        plan
+    }
 }

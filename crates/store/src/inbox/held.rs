@@ -35,7 +35,7 @@ impl<D: Backend> Inbox<D> {
                     age: Duration::from_micros(row.get::<Option<i64>>("age_micros")?.map_or(0, count)),
                 })
             };
-            let select = query(&own(PARKED_SAMPLE)).bind(&consumer).bind(limit);
+            let select = query(&own(PARKED_SAMPLE)).set("consumer", &consumer).set("limit", limit);
             messages.extend(self.store().list(select, message).await?);
         }
         Ok(messages)
@@ -53,7 +53,7 @@ impl<D: Backend> Inbox<D> {
             })
         };
         let text = Text::own(self.store().dialect(), DEAD_DELIVERY_SAMPLE);
-        self.store().list(query(&text).bind(cutoff::REASON).bind(limit), message).await
+        self.store().list(query(&text).set("reason", cutoff::REASON).set("limit", limit), message).await
     }
 }
 

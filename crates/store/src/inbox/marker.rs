@@ -9,25 +9,17 @@ use consign_core::ports::StoreError;
 use consign_core::value::Value;
 
 use crate::driver::dialect::Dialect;
-#[cfg(feature = "mysql")]
-use crate::driver::mysql::each::SetPlans;
 use crate::driver::session::{Bind, Query, Row, Session, query};
-#[cfg(feature = "sqlite")]
-use crate::driver::sqlite::execute::Described;
 use crate::driver::unit::UnitError;
+use crate::inbox::handlers::Plans;
 use crate::inbox::progress::ProgressTexts;
-use crate::sql::{MARKER_INSERT, MARKER_SELECT};
-use crate::statement::packet::{self, weight_of};
-use crate::statement::padded;
-use crate::statement::text::{ListText, RowsText};
+use crate::sql::{MARKER_INSERT, MARKER_LATEST, MARKER_SELECT};
+use crate::statement::text::Text;
 use crate::table::introspection::{Column, ColumnKind, TableShape, catalog};
 use crate::table::mapping::{Identifier, MarkerMapping};
 
 /// Maximum number of cached statements. A config needs one per consumer.
 const CACHE_MAX: usize = 256;
-
-/// Maximum number of standard columns that precede the comparison columns in an INSERT.
-const STANDARD_COLUMNS_MAX: usize = 5;
 
 /// The introspected marker table, with the cached statements for markers and handlers.
 #[derive(Debug)]
@@ -38,10 +30,7 @@ pub(crate) struct Prepared {
     inserts: StatementCache<Insert>,
     selects: StatementCache<Select>,
     pub(crate) progress: ProgressTexts,
-    #[cfg(feature = "mysql")]
-    pub(crate) sets: SetPlans,
-    #[cfg(feature = "sqlite")]
-    pub(crate) described: Described,
+    pub(crate) plans: Plans,
 }
 
 /// A statement cache, keyed by comparison columns.
@@ -49,21 +38,19 @@ type StatementCache<T> = Mutex<HashMap<Vec<String>, Arc<T>>>;
 
 #[derive(Debug)]
 struct Insert {
-    text: RowsText,
-    has_event_id: bool,
+    text: Text,
     /// The value stored for a message without an id: NULL, or an empty string if the column is NOT NULL.
     no_event_id: Option<&'static str>,
-    has_version: bool,
-    has_comparison_version: bool,
-    /// The fractional-second digits of each comparison column; `None` for a column that is not a timestamp.
-    fractions: Vec<Option<u32>>,
+    /// The parameter of each comparison column, and its fractional-second digits if it is a timestamp.
+    compared: Vec<(String, Option<u32>)>,
 }
 
 #[derive(Debug)]
 struct Select {
-    text: ListText,
-    locked: ListText,
-    columns: Vec<String>,
+    text: Text,
+    latest: Text,
+    /// The comparison columns, each with its name in the config.
+    columns: Vec<(String, Column)>,
 }
 
 /// A bound INSERT and the operations whose markers it inserts.
@@ -74,6 +61,8 @@ pub(crate) struct Reading {
     select: Arc<Select>,
     consumer: String,
     keys: Vec<String>,
+    /// The keys that the table can store. No other key has a marker, and the server may reject it.
+    storable: Vec<String>,
 }
 
 impl Prepared {
@@ -97,10 +86,7 @@ impl Prepared {
             inserts: Mutex::default(),
             selects: Mutex::default(),
             progress: ProgressTexts::new(session.dialect()),
-            #[cfg(feature = "mysql")]
-            sets: SetPlans::default(),
-            #[cfg(feature = "sqlite")]
-            described: Described::default(),
+            plans: Plans::default(),
         })
     }
 
@@ -124,12 +110,7 @@ impl Prepared {
             for operation in group {
                 self.check(operation)?;
             }
-            for rows in packet::pieces(group, |rest| packet::rows(rest, |operation| weigh(operation))) {
-                let statement = query(insert.text.sized(rows.len()));
-                let bound =
-                    rows.iter().fold(statement, |statement, operation| insert.bind(statement, operation));
-                ready.push((bound, rows));
-            }
+            ready.push((insert.bind(group), group));
         }
         Ok(ready)
     }
@@ -147,10 +128,16 @@ impl Prepared {
                 return Err(self.lacking("fingerprint"));
             }
         }
+        let keys: Vec<String> = operations.iter().map(|operation| operation.key.clone()).collect();
+        let fits = |key: &&String| {
+            (self.dialect.check_value)(&Value::Text((*key).clone()), &self.shape.columns["business_key"])
+                .is_ok()
+        };
         Ok(Reading {
+            storable: keys.iter().filter(fits).cloned().collect(),
             select: self.select(&columns)?,
             consumer: operations.first().map(|operation| operation.consumer.clone()).unwrap_or_default(),
-            keys: operations.iter().map(|operation| operation.key.clone()).collect(),
+            keys,
         })
     }
 
@@ -172,14 +159,13 @@ impl Prepared {
             let present = self.shape.present();
             let rendering = self.dialect.rendering().names(self.mapping.names()).present(&present);
             let rendering = rendering.list("comparison", identifiers.iter().collect());
-            let event_id = self.shape.column("event_id");
+            let compared = |(name, column): (&String, &Identifier)| {
+                (format!("comparison.{column}"), self.column(name).and_then(|column| column.fraction))
+            };
             Ok(Insert {
-                text: RowsText::rendered(self.dialect, &rendering, MARKER_INSERT),
-                has_event_id: event_id.is_some(),
-                no_event_id: event_id.filter(|column| !column.nullable).map(|_| ""),
-                has_version: self.shape.has("aggregate_version"),
-                has_comparison_version: self.shape.has("comparison_version"),
-                fractions: columns.iter().map(|name| self.column(name)?.fraction).collect(),
+                text: Text::rendered(self.dialect, &rendering, MARKER_INSERT),
+                no_event_id: self.shape.column("event_id").filter(|column| !column.nullable).map(|_| ""),
+                compared: columns.iter().zip(&identifiers).map(compared).collect(),
             })
         })
     }
@@ -188,24 +174,19 @@ impl Prepared {
         let columns = columns.iter().map(|&column| column.to_owned()).collect();
         cached(&self.selects, columns, |columns| {
             let identifiers = self.identifiers(columns)?;
-            let rendering = self.dialect.rendering().names(self.mapping.names());
-            let rendering = rendering.list("comparison", identifiers.iter().collect());
             let present = self.shape.present();
-            let mut locked = present.clone();
-            locked.insert("locked".into());
-            let text = |present| {
-                ListText::rendered(self.dialect, &rendering.clone().present(present), MARKER_SELECT)
-            };
-            Ok(Select { text: text(&present), locked: text(&locked), columns: columns.to_vec() })
+            let rendering = self.dialect.rendering().names(self.mapping.names()).present(&present);
+            let rendering = rendering.list("comparison", identifiers.iter().collect());
+            let text = |file| Text::rendered(self.dialect, &rendering, file);
+            let columns = columns.iter().filter_map(|name| Some((name.clone(), self.column(name)?.clone())));
+            Ok(Select { text: text(MARKER_SELECT), latest: text(MARKER_LATEST), columns: columns.collect() })
         })
     }
 
     fn identifiers(&self, columns: &[String]) -> Result<Vec<Identifier>, StoreError> {
         let identifier = |name: &String| {
-            if self.column(name).is_none() {
-                return Err(self.lacking(name));
-            }
-            Identifier::column(name).map_err(|error| StoreError::Schema(error.to_string()))
+            let column = self.column(name).ok_or_else(|| self.lacking(name))?;
+            Identifier::column(&column.name).map_err(|error| StoreError::Schema(error.to_string()))
         };
         columns.iter().map(identifier).collect()
     }
@@ -266,29 +247,26 @@ impl Prepared {
 }
 
 impl Insert {
-    fn bind(&self, mut insert: Query, operation: &Operation) -> Query {
-        insert = insert.bind(&operation.consumer).bind(&operation.key);
-        if self.has_event_id {
-            insert = insert.bind(operation.event_id.as_ref().map(EventId::as_str).or(self.no_event_id));
-        }
-        if self.has_version {
-            insert = insert.bind(operation.aggregate_version);
-        }
-        if self.has_comparison_version {
-            insert = insert.bind(operation.comparison_version);
-        }
-        match &operation.comparison {
-            Comparison::Columns(columns) => insert.bind_all(columns.iter().zip(&self.fractions).map(
-                // Truncate the fraction here, because MySQL would round it and MariaDB would truncate it.
-                |(compared, fraction)| match (&compared.value, fraction) {
-                    (Value::Timestamp(instant), Some(digits)) => {
-                        Bind::Text(instant.cut(*digits).to_string().into())
-                    }
+    fn bind(&self, group: &[&Operation]) -> Query {
+        let event_ids = group.iter().map(|operation| operation.event_id.as_ref().map(EventId::as_str));
+        let mut insert = query(&self.text)
+            .list("consumer", group.iter().map(|operation| &operation.consumer))
+            .list("key", group.iter().map(|operation| &operation.key))
+            .list("event_id", event_ids.map(|id| id.or(self.no_event_id)))
+            .list("aggregate_version", group.iter().map(|operation| operation.aggregate_version))
+            .list("comparison_version", group.iter().map(|operation| operation.comparison_version));
+        for (index, (parameter, fraction)) in self.compared.iter().enumerate() {
+            let values = group.iter().map(|operation| match &operation.comparison {
+                Comparison::Columns(columns) => match (&columns[index].value, fraction) {
+                    // Truncate the fraction here, because some databases would round it.
+                    (Value::Timestamp(instant), Some(digits)) => Bind::Utc(instant.cut(*digits).to_string()),
                     (value, _) => value.into(),
                 },
-            )),
-            Comparison::Fingerprint(digest) => insert.bind(digest),
+                Comparison::Fingerprint(digest) => digest.into(),
+            });
+            insert = insert.list(parameter.clone(), values);
         }
+        insert
     }
 }
 
@@ -300,31 +278,30 @@ impl Reading {
         self.select(session, &self.select.text).await
     }
 
-    pub(crate) async fn run_locked(
+    /// Reads markers that an INSERT found taken, even if the transaction has an older snapshot.
+    pub(crate) async fn run_latest(
         &self,
         session: &mut Session<'_>,
     ) -> Result<Vec<Option<StoredMarker>>, UnitError> {
-        self.select(session, &self.select.locked).await
+        self.select(session, &self.select.latest).await
     }
 
     async fn select(
         &self,
         session: &mut Session<'_>,
-        text: &ListText,
+        text: &Text,
     ) -> Result<Vec<Option<StoredMarker>>, UnitError> {
-        let mut found: HashMap<String, StoredMarker> = HashMap::with_capacity(self.keys.len());
-        let weigh = |key: &String| packet::weight(1, key.len());
-        for keys in packet::pieces(&self.keys, |rest| packet::list(rest, weigh)) {
-            let select = query(text.sized(keys.len())).bind(&self.consumer).bind_all(padded(keys));
-            for row in select.fetch_all(session).await? {
-                let (consumer, key, marker) = self.select.marker(&row)?;
-                if consumer != self.consumer || !keys.contains(&key) {
-                    return Err(self.collation_error(&consumer, &key));
-                }
-                found.insert(key, marker);
+        let mut found: HashMap<&str, Option<StoredMarker>> =
+            self.keys.iter().map(|key| (key.as_str(), None)).collect();
+        let select = query(text).set("consumer", &self.consumer).list("keys", &self.storable);
+        for row in select.fetch_all(session).await? {
+            let (consumer, key, marker) = self.select.marker(&row)?;
+            match found.get_mut(key.as_str()).filter(|_| consumer == self.consumer) {
+                Some(place) => *place = Some(marker),
+                None => return Err(self.collation_error(&consumer, &key)),
             }
         }
-        Ok(self.keys.iter().map(|key| found.get(key).cloned()).collect())
+        Ok(self.keys.iter().map(|key| found[key.as_str()].clone()).collect())
     }
 
     /// Returns the error for a collation that treats two different keys as equal, which would lose one of the
@@ -332,7 +309,8 @@ impl Reading {
     fn collation_error(&self, consumer: &str, key: &str) -> UnitError {
         StoreError::Data(format!(
             "the marker table treats key {key:?} of consumer {consumer:?} as equal to a different key of \
-             consumer {:?}: give both key columns a binary collation without padding (BINARY in SQLite)",
+             consumer {:?}: give both key columns a binary collation without padding (BINARY in SQLite; \
+             in PostgreSQL, the type TEXT with COLLATE \"C\")",
             self.consumer
         ))
         .into()
@@ -347,11 +325,14 @@ impl Select {
             if row.has("comparison_version") { row.get("comparison_version")? } else { None };
         // The comparison columns come last. Read them by position, because their names are user-defined.
         let first = row.len() - self.columns.len();
+        let read_value = self.text.dialect().read_value;
         let columns: BTreeMap<String, Option<String>> = self
             .columns
             .iter()
             .enumerate()
-            .map(|(index, column)| Ok((column.clone(), text(first + index)?)))
+            .map(|(index, (name, column))| {
+                Ok((name.clone(), text(first + index)?.map(|text| read_value(text, column))))
+            })
             .collect::<Result<_, sqlx::Error>>()?;
         let marker = StoredMarker {
             event_id: named("event_id")?.filter(|id| !id.is_empty()),
@@ -390,17 +371,4 @@ fn same_columns(left: &Comparison, right: &Comparison) -> bool {
         (Comparison::Fingerprint(_), Comparison::Columns(_))
         | (Comparison::Columns(_), Comparison::Fingerprint(_)) => false,
     }
-}
-
-fn weigh(operation: &Operation) -> usize {
-    let (values, compared) = match &operation.comparison {
-        Comparison::Columns(columns) => {
-            (columns.len(), columns.iter().map(|compared| weight_of(&compared.value)).sum())
-        }
-        Comparison::Fingerprint(digest) => (1, digest.len()),
-    };
-    let event_id = operation.event_id.as_ref().map_or(0, |id| id.as_str().len());
-    // 12 bytes cover the aggregate version (8) and the comparison version (4).
-    let content = operation.consumer.len() + operation.key.len() + event_id + 12 + compared;
-    packet::weight(STANDARD_COLUMNS_MAX + values, content)
 }

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use bytes::Bytes;
 use consign_core::delivery::Message;
 use consign_core::event::Headers;
 use consign_core::ports::{ParkDelivery, ParkedDelivery, Parking, StoreError};
@@ -21,11 +22,14 @@ use crate::sql::{
     PARK, PARKED_ADOPT, PARKED_FETCH, PARKED_GIVE_BACK, PARKED_LEASE, PARKED_LOCK, PARKED_LOOK,
     PARKED_RELEASE, PARKED_SELECT, UNPARK,
 };
-use crate::statement::{LIST_MAX, lists, padded};
+use crate::statement::text::Text;
 use crate::table::headers;
 
 /// Maximum number of held messages that one statement releases.
 const RELEASED_MAX: u64 = 1000;
+
+/// Maximum number of messages that one call leases, because their payloads are all in memory.
+const LEASED_MAX: u32 = 128;
 
 impl<D: Backend> Parking for Inbox<D> {
     async fn park(&self, parked: &ParkDelivery<'_>) -> Result<(), StoreError> {
@@ -64,7 +68,7 @@ impl<D: Backend> Parking for Inbox<D> {
         limit: u32,
         lease: Duration,
     ) -> Result<Vec<ParkedDelivery>, StoreError> {
-        let limit = limit.min(u32::try_from(LIST_MAX).unwrap_or(u32::MAX));
+        let limit = limit.min(LEASED_MAX);
         if limit == 0 {
             return Ok(Vec::new());
         }
@@ -94,7 +98,7 @@ impl<D: Backend> Parking for Inbox<D> {
         let token = lease_token.to_owned();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let delete = query(&session.own(UNPARK)).bind(id).bind(&token);
+                let delete = query(&session.own(UNPARK)).set("id", id).set("token", &token);
                 Ok(delete.execute(session).await.map_err(migrated)? == 1)
             }
             .boxed()
@@ -106,7 +110,7 @@ impl<D: Backend> Parking for Inbox<D> {
         let token = lease_token.to_owned();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let update = query(&session.own(PARKED_GIVE_BACK)).bind(id).bind(&token);
+                let update = query(&session.own(PARKED_GIVE_BACK)).set("id", id).set("token", &token);
                 update.execute(session).await.map_err(migrated)?;
                 Ok(())
             }
@@ -119,7 +123,7 @@ impl<D: Backend> Parking for Inbox<D> {
         let name = consumer.to_owned();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let update = query(&session.own(PARKED_RELEASE)).bind(&name);
+                let update = query(&session.own(PARKED_RELEASE)).set("consumer", &name);
                 Ok(update.execute(session).await.map_err(migrated)? >= RELEASED_MAX)
             }
             .boxed()
@@ -128,20 +132,16 @@ impl<D: Backend> Parking for Inbox<D> {
     }
 
     async fn adopt(&self, unhandled: &str, consumer: &str, event_types: &[String]) -> Result<(), StoreError> {
-        for list in lists(event_types) {
-            let (names, list) = ([consumer, unhandled].map(str::to_owned), list.to_vec());
-            let unit = self.store().transact(Purpose::General, move |session| {
-                async move {
-                    let text = session.own_list(PARKED_ADOPT, list.len());
-                    let update = query(&text).bind_all(names.iter().chain(padded(&list)));
-                    update.execute(session).await.map_err(migrated)?;
-                    Ok(())
-                }
-                .boxed()
-            });
-            unit.await?;
+        if event_types.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        let update = query(&Text::own(self.store().dialect(), PARKED_ADOPT));
+        let update =
+            update.set("consumer", consumer).set("unhandled", unhandled).list("event_types", event_types);
+        let unit = self.store().transact(Purpose::General, move |session| {
+            async move { update.execute(session).await.map(drop).map_err(migrated) }.boxed()
+        });
+        unit.await
     }
 }
 
@@ -153,24 +153,25 @@ struct Found {
     next: Vec<i64>,
 }
 
-/// Parks a message in the current transaction.
+/// Parks a message in the current transaction. Fails if the database cannot store its id or type exactly,
+/// because the next attempt could derive another business key from them.
 pub(super) async fn insert(session: &mut Session<'_>, draft: &ParkedDraft) -> Result<(), UnitError> {
     check_packet(session, &draft.message).await?;
     query(&session.own(PARK))
-        .bind(&draft.consumer)
-        .bind(&draft.digest)
-        .bind(&draft.key)
-        .bind(&draft.message.id)
-        .bind(&draft.message.message_type)
-        .bind(&draft.message.source)
-        .bind(&draft.message.headers)
-        .bind(&draft.message.body[..])
-        .bind(reason_word(draft.reason))
-        .bind(&draft.detail)
-        .bind(draft.attempts)
-        .bind(&draft.aggregate)
-        .bind(draft.version)
-        .bind(Bind::After(draft.delay_micros))
+        .set("consumer", &draft.consumer)
+        .set("digest", &draft.digest)
+        .set("key", &draft.key)
+        .set("message_id", &draft.message.id)
+        .set("message_type", &draft.message.message_type)
+        .set("source", Bind::lossy(&draft.message.source))
+        .set("headers", &draft.message.headers)
+        .set("payload", &draft.message.body[..])
+        .set("reason", reason_word(draft.reason))
+        .set("detail", Bind::lossy(&draft.detail))
+        .set("attempts", draft.attempts)
+        .set("aggregate", &draft.aggregate)
+        .set("version", draft.version)
+        .set("delay", draft.delay_micros)
         .execute(session)
         .await
         .map_err(migrated)?;
@@ -178,7 +179,7 @@ pub(super) async fn insert(session: &mut Session<'_>, draft: &ParkedDraft) -> Re
 }
 
 async fn poll(session: &mut Session<'_>, consumer: &str, limit: u32) -> Result<Found, UnitError> {
-    let select = query(&session.own(PARKED_LOOK)).bind(consumer).bind(consumer).bind(limit);
+    let select = query(&session.own(PARKED_LOOK)).set("consumer", consumer).set("limit", limit);
     let mut found = Found { due: false, next: Vec::new() };
     for row in select.fetch_all(session).await.map_err(migrated)? {
         if row.get("next")? {
@@ -199,7 +200,7 @@ async fn lock(
 ) -> Result<Vec<i64>, UnitError> {
     let mut ids: Vec<i64> = Vec::new();
     if found.due {
-        let select = query(&session.own(PARKED_SELECT)).bind(consumer).bind(limit);
+        let select = query(&session.own(PARKED_SELECT)).set("consumer", consumer).set("limit", limit);
         for row in select.fetch_all(session).await? {
             ids.push(row.get("id")?);
         }
@@ -207,19 +208,15 @@ async fn lock(
     // A message whose gap has closed may have become due since the poll, so avoid locking it twice.
     let next = found.next.iter().copied().filter(|id| !ids.contains(id));
     let next: Vec<i64> = next.take((limit as usize).saturating_sub(ids.len())).collect();
-    if !next.is_empty() {
-        let text = session.own_list(PARKED_LOCK, next.len());
-        let select = query(&text).bind_all(padded(&next));
-        for row in select.fetch_all(session).await? {
-            ids.push(row.get("id")?);
-        }
+    for row in query(&session.own(PARKED_LOCK)).list("ids", next).fetch_all(session).await? {
+        ids.push(row.get("id")?);
     }
     Ok(ids)
 }
 
 async fn hold(session: &mut Session<'_>, ids: &[i64], token: &str, lease: Duration) -> Result<(), UnitError> {
-    let text = session.own_list(PARKED_LEASE, ids.len());
-    let update = query(&text).bind(token).bind(Bind::After(micros(lease))).bind_all(padded(ids));
+    let update =
+        query(&session.own(PARKED_LEASE)).set("token", token).set("lease", micros(lease)).list("ids", ids);
     let changed = update.execute(session).await?;
     if changed != ids.len() as u64 {
         let wanted = ids.len();
@@ -236,10 +233,9 @@ async fn fetch(
     ids: &[i64],
     token: String,
 ) -> Result<Vec<ParkedDelivery>, UnitError> {
-    let text = session.own_list(PARKED_FETCH, ids.len());
-    let select = query(&text).bind_all(padded(ids));
+    let select = query(&session.own(PARKED_FETCH)).list("ids", ids).set("token", &token);
     let mut rows = HashMap::with_capacity(ids.len());
-    for row in select.bind(&token).fetch_all(session).await? {
+    for row in select.fetch_all(session).await? {
         let delivery = delivery(&row, &token)?;
         rows.insert(delivery.id, delivery);
     }
@@ -272,6 +268,11 @@ fn delivery(row: &Row, token: &str) -> Result<ParkedDelivery, sqlx::Error> {
             source: row.get("source")?,
         },
     })
+}
+
+/// Reads the truncated payload of a record. SQLite truncates an empty payload to NULL.
+pub(super) fn payload_of(row: &Row) -> Result<Bytes, sqlx::Error> {
+    Ok(row.get::<Option<Vec<u8>>>("payload")?.unwrap_or_default().into())
 }
 
 /// Parses the headers of a record. If they are invalid, returns empty headers and the parse error.

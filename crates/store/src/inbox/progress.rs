@@ -6,20 +6,19 @@ use consign_core::guard::Progress;
 use consign_core::ports::{Advance, StoreError};
 
 use crate::driver::dialect::Dialect;
-use crate::driver::failure::store_error;
-use crate::driver::session::{Query, Session, query};
+use crate::driver::failure::migrated;
+use crate::driver::session::{Insertion, Query, Session, query};
+use crate::driver::unit::UnitError;
 use crate::operators::record::draft::{whole_aggregate, whole_consumer, whole_state};
 use crate::sql::{PROGRESS_INSERT, PROGRESS_SELECT, PROGRESS_UPDATE};
-use crate::statement::packet;
-use crate::statement::padded;
-use crate::statement::text::{ListText, RowsText};
+use crate::statement::text::Text;
 use crate::table::diagnostic::explain_unexpected_key;
 
 #[derive(Debug)]
 pub(crate) struct ProgressTexts {
-    select: ListText,
-    insert: RowsText,
-    update: RowsText,
+    select: Text,
+    insert: Text,
+    update: Text,
 }
 
 /// The keys of the progress rows to lock.
@@ -29,14 +28,18 @@ pub(crate) struct Wanted {
     aggregates: Vec<String>,
 }
 
+/// The statements that save the progress of some aggregates.
+pub(super) struct Saving {
+    insert: Query,
+    /// The keys that `insert` adds.
+    first: Wanted,
+    update: Query,
+}
+
 impl ProgressTexts {
     pub(super) fn new(dialect: Dialect) -> Self {
-        let rendering = dialect.rendering();
-        Self {
-            select: ListText::rendered(dialect, &rendering, PROGRESS_SELECT),
-            insert: RowsText::rendered(dialect, &rendering, PROGRESS_INSERT),
-            update: RowsText::rendered(dialect, &rendering, PROGRESS_UPDATE),
-        }
+        let own = |file| Text::own(dialect, file);
+        Self { select: own(PROGRESS_SELECT), insert: own(PROGRESS_INSERT), update: own(PROGRESS_UPDATE) }
     }
 
     /// Locks and reads the progress rows, in the order of `wanted`.
@@ -46,64 +49,42 @@ impl ProgressTexts {
         wanted: &Wanted,
     ) -> Result<Vec<Option<Progress>>, sqlx::Error> {
         let mut found: HashMap<String, Progress> = HashMap::with_capacity(wanted.aggregates.len());
-        let weigh = |aggregate: &String| packet::weight(1, aggregate.len());
-        for aggregates in packet::pieces(&wanted.aggregates, |rest| packet::list(rest, weigh)) {
-            let select = query(self.select.sized(aggregates.len())).bind(&wanted.consumer);
-            for row in select.bind_all(padded(aggregates)).fetch_all(session).await? {
-                found.insert(row.get(0)?, Progress { version: row.get(1)?, state: row.get(2)? });
-            }
+        let select = query(&self.select).set("consumer", &wanted.consumer).list("keys", &wanted.aggregates);
+        for row in select.fetch_all(session).await? {
+            found.insert(row.get(0)?, Progress { version: row.get(1)?, state: row.get(2)? });
         }
         Ok(wanted.aggregates.iter().map(|aggregate| found.get(aggregate).cloned()).collect())
     }
 
-    /// Classifies a duplicate-key error from inserting the first progress rows of some aggregates.
-    pub(super) async fn classify_duplicate(
-        &self,
-        session: &mut Session<'_>,
-        first: &Wanted,
-        error: &sqlx::Error,
-    ) -> Result<StoreError, sqlx::Error> {
-        let found = self.lock(session, first).await?;
-        Ok(if found.iter().any(Option::is_some) {
-            StoreError::Contended(
-                "another transaction applied the first event of the same aggregate concurrently".into(),
-            )
-        } else {
-            explain_unexpected_key(store_error(error))
-        })
+    /// Builds the statements that save `advances`. Fails if a value is longer than its column.
+    pub(super) fn saving(&self, consumer: &str, advances: &[Advance<'_>]) -> Result<Saving, StoreError> {
+        let write = |text: &Text, first: bool| {
+            let rows: Vec<_> = advances.iter().filter(|advance| advance.first == first).collect();
+            let keys = Wanted::new(consumer, &rows.iter().map(|row| row.aggregate).collect::<Vec<_>>())?;
+            let states = rows.iter().map(|row| row.progress.state.as_deref().map(whole_state).transpose());
+            let write = query(text)
+                .list("version", rows.iter().map(|row| row.progress.version))
+                .list("state", states.collect::<Result<Vec<_>, _>>()?)
+                .list("consumer", rows.iter().map(|_| consumer))
+                .list("aggregate", &keys.aggregates);
+            Ok::<_, StoreError>((write, keys))
+        };
+        let (insert, first) = write(&self.insert, true)?;
+        Ok(Saving { insert, first, update: write(&self.update, false)?.0 })
     }
 
-    /// Builds the statements that save `advances`, INSERTs first. Each comes with the keys that it inserts,
-    /// for [`Self::classify_duplicate`]. Fails if a value is longer than its column.
-    pub(super) fn save(
-        &self,
-        consumer: &str,
-        advances: &[Advance<'_>],
-    ) -> Result<Vec<(Query, Wanted)>, StoreError> {
-        let consumer = whole_consumer(consumer)?;
-        let mut ready = Vec::new();
-        for first in [true, false] {
-            let text = if first { &self.insert } else { &self.update };
-            let mut rows = Vec::new();
-            for advance in advances.iter().filter(|advance| advance.first == first) {
-                let state = advance.progress.state.as_deref().map(whole_state).transpose()?;
-                rows.push((whole_aggregate(advance.aggregate)?, advance.progress.version, state));
+    /// Runs the statements. After an error, the transaction must be rolled back.
+    pub(super) async fn save(&self, session: &mut Session<'_>, saving: Saving) -> Result<(), UnitError> {
+        let Saving { insert, mut first, update } = saving;
+        if let Insertion::Taken { rows, error } = insert.insert_new(session).await.map_err(migrated)? {
+            first.aggregates = first.aggregates[rows].to_vec();
+            if self.lock(session, &first).await?.iter().all(Option::is_none) {
+                return Err(explain_unexpected_key(error).into());
             }
-            let weigh = |(aggregate, _, state): &(String, Option<i64>, Option<String>)| {
-                let state = state.as_ref().map_or(0, String::len);
-                packet::weight(4, consumer.len() + aggregate.len() + 8 + state)
-            };
-            for piece in packet::pieces(&rows, |rest| packet::rows(rest, weigh)) {
-                let write = query(text.sized(piece.len()));
-                let write = piece.iter().fold(write, |write, (aggregate, version, state)| {
-                    write.bind(version).bind(state).bind(&consumer).bind(aggregate)
-                });
-                let steps = if first { piece } else { &[] };
-                let aggregates = steps.iter().map(|(aggregate, ..)| aggregate.clone()).collect();
-                ready.push((write, Wanted { consumer: consumer.clone(), aggregates }));
-            }
+            let reason = "another transaction applied the first event of the same aggregate concurrently";
+            return Err(StoreError::Contended(reason.into()).into());
         }
-        Ok(ready)
+        update.execute(session).await.map(drop).map_err(migrated)
     }
 }
 

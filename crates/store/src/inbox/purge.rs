@@ -9,16 +9,14 @@ use futures_util::FutureExt;
 
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::dialect::Dialect;
-use crate::driver::session::{Bind, Session, query};
+use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::demand::Typing;
 use crate::inbox::{Inbox, cutoff};
 use crate::operators::record::{PurgeMarkers, PurgePlan, PurgeReport};
 use crate::outbox::settling::micros;
-use crate::sql::{MARKER_PAGE, MARKER_PURGE, PURGE_LIMIT};
-use crate::statement::packet;
-use crate::statement::padded;
-use crate::statement::text::{ListText, Text};
+use crate::sql::{MARKER_PAGE, MARKER_PURGE, MARKER_PURGE_LIMIT};
+use crate::statement::text::Text;
 use crate::table::introspection::catalog;
 use crate::table::introspection::{ColumnKind, TableShape};
 use crate::table::mapping::MarkerMapping;
@@ -29,7 +27,7 @@ const PAGE_MAX: u32 = 10_000;
 struct Texts {
     first_page: Text,
     next_page: Text,
-    purge: ListText,
+    purge: Text,
 }
 
 /// The consumer name and business key of a marker.
@@ -131,8 +129,10 @@ impl<D: Backend> Inbox<D> {
         let reading = self.store().read(move |session| {
             async move {
                 let shape = dated(session, &mapping).await?;
-                let row =
-                    query(&session.own(PURGE_LIMIT)).bind(Bind::Before(retention)).fetch_one(session).await?;
+                let row = query(&session.own(MARKER_PURGE_LIMIT))
+                    .set("retention", retention)
+                    .fetch_one(session)
+                    .await?;
                 let cutoff_micros = row.get::<Option<i64>>(1)?.unwrap_or_default();
                 Ok((Texts::new(session.dialect(), &mapping, &shape), row.get::<String>(0)?, cutoff_micros))
             }
@@ -153,11 +153,9 @@ impl<D: Backend> Inbox<D> {
         let text = if after.is_some() { texts.next_page.clone() } else { texts.first_page.clone() };
         let reading = self.store().read(move |session| {
             async move {
-                let mut select = query(&text).bind(applied_before);
-                if let Some((consumer, key)) = after {
-                    select = select.bind_all([&consumer, &consumer, &key]);
-                }
-                let rows = select.bind(limit).fetch_all(session).await?;
+                let (consumer, key) = after.unzip();
+                let select = query(&text).set("applied_before", applied_before).set("limit", limit);
+                let rows = select.set("consumer", consumer).set("key", key).fetch_all(session).await?;
                 let mut page = Page::default();
                 for row in &rows {
                     let key: Key = (row.get("consumer_name")?, row.get("business_key")?);
@@ -198,18 +196,14 @@ impl<D: Backend> Inbox<D> {
         old: Arc<Vec<Key>>,
         single: bool,
     ) -> Result<u64, StoreError> {
-        let texts = texts.purge.clone();
+        let text = texts.purge.clone();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let mut purged = 0;
-                for keys in old.chunk_by(|left, right| left.0 == right.0) {
-                    let weigh = |(_, key): &Key| packet::weight(1, key.len());
-                    let next = |rest: &[Key]| if single { 1 } else { packet::list(rest, weigh) };
-                    for keys in packet::pieces(keys, next) {
-                        let delete = query(texts.sized(keys.len())).bind(&keys[0].0);
-                        let delete = delete.bind_all(padded(keys).map(|(_, key)| key));
-                        purged += delete.bind(&applied_before).execute(session).await?;
-                    }
+                for keys in old.chunk_by(|left, right| !single && left.0 == right.0) {
+                    let delete =
+                        query(&text).set("consumer", &keys[0].0).set("applied_before", &applied_before);
+                    purged += delete.list("keys", keys.iter().map(|(_, key)| key)).execute(session).await?;
                 }
                 Ok(purged)
             }
@@ -225,7 +219,7 @@ impl Texts {
         Self {
             first_page: page(false),
             next_page: page(true),
-            purge: ListText::new(dialect, MARKER_PURGE, mapping.names(), shape),
+            purge: Text::new(dialect, MARKER_PURGE, mapping.names(), shape),
         }
     }
 }
@@ -244,10 +238,12 @@ async fn dated(session: &mut Session<'_>, mapping: &MarkerMapping) -> Result<Tab
         .into());
     };
     // SQLite stores timestamps as text, and its statements ignore values in any other format.
-    if session.dialect().typing == Typing::Declared && column.kind != ColumnKind::DateTime {
+    if session.dialect().typing != Typing::Affinity && column.kind != ColumnKind::DateTime {
         return Err(StoreError::Schema(format!(
-            "cannot purge markers, because {table}.{} has type {}: change the column to DATETIME(6)",
-            column.name, column.declared
+            "cannot purge markers, because {table}.{} has type {}: change the column to {}",
+            column.name,
+            column.declared,
+            session.dialect().marker_time_type
         ))
         .into());
     }

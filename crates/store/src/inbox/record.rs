@@ -2,10 +2,11 @@
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 
 use crate::driver::database::Database;
 use crate::driver::failure::migrated;
-use crate::driver::session::{Session, query};
+use crate::driver::session::{Bind, Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::findings;
 use crate::inbox::held::held;
@@ -28,6 +29,9 @@ const UNCHECKED_BYTES_MAX: usize = 512 * 1024;
 /// Upper bound on the size of a record without its body and headers.
 const OVERHEAD_BYTES_MAX: usize = 16 * 1024;
 
+/// A payload length that selects the whole payload. It is the largest that every database accepts.
+pub(super) const WHOLE_PAYLOAD: i32 = i32::MAX;
+
 /// Records a conflict in the current transaction, with the applied event's payload if it is available.
 pub(super) async fn conflict(
     session: &mut Session<'_>,
@@ -35,51 +39,77 @@ pub(super) async fn conflict(
     outbox: Option<&OutboxMapping>,
 ) -> Result<(), UnitError> {
     let existing = match (outbox, &draft.existing_event_id) {
-        (Some(outbox), Some(event_id)) => payload(session, outbox, event_id).await,
+        (Some(outbox), Some(event_id)) => {
+            let (outbox, event_id) = (outbox.clone(), event_id.clone());
+            // Errors are ignored, because the conflict record is useful without the payload.
+            attempt(session, |session| payload(session, outbox, event_id).boxed()).await.ok().flatten()
+        }
         (Some(_), None) | (None, _) => None,
     };
     let (existing, existing_bytes) = existing.unzip();
-    query(&session.own(CONFLICT_RECORD))
-        .bind(&draft.consumer)
-        .bind(&draft.key)
-        .bind(&draft.digest)
-        .bind(&draft.event_id)
-        .bind(&draft.existing_event_id)
-        .bind(&draft.comparison)
-        .bind(&draft.existing)
-        .bind(&draft.message.id)
-        .bind(&draft.message.message_type)
-        .bind(&draft.message.source)
-        .bind(&draft.message.headers)
-        .bind(draft.message.body_within(PAYLOAD_BYTES_MAX))
-        .bind(draft.message.body_bytes())
-        .bind(existing)
-        .bind(existing_bytes)
+    described(query(&session.own(CONFLICT_RECORD)), &draft.message)
+        .set("consumer", &draft.consumer)
+        .set("key", &draft.key)
+        .set("digest", &draft.digest)
+        .set("event_id", Bind::lossy(&draft.event_id))
+        .set("existing_event_id", &draft.existing_event_id)
+        .set("comparison", Bind::lossy(&draft.comparison))
+        .set("existing", Bind::lossy(&draft.existing))
+        .set("payload", draft.message.body_within(PAYLOAD_BYTES_MAX))
+        .set("payload_bytes", draft.message.body_bytes())
+        .set("existing_payload", existing)
+        .set("existing_payload_bytes", existing_bytes)
         .execute(session)
         .await
         .map_err(migrated)?;
     Ok(())
 }
 
-/// Returns the truncated payload of the applied event and its full length. Errors are ignored, because the
-/// conflict record is useful without the payload.
-async fn payload(
-    session: &mut Session<'_>,
-    outbox: &OutboxMapping,
-    event_id: &str,
-) -> Option<(Vec<u8>, i64)> {
-    let shape = catalog::shape(session, OutboxMapping::TABLE, outbox.names()).await.ok()??;
-    let (ids, _) = findings::ids::read(session.dialect(), outbox, &shape).ok()?;
-    let select = Text::new(session.dialect(), EVENT_PAYLOAD, outbox.names(), &shape);
-    let select = query(&select).bind(i64::try_from(PAYLOAD_BYTES_MAX).ok()?).bind(ids.bind(event_id));
-    let row = select.fetch_optional(session).await.ok()??;
-    let mut payload: Vec<u8> = row.get::<Option<_>>("payload").ok()??;
-    // For a text column, the server truncated to characters, not bytes.
-    payload.truncate(PAYLOAD_BYTES_MAX);
-    Some((payload, row.get("payload_bytes").ok()?))
+/// Sets the parameters that describe a message to operators. Its headers are JSON, which escapes NUL.
+fn described(record: Query, message: &MessageDraft) -> Query {
+    record
+        .set("message_id", Bind::lossy(&message.id))
+        .set("message_type", Bind::lossy(&message.message_type))
+        .set("source", Bind::lossy(&message.source))
+        .set("headers", &message.headers)
 }
 
-/// Returns the maximum size of a message and its headers in one statement, in bytes; `None` for SQLite.
+/// Runs reads whose failure must leave the transaction usable.
+pub(super) async fn attempt<T, W>(session: &mut Session<'_>, work: W) -> Result<T, UnitError>
+where
+    W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>>,
+{
+    if !session.dialect().errors_abort {
+        return work(session).await;
+    }
+    session.run("SAVEPOINT consign_attempt").await?;
+    let result = work(session).await;
+    // A read-only session that has recovered by itself lacks the savepoint. In any other session, a failure here
+    // also fails the next statement and the commit.
+    let _ = session.run("ROLLBACK TO SAVEPOINT consign_attempt; RELEASE SAVEPOINT consign_attempt").await;
+    result
+}
+
+/// Returns the truncated payload of the applied event and its full length.
+async fn payload(
+    session: &mut Session<'_>,
+    outbox: OutboxMapping,
+    event_id: String,
+) -> Result<Option<(Vec<u8>, i64)>, UnitError> {
+    let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, outbox.names()).await? else {
+        return Ok(None);
+    };
+    let Ok((ids, _)) = findings::ids::read(session.dialect(), &outbox, &shape) else { return Ok(None) };
+    let select = query(&Text::new(session.dialect(), EVENT_PAYLOAD, outbox.names(), &shape));
+    let select = select.set("bytes_max", PAYLOAD_BYTES_MAX as u64).set("event_id", ids.bind(&event_id));
+    let Some(row) = select.fetch_optional(session).await? else { return Ok(None) };
+    let mut payload: Vec<u8> = row.get("payload")?;
+    // For a text column, the server truncated to characters, not bytes.
+    payload.truncate(PAYLOAD_BYTES_MAX);
+    Ok(Some((payload, row.get("payload_bytes")?)))
+}
+
+/// Returns the maximum size of a message and its headers in one statement, in bytes; `None` if there is none.
 pub(super) async fn largest_message(session: &mut Session<'_>) -> Result<Option<u64>, UnitError> {
     let packet = session.packet_bytes_max().await?;
     Ok(packet.map(|bytes| bytes.saturating_sub(OVERHEAD_BYTES_MAX) as u64))
@@ -120,18 +150,14 @@ pub(super) async fn dead(session: &mut Session<'_>, draft: &DeadDraft) -> Result
 }
 
 async fn dead_part(session: &mut Session<'_>, draft: &DeadDraft) -> Result<(), UnitError> {
-    query(&session.own(DEAD_DELIVERY_RECORD))
-        .bind(&draft.consumer)
-        .bind(&draft.digest)
-        .bind(&draft.key)
-        .bind(&draft.message.id)
-        .bind(&draft.message.message_type)
-        .bind(&draft.message.source)
-        .bind(&draft.reason)
-        .bind(draft.attempts)
-        .bind(&draft.message.headers)
-        .bind(&draft.message.body[..])
-        .bind(draft.payload_bytes)
+    described(query(&session.own(DEAD_DELIVERY_RECORD)), &draft.message)
+        .set("consumer", &draft.consumer)
+        .set("digest", &draft.digest)
+        .set("key", Bind::lossy(&draft.key))
+        .set("reason", Bind::lossy(&draft.reason))
+        .set("attempts", draft.attempts.min(i32::MAX.into()))
+        .set("payload", &draft.message.body[..])
+        .set("payload_bytes", draft.payload_bytes)
         .execute(session)
         .await
         .map_err(migrated)?;

@@ -9,15 +9,14 @@ use consign_core::ports::{InboxStore, StoreError};
 use futures_util::FutureExt;
 
 use crate::driver::database::Backend;
-use crate::driver::session::{Row, Session, query};
+use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
 use crate::inbox::marker::Prepared;
 use crate::operators::record::draft::{comparison_digest, message_digest};
 use crate::operators::trace::{TracedDelivery, TracedKey, TracedParked, TracedRecord};
-use crate::sql::{CONFLICT_FIND, DEAD_DELIVERY_FIND, File, MARKER_FIND, PARKED_FIND, PROGRESS_SELECT};
+use crate::sql::{CONFLICT_FIND, DEAD_DELIVERY_FIND, File, MARKER_FIND, PARKED_FIND, PROGRESS_FIND};
 use crate::statement::text::Text;
-use crate::statement::{bucket, lists, padded};
 use crate::table::introspection::catalog::own_columns;
 
 /// Maximum number of conflicts reported for one business key.
@@ -29,7 +28,7 @@ type Records = (&'static str, File);
 const PARKED: Records = ("consign_parked_delivery", PARKED_FIND);
 const DEAD: Records = ("consign_dead_delivery", DEAD_DELIVERY_FIND);
 const CONFLICTS: Records = ("consign_conflict", CONFLICT_FIND);
-const PROGRESS: Records = ("consign_progress", PROGRESS_SELECT);
+const PROGRESS: Records = ("consign_progress", PROGRESS_FIND);
 
 impl<D: Backend> Inbox<D> {
     /// Returns what `consumer` has recorded about a message. `operation` is the consumer's reading of the
@@ -122,7 +121,7 @@ async fn applied(
     key: &str,
 ) -> Result<Option<(Option<String>, Option<String>)>, UnitError> {
     let text = Text::new(session.dialect(), MARKER_FIND, prepared.mapping().names(), prepared.shape());
-    let row = query(&text).bind(consumer).bind(key).fetch_optional(session).await?;
+    let row = query(&text).set("consumer", consumer).set("key", key).fetch_optional(session).await?;
     let text = |row: &Row, name: &str| if row.has(name) { row.get::<Option<String>>(name) } else { Ok(None) };
     let read = |row: Row| {
         let event_id = text(&row, "event_id")?.filter(|id| !id.is_empty());
@@ -143,15 +142,10 @@ async fn find<T>(
     if sought.is_empty() {
         return Ok(found);
     }
-    let Some(mut words) = own_columns(session, table, &["id"]).await? else { return Ok(found) };
-    words.insert("unlocked".into());
-    for list in lists(sought) {
-        let rendering = session.dialect().rendering().present(&words).placeholders(bucket(list.len()));
-        let select =
-            query(&Text::rendered(session.dialect(), &rendering, file)).bind(consumer).bind_all(padded(list));
-        for row in select.fetch_all(session).await? {
-            found.entry(row.get(0)?).or_default().push(read(&row)?);
-        }
+    let Some(columns) = own_columns(session, table, &["id"]).await? else { return Ok(found) };
+    let select = query(&session.own_where(file, [("id", columns.contains("id"))])).set("consumer", consumer);
+    for row in select.list("keys", sought.iter().map(Bind::lossy)).fetch_all(session).await? {
+        found.entry(row.get(0)?).or_default().push(read(&row)?);
     }
     Ok(found)
 }

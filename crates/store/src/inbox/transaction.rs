@@ -18,19 +18,16 @@ use futures_util::future::BoxFuture;
 
 use crate::driver::SqlxBackend;
 use crate::driver::database::{Backend, Database, Live};
-use crate::driver::failure::{self, is_duplicate, is_savepoint_gone, migrated};
-use crate::driver::session::{Query, Session, query};
+use crate::driver::failure::{self, is_savepoint_gone, migrated};
+use crate::driver::session::{Insertion, Query, Session};
 use crate::driver::unit::{self, UnitError, Work, shielded};
 use crate::inbox::Shared;
 use crate::inbox::handler_error;
+use crate::inbox::handlers::Plans;
 use crate::inbox::marker::Prepared;
 use crate::inbox::progress::Wanted;
-use crate::statement::text::Text;
 use crate::table::diagnostic::explain_unexpected_key;
 
-/// Sets the guard savepoint, and stops a handler that ends the transaction from autocommitting later writes.
-#[cfg(feature = "mysql")]
-const WATCH: &str = "SET autocommit = 0; SAVEPOINT consign_unit";
 /// Fails if the guard savepoint no longer exists, and sets it again otherwise.
 const CHECK_SAVEPOINT: &str = "RELEASE SAVEPOINT consign_unit; SAVEPOINT consign_unit";
 /// Fails if no transaction is open, because a savepoint outside a transaction ends with its own statement.
@@ -53,6 +50,8 @@ pub(crate) struct Open {
     failed: Option<StoreError>,
     /// Whether the guard savepoint is set, which detects a handler that ends the transaction.
     watched: bool,
+    /// Whether the handler had the means to end the transaction.
+    exposed: bool,
     /// Whether the last error response from the database was something other than a lock wait.
     rejected: AtomicBool,
     prepared: Arc<Prepared>,
@@ -71,8 +70,11 @@ impl<D: SqlxBackend> Transaction<D> {
     /// outbox.
     ///
     /// Only the inbox may end the transaction. If the handler commits, runs a statement with an implicit
-    /// commit, or continues after the database rolled back, the inbox's commit fails and rolls back the later
-    /// statements. Changes that the handler committed itself remain.
+    /// commit, or continues after the database rolled back, the inbox's commit fails. Changes that the handler
+    /// committed itself remain. MySQL rolls back its later statements; PostgreSQL and SQLite commit each of them.
+    ///
+    /// On PostgreSQL, a failed statement aborts the transaction, and the inbox's commit fails even if the
+    /// handler ignores the error. Run a statement that may fail in a savepoint.
     ///
     /// Fails if an earlier step failed or was cancelled. The transaction can then only be rolled back.
     pub async fn inner(&mut self) -> Result<&mut sqlx::Transaction<'static, D::Sqlx>, StoreError> {
@@ -89,6 +91,7 @@ impl<D: Backend> Transaction<D> {
             live: Some(live),
             failed: None,
             watched,
+            exposed: false,
             rejected: AtomicBool::new(false),
             prepared,
             shared,
@@ -98,7 +101,7 @@ impl<D: Backend> Transaction<D> {
 }
 
 impl Open {
-    fn database(&self) -> &Database {
+    pub(crate) fn database(&self) -> &Database {
         &self.shared.database
     }
 
@@ -112,9 +115,9 @@ impl Open {
 
     /// Sets the guard savepoint, which detects whether the transaction has been ended early.
     async fn watch(&mut self) -> Result<(), StoreError> {
-        #[cfg(feature = "mysql")]
+        self.exposed = true;
         if !self.watched {
-            let set = self.step(|session| async move { Ok(session.run(WATCH).await?) }.boxed()).await;
+            let set = self.step(|session| session.watch()).await;
             set.map_err(|error| self.classify(&error))?;
             self.watched = true;
         }
@@ -148,22 +151,25 @@ impl Open {
         self.step(move |session| async move { Ok(statement.execute(session).await?) }.boxed()).await
     }
 
-    /// Classifies a duplicate-key error on these markers by reading them. The key's name is not enough,
-    /// because a key on column prefixes is also called PRIMARY. The failed INSERT has locked any existing
-    /// marker.
-    async fn taken(
-        &mut self,
-        operations: &[&Operation],
-        key_error: &sqlx::Error,
-    ) -> Result<Mark, StoreError> {
+    /// Classifies a taken key among these markers by reading them. The key's name is not enough, because a key
+    /// on column prefixes is also called PRIMARY.
+    async fn taken(&mut self, operations: &[&Operation], key_error: StoreError) -> Result<Mark, StoreError> {
         let reading = self.prepared.reading(operations)?;
         let found = self.step(move |session| async move { reading.run(session).await }.boxed()).await;
         let found = found.map_err(|error| self.classify(&error)).map_err(|error| self.fail(error))?;
-        if found.iter().any(Option::is_some) {
+        let is_taken = if self.database().dialect().errors_abort {
+            // The other markers were inserted, so one is missing only if a collation merged two of these keys,
+            // or if the existing marker was just deleted. The batch is then split, or a single operation retried.
+            found.len() == 1 || found.iter().all(Option::is_some)
+        } else {
+            // The failed INSERT has locked any existing marker.
+            found.iter().any(Option::is_some)
+        };
+        if is_taken {
             self.fail(StoreError::Data("a marker with this business key already exists".into()));
             return Ok(Mark::Taken);
         }
-        Err(self.fail(explain_unexpected_key(failure::store_error(key_error))))
+        Err(self.fail(explain_unexpected_key(key_error)))
     }
 
     /// Classifies an error. Any error other than a rejected value marks the transaction as failed.
@@ -210,27 +216,43 @@ impl Open {
     /// Later statements would otherwise be autocommitted.
     pub(crate) async fn classify_statement(&mut self, error: &UnitError) -> StoreError {
         let error = self.classify(error);
-        if matches!(error, StoreError::Data(_))
-            && let Err(gone) = self.check_open().await
-        {
-            let meaning = self.ended_early(&gone);
-            self.fail(meaning);
+        if matches!(error, StoreError::Data(_)) {
+            // The statement's own error is the more useful one.
+            let _ = self.require_open().await;
         }
         error
     }
 
     /// Fails unless the connection works and the transaction is still open. Call it after a failed statement,
     /// because the error code does not show whether the server undid the statement or the whole transaction.
+    /// An aborted transaction counts as open: it commits nothing, and may return to a savepoint of the handler.
     pub(crate) async fn check_open(&mut self) -> Result<(), UnitError> {
         let check = if self.watched { CHECK_SAVEPOINT } else { IS_OPEN };
-        self.step(move |session| async move { Ok(session.run(check).await?) }.boxed()).await
+        let aborts = self.database().dialect().errors_abort;
+        match self.step(move |session| async move { Ok(session.run(check).await?) }.boxed()).await {
+            Err(UnitError::Sql(error))
+                if aborts
+                    && !is_savepoint_gone(&error)
+                    && matches!(failure::store_error(&error), StoreError::Data(_)) =>
+            {
+                Ok(())
+            }
+            checked => checked,
+        }
     }
 
-    fn ended_early(&self, error: &UnitError) -> StoreError {
-        match error {
-            UnitError::Sql(error) if is_savepoint_gone(error) => ended_by_handler(),
-            error => self.database().classify(error),
-        }
+    /// Like [`Open::check_open`], but marks the transaction as failed.
+    async fn require_open(&mut self) -> Result<(), StoreError> {
+        let meaning = match self.check_open().await {
+            Ok(()) => return Ok(()),
+            Err(UnitError::Sql(error)) if is_savepoint_gone(&error) => ended_by_handler(),
+            Err(error) => self.database().classify(&error),
+        };
+        Err(self.fail(meaning))
+    }
+
+    pub(crate) fn plans(&self) -> &Plans {
+        &self.prepared.plans
     }
 
     pub(crate) fn prepared(&self) -> &Arc<Prepared> {
@@ -245,12 +267,9 @@ impl Open {
     async fn mark_all(&mut self, operations: &[&Operation]) -> Result<Mark, StoreError> {
         let prepared = Arc::clone(&self.prepared);
         for (insert, operations) in self.shared.prepared.reset_if_stale(prepared.inserts(operations))? {
-            match self.run(insert).await {
-                Ok(_) => {}
-                Err(UnitError::Sql(error)) if is_duplicate(&error) => {
-                    return self.taken(operations, &error).await;
-                }
-                Err(error) => return Err(self.classify(&error)),
+            let step = self.step(move |session| async move { Ok(insert.insert_new(session).await?) }.boxed());
+            if let Insertion::Taken { rows, error } = step.await.map_err(|error| self.classify(&error))? {
+                return self.taken(&operations[rows], error).await;
             }
         }
         Ok(Mark::Inserted)
@@ -270,48 +289,58 @@ impl Open {
     }
 
     async fn save_progress(&mut self, consumer: &str, advances: &[Advance<'_>]) -> Result<(), StoreError> {
-        for (statement, first) in self.prepared.progress.save(consumer, advances)? {
-            match self.run(statement).await {
-                Ok(_) => {}
-                Err(UnitError::Sql(error)) if is_duplicate(&error) => {
-                    let prepared = Arc::clone(&self.prepared);
-                    let step = self.step(move |session| {
-                        async move { Ok(prepared.progress.classify_duplicate(session, &first, &error).await?) }.boxed()
-                    });
-                    let meaning = step.await.unwrap_or_else(|error| self.classify(&error));
-                    return Err(self.fail(meaning));
-                }
-                Err(error) => return Err(self.classify(&migrated(error))),
-            }
+        let saving = self.prepared.progress.saving(consumer, advances)?;
+        if self.exposed {
+            // Progress that is autocommitted without its marker would make the next attempt look stale.
+            self.require_open().await?;
         }
-        Ok(())
+        let prepared = Arc::clone(&self.prepared);
+        let step =
+            self.step(move |session| async move { prepared.progress.save(session, saving).await }.boxed());
+        step.await.map_err(|error| self.classify(&error)).map_err(|error| self.fail(error))
     }
 
     /// Runs a statement from the config or the handler. Payload fields are passed as bound values.
     pub(crate) async fn execute(&mut self, sql: &str, values: &[Value]) -> Result<u64, StoreError> {
-        if may_end_transactions(sql) {
+        let may_end = may_end_transactions(sql);
+        if may_end {
             self.watch().await?;
         }
+        let check = may_end && self.database().dialect().errors_abort;
         let (prepared, sql, values) = (Arc::clone(&self.prepared), sql.to_owned(), values.to_vec());
-        let step =
-            self.step(move |session| async move { run(session, &prepared, &sql, &values).await }.boxed());
+        let step = self.step(move |session| {
+            async move {
+                let rows = session.handle(&prepared.plans, &sql, &values).await?;
+                if check {
+                    // Later statements would be autocommitted. This check keeps the handler's own savepoints.
+                    session.run(IS_OPEN).await?;
+                }
+                Ok(rows)
+            }
+            .boxed()
+        });
         match step.await {
             Ok(rows) => Ok(rows),
+            Err(UnitError::Sql(error)) if check && is_savepoint_gone(&error) => {
+                Err(self.fail(ended_by_handler()))
+            }
             Err(error) => Err(self.classify_statement(&error).await),
         }
     }
 
-    async fn execute_each(
+    /// Runs `statement` separately for the operations at the indexes `members`, and stores their row counts.
+    pub(crate) async fn one_by_one(
         &mut self,
         statement: &Statement,
         values: &[&[Value]],
-    ) -> Result<Vec<u64>, EachError> {
-        match self.database() {
-            #[cfg(feature = "mysql")]
-            Database::MySql(_) | Database::Postgres(_) => self.in_sets(statement, values).await,
-            #[cfg(feature = "sqlite")]
-            Database::Sqlite(_) => self.in_runs(statement, values).await,
+        members: impl IntoIterator<Item = usize, IntoIter: Send> + Send,
+        rows: &mut [u64],
+    ) -> Result<(), EachError> {
+        for at in members {
+            let matched = self.execute(statement.sql(), values[at]).await;
+            rows[at] = matched.map_err(|error| EachError { at: Some(at), error })?;
         }
+        Ok(())
     }
 
     async fn commit(mut self) -> Result<(), CommitError> {
@@ -376,7 +405,8 @@ impl<D: Backend> InboxTransaction for Transaction<D> {
         statement: &Statement,
         values: &[&[Value]],
     ) -> Result<Vec<u64>, EachError> {
-        self.open.execute_each(statement, values).await
+        let each = self.open.database().dialect().execute_each;
+        each(&mut self.open, statement, values).await
     }
 
     fn meaning(&self, error: &(dyn Error + 'static)) -> StoreError {
@@ -412,21 +442,6 @@ fn run_step(
         result.ok().map(|result| (live, result))
     }
     .boxed()
-}
-
-/// Runs a handler's statement and counts the rows it matched.
-async fn run(
-    session: &mut Session<'_>,
-    #[cfg_attr(not(feature = "sqlite"), expect(unused_variables, reason = "only SQLite uses it"))]
-    prepared: &Prepared,
-    sql: &str,
-    values: &[Value],
-) -> Result<u64, UnitError> {
-    // TRANSITIONAL
-    if session.dialect() == crate::driver::dialect::Dialect::Sqlite {
-        return crate::driver::sqlite::execute::run(session.sqlx(), &prepared.described, sql, values).await;
-    }
-    Ok(query(&Text::written(session.dialect(), sql)).bind_all(values).execute(session).await?)
 }
 
 fn may_end_transactions(sql: &str) -> bool {

@@ -43,6 +43,7 @@ macro_rules! on_both_servers {
 }
 
 mod advice;
+mod applying;
 mod caller_transactions;
 mod changing_columns;
 mod delays;
@@ -51,7 +52,9 @@ mod duplicate_ids;
 mod effects;
 mod findings;
 mod foreign_schemas;
+mod handlers;
 mod idempotent_requests;
+mod inbox;
 mod markers;
 mod migrations;
 mod mysql;

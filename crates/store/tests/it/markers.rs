@@ -4,7 +4,7 @@ use consign_core::operation::{Comparison, Operation};
 use consign_core::ports::{InboxStore, Mark, StoreError};
 use consign_core::value::Value;
 
-use crate::deliveries::mark;
+use crate::deliveries::{mark, process, refused};
 use crate::operation::{compared_by, paid};
 use crate::site::{Place, Site};
 
@@ -24,6 +24,9 @@ async fn a_loose_collation_never_confuses_two_keys(place: Place) {
     let site = Site::contract(place).await;
     if place == Place::File {
         site.run(IGNORE_CASE_ON_SQLITE).await;
+    } else if place == Place::Postgres {
+        site.run("CREATE EXTENSION citext; ALTER TABLE consumed_operation ALTER business_key TYPE citext")
+            .await;
     }
     let (inbox, other) = (site.inbox().await, paid("Order:42:paid", 1));
     assert_eq!(mark(&inbox, &paid("order:42:paid", 1)).await, Ok(Mark::Inserted));
@@ -34,6 +37,8 @@ async fn a_loose_collation_never_confuses_two_keys(place: Place) {
     for error in errors {
         assert!(matches!(&error, StoreError::Data(text) if text.contains(advice)), "{error}");
     }
+    let batch = process(inbox, ["new", "NEW", "other"].map(|key| paid(key, 1)).into()).await;
+    assert_eq!(refused(&batch).iter().map(|(at, _)| *at).collect::<Vec<_>>(), [1]);
 }
 
 async fn unknown_comparison_columns_are_named(place: Place) {

@@ -2,7 +2,6 @@
 //! `CONSIGN_TEST_MARIADB_URL` must name accounts that can create databases.
 
 mod append;
-mod applying;
 mod batched_statements;
 mod bookmark;
 mod clusters;
@@ -14,8 +13,6 @@ mod findings;
 mod foreign_markers;
 mod foreign_tables;
 mod foreign_values;
-mod handlers;
-mod inbox;
 mod online_migration;
 mod ordered;
 mod outbox;

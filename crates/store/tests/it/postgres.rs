@@ -1,5 +1,6 @@
 //! Behaviour that only PostgreSQL has. `CONSIGN_TEST_POSTGRES_URL` must name a superuser.
 
 mod aborted_transactions;
+mod inbox;
 mod operators;
 pub mod server;

@@ -33,7 +33,7 @@ suites! {
     store_suite: postgres_contract POSTGRES CONTRACT, postgres_json POSTGRES JSON, postgres_bytes POSTGRES BYTES;
     ordered_suite: postgres_ordered POSTGRES ORDERED, postgres_ordered_contract POSTGRES CONTRACT;
 
-    inbox_suite: postgres_inbox POSTGRES JSON, postgres_inbox_contract POSTGRES CONTRACT;
+    inbox_suite: postgres_inbox POSTGRES JSON, postgres_inbox_contract_pooled POSTGRES POOLED;
 
     // TryGhost/Ghost#25286: the status column holds the application's own values.
     store_suite: mapped_mysql_enum MYSQL ENUM, mapped_mysql_numbers MYSQL NUMBERS, mapped_mariadb_texts MARIADB TEXTS,
@@ -50,6 +50,8 @@ struct Tables {
     order: bool,
     on_sent: OnSent,
     words: Words,
+    /// Whether the stores connect through PgBouncer.
+    pooled: bool,
 }
 
 impl Tables {
@@ -59,7 +61,9 @@ impl Tables {
         order: false,
         on_sent: OnSent::Keep,
         words: Words::Contract,
+        pooled: false,
     };
+    const POOLED: Self = Self { pooled: true, ..Self::CONTRACT };
     const JSON: Self = Self { payload: Some(PayloadColumn::Json), ..Self::CONTRACT };
     const BYTES: Self = Self { payload: Some(PayloadColumn::LongBlob), ..Self::CONTRACT };
     const DELETING: Self = Self { on_sent: OnSent::Delete, ..Self::JSON };
@@ -170,10 +174,16 @@ impl Fixture {
                 let create = async { tables.create().await.into_bench().0 };
                 Site::Server(Bench(TestDatabase::reused(server, layout, Box::pin(create)).await))
             }
-            Place::File => tables.create().await,
-            _ => unreachable!("TRANSITIONAL: PostgreSQL"),
+            Place::Postgres | Place::File => tables.create().await,
         };
-        let database = site.database().await;
+        let database = match &site {
+            Site::Postgres(scratch) if tables.pooled => {
+                let mut options = crate::postgres::server::options(scratch.pooled_url());
+                options.pooled = true;
+                consign_store::postgres::Database::open(&options).expect("invalid options").into()
+            }
+            _ => site.database().await,
+        };
         let inbox = inbox_on(database.clone());
         Self { site, database, inbox, tables, appended: AtomicUsize::new(0) }
     }
@@ -342,7 +352,7 @@ impl InboxFixture for Fixture {
 
     async fn conflicts(&self) -> Vec<ConflictRecord> {
         let select =
-            "SELECT consumer_name, business_key, `count` FROM consign_conflict ORDER BY 1, 2, content_digest";
+            "SELECT consumer_name, business_key, count FROM consign_conflict ORDER BY 1, 2, content_digest";
         let records = self.site.rows(select).await.into_iter().map(|row| {
             let [consumer, business_key, count] = row.try_into().expect("three columns");
             ConflictRecord {

@@ -158,7 +158,7 @@ pub async fn bound_values_arrive_as_they_are<F: InboxFixture>(kind: F::Kind) {
     let mut tx = store.begin().await.expect("a transaction begins");
     let text = "it's \"42\"? \\ \u{1f600}";
 
-    let sql = "UPDATE points_account SET points = points + ? WHERE user_id = ? AND ? = ? AND ? IS NULL";
+    let sql = "UPDATE points_account SET points = points + ? WHERE user_id = ? AND ? = ? AND COALESCE(?, 'none') = 'none'";
     let same = [
         Value::Decimal("1".into()),
         Value::Integer(USER.into()),

@@ -8,8 +8,7 @@
 //! A round trip costs ten times as much as changing a row. Statements that cannot be proved safe run one by
 //! one.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use consign_core::declared::{ExpectRows, InsertShape, SetShape, Statement, UpdateShape};
 use consign_core::ports::{EachError, StoreError};
@@ -27,13 +26,6 @@ use crate::driver::unit::UnitError;
 
 mod insert;
 mod update;
-
-/// Maximum number of cached plans. A config has a few statements per consumer.
-const CACHE_MAX: usize = 256;
-
-/// The batching plans, cached by statement text.
-#[derive(Debug, Default)]
-pub(crate) struct SetPlans(Mutex<HashMap<String, Arc<SetPlan>>>);
 
 #[derive(Debug)]
 enum SetPlan {
@@ -54,22 +46,6 @@ struct Target {
     shape: TableShape,
     /// The columns of each unique index, in lower case.
     unique: Vec<Vec<String>>,
-}
-
-impl SetPlans {
-    fn known(&self, sql: &str) -> Option<Arc<SetPlan>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql).cloned()
-    }
-
-    fn keep(&self, sql: &str, plan: SetPlan) -> Arc<SetPlan> {
-        let plan = Arc::new(plan);
-        let mut plans = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if plans.len() >= CACHE_MAX {
-            plans.clear();
-        }
-        plans.insert(sql.to_owned(), Arc::clone(&plan));
-        plan
-    }
 }
 
 impl SetPlan {
@@ -121,54 +97,52 @@ impl Target {
     }
 }
 
-impl Open {
     /// Runs the statement for each list of values, merging the runs where that is safe.
-    pub(crate) async fn in_sets(
-        &mut self,
+    pub(super) async fn in_sets(
+        open: &mut Open,
         statement: &Statement,
         values: &[&[Value]],
     ) -> Result<Vec<u64>, EachError> {
-        let all: Vec<usize> = (0..values.len()).collect();
         let mut rows = vec![0; values.len()];
         let plan = match values.len() {
             0 | 1 => None,
-            _ => self.set_plan(statement).await.map_err(|error| EachError { at: None, error })?,
+            _ => set_plan(open, statement).await.map_err(|error| EachError { at: None, error })?,
         };
         let Some(runs) = plan.and_then(|plan| plan.runs(values)) else {
-            self.one_by_one(statement, values, &all, &mut rows).await?;
+            open.one_by_one(statement, values, 0..values.len(), &mut rows).await?;
             return Ok(rows);
         };
         for Run { members, statement: all } in runs {
             if members.len() == 1 {
-                self.one_by_one(statement, values, &members, &mut rows).await?;
+                open.one_by_one(statement, values, members, &mut rows).await?;
                 continue;
             }
-            match self.run(all).await {
+            match open.run(all).await {
                 // Each operation matches at most one row, so this total means exactly one each.
                 Ok(total) if total == members.len() as u64 => members.iter().for_each(|&at| rows[at] = 1),
                 Ok(total) => {
-                    let error = self.fail(StoreError::Mismatch(format!(
+                    let error = open.fail(StoreError::Mismatch(format!(
                         "a batch of {} operations matched {total} rows instead of one each",
                         members.len()
                     )));
                     return Err(EachError { at: None, error });
                 }
                 // Only this statement was undone. Run the operations one by one to find the one that fails.
-                Err(error) if self.can_continue_after(&error, statement) => {
-                    if self.check_open().await.is_err() {
-                        let error = self.classify(&error);
-                        return Err(EachError { at: None, error: self.fail(error) });
+                Err(error) if can_continue_after(open, &error, statement) => {
+                    if open.check_open().await.is_err() {
+                        let error = open.classify(&error);
+                        return Err(EachError { at: None, error: open.fail(error) });
                     }
-                    self.one_by_one(statement, values, &members, &mut rows).await?;
+                    open.one_by_one(statement, values, members, &mut rows).await?;
                 }
-                Err(error) => return Err(EachError { at: None, error: self.classify(&error) }),
+                Err(error) => return Err(EachError { at: None, error: open.classify(&error) }),
             }
         }
         Ok(rows)
     }
 
     /// Returns whether the error affects only this statement. A schema error disables its batching.
-    fn can_continue_after(&self, error: &UnitError, statement: &Statement) -> bool {
+    fn can_continue_after(open: &Open, error: &UnitError, statement: &Statement) -> bool {
         match error.meaning() {
             StoreError::Data(_) => true,
             StoreError::Schema(reason) => {
@@ -176,7 +150,7 @@ impl Open {
                     %reason,
                     "the server rejected a batched statement; running its operations one by one"
                 );
-                let _ = self.prepared().sets.keep(statement.sql(), SetPlan::OneByOne);
+                let _ = open.plans().keep(statement.sql(), SetPlan::OneByOne);
                 true
             }
             StoreError::Unavailable(_)
@@ -186,26 +160,12 @@ impl Open {
         }
     }
 
-    async fn one_by_one(
-        &mut self,
-        statement: &Statement,
-        values: &[&[Value]],
-        members: &[usize],
-        rows: &mut [u64],
-    ) -> Result<(), EachError> {
-        for &at in members {
-            let matched = self.execute(statement.sql(), values[at]).await;
-            rows[at] = matched.map_err(|error| EachError { at: Some(at), error })?;
-        }
-        Ok(())
-    }
-
     /// Returns the statement's batching plan, introspecting its table on first use.
-    async fn set_plan(&mut self, statement: &Statement) -> Result<Option<Arc<SetPlan>>, StoreError> {
+    async fn set_plan(open: &mut Open, statement: &Statement) -> Result<Option<Arc<SetPlan>>, StoreError> {
         let Some(shape) = statement.shape().filter(|shape| serves(shape, statement.expect_rows)) else {
             return Ok(None);
         };
-        if let Some(known) = self.prepared().sets.known(statement.sql()) {
+        if let Some(known) = open.plans().known(statement.sql()) {
             return Ok(Some(known));
         }
         let (SetShape::Insert(InsertShape { table, .. }) | SetShape::Update(UpdateShape { table, .. })) =
@@ -213,15 +173,14 @@ impl Open {
         let target = match Identifier::table(table) {
             Ok(table) => {
                 let reading =
-                    self.step(move |session| async move { Target::read(session, &table).await }.boxed());
-                reading.await.map_err(|error| self.classify(&error))?
+                    open.step(move |session| async move { Target::read(session, &table).await }.boxed());
+                reading.await.map_err(|error| open.classify(&error))?
             }
             Err(_) => None,
         };
         let plan = target.map_or(SetPlan::OneByOne, |target| SetPlan::new(shape, &target));
-        Ok(Some(self.prepared().sets.keep(statement.sql(), plan)))
+        Ok(Some(open.plans().keep(statement.sql(), plan)))
     }
-}
 
 /// Returns whether `expected` can be verified from a batch's total. If an UPDATE may match no row, the total
 /// does not show which operations matched.

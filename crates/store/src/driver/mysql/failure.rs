@@ -21,6 +21,12 @@ pub(crate) fn is_rolled_back(error: &sqlx::Error) -> bool {
     server_error(error).is_some_and(|server| matches!(server.number(), 1213 | 1205 | 3101 | 1290 | 1792 | 1836))
 }
 
+/// A trigger can raise the same codes, so this checks the text. consign's sessions get errors in English.
+pub(super) fn is_lock_wait(answer: &dyn DatabaseError) -> bool {
+    let message = answer.message().to_ascii_lowercase();
+    ["lock wait timeout", "deadlock", "nowait", "is locked"].iter().any(|text| message.contains(text))
+}
+
 pub(crate) fn is_savepoint_gone(answer: &dyn DatabaseError) -> bool {
     answer.try_downcast_ref::<MySqlDatabaseError>().is_some_and(|server| server.number() == 1305)
 }

@@ -1,11 +1,15 @@
 //! Runs the statements of handlers on MySQL.
 
+use consign_core::value::Value;
 use futures_util::FutureExt;
 use sqlx::{AssertSqlSafe, Executor, SqlSafeStr, Statement};
 
 use super::statements::Link;
+use crate::driver::Statements;
+use crate::driver::session::{Session, query};
 use crate::driver::unit::Pending;
-use crate::inbox::handlers::Handlers;
+use crate::inbox::handlers::{Handlers, Plans};
+use crate::statement::text::Text;
 
 impl Handlers for Link<'_> {
     fn placeholders<'a>(&'a mut self, sql: &'a str) -> Pending<'a, usize> {
@@ -14,5 +18,19 @@ impl Handlers for Link<'_> {
             Ok(prepared.parameters().map_or(0, |counted| counted.right_or_else(<[_]>::len)))
         }
         .boxed()
+    }
+
+    fn handle<'a>(&'a mut self, _: &'a Plans, sql: &'a str, values: &'a [Value]) -> Pending<'a, u64> {
+        let statement = query(&Text::written(super::DIALECT, sql)).bind_all(values);
+        async { Ok(statement.execute(&mut Session::new(Link(self.0))).await?) }.boxed()
+    }
+
+    /// Also stops a handler that ends the transaction from autocommitting later writes.
+    fn watch(&mut self) -> Pending<'_, ()> {
+        async { Ok(self.script("SET autocommit = 0; SAVEPOINT consign_unit").await?) }.boxed()
+    }
+
+    fn begin_operation<'a>(&'a mut self, savepoint: &'a str) -> Pending<'a, ()> {
+        super::connection::begin_operation(self.0, savepoint).boxed()
     }
 }

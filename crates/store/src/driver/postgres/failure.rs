@@ -28,11 +28,26 @@ pub(super) fn classify(answer: &dyn DatabaseError) -> Option<StoreError> {
             "an earlier statement failed and aborted the transaction ({code}): return database errors from \
              the handler, or run statements that may fail in a savepoint"
         )),
+        ("42P18" | "42P08" | "42725", _) => StoreError::Schema(format!(
+            "{text}: the statement does not show the type of a parameter, so write a cast such as \
+             CAST(:name AS bigint)"
+        )),
+        // The same codes also report other bytes that the database's encoding lacks.
+        ("22021" | "22P05", _) if text.contains(": 0x00") || !text.contains("0x") => {
+            StoreError::Data(format!("{text}: PostgreSQL cannot store NUL (\\u0000) in text or jsonb"))
+        }
         // Read-only, connection, authorization, resources, shutdown and system errors.
         ("25006", _) | (_, "08" | "28" | "53" | "57" | "58") => StoreError::Unavailable(text),
         // Syntax, unknown objects and privileges, or a plan that was prepared before an ALTER TABLE.
         (_, "42" | "3D" | "3F" | "0A") => StoreError::Schema(text),
         _ => StoreError::Data(text),
+    })
+}
+
+/// A trigger's RAISE can use the same codes.
+pub(super) fn is_lock_wait(answer: &dyn DatabaseError) -> bool {
+    answer.try_downcast_ref::<PgDatabaseError>().is_some_and(|server| {
+        matches!(server.code(), "55P03" | "40P01" | "40001") && server.routine() != Some("exec_stmt_raise")
     })
 }
 

@@ -4,20 +4,18 @@ use consign_core::value::Value;
 use futures_util::FutureExt;
 
 use super::statements::Link;
+use crate::driver::session::query;
 use crate::driver::unit::Pending;
-use crate::inbox::handlers::Handlers;
-use crate::table::introspection::Column;
+use crate::inbox::handlers::{Handlers, Plans};
+use crate::statement::text::Text;
 
 impl Handlers for Link<'_> {
     fn placeholders<'a>(&'a mut self, sql: &'a str) -> Pending<'a, usize> {
         async move { Ok(self.sessions.signatures.of(self.connection, sql).await?.types.len()) }.boxed()
     }
-}
 
-/// TRANSITIONAL: checks only the length.
-pub(super) fn check_value(value: &Value, column: &Column) -> Result<(), String> {
-    match value {
-        Value::Text(text) if column.excess(text).is_some() => Err(format!("column {} is too short", column.name)),
-        _ => Ok(()),
+    fn handle<'a>(&'a mut self, _: &'a Plans, sql: &'a str, values: &'a [Value]) -> Pending<'a, u64> {
+        let statement = query(&Text::written(super::DIALECT, sql)).bind_all(values);
+        async { Ok(statement.execute(&mut self.session()).await?) }.boxed()
     }
 }

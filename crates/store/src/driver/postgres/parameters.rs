@@ -38,6 +38,11 @@ impl Signatures {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 
+    /// Call it after a rejected value, because its column may have been widened.
+    pub(super) fn forget(&self, sql: &str) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(sql);
+    }
+
     pub(super) async fn of(&self, connection: &mut PgConnection, sql: &str) -> sqlx::Result<Arc<Signature>> {
         if let Some(known) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql) {
             return Ok(Arc::clone(known));
@@ -47,10 +52,14 @@ impl Signatures {
         let prepared = connection.prepare(AssertSqlSafe(probe).into_sql_str()).await?;
         let inferred = prepared.parameters().and_then(Either::left).unwrap_or_default();
         let oids: Vec<i64> = inferred.iter().map(|info| info.oid().map_or(0, |oid| oid.0.into())).collect();
-        let types: Vec<String> =
-            sqlx::query_scalar(TYPE_NAMES).bind(oids).persistent(false).fetch_all(connection).await?;
+        // An aborted transaction accepts no query, but must still be able to run ROLLBACK TO.
+        let types: Vec<String> = if oids.is_empty() {
+            Vec::new()
+        } else {
+            sqlx::query_scalar(TYPE_NAMES).bind(oids).persistent(false).fetch_all(connection).await?
+        };
         let cast = |number: usize| match types.get(number - 1).map(String::as_str) {
-            None | Some("text" | "text[]" | "bytea" | "bytea[]") => format!("${number}"),
+            None | Some("text" | "bytea") => format!("${number}"),
             Some(name) => format!("CAST(${number} AS {name})"),
         };
         let signature = Arc::new(Signature { sql: numbered(sql, cast).into(), types });
@@ -90,7 +99,7 @@ impl Signature {
 }
 
 /// Returns a value as the input for a parameter of the type `name`; `None` for NULL.
-fn raw<'v>(value: &'v Bind<'_>, name: &str) -> Option<Cow<'v, [u8]>> {
+pub(super) fn raw<'v>(value: &'v Bind<'_>, name: &str) -> Option<Cow<'v, [u8]>> {
     let owned = |text: String| Cow::Owned(text.into_bytes());
     Some(match value {
         Bind::Null => return None,
@@ -143,13 +152,14 @@ pub(super) fn numbered(sql: &str, placeholder: impl Fn(usize) -> String) -> Stri
             }
             '\'' | '"' => through(1, &rest[..1]),
             'e' | 'E' if rest[1..].starts_with('\'') => {
-                let mut escaped = false;
-                let ends = |next| {
-                    let ends = !escaped && next == '\'';
-                    escaped = !escaped && next == '\\';
-                    ends
-                };
-                rest[2..].find(ends).map_or(rest.len(), |at| at + 3)
+                let mut at = 2;
+                loop {
+                    match rest.as_bytes().get(at..).unwrap_or_default() {
+                        [b'\\', ..] | [b'\'', b'\'', ..] => at += 2,
+                        [b'\'', ..] | [] => break rest.len().min(at + 1),
+                        _ => at += 1,
+                    }
+                }
             }
             '-' if rest.starts_with("--") => through(2, "\n"),
             '/' if rest.starts_with("/*") => through(2, "*/"),
@@ -172,11 +182,11 @@ mod tests {
 
     #[test]
     fn only_placeholders_are_numbered() {
-        let sql = r#"? '?''?' "?" E'\'?' date'\' ? $$?$$ $a$ $$? $a$ a$b$ ? /* ? */ é? -- ?"#;
+        let sql = r#"? '?''?' "?" E'''\'?' date'\' ? $$?$$ $a$ $$? $a$ a$b$ ? /* ? */ é? -- ?"#;
 
         assert_eq!(
             numbered(sql, |number| format!("${number}")),
-            r#"$1 '?''?' "?" E'\'?' date'\' $2 $$?$$ $a$ $$? $a$ a$b$ $3 /* ? */ é$4 -- ?"#
+            r#"$1 '?''?' "?" E'''\'?' date'\' $2 $$?$$ $a$ $$? $a$ a$b$ $3 /* ? */ é$4 -- ?"#
         );
     }
 }

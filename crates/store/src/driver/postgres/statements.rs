@@ -55,6 +55,7 @@ impl Statements for Link<'_> {
     fn execute<'a>(&'a mut self, bound: Bound<'a>) -> BoxFuture<'a, sqlx::Result<Done>> {
         async move {
             let done = async { self.query(&bound).await?.execute(&mut *self.connection).await }.await;
+            let done = done.inspect_err(|_| self.sessions.signatures.forget(&bound.sql));
             Ok(Done { rows: self.recover(done).await?.rows_affected(), inserted_id: 0 })
         }
         .boxed()

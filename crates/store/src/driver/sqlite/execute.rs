@@ -1,7 +1,6 @@
 //! Runs the statements of handlers on SQLite.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use consign_core::declared::Statement;
 use consign_core::ports::{EachError, StoreError};
@@ -9,18 +8,13 @@ use consign_core::value::Value;
 use futures_util::{FutureExt, TryStreamExt};
 use sqlx::{AssertSqlSafe, Either, Executor, SqlSafeStr, SqliteConnection, Statement as _, query};
 
+use crate::inbox::handlers::Plans;
 use crate::inbox::transaction::Open;
 use crate::driver::sqlite::value::{Bound, bind_value};
 use crate::driver::unit::UnitError;
 
-/// Maximum number of cached descriptions. A config has a few statements per consumer.
-const DESCRIBED_MAX: usize = 256;
 /// Maximum number of runs per script; a power of two. More would save little and prepare more statements.
 const RUNS_MAX: usize = 16;
-
-/// Caches the description of each handler statement.
-#[derive(Debug, Default)]
-pub(crate) struct Described(Mutex<HashMap<String, Description>>);
 
 #[derive(Clone, Copy, Debug)]
 struct Description {
@@ -41,22 +35,19 @@ impl Description {
             values.len()
         )))
     }
-}
 
-impl Described {
     async fn of(
-        &self,
+        plans: &Plans,
         connection: &mut SqliteConnection,
         sql: &str,
         values: usize,
-    ) -> Result<Description, sqlx::Error> {
-        let known = self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql).copied();
-        if let Some(description) = known {
-            return Ok(description);
+    ) -> Result<Self, sqlx::Error> {
+        if let Some(description) = plans.known(sql) {
+            return Ok(*description);
         }
         // The SQL is safe: it comes from the config or the handler, and payload fields are bound.
         let prepared = connection.prepare(AssertSqlSafe(sql).into_sql_str()).await?;
-        let description = Description {
+        let description = Self {
             placeholders: match prepared.parameters() {
                 Some(Either::Left(types)) => types.len(),
                 Some(Either::Right(count)) => count,
@@ -65,28 +56,22 @@ impl Described {
             returns_rows: !prepared.columns().is_empty(),
             changes_rows: changes_rows(sql),
         };
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.len() >= DESCRIBED_MAX {
-            known.clear();
-        }
-        known.insert(sql.to_owned(), description);
-        Ok(description)
+        Ok(*plans.keep(sql, description))
     }
 }
 
-impl Open {
-    pub(crate) async fn in_runs(
-        &mut self,
+pub(super) async fn in_runs(
+        open: &mut Open,
         statement: &Statement,
         values: &[&[Value]],
     ) -> Result<Vec<u64>, EachError> {
-        let (prepared, sql) = (Arc::clone(self.prepared()), statement.sql().to_owned());
+        let (prepared, sql) = (Arc::clone(open.prepared()), statement.sql().to_owned());
         let values: Vec<Vec<Value>> = values.iter().map(|values| values.to_vec()).collect();
-        let step = self.step(move |session| {
+        let step = open.step(move |session| {
             async move {
                 let mut rows = Vec::with_capacity(values.len());
                 let connection = session.sqlx();
-                let ran = run_each(connection, &prepared.described, &sql, &values, &mut rows).await;
+                let ran = run_each(connection, &prepared.plans, &sql, &values, &mut rows).await;
                 Ok((rows, ran))
             }
             .boxed()
@@ -94,21 +79,20 @@ impl Open {
         match step.await {
             Ok((rows, Ok(()))) => Ok(rows),
             Ok((rows, Err(error))) => {
-                Err(EachError { at: Some(rows.len()), error: self.classify_statement(&error).await })
+                Err(EachError { at: Some(rows.len()), error: open.classify_statement(&error).await })
             }
-            Err(error) => Err(EachError { at: None, error: self.classify(&error) }),
+            Err(error) => Err(EachError { at: None, error: open.classify(&error) }),
         }
-    }
 }
 
 /// Runs a handler's statement and counts the rows it matched: those it returns, or those it changed.
-pub(crate) async fn run(
+pub(super) async fn run(
     connection: &mut SqliteConnection,
-    described: &Described,
+    plans: &Plans,
     sql: &str,
     values: &[Value],
 ) -> Result<u64, UnitError> {
-    let description = described.of(connection, sql, values.len()).await?;
+    let description = Description::of(plans, connection, sql, values.len()).await?;
     description.check(values)?;
     let statement = values.iter().fold(query(AssertSqlSafe(sql)), bind_value);
     let mut rows = Vec::with_capacity(1);
@@ -122,14 +106,14 @@ pub(crate) async fn run(
 /// a statement. The placeholders are plain `?`, so each run consumes the next values.
 async fn run_each(
     connection: &mut SqliteConnection,
-    described: &Described,
+    plans: &Plans,
     sql: &str,
     values: &[Vec<Value>],
     rows: &mut Vec<u64>,
 ) -> Result<(), UnitError> {
     let mut rest = values;
     while let Some(first) = rest.first() {
-        let description = described.of(connection, sql, first.len()).await?;
+        let description = Description::of(plans, connection, sql, first.len()).await?;
         let (runs, after) = rest.split_at(1 << rest.len().ilog2().min(RUNS_MAX.ilog2()));
         for values in runs {
             description.check(values)?;

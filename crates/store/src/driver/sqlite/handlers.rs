@@ -1,11 +1,12 @@
 //! Runs the statements of handlers on SQLite.
 
+use consign_core::value::Value;
 use futures_util::FutureExt;
 use sqlx::{AssertSqlSafe, Executor, SqlSafeStr, Statement};
 
 use super::statements::Link;
 use crate::driver::unit::Pending;
-use crate::inbox::handlers::Handlers;
+use crate::inbox::handlers::{Handlers, Plans};
 
 impl Handlers for Link<'_> {
     fn placeholders<'a>(&'a mut self, sql: &'a str) -> Pending<'a, usize> {
@@ -14,5 +15,9 @@ impl Handlers for Link<'_> {
             Ok(prepared.parameters().map_or(0, |counted| counted.right_or_else(<[_]>::len)))
         }
         .boxed()
+    }
+
+    fn handle<'a>(&'a mut self, plans: &'a Plans, sql: &'a str, values: &'a [Value]) -> Pending<'a, u64> {
+        super::execute::run(self.0, plans, sql, values).boxed()
     }
 }

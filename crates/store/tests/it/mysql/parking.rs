@@ -3,49 +3,20 @@
 use std::time::Duration;
 
 use consign_core::delivery::Message;
-use consign_core::ports::{DeadDelivery, InboxStore, ParkDelivery, ParkReason, Parking, StoreError};
+use consign_core::ports::{DeadDelivery, InboxStore, ParkDelivery, Parking, StoreError};
 use consign_store::mysql::PayloadColumn;
 use consign_store::record::{Audit, DeadFilter};
 
 use crate::mysql::files::plan_cell;
 use crate::mysql::server::{Bench, Server};
-use crate::operators::parked::{advance, message, only_due, parked};
+use crate::operators::parked::{message, only_due, parked};
 
 const LEASE: Duration = Duration::from_mins(1);
 
 on_both_servers!(
-    locked_rows_are_skipped,
     due_deliveries_are_found_by_their_index,
     an_oversized_message_cannot_be_parked_and_is_dead_lettered_in_parts,
 );
-
-/// A consumer never waits for rows that another consumer is claiming, whether they are due by time or by
-/// version.
-async fn locked_rows_are_skipped(server: Server) {
-    let bench = Bench::migrated(server, PayloadColumn::Json).await;
-    let inbox = bench.inbox();
-    advance(&inbox, 2, true).await;
-    for id in ["held", "free"] {
-        let (due, next) = (message(&format!("{id}-due")), message(&format!("{id}-next")));
-        inbox.park(&parked(&due)).await.unwrap();
-        let step = Some(("order:1", 3));
-        let gap = ParkDelivery { reason: ParkReason::Gap, step, delay: LEASE, ..parked(&next) };
-        inbox.park(&gap).await.unwrap();
-    }
-    let mut holder = bench.begin().await;
-    // The isolation level applies from the next transaction, and releases locks on rows that do not match.
-    let level = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; ROLLBACK; BEGIN";
-    sqlx::raw_sql(level).execute(&mut *holder).await.unwrap();
-    let lock = "SELECT id FROM consign_parked_delivery WHERE message_id LIKE 'held%' FOR UPDATE";
-    sqlx::query(lock).fetch_all(&mut *holder).await.unwrap();
-
-    let due = inbox.due("points-award", 10, LEASE).await.unwrap();
-
-    let ids = due.iter().map(|due| due.message.id.as_deref().unwrap()).collect::<Vec<_>>();
-    assert_eq!(ids, ["free-due", "free-next"]);
-    holder.rollback().await.unwrap();
-    assert_eq!(inbox.due("points-award", 10, LEASE).await.unwrap().len(), 2);
-}
 
 /// A full table scan would slow down as more messages are parked, and would lock them all.
 async fn due_deliveries_are_found_by_their_index(server: Server) {
@@ -74,8 +45,8 @@ async fn due_deliveries_are_found_by_their_index(server: Server) {
         let plan = |row| (plan_cell(row, "table"), plan_cell(row, "key"), plan_cell(row, "Extra"));
         rows.iter().map(plan).filter(|(table, ..)| !table.starts_with('<')).collect::<Vec<_>>()
     };
-    let select = include_str!("../../../src/driver/mysql/sql/parked_select.sql");
-    let look = include_str!("../../../src/driver/mysql/sql/parked_look.sql");
+    let statements = bench.outbox().statements(inbox.mapping(), &[]).await.unwrap();
+    let (select, look) = (&statements["parked_select"].sql, &statements["parked_look"].sql);
     let select = plans(select, &["'points-award'", "10"]).await;
     let look = plans(look, &["'points-award'", "'points-award'", "10"]).await;
 

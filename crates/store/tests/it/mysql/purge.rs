@@ -1,6 +1,7 @@
 //! Index use and locking of the marker purge.
 
 use consign_core::ports::StoreError;
+use consign_store::mapping::MarkerMapping;
 use consign_store::mysql::PayloadColumn;
 
 use crate::mysql::files::plan_cell;
@@ -46,14 +47,11 @@ async fn every_page_is_found_by_the_primary_key(server: Server) {
         )
         .await;
     bench.run("ANALYZE TABLE consumed_operation").await;
-    let file = include_str!("../../../src/driver/mysql/sql/marker_page.sql");
-    let page = file.replacen("CAST(? AS", "CAST('2026-01-01' AS", 1).replace("LIMIT ?", "LIMIT 100");
-    let after = "AND (`consumer_name` > 'a' OR (`consumer_name` = 'a' AND `business_key` > '000400'))";
-    let (start, rest) = page.split_once("-- ? after:").unwrap();
-    let (_, end) = rest.split_once('\n').unwrap();
-    for (page, kinds) in
-        [(format!("{start}{end}"), ["index", "range"]), (format!("{start}{after}\n{end}"), ["range"; 2])]
-    {
+    for (flags, kinds) in [(&[][..], ["index", "range"]), (&["after"], ["range"; 2])] {
+        let statements = bench.outbox().statements(&MarkerMapping::default(), flags).await.unwrap();
+        let page = statements["marker_page"].sql.replace("LIMIT ?", "LIMIT 100");
+        let values = ["'2026-01-01'", "'a'", "'a'", "'000400'"];
+        let page = values.iter().fold(page, |page, value| page.replacen('?', value, 1));
         let explain = sqlx::raw_sql(sqlx::AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {page}")));
         let row = explain.fetch_one(&bench.pool).await.unwrap();
         let cell = |column| plan_cell(&row, column);

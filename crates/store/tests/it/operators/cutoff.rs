@@ -43,9 +43,8 @@ async fn a_running_consumer_sees_the_cutoff_of_its_own_markers_which_never_moves
     operator.purge_markers(&beyond_a_week(10)).await.unwrap();
 
     let first = cutoff(&running, "points").await.expect("the earlier reading is no longer trusted");
-    let now = if place == Place::File { "SELECT unixepoch()" } else { "SELECT UNIX_TIMESTAMP()" };
-    let age = site.number(now).await - i64::try_from(first.as_secs()).unwrap();
-    assert!((0..600).contains(&(age - 7 * 86_400)), "{age} s");
+    let age = std::time::UNIX_EPOCH.elapsed().unwrap().saturating_sub(first).as_secs();
+    assert!(age.abs_diff(7 * 86_400) < 600, "{age} s");
     assert_eq!(cutoff(&running, "sms").await, None);
 
     add_old_marker(&site, "points").await;

@@ -134,7 +134,13 @@ async fn the_oldest_are_returned_first_up_to_the_limit(place: Place) {
     for number in 0..5 {
         inbox.park(&parked(&message(&format!("event-{number}")))).await.unwrap();
     }
-    site.run("UPDATE consign_parked_delivery SET due_at = CONCAT('2026-01-0', 6 - id)").await;
+    for id in 1..=5 {
+        site.run(&format!(
+            "UPDATE consign_parked_delivery SET due_at = '2026-01-0{}' WHERE id = {id}",
+            6 - id
+        ))
+        .await;
+    }
 
     let mut ids = Vec::new();
     while let due = inbox.due("points-award", 2, LEASE).await.unwrap()

@@ -28,12 +28,13 @@ async fn filled(place: Place) -> Site {
     let (keys, none) = match place {
         Place::Server(_) => ("DEFAULT CHARSET = utf8mb4 COLLATE = utf8mb4_general_ci", "0000-00-00 00:00:00"),
         Place::File => ("", "1700000000"),
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
+        Place::Postgres => ("", "-infinity"),
     };
+    let time = if place == Place::Postgres { "TIMESTAMPTZ" } else { "DATETIME(6)" };
     site.run("DROP TABLE consumed_operation").await;
     site.run(&format!(
         "CREATE TABLE consumed_operation (consumer_name VARCHAR(64), business_key VARCHAR(128), amount BIGINT,
-             applied_at DATETIME(6) NULL, PRIMARY KEY (consumer_name, business_key)) {keys}"
+             applied_at {time} NULL, PRIMARY KEY (consumer_name, business_key)) {keys}"
     ))
     .await;
     let mut rows = vec![
@@ -48,7 +49,7 @@ async fn filled(place: Place) -> Site {
         rows.push(format!("('{consumer}', '{key}-{}', {applied})", number * 7 % 20));
     }
     let insert = "INSERT INTO consumed_operation (consumer_name, business_key, applied_at) VALUES";
-    let lenient = if place == Place::File { "" } else { "SET SESSION sql_mode = ''; " };
+    let lenient = if matches!(place, Place::Server(_)) { "SET SESSION sql_mode = ''; " } else { "" };
     site.run(&format!("{lenient}{insert} {}", rows.join(", "))).await;
     site
 }

@@ -3,7 +3,7 @@
 use consign_core::declared::InsertShape;
 use consign_core::value::Value;
 
-use crate::driver::dialect::Dialect;
+use crate::driver::mysql::DIALECT;
 use crate::driver::mysql::each::Run;
 use crate::statement::packet::{self, weight_of};
 use crate::driver::session::query;
@@ -30,7 +30,7 @@ impl InsertPlan {
         packet::pieces(&places, |rest| packet::rows(rest, weigh))
             .map(|members| {
                 let rows = vec![self.row.as_str(); members.len()].join(", ");
-                let text = Text::written(Dialect::MySql, format!("{} {rows}", self.head));
+                let text = Text::written(DIALECT, format!("{} {rows}", self.head));
                 let statement = query(&text).bind_all(members.iter().flat_map(|&at| values[at]));
                 Run { members: members.to_vec(), statement }
             })

@@ -11,7 +11,7 @@ use consign_core::declared::{Role, UpdateShape};
 use consign_core::json::Json;
 use consign_core::value::Value;
 
-use crate::driver::dialect::Dialect;
+use crate::driver::mysql::DIALECT;
 use crate::table::introspection::ColumnKind;
 use crate::driver::mysql::each::{Run, Target};
 use crate::statement::packet;
@@ -87,7 +87,7 @@ impl UpdatePlan {
                     .then_some(first)
             })
             .collect::<Option<_>>()?;
-        let text = Text::written(Dialect::MySql, self.sql(&encodings));
+        let text = Text::written(DIALECT, self.sql(&encodings));
         let runs = self.waves(values)?.into_iter().flat_map(|wave| {
             let rows: Vec<(usize, String)> = wave.into_iter().map(|at| (at, json_row(values[at]))).collect();
             let pieces = packet::pieces(&rows, fitting).map(|piece| {

@@ -1,4 +1,0 @@
--- Purpose: counts parked messages.
--- Locks: none.
-SELECT COUNT(*)
-FROM `consign_parked_delivery`;

@@ -1,8 +1,0 @@
--- Purpose: leases the selected parked messages to one process.
--- Locks: rows by primary key; they are already locked.
--- Index: primary key.
--- Guards: the caller checks the number of affected rows.
-UPDATE `consign_parked_delivery`
-SET `lease_token` = ?,
-    `locked_until` = NOW(6) + INTERVAL ? MICROSECOND
-WHERE `id` IN (?);

@@ -1,0 +1,124 @@
+//! Runs a handler's statement for a whole batch in a PL/pgSQL loop, which saves a round trip per operation.
+//!
+//! The statement still runs once for each operation and in order, so any statement keeps its meaning, with its
+//! triggers and row counts. A DO block has no parameters and no result, so both pass through settings that end
+//! with the transaction. If the block fails, it is undone and the operations run one by one, which shows the
+//! operation at fault.
+
+use std::sync::Arc;
+
+use consign_core::declared::{SetShape, Statement};
+use consign_core::ports::{EachError, StoreError};
+use consign_core::value::Value;
+use futures_util::FutureExt;
+use sqlx::{AssertSqlSafe, PgConnection, Row, raw_sql};
+
+use super::connection::Sessions;
+use super::parameters::{numbered, raw};
+use crate::Database;
+use crate::driver::failure::store_error;
+use crate::driver::unit::UnitError;
+use crate::inbox::transaction::Open;
+
+/// A smaller batch is as fast one by one, because the block takes two round trips and is planned each time.
+const BATCH_MIN: usize = 4;
+
+const QUOTE: &str = "$consign$";
+const PASS_VALUES: &str = "SELECT set_config('consign.each', CAST($1 AS text), true) IS NULL";
+const UNDO: &str = "ROLLBACK TO SAVEPOINT consign_each; RELEASE SAVEPOINT consign_each";
+
+/// The plan of a statement that a block cannot run, such as one that returns rows.
+struct OneByOne;
+
+pub(super) async fn in_one_block(open: &mut Open, statement: &Statement, values: &[&[Value]]) -> Result<Vec<u64>, EachError> {
+    let (sql, width) = (statement.sql(), statement.parameters().len());
+    let is_suitable = values.len() >= BATCH_MIN
+        && width > 0
+        && values.iter().all(|values| values.len() == width)
+        && !sql.contains(QUOTE)
+        && open.plans().known::<OneByOne>(sql).is_none();
+    if is_suitable && let Database::Postgres(database) = open.database() {
+        let (pools, owned, all) = (Arc::clone(&database.pools), statement.clone(), values.concat());
+        let step = open.step(move |session| async move { run_block(session.sqlx(), pools.server(), &owned, &all).await }.boxed());
+        match step.await.map_err(|error| EachError { at: None, error: open.classify(&error) })? {
+            Ok(rows) => return Ok(rows),
+            Err(StoreError::Schema(reason)) => {
+                tracing::debug!(%reason, "the server rejected a batched statement; running its operations one by one");
+                open.plans().keep(sql, OneByOne);
+            }
+            Err(_) => {}
+        }
+    }
+    let mut rows = vec![0; values.len()];
+    open.one_by_one(statement, values, 0..values.len(), &mut rows).await?;
+    Ok(rows)
+}
+
+    /// `values` has the values of all operations in order. After the inner error, the transaction is unchanged.
+    async fn run_block(connection: &mut PgConnection, sessions: &Sessions, statement: &Statement, values: &[Value]) -> Result<Result<Vec<u64>, StoreError>, UnitError> {
+        let types = &sessions.signatures.of(connection, statement.sql()).await?.types;
+        let text = |(value, name): (&Value, &String)| {
+            raw(&value.into(), name).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+        };
+        let texts: Vec<Option<String>> = values.iter().zip(types.iter().cycle()).map(text).collect();
+        if types.len() != statement.parameters().len() || texts.iter().flatten().any(|text| text.contains('\0')) {
+            return Ok(Err(StoreError::Data("the values cannot be passed as text".into())));
+        }
+        let pass = sqlx::query(PASS_VALUES).bind(texts).persistent(!sessions.options.pooled);
+        pass.execute(&mut *connection).await?;
+        match raw_sql(AssertSqlSafe(script(statement, types))).fetch_one(&mut *connection).await {
+            Ok(row) => Ok(Ok(row.try_get::<Vec<i64>, _>(0)?.into_iter().map(i64::cast_unsigned).collect())),
+            Err(error) => match store_error(&error) {
+                rejected @ (StoreError::Data(_) | StoreError::Schema(_)) => {
+                    raw_sql(UNDO).execute(&mut *connection).await?;
+                    Ok(Err(rejected))
+                }
+                _ => Err(error.into()),
+            },
+        }
+}
+
+fn script(statement: &Statement, types: &[String]) -> String {
+    let value = |number: usize| match types[number - 1].as_str() {
+        "bytea" => format!("convert_to(consign_values[consign_at + {number}], 'UTF8')"),
+        name => format!("CAST(consign_values[consign_at + {number}] AS {name})"),
+    };
+    let (sql, width) = (numbered(statement.sql(), value), types.len());
+    // Concurrent batches lock their rows in key order, because the server needs a second to detect a deadlock.
+    let lock = match statement.shape() {
+        Some(SetShape::Update(update)) => {
+            let quoted = format!("\"{}\"", update.key);
+            let key = if sql.contains(&quoted) { &quoted } else { &update.key };
+            format!(
+                "PERFORM FROM {} WHERE {key} = ANY (ARRAY(SELECT {} FROM generate_series(0, consign_last, {width}) \
+                 AS consign_at)) ORDER BY {key} FOR NO KEY UPDATE;",
+                update.quoted_table,
+                value(update.key_parameter + 1)
+            )
+        }
+        Some(SetShape::Insert(_)) | None => String::new(),
+    };
+    format!(
+        "SAVEPOINT consign_each;
+DO {QUOTE}
+#variable_conflict use_column
+DECLARE
+    consign_values text[] := current_setting('consign.each');
+    consign_last integer := cardinality(consign_values) - 1;
+    consign_counts bigint[];
+    consign_count bigint;
+BEGIN
+    {lock}
+    FOR consign_at IN 0..consign_last BY {width} LOOP
+        {sql}
+        ;
+        GET DIAGNOSTICS consign_count = ROW_COUNT;
+        consign_counts := array_append(consign_counts, consign_count);
+    END LOOP;
+    PERFORM set_config('consign.each', CAST(consign_counts AS text), true);
+END
+{QUOTE};
+RELEASE SAVEPOINT consign_each;
+SELECT CAST(current_setting('consign.each') AS bigint[])"
+    )
+}

@@ -1,0 +1,25 @@
+-- Purpose: reads the parked messages that were just leased. It does not sort, because the rows contain payloads.
+-- Locks: none.
+-- Index: primary key, and the one on aggregates for earlier versions.
+-- Guards: the token, so that only this lease's rows are read. A message is not "overdue" while an earlier version is parked for
+--   a retry, because that version is not missing.
+SELECT "id" AS id,
+    "message_id" AS message_id,
+    "message_type" AS message_type,
+    "source" AS source,
+    "headers" AS headers,
+    "payload" AS payload,
+    "reason" AS reason,
+    @integer("attempts") AS attempts,
+    "due_at" <= @now
+        AND NOT EXISTS (
+            SELECT 1
+            FROM "consign_parked_delivery" AS earlier
+            WHERE earlier."consumer_name" = parked."consumer_name"
+                AND earlier."aggregate" = parked."aggregate"
+                AND earlier."version" < parked."version"
+                AND earlier."reason" <> 'GAP'
+        ) AS overdue
+FROM "consign_parked_delivery" AS parked
+WHERE "id" IN (:ids)
+    AND "lease_token" = :token;

@@ -1,0 +1,10 @@
+-- Purpose: locks out-of-order (GAP) messages whose previous version has been applied, before they are leased.
+-- Locks: rows by primary key.
+-- Index: primary key.
+-- Guards: SKIP LOCKED. The conditions of parked_look.sql are checked again, since a row may have been leased or parked.
+SELECT "id" AS id
+FROM "consign_parked_delivery"
+WHERE "id" IN (:ids)
+    AND "reason" = 'GAP'
+    AND ("locked_until" IS NULL OR "locked_until" <= @now)
+@skip_locked;

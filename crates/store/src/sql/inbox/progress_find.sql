@@ -1,0 +1,9 @@
+-- Purpose: returns the version and state that a consumer has reached for the listed aggregates, for a trace.
+-- Locks: none.
+-- Index: primary key.
+SELECT "aggregate" AS aggregate,
+    @integer("version") AS version,
+    "state" AS state
+FROM "consign_progress" @force_index(PRIMARY)
+WHERE "consumer_name" = :consumer
+    AND "aggregate" IN (:keys);

@@ -1,0 +1,179 @@
+//! Consumers on PostgreSQL: its column types, NUL, batches, and errors that abort a transaction.
+
+use consign_core::declared::{ExpectRows, Statement, Syntax};
+use consign_core::delivery::Message;
+use consign_core::ports::{
+    CommitError, DeadDelivery, EachError, InboxStore, InboxTransaction, Mark, Parking, StoreError,
+};
+use consign_core::value::{Timestamp, Value};
+use consign_store::record::{Audit, DeadFilter};
+use consign_testkit::postgres::{LOCK_WAITS, OPEN_TRANSACTIONS};
+use consign_testkit::waiting::PATIENCE;
+
+use crate::deliveries::{first_step, mark, process, refused};
+use crate::operation::{compared_by, of_event, paid};
+use crate::operators::parked::{message, parked};
+use crate::site::{Place, Site};
+
+on_every_database!(@ postgres, POSTGRES,
+    values_read_back_as_written_or_are_rejected,
+    a_message_with_nul_is_kept_as_a_dead_letter_and_others_flow,
+    a_batch_has_the_results_of_its_statements,
+    errors_of_the_whole_transaction_commit_nothing
+);
+
+async fn values_read_back_as_written_or_are_rejected(place: Place) {
+    const ID: &str = "0192f0c4-7b1e-7c3a-9d2e-5f6a7b8c9d0e";
+    let (text, decimal) =
+        (|text: &str| Value::Text(text.into()), |digits: &str| Value::Decimal(digits.into()));
+    let time = |seconds| Value::Timestamp(Timestamp::parse(&format!("2026-01-31T23:59:{seconds}Z")).unwrap());
+    let json = |text: &str| Value::Json(text.into());
+    // Each type with a value, a different value, and a value that the type would alter.
+    let cases = [
+        ("boolean", Value::Boolean(true), Value::Boolean(false), text("yes")),
+        ("numeric(30, 2)", decimal("9007199254740993.1"), decimal("9007199254740993.11"), decimal("0.125")),
+        ("bigint", text("7"), text("07"), text("007")),
+        ("timestamptz", time("59"), time("59.4"), text("now")),
+        ("timestamp(3)", time("59.5009"), time("59.501"), text("now")),
+        ("timestamptz(2)", time("59.5"), time("59.51"), time("59.501")),
+        ("uuid", text(ID), text(&ID.to_uppercase()), text(&ID.to_uppercase())),
+        ("char(3)", text("a"), text("a "), text("a ")),
+        ("bytea", text("\\x\0"), text("\\x"), Value::Null),
+        ("json", json(r#"{"a":1,"bb":0.1}"#), json("{}"), text("{")),
+        ("jsonb", json(r#"{"aa":9007199254740993,"b":[]}"#), json("{}"), json(r#"["\u0000"]"#)),
+    ];
+    let site = Site::contract(place).await;
+    for (index, (kind, value, other, altered)) in cases.into_iter().enumerate() {
+        let column = format!("Value{index}");
+        site.run(&format!(
+            "TRUNCATE consumed_operation; ALTER TABLE consumed_operation ADD \"{column}\" {kind}"
+        ))
+        .await;
+        site.run(&format!("ALTER TABLE consumed_operation ALTER \"{column}\" SET NOT NULL")).await;
+        let (inbox, with) = (site.inbox().await, |value| compared_by("k", &[(&column, value)]));
+        assert!(matches!(mark(&inbox, &with(altered)).await, Err(StoreError::Data(_))), "{kind}");
+        assert_eq!(mark(&inbox, &with(value.clone())).await, Ok(Mark::Inserted), "{kind}");
+
+        let stored = inbox.marker(&with(value.clone())).await.unwrap().unwrap();
+
+        assert_eq!(
+            [value, other].map(|value| with(value).same_as(&stored).unwrap()),
+            [true, false],
+            "{stored:?}"
+        );
+        site.run(&format!("ALTER TABLE consumed_operation DROP \"{column}\"")).await;
+    }
+}
+
+async fn a_message_with_nul_is_kept_as_a_dead_letter_and_others_flow(place: Place) {
+    let site = Site::migrated(place).await;
+    let inbox = site.inbox().await;
+    let operations = [
+        paid("a\0", 1),
+        paid("a\u{fffd}", 1),
+        of_event("\0", paid("b", 1)),
+        first_step(paid("c", 1), "\0"),
+        paid("a", 1),
+    ];
+    let inside =
+        Message { headers: vec![("\0".into(), "\0".into())], body: r#""\u0000""#.into(), ..message("id") };
+    let named = Message { id: Some("\0".into()), message_type: Some("\0".into()), ..inside.clone() };
+    let dead = DeadDelivery { consumer: "c", business_key: Some("\0"), message: &named, reason: "\0" };
+
+    let results = process(inbox.clone(), operations.into()).await;
+    inbox.park(&parked(&inside)).await.unwrap();
+    let unparked = inbox.park(&parked(&named)).await.unwrap_err();
+    inbox.record_dead(&dead).await.unwrap();
+
+    let reasons: Vec<_> =
+        refused(&results).into_iter().map(|(at, reason)| (at, reason.contains("NUL"))).collect();
+    assert_eq!(reasons, [(0, true), (2, true), (3, true)], "{results:?}");
+    let kept = inbox.dead_deliveries(&DeadFilter::default()).await.unwrap().remove(0);
+    assert_eq!((&kept.headers, &kept.payload), (&named.headers, &named.body));
+    for error in [unparked, inbox.requeue_dead_delivery(kept.id, &Audit::default()).await.unwrap_err()] {
+        assert!(matches!(&error, StoreError::Data(text) if text.contains("NUL")), "{error}");
+    }
+}
+
+async fn a_batch_has_the_results_of_its_statements(place: Place) {
+    const LAST: &str = r#"SELECT STRING_AGG(found, '') || MAX(COALESCE(calls, '')) FROM "Item""#;
+    let site = Site::contract(place).await;
+    site.run(r#"CREATE TABLE "Item" ("Id" INT PRIMARY KEY, found TEXT CHECK (found !~ '!'), calls TEXT)"#)
+        .await;
+    site.run(r#"INSERT INTO "Item" VALUES (1, '')"#).await;
+    let inbox = site.inbox().await;
+    let each = async |sql: &str, third: &str| {
+        let statement = Statement::parse_as(Syntax::Postgres, sql, ["a", "id"], ExpectRows::Any).unwrap();
+        let values = [("NULL", 1), ("x", 2), (third, 1), ("\"{\\,", 1)]
+            .map(|(text, id)| [Value::Text(text.into()), Value::Integer(id)]);
+        let mut tx = inbox.begin().await.unwrap();
+        let rows = tx.execute_each(&statement, &values.each_ref().map(|values| &values[..])).await;
+        assert_eq!(tx.commit().await.is_ok(), rows.is_ok());
+        rows
+    };
+    let update =
+        r#"UPDATE "Item" SET found = found || :a, calls = LEFT(current_query(), 6) WHERE "Id" = :id -- end"#;
+
+    assert_eq!(each(update, "$consign$'").await, Ok(vec![1, 0, 1, 1]));
+    assert_eq!(site.lines(LAST).await, ["NULL$consign$'\"{\\,SAVEPO"], "one script ran the batch");
+    for sql in [r#"UPDATE "Item" SET found = :a WHERE "Id" = :id"#, &format!("{update}\nRETURNING 1")] {
+        assert_eq!(each(sql, "").await, Ok(vec![1, 0, 1, 1]));
+        for bad in ["!", "\0"] {
+            assert!(matches!(
+                each(sql, bad).await,
+                Err(EachError { at: Some(2), error: StoreError::Data(_) })
+            ));
+        }
+    }
+    // The parameter's cached type is replaced after the first failure.
+    let (widen, large) = (r#"ALTER TABLE "Item" ALTER "Id" TYPE BIGINT"#, [Value::Integer(1 << 40)]);
+    for (before, accepted) in [("", false), (widen, true)] {
+        site.run(before).await;
+        let mut tx = inbox.begin().await.unwrap();
+        assert_eq!(tx.execute(r#"UPDATE "Item" SET "Id" = ?"#, &large).await.is_ok(), accepted);
+    }
+    let untyped = inbox.prepare(r#"DELETE FROM "Item" WHERE ? IS NULL"#).await.unwrap_err();
+    assert!(untyped.to_string().contains("write a cast"), "{untyped}");
+}
+
+async fn errors_of_the_whole_transaction_commit_nothing(place: Place) {
+    let site = Site::contract(place).await;
+    site.run("CREATE TABLE item (id INT UNIQUE INITIALLY DEFERRED); INSERT INTO item VALUES (1), (2)").await;
+    let inbox = site.inbox().await;
+    let begin = async |sql| {
+        let mut tx = inbox.begin().await.unwrap();
+        assert_eq!(tx.mark(&paid("k", 1)).await, Ok(Mark::Inserted));
+        // The table of cut-offs is missing, which must not abort the transaction.
+        assert_eq!(tx.purge_cutoff("points-award").await, Ok(None));
+        tx.execute(sql, &[]).await.unwrap();
+        tx
+    };
+
+    let deferred = begin("UPDATE item SET id = 1").await.commit().await;
+    assert!(matches!(deferred, Err(CommitError::RolledBack(StoreError::Data(_)))), "{deferred:?}");
+
+    let idle = begin("SET LOCAL idle_in_transaction_session_timeout = 200").await;
+    site.until(PATIENCE, OPEN_TRANSACTIONS, 0).await;
+    let ended = idle.commit().await;
+    assert!(matches!(ended, Err(CommitError::Unknown(_))), "{ended:?}");
+
+    // Only the inbox's session looks for a deadlock in time, so it is the victim.
+    let mut other = site.hold("SET LOCAL deadlock_timeout = '1h'; DELETE FROM item WHERE id = 2").await;
+    let mut tx = begin("DELETE FROM item WHERE id = 1").await;
+    let victim = async {
+        site.until(PATIENCE, LOCK_WAITS, 1).await;
+        tx.execute("SET LOCAL deadlock_timeout = 1", &[]).await.unwrap();
+        let deadlock = tx.execute("DELETE FROM item WHERE id = 2", &[]).await;
+        assert!(
+            matches!(&deadlock, Err(StoreError::Contended(text)) if text.contains("40P01")),
+            "{deadlock:?}"
+        );
+        assert!(!tx.only_statement_failed().await && tx.commit().await.is_err());
+    };
+    tokio::join!(other.run("DELETE FROM item WHERE id = 1"), victim);
+
+    let mut tx = begin("SELECT 1").await;
+    assert!(matches!(tx.execute("DELETE FROM missing", &[]).await, Err(StoreError::Schema(_))));
+    assert!(tx.only_statement_failed().await);
+    assert_eq!(site.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
+}
