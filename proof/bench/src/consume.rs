@@ -14,8 +14,9 @@ use scratch::Scratch;
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Example:\n  consign bench consume --messages 100000 --repeats 0.3 --config consign.toml \
-         --json\n\nNeeds a MySQL store and a RabbitMQ destination. Creates its own tables, exchange and \
-         queue (consign_bench_*, bench_points_account) and removes them afterwards.\n\nThe baseline of each \
+         --json\n\nNeeds a MySQL or PostgreSQL store and a RabbitMQ destination. Creates its own tables, \
+         exchange and queue (consign_bench_*, bench_points_account) and removes them \
+         afterwards.\n\nThe baseline of each \
          ratio is one transaction per delivery on one connection, measured in the same round. Effects are \
          counted in the database. If the config has a [filter], the run with duplicates is repeated with \
          the filter enabled."

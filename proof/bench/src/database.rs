@@ -1,8 +1,8 @@
-//! The configured MySQL database, in which the benchmarks create their own tables.
+//! The configured MySQL or PostgreSQL database, in which the benchmarks create their own tables.
 
 use std::time::{Duration, Instant};
 
-use anyhow::{bail, ensure};
+use anyhow::{Context, bail, ensure};
 use consign::clock::ProcessClock;
 use consign::draw::SystemDraw;
 use consign_config::{Config, parts};
@@ -10,8 +10,10 @@ use consign_core::lease::ClaimRequest;
 use consign_core::ports::OutboxStore;
 use consign_core::time::Draw;
 use consign_store::mapping::{Identifier, OutboxMapping};
-use consign_store::mysql::{self, Outbox, PayloadColumn, Schema};
-use sqlx::{AssertSqlSafe, MySqlPool};
+use consign_store::{Outbox, PayloadColumn, Schema, mysql, postgres};
+use sqlx::mysql::MySqlRow;
+use sqlx::postgres::{PgPoolOptions, PgRow};
+use sqlx::{AssertSqlSafe, FromRow, MySqlPool, PgPool};
 
 /// Rows per claim in [`timed_claim`].
 pub const CLAIM_ROWS: u32 = 200;
@@ -31,45 +33,110 @@ pub struct Fill {
     pub due_seconds: i32,
 }
 
+/// The store's connections, and the pool for the benchmark's own statements.
 #[derive(Clone)]
-pub struct Database {
-    pub store: mysql::Database,
+pub enum Database {
+    MySql(mysql::Database, MySqlPool),
+    Postgres(postgres::Database, PgPool),
 }
+
+/// Evaluates `$body` with the store and the pool. It is a macro because their types depend on the database.
+macro_rules! on_server {
+    ($database:expr, |$store:pat_param, $pool:pat_param| $body:expr) => {
+        match &$database {
+            $crate::database::Database::MySql($store, $pool) => $body,
+            $crate::database::Database::Postgres($store, $pool) => $body,
+        }
+    };
+}
+pub(crate) use on_server;
 
 impl Database {
     /// Opens a pool of at most `connections`. `bench` names the command in error messages.
     pub async fn open(config: &Config, connections: u32, bench: &str) -> anyhow::Result<Self> {
         let mut config = config.clone();
         config.store.connections = connections;
-        match parts::open_store(&config).await?.home {
-            consign_store::Database::MySql(store) => Ok(Self { store }),
-            _ => bail!("[store] url is not MySQL: {bench} needs a MySQL store"),
+        match (parts::open_store(&config).await?.home, config.store.database.postgres_url()) {
+            (consign_store::Database::MySql(store), _) => {
+                Ok(Self::MySql(store.clone(), store.pool().clone()))
+            }
+            (consign_store::Database::Postgres(store), Some(url)) => {
+                // Outdated statistics must not turn a poll into a table scan, whose CPU time would be measured.
+                let settings = [("enable_seqscan", "off".into()), ("jit", "off".into())];
+                let schema = url.parameter("schema").or(url.parameter("currentSchema")).into_iter();
+                let schema =
+                    schema.map(|names| ("search_path", format!("\"{}\"", names.replace(',', "\",\""))));
+                let options = (*store.pool().connect_options()).clone().options(schema.chain(settings));
+                let pool = PgPoolOptions::new().max_connections(connections).test_before_acquire(false);
+                let pool = pool.connect_with(options).await.with_context(|| {
+                    format!("cannot connect: {bench} needs a [store] url that does not go through a pooler")
+                })?;
+                Ok(Self::Postgres(store, pool))
+            }
+            _ => bail!("[store] url is not a server: {bench} needs a MySQL store or a PostgreSQL store"),
         }
     }
 
-    pub fn pool(&self) -> &MySqlPool {
-        self.store.pool()
+    pub fn store(&self) -> consign_store::Database {
+        on_server!(self, |store, _| store.clone().into())
+    }
+
+    /// Returns the alternative for this kind of database.
+    pub fn either<T>(&self, mysql: T, postgres: T) -> T {
+        match self {
+            Self::MySql(..) => mysql,
+            Self::Postgres(..) => postgres,
+        }
     }
 
     /// Runs SQL that a benchmark has built. It must not contain user input.
     pub async fn sql(&self, sql: String) -> anyhow::Result<()> {
-        sqlx::raw_sql(AssertSqlSafe(sql)).execute(self.pool()).await?;
-        Ok(())
+        Ok(on_server!(self, |_, pool| sqlx::raw_sql(AssertSqlSafe(sql)).execute(pool).await.map(drop))?)
+    }
+
+    /// Runs a query that a benchmark has built and returns its first column.
+    pub async fn column<T: Send + Unpin>(&self, sql: String) -> anyhow::Result<Vec<T>>
+    where
+        (T,): for<'r> FromRow<'r, MySqlRow> + for<'r> FromRow<'r, PgRow>,
+    {
+        Ok(on_server!(self, |_, pool| sqlx::query_scalar(AssertSqlSafe(sql)).fetch_all(pool).await)?)
     }
 
     /// Runs a query that a benchmark has built and returns its single number.
     pub async fn number(&self, sql: String) -> anyhow::Result<i64> {
-        Ok(sqlx::query_scalar(AssertSqlSafe(sql)).fetch_one(self.pool()).await?)
+        self.column(sql).await?.pop().context("a query returned no row")
+    }
+
+    /// Returns the value of an SQL expression as text, or `None` if it is NULL.
+    pub async fn text(&self, expression: &str) -> anyhow::Result<Option<String>> {
+        let sql = format!("SELECT CAST(({expression}) AS {})", self.either("CHAR", "text"));
+        Ok(self.column::<Option<String>>(sql).await?.pop().flatten())
+    }
+
+    /// Returns the end of a query, from FROM on, whose column `number` counts up to [`CHUNK`] rows from `first`.
+    pub fn series(&self, first: u32, count: u32) -> String {
+        let digits =
+            (0..10).map(|digit| format!("SELECT {digit} AS n")).collect::<Vec<_>>().join(" UNION ALL ");
+        self.either(
+            format!(
+                "FROM (WITH ten AS ({digits})
+                       SELECT {first} + a.n + 10 * b.n + 100 * c.n + 1000 * d.n + 10000 * e.n AS number
+                       FROM ten a, ten b, ten c, ten d, ten e) AS numbers
+                 WHERE number < {first} + {count} ORDER BY number"
+            ),
+            format!("FROM generate_series({first}, {first} + {count} - 1) AS number"),
+        )
     }
 
     pub async fn has_table(&self, name: &str) -> anyhow::Result<bool> {
-        let tables = "information_schema.tables WHERE table_schema = DATABASE()";
+        let schema = self.either("DATABASE()", "current_schema()");
+        let tables = format!("information_schema.tables WHERE table_schema = {schema}");
         Ok(self.number(format!("SELECT COUNT(*) FROM {tables} AND table_name = '{name}'")).await? > 0)
     }
 
     pub async fn create_outboxes(&self, tables: &[&str]) -> anyhow::Result<()> {
         for table in tables {
-            Schema::new(self.store.clone()).with_outbox(mapping(table)?, PayloadColumn::Json).apply().await?;
+            Schema::new(self.store()).with_outbox(mapping(table)?, PayloadColumn::Json).apply().await?;
         }
         Ok(())
     }
@@ -79,7 +146,7 @@ impl Database {
     }
 
     pub fn outbox(&self, table: &str) -> anyhow::Result<Outbox> {
-        Ok(Outbox::new(self.store.clone(), mapping(table)?, "bench"))
+        Ok(Outbox::new(self.store(), mapping(table)?, "bench"))
     }
 
     /// Inserts the rows and periodically prints the estimated remaining time.
@@ -87,19 +154,17 @@ impl Database {
         const PRINT_INTERVAL: Duration = Duration::from_secs(10);
         let Fill { table, prefix, status, rows, due_seconds } = fill;
         let (started, mut last_printed) = (Instant::now(), Instant::now());
+        let object = self.either("JSON_OBJECT", "jsonb_build_object");
+        let micros = self.either("INTERVAL number MICROSECOND", "number * INTERVAL '1 microsecond'");
+        let due = format!("CURRENT_TIMESTAMP(6) + INTERVAL '{due_seconds}' SECOND");
         for first in (0..rows).step_by(CHUNK as usize) {
             let count = CHUNK.min(rows - first);
             self.sql(format!(
                 "INSERT INTO {table} (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
-                 WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
-                 SELECT CONCAT('{prefix}-', LPAD(number, 9, '0')), number, 'OrderPaid',
-                        JSON_OBJECT('orderId', number, 'userId', 7, 'amount', 100), '{status}',
-                        NOW(6) + INTERVAL {due_seconds} SECOND + INTERVAL number MICROSECOND,
-                        NOW(6) + INTERVAL {due_seconds} SECOND
-                 FROM (SELECT {first} + a.n + 10 * b.n + 100 * c.n + 1000 * d.n + 10000 * e.n AS number
-                       FROM ten a, ten b, ten c, ten d, ten e) AS numbers
-                 WHERE number < {first} + {count}
-                 ORDER BY number"
+                 SELECT CONCAT('{prefix}-', LPAD(CONCAT(number), 9, '0')), number, 'OrderPaid',
+                        {object}('orderId', number, 'userId', 7, 'amount', 100), '{status}',
+                        {due} + {micros}, {due} {}",
+                self.series(first, count)
             ))
             .await?;
             let filled = first + count;
@@ -115,15 +180,16 @@ impl Database {
         Ok(())
     }
 
-    /// Refreshes the table statistics, so that results do not depend on when the server last did.
+    /// Refreshes the table statistics, so that results do not depend on when the server last did. On
+    /// PostgreSQL it also vacuums, as autovacuum would have done for rows that accumulated over time.
     pub async fn analyze(&self, table: &str) -> anyhow::Result<()> {
-        self.sql(format!("ANALYZE TABLE {table}")).await
+        self.sql(format!("{} {table}", self.either("ANALYZE TABLE", "VACUUM ANALYZE"))).await
     }
 
     /// Returns true if no row of the outbox table is NEW or SENDING.
     pub async fn is_drained(&self, table: &str) -> anyhow::Result<bool> {
         let any = |status| format!("EXISTS (SELECT 1 FROM {table} WHERE status = '{status}')");
-        Ok(self.number(format!("SELECT {} OR {}", any("NEW"), any("SENDING"))).await? == 0)
+        Ok(self.column::<bool>(format!("SELECT {} OR {}", any("NEW"), any("SENDING"))).await? == [false])
     }
 }
 

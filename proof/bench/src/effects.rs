@@ -11,12 +11,12 @@ use consign::NewEvent;
 use consign_config::{Config, Environment, parts, setup};
 use consign_operations::output::Progress;
 use consign_store::record::DeadFilter;
-use consign_store::{Database, Outbox, PayloadColumn, Schema};
+use consign_store::{Outbox, PayloadColumn, Schema};
 use consign_stub::Stub;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use crate::database::mapping;
+use crate::database::{Database, mapping, on_server};
 use crate::relay_process::RelayProcess;
 use crate::rounded;
 use crate::runner::{Report, interruptible};
@@ -38,9 +38,9 @@ const SHORT_LEASES: &str = "batch_rows = 32\nheld_rows = 64\nlease_seconds = 5\n
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "Examples:\n  consign bench effects --config consign.toml\n  consign bench effects --kill \
-         --json\n\nWith a MySQL store, creates its own tables (consign_bench*) and removes them afterwards. \
-         With any other store, or without a config, uses a temporary SQLite file. The provider is always a \
-         local stub.\n\nExits with code 1 if an HTTP call was lost or charged twice."
+         --json\n\nWith a MySQL or PostgreSQL store, creates its own tables (consign_bench*) and removes \
+         them afterwards. With any other store, or without a config, uses a temporary SQLite file. The \
+         provider is always a local stub.\n\nExits with code 1 if an HTTP call was lost or charged twice."
 )]
 pub struct Arguments {
     /// Number of HTTP calls to send.
@@ -54,6 +54,8 @@ pub struct Arguments {
 
 struct Bench<'b> {
     config: &'b Config,
+    /// `None` on SQLite.
+    server: Option<Database>,
     outbox: Outbox,
     folder: &'b Path,
     effects: u32,
@@ -72,17 +74,20 @@ pub async fn run(config: Option<&Config>, arguments: &Arguments) -> anyhow::Resu
     let folder = tempfile::tempdir()?;
     let own =
         Config::read("bench", "[store]\nurl = \"sqlite:bench.db\"", folder.path(), &Environment::default())?;
-    let server =
-        config.filter(|config| matches!(config.store.database, consign_config::Database::MySql { .. }));
-    if server.is_none() {
+    let config =
+        config.filter(|config| !matches!(config.store.database, consign_config::Database::Sqlite { .. }));
+    let (server, store) = if let Some(config) = config {
+        let server = Database::open(config, config.store.connections, "bench effects").await?;
+        (Some(server.clone()), server.store())
+    } else {
         setup::set_up(&own).await?;
-    }
-    let config = server.unwrap_or(&own);
-    let outbox = Outbox::new(parts::open_store(config).await?.home, mapping(TABLE)?, "bench");
-    let bench = Bench { config, outbox, folder: folder.path(), effects: arguments.effects };
+        (None, parts::open_store(&own).await?.home)
+    };
+    let (config, outbox) = (config.unwrap_or(&own), Outbox::new(store, mapping(TABLE)?, "bench"));
+    let bench = Bench { config, server, outbox, folder: folder.path(), effects: arguments.effects };
     let measured = interruptible(bench.measure(arguments.kill)).await;
     bench.clear().await?;
-    Ok(measured?.figure("store", if server.is_some() { "mysql" } else { "sqlite" }))
+    Ok(measured?.figure("store", bench.server.map_or("sqlite", |server| server.either("mysql", "postgres"))))
 }
 
 /// Returns true if a call was lost or charged twice.
@@ -102,8 +107,8 @@ impl Bench<'_> {
             report.figure("blind_repeats", keyless.twice).figure("left_to_people", keyless.dead)
         } else {
             // Run in a task, as request handlers do. On the main thread, every reply would need a wake-up.
-            let outbox = self.outbox.clone();
-            let cost = tokio::spawn(async move { requests::cost(&outbox).await }).await??;
+            let (server, outbox) = (self.server.clone(), self.outbox.clone());
+            let cost = tokio::spawn(async move { requests::cost(server, &outbox).await }).await??;
             report
                 .figure("effects_per_second", rounded(keyed.per_second))
                 .figure("business_transaction_ms", rounded(cost.plain_ms))
@@ -173,18 +178,18 @@ impl Bench<'_> {
             NewEvent::new("RefundRequested", order, json!({ "order": order, "amount": 100 }).to_string())
         };
         let (events, mapping) = ((0..self.effects).map(event).collect(), self.outbox.mapping().clone());
-        match self.outbox.database().clone() {
-            Database::MySql(server) => {
-                let mut tx = server.pool().begin().await?;
-                Outbox::new(server, mapping, "bench").append_all(&mut tx, events).await?;
+        match (&self.server, self.outbox.database().clone()) {
+            (Some(server), _) => on_server!(server, |store, pool| {
+                let mut tx = pool.begin().await?;
+                Outbox::new(store.clone(), mapping, "bench").append_all(&mut tx, events).await?;
                 Ok(tx.commit().await?)
-            }
-            Database::Sqlite(file) => {
+            }),
+            (None, consign_store::Database::Sqlite(file)) => {
                 let mut tx = file.begin().await?;
                 Outbox::new(file, mapping, "bench").append_all(&mut tx, events).await?;
                 Ok(tx.commit().await?)
             }
-            _ => bail!("bench effects supports only MySQL and SQLite"),
+            _ => bail!("bench effects does not support this database"),
         }
     }
 

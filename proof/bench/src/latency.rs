@@ -12,9 +12,9 @@ pub use measure::run;
     after_help = "Example:\n  consign bench latency --rate 1000 --seconds 60 --config consign.toml --json\n\nEach \
          event is committed in its own transaction on a fixed schedule, so a stalled relay delays all later \
          events. Latency is measured from the return of COMMIT to the delivery. The first two seconds are a \
-         warm-up and count only towards lost events.\n\nNeeds a MySQL store and a RabbitMQ destination. \
-         Creates its own tables, exchange and queue (consign_bench_latency, bench_purchase_order) and \
-         removes them afterwards."
+         warm-up and count only towards lost events.\n\nNeeds a MySQL or PostgreSQL store and a RabbitMQ \
+         destination. Creates its own tables, exchange and queue (consign_bench_latency, \
+         bench_purchase_order) and removes them afterwards."
 )]
 pub struct Arguments {
     /// Events per second.

@@ -44,9 +44,9 @@ const PAGES: [(&str, &str); 12] = [
 
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  consign bench operations --sent 10000000 --config consign.toml --json\n\nNeeds MySQL, \
-         RabbitMQ and about 1,000 bytes of disk per row. Creates its own tables and queue (consign_bench_*) \
-         and removes them afterwards."
+    after_help = "Example:\n  consign bench operations --sent 10000000 --config consign.toml --json\n\nNeeds MySQL \
+         or PostgreSQL, RabbitMQ and about 1,000 bytes of disk per row. Creates its own tables and queue \
+         (consign_bench_*) and removes them afterwards."
 )]
 pub struct Arguments {
     /// Number of SENT rows. Each also gets a deduplication record.

@@ -17,7 +17,7 @@ use scratch::Scratch;
     after_help = "Example:\n  consign bench order --aggregates 10000 --events 200000 --kill --json\n\nA consumer \
          checks the version of every event. A version that is neither the next one nor a duplicate is a \
          violation. takeover_*_ms is how long the aggregates of a killed relay made no progress.\n\nNeeds a \
-         MySQL store and a RabbitMQ destination. Creates its own table, exchange and queue \
+         MySQL or PostgreSQL store and a RabbitMQ destination. Creates its own table, exchange and queue \
          (consign_bench_*) and removes them afterwards."
 )]
 pub struct Arguments {

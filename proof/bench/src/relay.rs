@@ -23,8 +23,9 @@ use scratch::Scratch;
      of claiming rows and marking them SENT in sequence, with no other work. pipelined is the rate of the \
      whole relay engine without a broker, which a machine with few cores cannot reach with one. \
      attempt_log_cost is the fraction of that rate lost to attempt_log = \"all\".\n\nCosts per event cover \
-     the whole database server, and CPU covers all databases and brokers on this machine, so measure on an \
-     otherwise idle machine.\n\nNeeds a MySQL store and a RabbitMQ or RocketMQ destination, and uses the \
+     the whole database server, and CPU covers all brokers and all databases of the store's kind on this \
+     machine, so measure on an otherwise idle machine. Costs that only MySQL reports are null on \
+     PostgreSQL.\n\nNeeds a MySQL or PostgreSQL store and a RabbitMQ or RocketMQ destination, and uses the \
      first by name. Creates its own tables and queue or topic (consign_bench*) and removes them afterwards."
 )]
 pub struct Arguments {
@@ -77,7 +78,7 @@ fn report(arguments: &Arguments, figures: &Figures) -> Report {
         for ((mode, ..), cost) in MODES.into_iter().zip(each) {
             report.document["per_event"][mode][name] = cost.into();
         }
-        costs.row(std::iter::once(name.to_owned()).chain(each.map(|cost| cost.to_string())));
+        costs.row(std::iter::once(name.to_owned()).chain(each.map(|cost| json!(cost).to_string())));
     }
     report.extra_table = Some(costs);
     report

@@ -13,8 +13,8 @@ use scratch::Scratch;
 #[command(
     after_help = "Example:\n  consign bench scale --sent 10000000 --config consign.toml --json\n\nClaims on each large \
      table alternate with claims on a baseline table that holds only the rows to claim.\n\nNeeds a MySQL \
-     store and about 500 bytes of disk per row, or twice that with a binary log. Creates its own tables \
-     (consign_bench_scale_*) and removes them afterwards."
+     or PostgreSQL store and about 500 bytes of disk per row, or twice that with a binary log. Creates its \
+     own tables (consign_bench_scale_*) and removes them afterwards."
 )]
 pub struct Arguments {
     /// Number of SENT rows in the first table. Up to a million are purged while claims continue.

@@ -20,10 +20,10 @@ use scratch::Scratch;
      take turns on one connection pool. As in a service, there are more transactions than connections, and \
      no connection is held during a call to the broker.\n\ncommitted, delivered, lost, repeats (duplicates) \
      and unfounded (messages without an order) come from a final audit, which compares all orders, \
-     including the warm-up, with the messages in the topic.\n\nNeeds a MySQL store with the table \
-     consign_transaction, and a RocketMQ destination with name_servers: the one named in [transaction], or \
-     else the first by name. Creates its own tables, topic and group (consign_bench_transaction*) and rows \
-     in consign_transaction, and removes them afterwards."
+     including the warm-up, with the messages in the topic.\n\nNeeds a MySQL or PostgreSQL store with the \
+     table consign_transaction, and a RocketMQ destination with name_servers: the one named in \
+     [transaction], or else the first by name. Creates its own tables, topic and group \
+     (consign_bench_transaction*) and rows in consign_transaction, and removes them afterwards."
 )]
 pub struct Arguments {
     /// Total number of transactions per side, over all rounds.

@@ -27,7 +27,7 @@ use consign_core::outcome::Outcome;
 use consign_core::ports::{Destination, InboxTransaction, PublishMode};
 use consign_core::route::{DestinationName, Route};
 use consign_core::value::ValueType;
-use consign_store::mysql;
+use consign_store::Transaction;
 use futures_util::{StreamExt, stream};
 use tokio::sync::Notify;
 
@@ -127,7 +127,7 @@ async fn run<C>(
     figures: &mut Figures,
 ) -> anyhow::Result<f64>
 where
-    C: Interpret<mysql::Transaction> + 'static,
+    C: Interpret<Transaction> + 'static,
 {
     scratch.reset().await?;
     let operations = publish(scratch, deliveries, repeats).await?;
@@ -217,7 +217,7 @@ async fn drain<C>(
     deliveries: u64,
 ) -> anyhow::Result<Duration>
 where
-    C: Interpret<mysql::Transaction> + 'static,
+    C: Interpret<Transaction> + 'static,
 {
     let counter =
         Arc::new(Counter { processed: AtomicU64::new(0), wanted: deliveries, complete: Notify::new() });
@@ -293,8 +293,8 @@ struct OrderPaid {
 
 /// Returns the equivalent of [`declared`] with a Rust handler.
 fn rust_consumer(
-    inbox: &Inbox<mysql::Inbox>,
-) -> impl Interpret<mysql::Transaction, Handler: Send + Sync> + use<> + 'static {
+    inbox: &Inbox<consign_store::Inbox>,
+) -> impl Interpret<Transaction, Handler: Send + Sync> + use<> + 'static {
     let award = AWARD.replace(":amount", "?").replace(":user_id", "?");
     let award: Arc<str> = award.into();
     inbox

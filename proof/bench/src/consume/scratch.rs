@@ -7,7 +7,7 @@ use consign_store::mapping::{ComparisonColumn, Identifier, MarkerMapping};
 
 use crate::database::Database;
 use crate::queue::Queue;
-use consign_store::mysql::{Inbox, Schema};
+use consign_store::{Inbox, Schema};
 
 /// Name of the exchange and the queue.
 pub const NAME: &str = "consign_bench_consume";
@@ -48,7 +48,7 @@ impl Scratch {
             Identifier::column(name).map(|name| ComparisonColumn { name, kind: ValueType::Integer })
         });
         let comparison = comparison.into_iter().collect::<Result<Vec<_>, _>>()?;
-        Schema::new(self.database.store.clone())
+        Schema::new(self.database.store())
             .with_markers(mapping()?)
             .with_comparison(comparison)
             .apply()
@@ -75,16 +75,14 @@ impl Scratch {
     }
 
     pub fn inbox(&self) -> anyhow::Result<Inbox> {
-        Ok(Inbox::new(self.database.store.clone(), mapping()?))
+        Ok(Inbox::new(self.database.store(), mapping()?))
     }
 
     /// Counts the markers and awards in the database. Each award is worth `amount` points.
     pub async fn effects(&self, amount: i64) -> anyhow::Result<Effects> {
-        let sql = format!(
-            "SELECT (SELECT COUNT(*) FROM {MARKERS}), (SELECT CAST(SUM(points) AS SIGNED) FROM {ACCOUNTS})"
-        );
-        let (markers, points): (i64, i64) =
-            sqlx::query_as(sqlx::AssertSqlSafe(sql)).fetch_one(self.database.pool()).await?;
+        let markers = self.database.number(format!("SELECT COUNT(*) FROM {MARKERS}")).await?;
+        let points = self.database.text(&format!("SELECT SUM(points) FROM {ACCOUNTS}")).await?;
+        let points: i64 = points.unwrap_or_default().parse()?;
         ensure!(points % amount == 0, "the total of {points} points is not a multiple of one award");
         Ok(Effects { markers: u64::try_from(markers)?, awards: u64::try_from(points / amount)? })
     }

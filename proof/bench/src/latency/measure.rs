@@ -8,12 +8,12 @@ use anyhow::{Context, ensure};
 use consign::wakeup::{Address, Notifier};
 use consign_config::Config;
 use consign_core::event::NewEvent;
-use consign_store::mysql::Outbox;
-use sqlx::{Connection, MySqlConnection};
+use consign_store::Outbox;
+use sqlx::{AssertSqlSafe, Connection};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::Instant;
 
-use crate::database::Database;
+use crate::database::{Database, mapping, on_server};
 use crate::queue::Queue;
 use crate::relay_process::{RelayProcess, Task};
 use crate::runner::{Report, interruptible};
@@ -52,7 +52,6 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Repor
 
 struct Producers {
     database: Database,
-    outbox: Outbox,
     notifier: Option<Notifier>,
 }
 
@@ -73,8 +72,7 @@ async fn measure(
     let line = if arguments.is_exclusive(config) { line + "\nmode = \"exclusive\"" } else { line };
     let task = Task { table: NAME, key: "{event_type}", relay: &line };
 
-    let producers =
-        Arc::new(Producers { database: database.clone(), outbox: database.outbox(NAME)?, notifier });
+    let producers = Arc::new(Producers { database: database.clone(), notifier });
     let rate = match arguments.load {
         Some(load) => rate_at(load, &producers, arguments.connections).await?,
         None => arguments.rate,
@@ -124,9 +122,7 @@ async fn rate_at(load: f64, producers: &Arc<Producers>, connections: u32) -> any
 async fn start_up(relay: &mut RelayProcess, queue: &Queue, producers: &Producers) -> anyhow::Result<()> {
     let timeline = Arc::new(Timeline::start(1, 1));
     let consuming = consume(queue, Arc::clone(&timeline));
-    let mut connection = producers.database.pool().acquire().await?;
-    producers.produce(&mut connection, &timeline, 0, u32::MAX).await?;
-    drop(connection);
+    producers.produce(&timeline, &AtomicU32::new(0), 1, u32::MAX).await?;
     let end = Instant::now() + START_DEADLINE;
     while timeline.missing() > 0 {
         relay.check()?;
@@ -148,19 +144,7 @@ async fn produce(
     let mut workers = JoinSet::new();
     for _ in 0..connections {
         let (producers, timeline, next) = (Arc::clone(producers), Arc::clone(timeline), Arc::clone(&next));
-        workers.spawn(async move {
-            // Keep one connection: unlike a service's pool, the store's pool sends a ROLLBACK after every
-            // use.
-            let mut connection = producers.database.pool().acquire().await?;
-            loop {
-                let event = next.fetch_add(1, Ordering::SeqCst);
-                if event >= events {
-                    return anyhow::Ok(());
-                }
-                tokio::time::sleep_until(timeline.due(event)).await;
-                producers.produce(&mut connection, &timeline, event, event).await?;
-            }
-        });
+        workers.spawn(async move { producers.produce(&timeline, &next, events, 0).await });
     }
     while let Some(worker) = workers.join_next().await {
         worker.context("a producer task panicked")??;
@@ -169,26 +153,39 @@ async fn produce(
 }
 
 impl Producers {
-    /// Commits an order with its event, as a service would, and then wakes the relay.
+    /// Commits orders with their events, as a service would, and wakes the relay after each. Returns when `next`
+    /// reaches `events`.
     async fn produce(
         &self,
-        connection: &mut MySqlConnection,
         timeline: &Timeline,
-        event: u32,
-        order: u32,
+        next: &AtomicU32,
+        events: u32,
+        first_order: u32,
     ) -> anyhow::Result<()> {
-        timeline.begun(event);
-        let mut tx = connection.begin().await?;
-        let sql = "INSERT INTO bench_purchase_order (id, status) VALUES (?, 'PAID')";
-        sqlx::query(sql).bind(order).execute(&mut *tx).await?;
-        let payload = format!(r#"{{"event":{event},"orderId":{order},"userId":7,"amount":100}}"#);
-        self.outbox.append(&mut tx, NewEvent::new("OrderPaid", order, payload)).await?;
-        tx.commit().await?;
-        timeline.committed(event);
-        if let Some(notifier) = &self.notifier {
-            notifier.notify();
-        }
-        Ok(())
+        let id = self.database.either("?", "$1");
+        let insert: Arc<str> = format!("INSERT INTO {ORDERS} (id, status) VALUES ({id}, 'PAID')").into();
+        on_server!(self.database, |store, pool| {
+            let outbox = Outbox::new(store.clone(), mapping(NAME)?, "bench");
+            // Keep one connection: unlike a service's pool, the store's pool sends a ROLLBACK after every use.
+            let mut connection = pool.acquire().await?;
+            loop {
+                let event = next.fetch_add(1, Ordering::SeqCst);
+                if event >= events {
+                    return Ok(());
+                }
+                tokio::time::sleep_until(timeline.due(event)).await;
+                timeline.begun(event);
+                let (order, mut tx) = (i64::from(first_order + event), connection.begin().await?);
+                sqlx::query(AssertSqlSafe(Arc::clone(&insert))).bind(order).execute(&mut *tx).await?;
+                let payload = format!(r#"{{"event":{event},"orderId":{order},"userId":7,"amount":100}}"#);
+                outbox.append(&mut tx, NewEvent::new("OrderPaid", order, payload)).await?;
+                tx.commit().await?;
+                timeline.committed(event);
+                if let Some(notifier) = &self.notifier {
+                    notifier.notify();
+                }
+            }
+        })
     }
 }
 

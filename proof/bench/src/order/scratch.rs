@@ -1,7 +1,8 @@
 //! The temporary table, exchange and queue of `bench order`.
 
+use anyhow::Context;
 use consign_config::Config;
-use consign_store::mysql::{PayloadColumn, Schema};
+use consign_store::{PayloadColumn, Schema};
 
 use crate::database::{Database, mapping};
 use crate::queue::Queue;
@@ -33,7 +34,7 @@ impl Scratch {
         let database = Database::open(config, config.store.connections, "bench order").await?;
         let scratch = Self { database, queue };
         scratch.remove().await?;
-        let schema = Schema::new(scratch.database.store.clone());
+        let schema = Schema::new(scratch.database.store());
         schema.with_outbox(mapping(TABLE)?, PayloadColumn::Json).with_order().apply().await?;
         Ok(scratch)
     }
@@ -56,22 +57,17 @@ impl Scratch {
         self.queue.create().await?;
         self.database.sql(format!("TRUNCATE TABLE {TABLE}")).await?;
         let cycle = u64::from(aggregates) * u64::from(RUN);
+        let (object, by) = self.database.either(("JSON_OBJECT", "DIV"), ("jsonb_build_object", "/"));
+        let aggregate = format!("number {by} {RUN} % {aggregates}");
+        let version = format!("{RUN} * (number {by} {cycle}) + number % {RUN} + 1");
         for first in (0..events).step_by(CHUNK as usize) {
-            let count = CHUNK.min(events - first);
+            let series = self.database.series(first, CHUNK.min(events - first));
             self.database.sql(format!(
                 "INSERT INTO {TABLE} (event_id, aggregate_type, aggregate_id, aggregate_version, event_type, payload,
                                       status, available_at, created_at)
-                 WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
-                 SELECT CONCAT('event-', number), 'order', number DIV {RUN} % {aggregates},
-                        {RUN} * (number DIV {cycle}) + number % {RUN} + 1, 'OrderChanged',
-                        JSON_OBJECT('aggregate', number DIV {RUN} % {aggregates},
-                                    'version', {RUN} * (number DIV {cycle}) + number % {RUN} + 1,
-                                    'note', REPEAT('x', 150)),
-                        'NEW', NOW(6), NOW(6)
-                 FROM (SELECT {first} + a.n + 10 * b.n + 100 * c.n + 1000 * d.n + 10000 * e.n AS number
-                       FROM ten a, ten b, ten c, ten d, ten e) AS numbers
-                 WHERE number < {first} + {count}
-                 ORDER BY number"
+                 SELECT CONCAT('event-', number), 'order', {aggregate}, {version}, 'OrderChanged',
+                        {object}('aggregate', {aggregate}, 'version', {version}, 'note', REPEAT('x', 150)),
+                        'NEW', CURRENT_TIMESTAMP(6), CURRENT_TIMESTAMP(6) {series}"
             ))
             .await?;
         }
@@ -85,24 +81,27 @@ impl Scratch {
     }
 
     pub async fn now(&self) -> anyhow::Result<String> {
-        Ok(sqlx::query_scalar("SELECT CAST(NOW(6) AS CHAR)").fetch_one(self.database.pool()).await?)
+        self.database.text("CURRENT_TIMESTAMP(6)").await?.context("the database returned no time")
     }
 
     /// Returns the milliseconds until another relay sent an event, for each unfinished aggregate whose last
     /// event before the kill was sent by the killed relay.
-    pub async fn takeover_ms(&self, kill: &Kill) -> anyhow::Result<Vec<f64>> {
-        let sql = "WITH sent AS (
-                       SELECT aggregate_id, consign_sent_by AS relay, sent_at AS recorded_at,
-                           sent_at > CAST(? AS DATETIME(6)) AS later,
-                           ROW_NUMBER() OVER (PARTITION BY aggregate_id, sent_at > CAST(? AS DATETIME(6))
-                                              ORDER BY sent_at DESC) AS place
-                       FROM consign_bench_order
-                       WHERE consign_sent_by LIKE CONCAT(SUBSTRING_INDEX(?, '-', 2), '-%'))
-                   SELECT CAST(TIMESTAMPDIFF(MICROSECOND, CAST(? AS DATETIME(6)), MIN(later.recorded_at)) AS DOUBLE) / 1000
-                   FROM sent last JOIN sent later ON later.aggregate_id = last.aggregate_id
-                   WHERE NOT last.later AND last.place = 1 AND last.relay = ? AND later.later AND later.relay <> ?
-                   GROUP BY last.aggregate_id";
-        let query = sqlx::query_scalar(sql).bind(&kill.at).bind(&kill.at).bind(&kill.relay).bind(&kill.at);
-        Ok(query.bind(&kill.relay).bind(&kill.relay).fetch_all(self.database.pool()).await?)
+    pub async fn takeover_ms(&self, Kill { relay, at }: &Kill) -> anyhow::Result<Vec<f64>> {
+        let millis = self.database.either(
+            format!("CAST(TIMESTAMPDIFF(MICROSECOND, '{at}', MIN(later.sent_at)) AS DOUBLE) / 1000"),
+            format!("EXTRACT(EPOCH FROM MIN(later.sent_at) - '{at}')::float8 * 1000"),
+        );
+        let sql = format!(
+            "WITH sent AS (
+                 SELECT aggregate_id, consign_sent_by AS relay, sent_at, sent_at > '{at}' AS later,
+                     ROW_NUMBER() OVER (PARTITION BY aggregate_id, sent_at > '{at}' ORDER BY sent_at DESC) AS place
+                 FROM {TABLE} WHERE consign_sent_by LIKE '{NAME}-{}-%')
+             SELECT {millis} FROM sent last JOIN sent later ON later.aggregate_id = last.aggregate_id
+             WHERE NOT last.later AND last.place = 1 AND last.relay = '{relay}'
+                 AND later.later AND later.relay <> '{relay}'
+             GROUP BY last.aggregate_id",
+            std::process::id()
+        );
+        self.database.column(sql).await
     }
 }

@@ -1,15 +1,16 @@
 //! Drains a backlog through real relay processes and measures the resources used per event.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use futures_util::FutureExt;
 use futures_util::future::{select_all, try_join_all};
-use sqlx::Row;
+use sqlx::{MySqlPool, Row};
 
 use super::measure::draining;
 use super::scratch::{OUTBOX, Scratch};
+use crate::database::Database;
 use crate::relay_process::{RelayProcess, numbers, on_store, peak_mib};
 use crate::{median, rounded};
 
@@ -25,7 +26,8 @@ pub const MODES: [Mode; 3] = [
 /// Linux reports CPU time in hundredths of a second.
 const MICROS_PER_TICK: f64 = 10_000.0;
 
-/// Counters by name. Unreadable ones, such as the CPU time of a remote server, are omitted.
+/// Counters by name. Unreadable ones, such as the CPU time of a remote server, are omitted. Those
+/// that only MySQL has are NaN on PostgreSQL, which is null in the report.
 type Counters = BTreeMap<&'static str, f64>;
 
 #[derive(Debug)]
@@ -55,7 +57,7 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
     let (mut per_event, mut peak_rss_mib) = (counters(first).await?, 0.0);
     for relay in &relays {
         let process = Path::new("/proc").join(relay.id()?.to_string());
-        let ((_, micros), peak) = cpu(&process)
+        let (Cpu { own: micros, .. }, peak) = cpu(&process)
             .zip(peak_mib(relay.id()?))
             .context("cannot read the relay's CPU time and memory from /proc")?;
         *per_event.entry("relay_cpu_us").or_default() += micros;
@@ -95,9 +97,30 @@ pub fn cost(drains: &[Drain], name: &str) -> f64 {
 
 /// Reads the cumulative counters of the database server and of the server processes on this machine.
 async fn counters(scratch: &Scratch) -> anyhow::Result<Counters> {
+    let database = &scratch.database;
+    let mut counters = match database {
+        Database::MySql(_, pool) => mysql_counters(pool).await?,
+        Database::Postgres(..) => {
+            // pg_stat_database lags by seconds, so count transaction ids: each transaction that writes takes one.
+            let sql = "SELECT pg_snapshot_xmax(pg_current_snapshot())::text::float8
+                       UNION ALL SELECT (pg_current_wal_insert_lsn() - '0/0')::float8";
+            let values = database.column::<f64>(sql.into()).await?.into_iter().chain([f64::NAN; 3]);
+            let names = ["commits", "redo_bytes", "statements", "database_wire_bytes", "binlog_bytes"];
+            names.into_iter().zip(values).collect()
+        }
+    };
+    let server = database.either(["mysqld", "mariadbd"], ["postgres", "postmaster"]);
+    for (name, programs) in [("database_cpu_us", server), ("broker_cpu_us", ["beam.smp", "java"])] {
+        let forks = programs.contains(&"postgres");
+        counters.extend(cpu_of_all(programs, forks)?.map(|micros| (name, micros)));
+    }
+    Ok(counters)
+}
+
+async fn mysql_counters(pool: &MySqlPool) -> anyhow::Result<Counters> {
     let mut counters = Counters::new();
     let mut add = |name, count| *counters.entry(name).or_default() += count;
-    for row in sqlx::raw_sql("SHOW GLOBAL STATUS").fetch_all(scratch.database.pool()).await? {
+    for row in sqlx::raw_sql("SHOW GLOBAL STATUS").fetch_all(pool).await? {
         let name = match row.try_get_unchecked::<&str, _>(0)? {
             "Com_stmt_execute" => "statements",
             "Com_commit" => "commits",
@@ -108,24 +131,59 @@ async fn counters(scratch: &Scratch) -> anyhow::Result<Counters> {
         add(name, row.try_get_unchecked::<&str, _>(1)?.parse::<f64>()?);
     }
     // Needs a binary log and the REPLICATION CLIENT privilege.
-    for row in sqlx::raw_sql("SHOW BINARY LOGS").fetch_all(scratch.database.pool()).await.unwrap_or_default()
-    {
+    for row in sqlx::raw_sql("SHOW BINARY LOGS").fetch_all(pool).await.unwrap_or_default() {
         add("binlog_bytes", row.try_get_unchecked::<&str, _>(1)?.parse()?);
-    }
-    for (program, micros) in std::fs::read_dir("/proc")?.filter_map(|entry| cpu(&entry.ok()?.path())) {
-        match program.as_str() {
-            "mysqld" | "mariadbd" => add("database_cpu_us", micros),
-            "beam.smp" | "java" => add("broker_cpu_us", micros),
-            _ => {}
-        }
     }
     Ok(counters)
 }
 
-/// Returns a process's name and its user plus kernel time in microseconds (`proc_pid_stat(5)`).
-fn cpu(process: &Path) -> Option<(String, f64)> {
+/// Adds up the CPU time of all processes with these names, or returns `None` if there are none. `forks` is for
+/// a server with one process per connection, whose exited processes count as child time of their parent.
+fn cpu_of_all(programs: [&str; 2], forks: bool) -> anyhow::Result<Option<f64>> {
+    let read = || -> anyhow::Result<BTreeMap<_, _>> {
+        let all = std::fs::read_dir("/proc")?
+            .flatten()
+            .filter_map(|entry| Some((entry.path(), cpu(&entry.path())?)));
+        Ok(all.filter(|(_, cpu)| programs.contains(&cpu.program.as_str())).collect())
+    };
+    let (mut earlier, mut processes) = (read()?, read()?);
+    // A process that exits during a reading may be missed, or counted twice.
+    while forks
+        && processes.iter().any(|(path, cpu)| earlier.get(path).is_some_and(|it| it.children < cpu.children))
+    {
+        earlier = std::mem::replace(&mut processes, read()?);
+    }
+    let micros = |(path, cpu): (&PathBuf, &Cpu)| {
+        if !forks {
+            return cpu.own;
+        }
+        // Ticks are rounded down, which would hide 10 ms of each new process. schedstat has nanoseconds.
+        let nanos = std::fs::read_to_string(path.join("schedstat")).ok();
+        let nanos = nanos.and_then(|text| text.split(' ').next()?.parse::<f64>().ok());
+        cpu.own.max(nanos.unwrap_or(0.0) / 1000.0) + cpu.children
+    };
+    Ok(earlier.iter().map(micros).reduce(|sum, micros| sum + micros))
+}
+
+/// User plus kernel time in microseconds.
+struct Cpu {
+    program: String,
+    own: f64,
+    /// The time of child processes that have exited.
+    children: f64,
+}
+
+/// Reads `proc_pid_stat(5)`.
+fn cpu(process: &Path) -> Option<Cpu> {
     let stat = std::fs::read_to_string(process.join("stat")).ok()?;
     let (program, fields) = stat.split_once('(')?.1.rsplit_once(") ")?;
-    let ticks: Option<f64> = fields.split(' ').skip(11).take(2).map(|ticks| ticks.parse::<f64>().ok()).sum();
-    Some((program.into(), ticks? * MICROS_PER_TICK))
+    let micros = |first| -> Option<f64> {
+        fields
+            .split(' ')
+            .skip(first)
+            .take(2)
+            .map(|ticks| Some(ticks.parse::<f64>().ok()? * MICROS_PER_TICK))
+            .sum()
+    };
+    Some(Cpu { program: program.into(), own: micros(11)?, children: micros(13)? })
 }

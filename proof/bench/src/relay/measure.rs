@@ -20,7 +20,7 @@ use consign_core::relay::RelaySettings;
 use consign_core::route::{DestinationName, Route, RouteTable, Rule, Template};
 use consign_core::settle::{SettleBatch, Settled, Settlement};
 use consign_core::time::Draw;
-use consign_store::mysql::Outbox;
+use consign_store::Outbox;
 use consign_store::retention::AttemptLog;
 
 use super::broker::NAME;

@@ -3,12 +3,12 @@
 use anyhow::Context;
 use consign_config::Config;
 use consign_core::event::{EventId, NewEvent};
-use consign_store::mysql::Outbox;
+use consign_store::Outbox;
 use consign_store::retention::{AttemptLog, Keeping};
 
 use super::broker::Broker;
 
-use crate::database::{Database, mapping};
+use crate::database::{Database, mapping, on_server};
 
 /// The table that is drained.
 pub const OUTBOX: &str = "consign_bench_outbox";
@@ -49,37 +49,34 @@ impl Scratch {
 
     pub fn outbox_with_log(&self, table: &str, attempts: AttemptLog) -> anyhow::Result<Outbox> {
         let keeping = Keeping { attempts, ..Keeping::default() };
-        Ok(Outbox::with_keeping(self.database.store.clone(), mapping(table)?, "bench", keeping))
+        Ok(Outbox::with_keeping(self.database.store(), mapping(table)?, "bench", keeping))
     }
 
     /// Appends `rows` NEW events through the library, as a service would.
     pub async fn fill(&self, table: &str, rows: u32) -> anyhow::Result<Backlog> {
         const CHUNK: u32 = 1000;
-        let outbox = self.database.outbox(table)?;
         let padding = "x".repeat(self.payload_bytes.saturating_sub(50) as usize);
-        let (mut filled, mut ids) = (0, Vec::new());
-        while filled < rows {
-            let upper = (filled + CHUNK).min(rows);
-            let events = (filled..upper).map(|number| {
-                let payload = format!(r#"{{"orderId":{number},"userId":7,"amount":100,"note":"{padding}"}}"#);
-                NewEvent::new("OrderPaid", number, payload)
-            });
-            let mut tx = self.database.pool().begin().await?;
-            ids.extend(outbox.append_all(&mut tx, events.collect()).await?);
-            tx.commit().await?;
-            filled = upper;
-        }
+        let event = |number| {
+            let payload = format!(r#"{{"orderId":{number},"userId":7,"amount":100,"note":"{padding}"}}"#);
+            NewEvent::new("OrderPaid", number, payload)
+        };
+        let mut ids = Vec::new();
+        on_server!(self.database, |store, pool| {
+            let outbox = Outbox::new(store.clone(), mapping(table)?, "bench");
+            for first in (0..rows).step_by(CHUNK as usize) {
+                let mut tx = pool.begin().await?;
+                let events = (first..rows.min(first + CHUNK)).map(event).collect();
+                ids.extend(outbox.append_all(&mut tx, events).await?);
+                tx.commit().await?;
+            }
+        });
         let last = ids.pop().context("the backlog must have at least one row")?;
         Ok(Backlog { first: ids.into_iter().next().unwrap_or_else(|| last.clone()), last })
     }
 
     /// Returns the status of a row in [`OUTBOX`]. A deleted row counts as SENT.
     pub async fn status(&self, event: &EventId) -> anyhow::Result<String> {
-        let sql = "SELECT CAST(status AS CHAR) FROM consign_bench_outbox WHERE event_id = ?";
-        Ok(sqlx::query_scalar(sql)
-            .bind(event.as_str())
-            .fetch_optional(self.database.pool())
-            .await?
-            .unwrap_or_else(|| "SENT".into()))
+        let status = format!("SELECT status FROM {OUTBOX} WHERE event_id = '{}'", event.as_str());
+        Ok(self.database.text(&status).await?.unwrap_or_else(|| "SENT".into()))
     }
 }

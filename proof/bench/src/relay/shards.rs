@@ -19,8 +19,8 @@ const COSTS: [&str; 3] = ["database_cpu_us", "broker_cpu_us", "relay_cpu_us"];
     after_help = "Example:\n  consign bench shards --rows 40000 --relays 4 --config consign.toml --json\n\nThe \
          shards are the [store] database and the database of each outbox that has a url. The baseline of \
          each ratio is one relay on one database, in the same mode and round. CPU time is per event and \
-         covers all databases, brokers and relays on this machine. Creates the tables and the queue of \
-         `bench relay` in every shard."
+         covers all brokers, relays and databases of the [store]'s kind on this machine. Creates the \
+         tables and the queue of `bench relay` in every shard."
 )]
 pub struct Arguments {
     /// Number of rows per drain, over all shards.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::ensure;
-use consign_store::mysql::Outbox;
+use consign_store::Outbox;
 
 use crate::median;
 
@@ -32,9 +32,9 @@ pub async fn scale(scratch: &Scratch, sent: u32, backlog: u32, locked: u32) -> a
     fill(scratch, sent, backlog, locked).await?;
 
     eprintln!("bench: claims with {locked} locked rows and as many delayed rows");
-    let holder = scratch.hold(LOCKED, "locked", locked).await?;
+    let release = scratch.hold(LOCKED, "locked", locked).await?;
     let behind = in_turns(scratch, LOCKED).await?;
-    holder.rollback().await?;
+    release.await?;
 
     eprintln!("bench: claims with a backlog of {backlog} rows");
     let beside = in_turns(scratch, BACKLOG).await?;

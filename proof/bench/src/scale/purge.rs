@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use consign::retention::{STEP_ROWS_MAX, pause_after};
 use consign_core::ports::StoreError;
-use consign_store::mysql::Outbox;
+use consign_store::Outbox;
 use consign_store::retention::{Retention, SentPosition, StepSize};
 
 /// Rows older than this are deleted.

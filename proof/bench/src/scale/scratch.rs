@@ -2,9 +2,10 @@
 
 use anyhow::Context;
 use consign_config::Config;
-use sqlx::{MySql, Transaction};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 
-use crate::database::Database;
+use crate::database::{Database, on_server};
 
 /// The baseline table, which holds only the rows to claim.
 pub const EMPTY: &str = "consign_bench_scale_empty";
@@ -33,22 +34,22 @@ impl Scratch {
         self.database.drop_tables(&[EMPTY, SENT, BACKLOG, LOCKED]).await
     }
 
-    /// Returns an open transaction that locks all rows whose ids start with `prefix`.
+    /// Locks all rows whose ids start with `prefix`, and returns the future that releases them.
     pub async fn hold(
         &self,
         table: &str,
         prefix: &str,
         rows: u32,
-    ) -> anyhow::Result<Transaction<'static, MySql>> {
-        let mut holder = self.database.pool().begin().await?;
+    ) -> anyhow::Result<BoxFuture<'static, sqlx::Result<()>>> {
         let sql = format!(
             "SELECT COUNT(*) FROM (SELECT event_id FROM {table} WHERE event_id LIKE '{prefix}-%' FOR UPDATE) AS held"
         );
-        let held: i64 = sqlx::query_scalar(sqlx::AssertSqlSafe(sql))
-            .fetch_one(&mut *holder)
-            .await
-            .context("cannot lock the rows")?;
+        let (held, release): (i64, _) = on_server!(self.database, |_, pool| {
+            let mut holder = pool.begin().await?;
+            let held = sqlx::query_scalar(sqlx::AssertSqlSafe(sql)).fetch_one(&mut *holder).await;
+            (held.context("cannot lock the rows")?, holder.rollback().boxed())
+        });
         anyhow::ensure!(held == i64::from(rows), "only {held} of {rows} rows were locked");
-        Ok(holder)
+        Ok(release)
     }
 }

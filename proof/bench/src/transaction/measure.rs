@@ -102,7 +102,7 @@ async fn run(
                     return anyhow::Ok(durations);
                 }
                 let begun = Instant::now();
-                shop.sell(side, order).await?;
+                (shop.sell)(side, order).await?;
                 durations.push(u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX));
             }
         });

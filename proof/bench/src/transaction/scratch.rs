@@ -7,17 +7,15 @@ use consign_broker::rocketmq::Admin;
 use consign_config::{Config, DestinationConfig, RocketMqConfig, TransactionConfig};
 use consign_core::route::DestinationName;
 use consign_rocketmq::TopicKind;
+use sqlx::QueryBuilder;
 
-use sqlx::MySqlPool;
-use sqlx::mysql::MySqlPoolOptions;
-
-use crate::database::Database;
+use crate::database::{Database, on_server};
 use crate::topic;
 
 /// Table for orders committed without a message.
-const LOCAL: &str = "consign_bench_transaction_local";
+pub const LOCAL: &str = "consign_bench_transaction_local";
 /// Table for orders committed with a message.
-const ANNOUNCED: &str = "consign_bench_transaction_announced";
+pub const ANNOUNCED: &str = "consign_bench_transaction_announced";
 /// Prefix of the topic and its audit group. The database name is appended to keep concurrent runs apart.
 const TOPIC: &str = "consign_bench_transaction";
 const MARKERS: &str = "consign_transaction";
@@ -51,7 +49,8 @@ impl Scratch {
         scratch.remove().await?;
         for table in [LOCAL, ANNOUNCED] {
             let columns = "id BIGINT PRIMARY KEY, status VARCHAR(16) NOT NULL";
-            scratch.database.sql(format!("CREATE TABLE {table} ({columns}) ENGINE = InnoDB")).await?;
+            let engine = scratch.database.either("ENGINE = InnoDB", "");
+            scratch.database.sql(format!("CREATE TABLE {table} ({columns}) {engine}")).await?;
         }
         scratch.admin.create_group(&scratch.topic, false, 1).await?;
         topic::create(&scratch.admin, &scratch.cluster, &scratch.topic, TopicKind::Transaction).await?;
@@ -70,37 +69,29 @@ impl Scratch {
     async fn delete_markers(&self) -> anyhow::Result<()> {
         const CHUNK: usize = 500;
         let select =
-            "SELECT transaction_key FROM consign_transaction WHERE topic = ? ORDER BY transaction_key";
-        let keys: Vec<String> =
-            sqlx::query_scalar(select).bind(&self.topic).fetch_all(self.database.pool()).await?;
-        for keys in keys.chunks(CHUNK) {
-            let places = vec!["?"; keys.len()].join(", ");
-            let delete = format!("DELETE FROM consign_transaction WHERE transaction_key IN ({places})");
-            // The statement contains only placeholders, no values.
-            let delete = sqlx::query(sqlx::AssertSqlSafe(delete));
-            keys.iter().fold(delete, sqlx::query::Query::bind).execute(self.database.pool()).await?;
+            format!("SELECT transaction_key FROM {MARKERS} WHERE topic = '{}' ORDER BY 1", self.topic);
+        for keys in self.database.column::<String>(select).await?.chunks(CHUNK) {
+            on_server!(self.database, |_, pool| {
+                let mut delete = QueryBuilder::new(format!("DELETE FROM {MARKERS} WHERE transaction_key IN"));
+                delete
+                    .push_tuples(keys, |mut list, key| _ = list.push_bind(key))
+                    .build()
+                    .execute(pool)
+                    .await?;
+            });
         }
         Ok(())
     }
 
-    /// Returns a pool like a service's. The store's own pool would send a ROLLBACK after every use.
-    pub fn service_pool(&self, connections: u32) -> MySqlPool {
-        let options = MySqlPoolOptions::new().max_connections(connections).min_connections(connections);
-        options
-            .test_before_acquire(false)
-            .connect_lazy_with((*self.database.pool().connect_options()).clone())
-    }
-
     /// Returns the orders that were committed with a message.
     pub async fn announced(&self) -> anyhow::Result<HashSet<u32>> {
-        let sql = "SELECT id FROM consign_bench_transaction_announced";
-        let ids: Vec<i64> = sqlx::query_scalar(sql).fetch_all(self.database.pool()).await?;
+        let ids: Vec<i64> = self.database.column(format!("SELECT id FROM {ANNOUNCED}")).await?;
         Ok(ids.into_iter().map(u32::try_from).collect::<Result<_, _>>()?)
     }
 }
 
 async fn topic_of(database: &Database) -> anyhow::Result<String> {
-    let name: Option<String> = sqlx::query_scalar("SELECT DATABASE()").fetch_one(database.pool()).await?;
+    let name = database.text(database.either("DATABASE()", "current_database()")).await?;
     let plain = |character: char| if character.is_ascii_alphanumeric() { character } else { '_' };
     Ok(format!("{TOPIC}_{}", name.unwrap_or_default().chars().map(plain).collect::<String>()))
 }
