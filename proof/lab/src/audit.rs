@@ -64,9 +64,7 @@ WHERE status = 'PAID'
                   WHERE consign_conflict.business_key = CONCAT('order:', purchase_order.id, ':paid'))
   AND NOT EXISTS (SELECT 1 FROM consign_dead_delivery
                   WHERE consign_dead_delivery.business_key = CONCAT('order:', purchase_order.id, ':paid'))";
-const EFFECTS_DOUBLED: &str = "
-SELECT CAST(COALESCE(SUM(entries - 1), 0) AS SIGNED)
-FROM (SELECT COUNT(*) AS entries FROM points_entry GROUP BY order_id) AS counted";
+const EFFECTS_DOUBLED: &str = "SELECT COUNT(*) - COUNT(DISTINCT order_id) FROM points_entry";
 /// Counts entries without an order, and accounts whose balance differs from the sum of their entries.
 const EFFECTS_WRONG: &str = "
 SELECT (SELECT COUNT(*) FROM points_entry
@@ -80,9 +78,7 @@ const MESSAGES_LOST: &str = "
 SELECT COUNT(*) FROM purchase_order
 WHERE status = 'PAID'
   AND NOT EXISTS (SELECT 1 FROM arrived_message WHERE arrived_message.order_id = purchase_order.id)";
-const MESSAGES_DOUBLED: &str = "
-SELECT CAST(COALESCE(SUM(copies - 1), 0) AS SIGNED)
-FROM (SELECT COUNT(*) AS copies FROM arrived_message GROUP BY order_id) AS counted";
+const MESSAGES_DOUBLED: &str = "SELECT COUNT(*) - COUNT(DISTINCT order_id) FROM arrived_message";
 const MESSAGES_WRONG: &str = "
 SELECT COUNT(*) FROM arrived_message
 WHERE NOT EXISTS (SELECT 1 FROM purchase_order

@@ -58,8 +58,8 @@ use text::Language;
 )]
 pub struct Arguments {
     /// Run only this scenario or backend. May be repeated. The backends are embedded, effects (HTTP calls and
-    /// APIs), rabbitmq and rocketmq (each with MySQL), and redis (with MySQL and RabbitMQ). If you name no
-    /// servers, those from `cargo xtask services urls` are used.
+    /// APIs), rabbitmq and rocketmq (each with MySQL or PostgreSQL), and redis (also with RabbitMQ). If you
+    /// name no servers, those from `cargo xtask services urls` are used.
     #[arg(long, value_name = "ID|BACKEND")]
     only: Vec<String>,
     #[command(flatten)]
@@ -204,7 +204,10 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Scenario, B
         };
         return Err(usage_error(
             "--only",
-            format!("{} needs {needs}, or a --config that names these servers", missing.name()),
+            format!(
+                "{} needs {needs}, or a --config that names these servers; --postgres can replace --mysql",
+                missing.name()
+            ),
         ));
     }
     let chosen: Vec<_> = Scenario::ALL

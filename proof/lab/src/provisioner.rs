@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
+use anyhow::{Context, anyhow, bail};
 use consign::draw::SystemDraw;
 use consign_amqp::Connection;
 use consign_broker::embedded;
@@ -15,10 +15,8 @@ use consign_config::ConnectionUrl;
 use consign_core::time::Draw;
 use consign_core::value::ValueType;
 use consign_store::mapping::{ComparisonColumn, Identifier, MarkerMapping, OutboxMapping};
-use consign_store::mysql::PayloadColumn;
-use consign_store::{mysql, sqlite};
-use sqlx::mysql::MySqlConnection;
-use sqlx::{AssertSqlSafe, Connection as _};
+use consign_store::{PayloadColumn, Schema};
+use sqlx::{AssertSqlSafe, ConnectOptions, Connection as _};
 
 use super::database::Database;
 use super::queue::ROUTE;
@@ -72,7 +70,7 @@ impl Provisioner {
     /// Checks that every server that these backends need is reachable.
     pub async fn reach(&self, backends: &[Backend]) -> anyhow::Result<()> {
         if backends.iter().any(|backend| backend.needs_servers()) {
-            self.mysql().await?.close().await?;
+            self.execute("SELECT 1".into()).await?;
         }
         if backends.iter().any(|backend| matches!(backend, Backend::RabbitMq | Backend::Redis)) {
             let options = needed(self.servers.rabbitmq.as_ref(), "RabbitMQ")?.rabbitmq()?;
@@ -102,20 +100,33 @@ impl Provisioner {
         self.servers.rocketmq.as_ref().context("no RocketMQ URL was given: pass --rocketmq")
     }
 
-    async fn mysql(&self) -> anyhow::Result<MySqlConnection> {
-        let address = needed(self.servers.mysql.as_ref(), "MySQL")?;
-        let url = mysql_url(address)?;
-        let options: sqlx::mysql::MySqlConnectOptions =
-            url.expose().parse().map_err(|_| anyhow!("the MySQL URL is invalid: check --mysql"))?;
-        MySqlConnection::connect_with(&options).await.with_context(|| {
-            format!("cannot reach MySQL at {}:{}: check --mysql", url.host, url.port.unwrap_or(3306))
-        })
+    fn server(&self) -> anyhow::Result<&Address> {
+        needed(self.servers.database.as_ref(), "database")
     }
 
+    /// Runs a statement on a connection of its own, outside all sandboxes.
     async fn execute(&self, sql: String) -> anyhow::Result<()> {
-        let mut connection = self.mysql().await?;
-        sqlx::raw_sql(AssertSqlSafe(sql)).execute(&mut connection).await?;
-        Ok(connection.close().await?)
+        let url = database_url(self.server()?)?;
+        macro_rules! run {
+            ($store:expr, $name:literal, $flag:literal, $port:literal) => {{
+                let mut connection = $store.pool().connect_options().connect().await.with_context(|| {
+                    format!(
+                        "cannot reach {} at {}:{}: check {}",
+                        $name,
+                        url.host,
+                        url.port.unwrap_or($port),
+                        $flag
+                    )
+                })?;
+                sqlx::raw_sql(AssertSqlSafe(sql)).execute(&mut connection).await?;
+                Ok(connection.close().await?)
+            }};
+        }
+        match Database::open(&Store::Server(Address::plain(url.expose()))).await? {
+            Database::MySql(store) => run!(store, "MySQL", "--mysql", 3306),
+            Database::Postgres(store) => run!(store, "PostgreSQL", "--postgres", 5432),
+            Database::Sqlite(..) => bail!("a SQLite file has no databases"),
+        }
     }
 
     pub async fn create(&self, backend: Backend, id: Scenario) -> anyhow::Result<Sandbox> {
@@ -136,8 +147,7 @@ impl Provisioner {
         };
         if let Store::Server(_) = &sandbox.store {
             self.remaining.lock().unwrap_or_else(PoisonError::into_inner).push(sandbox.clone());
-            let denied =
-                "cannot create a temporary database: the MySQL user needs the CREATE and DROP privileges";
+            let denied = "cannot create a temporary database: the user needs CREATE and DROP (MySQL) or CREATEDB (PostgreSQL)";
             self.execute(format!("CREATE DATABASE {}", sandbox.name)).await.context(denied)?;
         }
         self.create_tables_and_queue(&sandbox, bindings).await?;
@@ -145,8 +155,8 @@ impl Provisioner {
     }
 
     fn on_servers(&self, backend: Backend, name: String, messages: Messages) -> anyhow::Result<Sandbox> {
-        let address = needed(self.servers.mysql.as_ref(), "MySQL")?;
-        let mut url = mysql_url(address)?;
+        let address = self.server()?;
+        let mut url = database_url(address)?;
         url.path = Some(name.clone());
         Ok(Sandbox {
             store: Store::Server(Address { url: url.expose(), ..address.clone() }),
@@ -178,26 +188,14 @@ impl Provisioner {
             name: Identifier::column(name).expect("the column name is valid"),
             kind: ValueType::Integer,
         });
-        let (outbox, markers) = (OutboxMapping::default(), MarkerMapping::default());
-        match &database {
-            Database::Sqlite(store, _) => {
-                let schema = sqlite::Schema::new(store.clone())
-                    .with_outbox(outbox)
-                    .with_markers(markers)
-                    .with_effects()
-                    .with_requests();
-                schema.with_comparison(columns.into()).apply().await?;
-            }
-            Database::MySql(store) => {
-                let schema = mysql::Schema::new(store.clone()).with_outbox(outbox, PayloadColumn::Json);
-                schema
-                    .with_markers(markers)
-                    .with_comparison(columns.into())
-                    .with_transactions()
-                    .apply()
-                    .await?;
-            }
-        }
+        let schema = Schema::new(database.store())
+            .with_outbox(OutboxMapping::default(), PayloadColumn::Json)
+            .with_markers(MarkerMapping::default())
+            .with_comparison(columns.into());
+        match &sandbox.store {
+            Store::File(_) => schema.with_effects().with_requests().apply().await?,
+            Store::Server(_) => schema.with_transactions().apply().await?,
+        };
         database.close().await;
         match &sandbox.broker {
             Broker::File(path) => {
@@ -216,8 +214,9 @@ impl Provisioner {
     }
 
     pub async fn remove(&self, sandbox: &Sandbox) -> anyhow::Result<()> {
-        if let Store::Server(_) = &sandbox.store {
-            self.execute(format!("DROP DATABASE IF EXISTS {}", sandbox.name)).await?;
+        if let Store::Server(address) = &sandbox.store {
+            let force = if address.is_postgres() { "WITH (FORCE)" } else { "" };
+            self.execute(format!("DROP DATABASE IF EXISTS {} {force}", sandbox.name)).await?;
         }
         if let Broker::RabbitMq(_) = &sandbox.broker {
             let connection = Connection::open(&sandbox.rabbitmq()?).await?;
@@ -257,9 +256,9 @@ fn needed<'a>(address: Option<&'a Address>, action: &str) -> anyhow::Result<&'a 
     address.with_context(|| format!("no {action} URL was given"))
 }
 
-fn mysql_url(address: &Address) -> anyhow::Result<ConnectionUrl> {
-    let mut url =
-        ConnectionUrl::parse(&address.url, |_| None).map_err(|invalid| anyhow!("the MySQL url {invalid}"))?;
+fn database_url(address: &Address) -> anyhow::Result<ConnectionUrl> {
+    let mut url = ConnectionUrl::parse(&address.url, |_| None)
+        .map_err(|invalid| anyhow!("the database url {invalid}"))?;
     if url.scheme == "mariadb" {
         url.scheme = "mysql".into();
     }

@@ -29,11 +29,11 @@ pub enum Backend {
     Embedded,
     /// SQLite with a stub HTTP provider or an API.
     Effects,
-    /// MySQL and RabbitMQ.
+    /// A database server and RabbitMQ.
     RabbitMq,
-    /// MySQL, RabbitMQ and Redis.
+    /// A database server, RabbitMQ and Redis.
     Redis,
-    /// MySQL and RocketMQ.
+    /// A database server and RocketMQ.
     RocketMq,
 }
 
@@ -138,10 +138,10 @@ impl Sandbox {
     /// Returns the store with its address replaced by a local port.
     fn store_at(&self, port: u16) -> anyhow::Result<Store> {
         let Store::Server(address) = &self.store else {
-            return Err(anyhow!("this scenario is not running on MySQL"));
+            return Err(anyhow!("this scenario is not running on a database server"));
         };
         let mut url = ConnectionUrl::parse(&address.url, |_| None)
-            .map_err(|invalid| anyhow!("the MySQL url {invalid}"))?;
+            .map_err(|invalid| anyhow!("the database url {invalid}"))?;
         "127.0.0.1".clone_into(&mut url.host);
         url.port = Some(port);
         Ok(Store::Server(Address { url: url.expose(), ..address.clone() }))
@@ -228,6 +228,10 @@ impl Address {
     /// Returns an address without TLS files.
     pub const fn plain(url: String) -> Self {
         Self { url, ca: None, client: None }
+    }
+
+    pub fn is_postgres(&self) -> bool {
+        self.url.starts_with("postgres")
     }
 
     pub fn rabbitmq(&self) -> anyhow::Result<rabbitmq::ConnectOptions> {

@@ -18,6 +18,9 @@ pub struct ServerArguments {
     /// databases.
     #[arg(long, value_name = "URL")]
     mysql: Option<String>,
+    /// PostgreSQL URL, such as postgres://postgres@127.0.0.1:5432/postgres, instead of --mysql.
+    #[arg(long, value_name = "URL", conflicts_with = "mysql")]
+    postgres: Option<String>,
     /// RabbitMQ URL, such as amqp://guest:guest@127.0.0.1:5672/.
     #[arg(long, value_name = "URL")]
     rabbitmq: Option<String>,
@@ -35,7 +38,7 @@ pub struct ServerArguments {
 
 #[derive(Clone, Default)]
 pub struct Servers {
-    pub mysql: Option<Address>,
+    pub database: Option<Address>,
     pub rabbitmq: Option<Address>,
     pub redis: Option<Address>,
     pub rocketmq: Option<Cluster>,
@@ -47,15 +50,21 @@ impl Servers {
     pub fn of(arguments: &ServerArguments, asked: bool) -> anyhow::Result<Self> {
         let environment = Environment::of_process();
         let variable = |name: &str| environment.variables.get(name).cloned();
-        let ServerArguments { config, mysql, rabbitmq, redis, rocketmq, rocketmq_name_servers } = arguments;
+        let ServerArguments { config, mysql, postgres, rabbitmq, redis, rocketmq, rocketmq_name_servers } =
+            arguments;
         let mut servers = match config {
             Some(file) => Self::of_config(&Config::load(file, &environment)?, file)?,
             None => Self::default(),
         };
-        let named = [mysql, rabbitmq, redis, rocketmq].iter().any(|url| url.is_some()) || config.is_some();
+        let named =
+            [mysql, postgres, rabbitmq, redis, rocketmq].iter().any(|url| url.is_some()) || config.is_some();
         let test_server = |name: &str| if asked && !named { variable(name) } else { None };
+        let (flag, given, schemes) = match postgres {
+            Some(_) => ("--postgres", postgres, ["postgres", "postgresql"]),
+            None => ("--mysql", mysql, ["mysql", "mariadb"]),
+        };
         let flags = [
-            ("--mysql", mysql, "CONSIGN_TEST_MYSQL_URL", &mut servers.mysql, &["mysql", "mariadb"][..]),
+            (flag, given, "CONSIGN_TEST_MYSQL_URL", &mut servers.database, &schemes[..]),
             (
                 "--rabbitmq",
                 rabbitmq,
@@ -90,11 +99,15 @@ impl Servers {
 
     fn validate(self) -> anyhow::Result<Self> {
         let brokers = self.rabbitmq.is_some() || self.rocketmq.is_some();
-        match (&self.mysql, brokers, &self.rabbitmq, &self.redis) {
-            (Some(_), false, ..) => Err(usage_error("--rabbitmq", "or --rocketmq is needed with --mysql")),
-            (None, true, ..) => Err(usage_error("--mysql", "is needed with --rabbitmq or --rocketmq")),
+        match (&self.database, brokers, &self.rabbitmq, &self.redis) {
+            (Some(_), false, ..) => {
+                Err(usage_error("--rabbitmq", "or --rocketmq is needed with --mysql or --postgres"))
+            }
+            (None, true, ..) => {
+                Err(usage_error("--mysql", "or --postgres is needed with --rabbitmq or --rocketmq"))
+            }
             (None, false, _, Some(_)) | (Some(_), true, None, Some(_)) => {
-                Err(usage_error("--mysql", "and --rabbitmq are needed with --redis"))
+                Err(usage_error("--mysql", "(or --postgres) and --rabbitmq are needed with --redis"))
             }
             (Some(_), true, Some(_), _) | (Some(_), true, None, None) | (None, false, _, None) => Ok(self),
         }
@@ -110,7 +123,7 @@ impl Servers {
                 ),
             ));
         };
-        let mysql = Address::plain(url.expose());
+        let database = Some(Address::plain(url.expose()));
         let broker = |destination: &DestinationConfig| match destination {
             DestinationConfig::RabbitMq(broker) => Some(broker.clone()),
             _ => None,
@@ -133,17 +146,17 @@ impl Servers {
             let name_servers: Vec<String> = cluster.name_servers.iter().map(ToString::to_string).collect();
             anyhow::Ok(Cluster::new(parts::rocketmq::connect_options(&cluster)?, name_servers.join(";")))
         });
-        Ok(Self { mysql: Some(mysql), rabbitmq, redis, rocketmq: rocketmq.transpose()? })
+        Ok(Self { database, rabbitmq, redis, rocketmq: rocketmq.transpose()? })
     }
 
     /// Returns the backends that these servers support.
     pub fn backends(&self) -> Vec<Backend> {
-        let both = self.mysql.is_some() && self.rabbitmq.is_some();
+        let both = self.database.is_some() && self.rabbitmq.is_some();
         let available = |backend: &Backend| match backend {
             Backend::Embedded | Backend::Effects => true,
             Backend::RabbitMq => both,
             Backend::Redis => both && self.redis.is_some(),
-            Backend::RocketMq => self.mysql.is_some() && self.rocketmq.is_some(),
+            Backend::RocketMq => self.database.is_some() && self.rocketmq.is_some(),
         };
         Backend::ALL.into_iter().filter(available).collect()
     }

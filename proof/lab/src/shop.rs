@@ -1,7 +1,7 @@
 //! The order service with consign, which commits each order and its event in one transaction.
 
 use consign::outbox::{NewEvent, OutboxMapping};
-use consign_store::{mysql, sqlite};
+use consign_store::Outbox;
 
 use super::database::{Database, Transaction};
 use super::process::{Paid, Process, insert_order};
@@ -25,18 +25,18 @@ pub async fn open_order(process: &Process, paid: Paid) -> anyhow::Result<Transac
 }
 
 pub async fn append_event(process: &Process, tx: &mut Transaction, event: NewEvent) -> anyhow::Result<()> {
-    match (&process.database, tx) {
+    let mapping = OutboxMapping::default();
+    match (process.database.clone(), tx) {
         (Database::Sqlite(store, _), Transaction::Sqlite(tx)) => {
-            let outbox = sqlite::Outbox::new(store.clone(), OutboxMapping::default(), "shop");
-            outbox.append(tx, event).await?;
+            Outbox::new(store, mapping, "shop").append(tx, event).await?
         }
         (Database::MySql(store), Transaction::MySql(tx)) => {
-            let outbox = mysql::Outbox::new(store.clone(), OutboxMapping::default(), "shop");
-            outbox.append(tx, event).await?;
+            Outbox::new(store, mapping, "shop").append(tx, event).await?
         }
-        (Database::Sqlite(..), Transaction::MySql(_)) | (Database::MySql(_), Transaction::Sqlite(_)) => {
-            unreachable!("the transaction belongs to another kind of database")
+        (Database::Postgres(store), Transaction::Postgres(tx)) => {
+            Outbox::new(store, mapping, "shop").append(tx, event).await?
         }
-    }
+        _ => unreachable!("the transaction belongs to another kind of database"),
+    };
     Ok(())
 }

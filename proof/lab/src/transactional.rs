@@ -5,16 +5,16 @@ mod watched;
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use consign::shutdown::shutdown;
 use consign::transaction::service::{Pause, ServiceSettings, TransactionService};
 use consign::transaction::{
-    HalfMessages, MarkerKeeping, MySqlMarkers, Prepared, Spans, StoreName, TransactionMessage,
-    TransactionProducer,
+    LocalMarkers, MarkerKeeping, Prepared, Spans, StoreName, TransactionMessage, TransactionProducer,
 };
 use consign_broker::rocketmq::{RocketMqHalves, RocketMqLedger};
 use consign_rocketmq::admin::DISCARDED_TOPIC;
 use consign_rocketmq::{Half, Message, Orphan, Producer, Resolution};
+use consign_store::{Backend, TransactionMarkers};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -156,12 +156,9 @@ pub async fn wait_until_discarded(process: &Process, message_id: &str, order: i6
     Ok(())
 }
 
-pub type ConsignProducer = TransactionProducer<MySqlMarkers, RocketMqHalves>;
-
-fn markers(database: &Database) -> anyhow::Result<MySqlMarkers> {
-    let Database::MySql(store) = database else { bail!("the transaction message scenarios need MySQL") };
+fn markers<D: Backend>(store: D) -> anyhow::Result<TransactionMarkers<D>> {
     let keeping = MarkerKeeping { first_look: VERIFY_DELAY, ..MarkerKeeping::default() };
-    Ok(MySqlMarkers::new(store.clone(), StoreName::new("lab")?, keeping))
+    Ok(TransactionMarkers::new(store, StoreName::new("lab")?, keeping))
 }
 
 fn spans() -> anyhow::Result<Spans> {
@@ -170,10 +167,31 @@ fn spans() -> anyhow::Result<Spans> {
 }
 
 /// Returns consign's producer, without the service that answers check-backs.
-pub async fn consign_producer(process: &Process) -> anyhow::Result<ConsignProducer> {
+pub async fn consign_producer<D: consign_store::SqlxBackend>(
+    process: &Process,
+    store: &D,
+) -> anyhow::Result<TransactionProducer<TransactionMarkers<D>, RocketMqHalves>> {
     let broker = RocketMqHalves::start(&process.sandbox.cluster()?.options(), [], None).await?;
-    Ok(TransactionProducer::new(markers(&process.database)?, Arc::new(broker), spans()?))
+    Ok(TransactionProducer::new(markers(store.clone())?, Arc::new(broker), spans()?))
 }
+
+/// Evaluates `$body` with a [`consign_producer`]. It is a macro because the producer's type depends on the database.
+macro_rules! with_producer {
+    ($process:expr, |$producer:ident| $body:expr) => {
+        match &$process.database {
+            $crate::database::Database::MySql(store) => {
+                let $producer = $crate::transactional::consign_producer($process, store).await?;
+                $body
+            }
+            $crate::database::Database::Postgres(store) => {
+                let $producer = $crate::transactional::consign_producer($process, store).await?;
+                $body
+            }
+            $crate::database::Database::Sqlite(..) => anyhow::bail!("this scenario needs a database server"),
+        }
+    };
+}
+pub(crate) use with_producer;
 
 pub fn message(process: &Process, order: i64) -> TransactionMessage {
     let paid = Paid::order(order);
@@ -182,37 +200,34 @@ pub fn message(process: &Process, order: i64) -> TransactionMessage {
 }
 
 /// Sends the half message for an order.
-pub async fn begin<H: HalfMessages + 'static>(
+pub async fn begin<M: LocalMarkers + 'static>(
     process: &Process,
-    producer: &TransactionProducer<MySqlMarkers, H>,
+    producer: &TransactionProducer<M, RocketMqHalves>,
     order: i64,
-) -> anyhow::Result<Prepared<MySqlMarkers, H>> {
+) -> anyhow::Result<Prepared<M, RocketMqHalves>> {
     let prepared = producer.begin(message(process, order)).await?;
     process.record(Actor::Shop, Action::HalfSent, order);
     Ok(prepared)
 }
 
 /// Inserts an order and leaves the transaction open.
-pub async fn open_order(
-    process: &Process,
-    order: i64,
-) -> anyhow::Result<sqlx::Transaction<'static, sqlx::MySql>> {
+pub async fn open_order(process: &Process, order: i64) -> anyhow::Result<Transaction> {
     let mut tx = process.database.begin().await?;
     insert_order(&mut tx, Paid::order(order)).await?;
-    let Transaction::MySql(tx) = tx else { bail!("the transaction message scenarios need MySQL") };
     Ok(tx)
 }
 
 /// Commits each order and its transaction message with consign's producer.
 pub async fn take_orders(process: &Process, orders: impl IntoIterator<Item = i64>) -> anyhow::Result<()> {
-    let producer = consign_producer(process).await?;
-    for order in orders {
-        let prepared = begin(process, &producer, order).await?;
-        let mut tx = open_order(process, order).await?;
-        let marked = prepared.mark(&mut tx).await?;
-        marked.commit(tx).await?;
-        process.record(Actor::Shop, Action::EventCommitted, order);
-    }
+    with_producer!(process, |producer| {
+        for order in orders {
+            let prepared = begin(process, &producer, order).await?;
+            let mut tx = open_order(process, order).await?.into_sqlx();
+            let marked = prepared.mark(&mut tx).await?;
+            marked.commit(tx).await?;
+            process.record(Actor::Shop, Action::EventCommitted, order);
+        }
+    });
     Ok(())
 }
 
@@ -247,7 +262,7 @@ where
     let watched =
         WatchedHalves { inner: broker.clone(), process: process.clone(), answers: Arc::clone(&answers) };
     let service = TransactionService {
-        markers: markers(database)?,
+        markers: markers(database.store())?,
         broker: Arc::new(watched),
         ledger: Some(RocketMqLedger::new(cluster.admin()?)),
         settings: ServiceSettings {
@@ -270,7 +285,7 @@ where
 pub async fn wait_until_verified(process: &Process) -> anyhow::Result<()> {
     process
         .until(
-            "SELECT COUNT(*) > 0 AND COUNT(*) = COALESCE(SUM(evidence = 'STORED'), 0)
+            "SELECT COUNT(*) > 0 AND COUNT(*) = COUNT(CASE WHEN evidence = 'STORED' THEN 1 END)
          FROM consign_transaction WHERE state = 'COMMITTED'",
         )
         .await?;

@@ -1,4 +1,5 @@
-//! Runs every `consign lab` scenario on MySQL and RabbitMQ, including the scenario that needs Redis.
+//! Runs every `consign lab` scenario on MySQL and RabbitMQ, including the scenario that needs Redis, and
+//! three of them on PostgreSQL.
 //!
 //! One RabbitMQ version is enough, because the broker tests cover the differences between versions.
 
@@ -8,10 +9,11 @@ use serde_json::Value;
 
 use crate::harness::{Broker, environment, url};
 
-fn lab() -> (Vec<Value>, bool) {
+fn lab(flag: &str, variable: &str, only: &[&str]) -> (Vec<Value>, bool) {
     let output = Command::new(env!("CARGO_BIN_EXE_consign"))
-        .args(["lab", "--json", "--only", "rabbitmq", "--only", "redis"])
-        .args(["--mysql", &environment("CONSIGN_TEST_MYSQL_URL"), "--rabbitmq", &url(Broker::RabbitMq4)])
+        .args(["lab", "--json", "--only", "rabbitmq"])
+        .args(only.iter().flat_map(|only| ["--only", only]))
+        .args([flag, &environment(variable), "--rabbitmq", &url(Broker::RabbitMq4)])
         .args(["--redis", &environment("CONSIGN_TEST_REDIS_URL")])
         .output()
         .expect("consign starts");
@@ -24,7 +26,7 @@ fn lab() -> (Vec<Value>, bool) {
 
 #[test]
 fn every_scenario_fails_without_consign_and_passes_with_it() {
-    let (scenarios, passed) = lab();
+    let (scenarios, passed) = lab("--mysql", "CONSIGN_TEST_MYSQL_URL", &["redis"]);
 
     assert!(passed, "{scenarios:#?}");
     assert_eq!(scenarios.len(), 19);
@@ -33,4 +35,13 @@ fn every_scenario_fails_without_consign_and_passes_with_it() {
     assert_eq!(on_redis[0]["id"], "redis-setnx-alone");
     // A crash before the business change loses it, and a crash after the change applies it twice.
     assert_eq!((&on_redis[0]["naive"]["lost"], &on_redis[0]["naive"]["doubled"]), (&1.into(), &1.into()));
+}
+
+#[test]
+fn scenarios_run_on_postgres() {
+    let only = ["commit-then-send", "lost-ack-without-marker", "purge-before-horizon"];
+
+    let (scenarios, passed) = lab("--postgres", "CONSIGN_TEST_POSTGRES_URL", &only);
+
+    assert!(passed && scenarios.len() == only.len(), "{scenarios:#?}");
 }

@@ -25,7 +25,7 @@ pub async fn consign(process: &Process) -> anyhow::Result<()> {
     if process.first() {
         return died_before_final_commit::commit_and_crash(process).await;
     }
-    let keys = process.database.rows("SELECT 3, transaction_key FROM consign_transaction").await?;
+    let keys = process.database.rows("SELECT id, transaction_key FROM purchase_order, consign_transaction").await?;
     ensure!(keys.len() == 1, "expected exactly one row in consign_transaction");
     transactional::wait_until_discarded(process, &keys[0].1, keys[0].0).await?;
     transactional::with_check_backs(process, transactional::wait_until_verified(process)).await?;

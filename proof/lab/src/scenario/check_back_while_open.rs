@@ -5,7 +5,7 @@ use consign_rocketmq::Resolution;
 
 use crate::process::{Paid, Process, insert_order};
 use crate::record::{Action, Actor};
-use crate::transactional::{self, NaiveProducer};
+use crate::transactional::{self, NaiveProducer, with_producer};
 
 pub async fn naive(process: &Process) -> anyhow::Result<()> {
     let producer = NaiveProducer::open(process).await?;
@@ -37,17 +37,18 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
 }
 
 pub async fn consign(process: &Process) -> anyhow::Result<()> {
-    let producer = transactional::consign_producer(process).await?;
     let script = async {
-        let prepared = transactional::begin(process, &producer, 1).await?;
-        let mut tx = transactional::open_order(process, 1).await?;
-        process.record(Actor::Shop, Action::NotYetCommitted, 1);
-        transactional::wait_for_rollback_marker(process, 1).await?;
-        ensure!(
-            prepared.mark(&mut tx).await.is_err(),
-            "the transaction inserted its marker although a rollback marker exists"
-        );
-        tx.rollback().await?;
+        with_producer!(process, |producer| {
+            let prepared = transactional::begin(process, &producer, 1).await?;
+            let mut tx = transactional::open_order(process, 1).await?.into_sqlx();
+            process.record(Actor::Shop, Action::NotYetCommitted, 1);
+            transactional::wait_for_rollback_marker(process, 1).await?;
+            ensure!(
+                prepared.mark(&mut tx).await.is_err(),
+                "the transaction inserted its marker although a rollback marker exists"
+            );
+            tx.rollback().await?;
+        });
         process.record(Actor::Shop, Action::LocalRolledBack, 1);
         // The customer tries again.
         transactional::take_orders(process, [1]).await?;

@@ -4,7 +4,7 @@ use consign_rocketmq::Resolution;
 
 use crate::process::Process;
 use crate::record::{Action, Actor};
-use crate::transactional::{self, NaiveProducer};
+use crate::transactional::{self, NaiveProducer, with_producer};
 
 pub async fn naive(process: &Process) -> anyhow::Result<()> {
     let producer = NaiveProducer::open(process).await?;
@@ -35,12 +35,13 @@ pub async fn consign(process: &Process) -> anyhow::Result<()> {
 
 /// Commits the third order's local transaction and crashes before committing its half message.
 pub async fn commit_and_crash(process: &Process) -> anyhow::Result<()> {
-    let producer = transactional::consign_producer(process).await?;
-    let prepared = transactional::begin(process, &producer, 3).await?;
-    let mut tx = transactional::open_order(process, 3).await?;
-    let _marked = prepared.mark(&mut tx).await?;
-    tx.commit().await?;
-    process.record(Actor::Shop, Action::EventCommitted, 3);
-    process.crash(Actor::Shop);
+    with_producer!(process, |producer| {
+        let prepared = transactional::begin(process, &producer, 3).await?;
+        let mut tx = transactional::open_order(process, 3).await?.into_sqlx();
+        let _marked = prepared.mark(&mut tx).await?;
+        tx.commit().await?;
+        process.record(Actor::Shop, Action::EventCommitted, 3);
+        process.crash(Actor::Shop);
+    });
     Ok(())
 }

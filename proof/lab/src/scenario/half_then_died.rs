@@ -4,7 +4,7 @@ use consign_rocketmq::Resolution;
 
 use crate::process::Process;
 use crate::record::Actor;
-use crate::transactional::{self, NaiveProducer};
+use crate::transactional::{self, NaiveProducer, with_producer};
 
 pub async fn naive(process: &Process) -> anyhow::Result<()> {
     let producer = NaiveProducer::open(process).await?;
@@ -29,9 +29,10 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
 pub async fn consign(process: &Process) -> anyhow::Result<()> {
     if process.first() {
         transactional::take_orders(process, 1..=2).await?;
-        let producer = transactional::consign_producer(process).await?;
-        let _prepared = transactional::begin(process, &producer, 3).await?;
-        process.crash(Actor::Shop);
+        with_producer!(process, |producer| {
+            let _prepared = transactional::begin(process, &producer, 3).await?;
+            process.crash(Actor::Shop);
+        });
     }
     transactional::with_check_backs(process, async {
         transactional::wait_until_verified(process).await?;

@@ -61,7 +61,9 @@ async fn age_markers(process: &Process) -> anyhow::Result<()> {
         Database::Sqlite(..) => {
             "UPDATE consumed_operation SET applied_at = strftime('%Y-%m-%d %H:%M:%f000', 'now', '-2 days')"
         }
-        Database::MySql(_) => "UPDATE consumed_operation SET applied_at = NOW(6) - INTERVAL 2 DAY",
+        Database::MySql(_) | Database::Postgres(_) => {
+            "UPDATE consumed_operation SET applied_at = CURRENT_TIMESTAMP(6) - INTERVAL '2' DAY"
+        }
     };
     process.database.execute(sql, &[]).await.map(drop)
 }

@@ -449,8 +449,8 @@ pub const fn backends(id: Scenario) -> &'static str {
              responds."
         }
         Scenario::RedisSetnxAlone => {
-            "Embedded: a separate SQLite file stands in for Redis. On servers: Redis with MySQL \
-             and RabbitMQ."
+            "Embedded: a separate SQLite file stands in for Redis. On servers: Redis with RabbitMQ \
+             and MySQL or PostgreSQL."
         }
         Scenario::PoisonInAMessageGroup => {
             "RocketMQ: a FIFO topic and a group with consumeMessageOrderly. Other topic types do \
@@ -460,6 +460,6 @@ pub const fn backends(id: Scenario) -> &'static str {
         _ if matches!(id.backends(), [Backend::Effects]) => {
             "Any database. The lab uses SQLite and a local stub provider."
         }
-        _ => "Any database and broker: embedded, or MySQL with RabbitMQ or RocketMQ.",
+        _ => "Any database and broker: embedded, or MySQL or PostgreSQL with RabbitMQ or RocketMQ.",
     }
 }

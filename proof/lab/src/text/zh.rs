@@ -363,7 +363,7 @@ pub const fn backends(id: Scenario) -> &'static str {
         Scenario::CheckBackGivenUp => "RocketMQ：事务消息主题，broker 每秒询问一次，共五次。",
         Scenario::CheckBackWithoutDatabase => "RocketMQ：事务消息主题。数据库地址接受连接，但什么也不说。",
         Scenario::RedisSetnxAlone => {
-            "内置组件上由一个独立的 SQLite 文件代替 Redis；否则在 MySQL 和 RabbitMQ 之外还需要 Redis。"
+            "内置组件上由一个独立的 SQLite 文件代替 Redis；否则在 MySQL（或 PostgreSQL）和 RabbitMQ 之外还需要 Redis。"
         }
         Scenario::PoisonInAMessageGroup => {
             "RocketMQ：FIFO 主题和 consumeMessageOrderly 的消费组；其他主题不会阻塞别的消息。"
@@ -372,6 +372,6 @@ pub const fn backends(id: Scenario) -> &'static str {
         _ if matches!(id.backends(), [Backend::Effects]) => {
             "任何数据库：此处为 SQLite 和本机上的模拟服务商。"
         }
-        _ => "任何数据库和任何中间件：内嵌队列，以及 MySQL 加 RabbitMQ 或 RocketMQ。",
+        _ => "任何数据库和任何中间件：内嵌队列，以及 MySQL（或 PostgreSQL）加 RabbitMQ 或 RocketMQ。",
     }
 }
