@@ -50,7 +50,7 @@ usage: cargo xtask <command>
   tidy                         check crate dependencies, file length, banned names and words, and SQL files
   fuzz [--target T] [--seconds N] [--seed N] [--json]
         run each fuzz target whose name starts with T for N seconds (default 600; `test` uses 2)
-  torture [--short] [--rounds N] [--events N] [--only FAULT]... [--seed N] [--json]
+  torture [--database mysql|postgres] [--short] [--rounds N] [--events N] [--only FAULT]... [--seed N] [--json]
         kill relays, consumers and servers under load, then audit the data (100000 events per round)
   torture --list [--json]      list the known faults and the tests that cover each
 ";

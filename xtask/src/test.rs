@@ -37,7 +37,7 @@ const TORTURE_EVENTS: &str = "10000";
 /// Fixed, so that every run injects the same faults. `cargo xtask torture` picks a random seed.
 const TORTURE_SEED: &str = "1";
 /// The servers that the torture breaks. It always reuses the isolated servers of the outage tests.
-const TORTURED: [Service; 2] = [Service::Mysql, Service::Rabbitmq4];
+const TORTURED: [Service; 3] = [Service::Mysql, Service::Postgres, Service::Rabbitmq4];
 
 /// The steps, in execution order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

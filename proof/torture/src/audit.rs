@@ -6,10 +6,10 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use consign_amqp::{ConnectOptions, Connection, ConsumeOptions, Properties, Publication, Verdict};
 use serde::Serialize;
-use sqlx::mysql::{MySql, MySqlPool};
-use sqlx::{AssertSqlSafe, QueryBuilder, query_scalar};
+use sqlx::QueryBuilder;
 use tokio::time::{Instant, timeout};
 
+use crate::database::{Database, on_pool};
 use crate::fleet::Mode;
 
 const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
@@ -84,13 +84,14 @@ const DOUBLED: &str =
 /// Attempts are counted by lease token, because one attempt may be logged as both swept and fenced. A
 /// released attempt counts only if its message was sent: either the outcome is unknown, or the broker sent a
 /// nack, which does not prove that no queue received it. A crashed leader logs nothing for the rows that it
-/// held, so in exclusive mode (`?` is true) one more duplicate is allowed if a message has the
+/// held, so in exclusive mode (`?` is 1) one more duplicate is allowed if a message has the
 /// `consign-repeat` header.
 const UNEXPLAINED: &str = "
-SELECT COALESCE(SUM(GREATEST(seen.copies - 1 - COALESCE(unclear.attempts, 0) - (? AND seen.marked), 0)), 0)
-FROM (SELECT event_id, CAST(COUNT(*) AS SIGNED) AS copies, MAX(marked) AS marked FROM copy GROUP BY event_id) AS seen
+SELECT COALESCE(SUM(GREATEST(seen.copies - 1 - COALESCE(unclear.attempts, 0) - ? * seen.marked, 0)), 0)
+FROM (SELECT event_id, COUNT(*) AS copies, MAX(CASE WHEN marked THEN 1 ELSE 0 END) AS marked
+      FROM copy GROUP BY event_id) AS seen
 LEFT JOIN (
-    SELECT event_id, CAST(COUNT(DISTINCT lease_token) AS SIGNED) AS attempts FROM consign_attempt
+    SELECT event_id, COUNT(DISTINCT lease_token) AS attempts FROM consign_attempt
     WHERE outcome NOT IN ('confirmed', 'released') OR detail LIKE 'unknown: %' OR detail LIKE '%(basic.nack)%'
     GROUP BY event_id
 ) AS unclear USING (event_id)";
@@ -100,11 +101,11 @@ const SENT_UNSEEN: &str = "
 SELECT COUNT(*) FROM outbox_event LEFT JOIN copy USING (event_id) WHERE status = 'SENT' AND copy.id IS NULL";
 const PHANTOMS: &str =
     "SELECT COUNT(*) FROM copy LEFT JOIN ledger USING (event_id) WHERE ledger.number IS NULL";
-const CHANGED: &str =
-    "SELECT COUNT(*) FROM copy JOIN outbox_event USING (event_id) WHERE copy.body <> outbox_event.payload";
+const CHANGED: &str = "
+SELECT COUNT(*) FROM copy JOIN outbox_event USING (event_id) WHERE CAST(body AS JSON) <> CAST(payload AS JSON)";
 const MARKERS_ALONE: &str = "
 SELECT COUNT(*) FROM consumed_operation
-LEFT JOIN effect ON effect.number = CAST(SUBSTRING(business_key, 7) AS UNSIGNED) WHERE effect.id IS NULL";
+LEFT JOIN effect ON effect.number = CAST(SUBSTRING(business_key, 7) AS DECIMAL(19)) WHERE effect.id IS NULL";
 const EFFECTS_ALONE: &str = "
 SELECT COUNT(*) FROM effect LEFT JOIN consumed_operation
     ON consumer_name = 'effects' AND business_key = CONCAT('event:', number)
@@ -116,36 +117,30 @@ const PUT_ASIDE: &str =
     "SELECT (SELECT COUNT(*) FROM consign_dead_delivery) + (SELECT COUNT(*) FROM consign_conflict)";
 const COPIES: &str = "SELECT COUNT(*) FROM copy";
 const DUPLICATES: &str = "SELECT COUNT(*) - COUNT(DISTINCT event_id) FROM copy";
-const UNCLEAR: &str =
-    "SELECT COUNT(DISTINCT event_id, lease_token) FROM consign_attempt WHERE outcome <> 'confirmed'";
+const UNCLEAR: &str = "
+SELECT COUNT(*) FROM (SELECT DISTINCT event_id, lease_token FROM consign_attempt WHERE outcome <> 'confirmed') AS unclear";
 
 /// Copies the audit queue into the database and runs the audit queries. All processes must have stopped.
 pub async fn audit(
-    pool: &MySqlPool,
+    database: &Database,
     broker_url: &str,
     queue: &str,
     mode: Mode,
     acknowledged: &[u64],
 ) -> Result<Findings> {
-    timeout(READ_TIMEOUT, read_queue(pool, broker_url, queue))
+    timeout(READ_TIMEOUT, read_queue(database, broker_url, queue))
         .await
         .context("timed out reading the audit queue")??;
     for numbers in acknowledged.chunks(ROWS_PER_INSERT) {
-        let mut insert = QueryBuilder::<MySql>::new("INSERT INTO acknowledged (number) ");
-        insert.push_values(numbers, |mut row, &number| {
-            row.push_bind(number);
-        });
-        insert.build().execute(pool).await?;
+        let rows: Vec<String> = numbers.iter().map(|number| format!("({number})")).collect();
+        database.run(&format!("INSERT INTO acknowledged (number) VALUES {}", rows.join(", "))).await?;
     }
-    query_findings(pool, mode).await
+    query_findings(database, mode).await
 }
 
-pub async fn query_findings(pool: &MySqlPool, mode: Mode) -> Result<Findings> {
-    let unexplained = UNEXPLAINED.replace('?', &(mode == Mode::Exclusive).to_string());
-    let number = async |query: &str| {
-        let query = format!("SELECT CAST(({query}) AS UNSIGNED)");
-        query_scalar::<_, u64>(AssertSqlSafe(query)).fetch_one(pool).await
-    };
+pub async fn query_findings(database: &Database, mode: Mode) -> Result<Findings> {
+    let unexplained = UNEXPLAINED.replace('?', if mode == Mode::Exclusive { "1" } else { "0" });
+    let number = async |query: &str| database.number(query).await;
     Ok(Findings {
         committed: number(COMMITTED).await?,
         lost: number(LOST).await?,
@@ -154,7 +149,7 @@ pub async fn query_findings(pool: &MySqlPool, mode: Mode) -> Result<Findings> {
         unfinished: number(UNFINISHED).await?,
         sent_unseen: number(SENT_UNSEEN).await?,
         phantoms: number(PHANTOMS).await?,
-        changed: number(CHANGED).await?,
+        changed: number(&CHANGED.replace("JSON", database.kind().either("JSON", "jsonb"))).await?,
         markers_alone: number(MARKERS_ALONE).await?,
         effects_alone: number(EFFECTS_ALONE).await?,
         effects_changed: number(EFFECTS_CHANGED).await?,
@@ -166,7 +161,7 @@ pub async fn query_findings(pool: &MySqlPool, mode: Mode) -> Result<Findings> {
 }
 
 /// Publishes an end-of-queue message, and copies every message before it into the table `copy`.
-async fn read_queue(pool: &MySqlPool, broker_url: &str, queue: &str) -> Result<()> {
+async fn read_queue(database: &Database, broker_url: &str, queue: &str) -> Result<()> {
     const PREFETCH: NonZeroU16 = NonZeroU16::new(2000).unwrap();
     const MARK: &str = "end-of-audit";
     let options: ConnectOptions = broker_url.parse()?;
@@ -199,11 +194,13 @@ async fn read_queue(pool: &MySqlPool, broker_url: &str, queue: &str) -> Result<(
             copies.push((event_id, String::from_utf8(delivery.body.to_vec())?, marked));
         }
         if copies.len() >= ROWS_PER_INSERT || (at_end && !copies.is_empty()) {
-            let mut insert = QueryBuilder::<MySql>::new("INSERT INTO copy (event_id, body, marked) ");
-            insert.push_values(copies.drain(..), |mut row, (event_id, body, marked)| {
-                row.push_bind(event_id).push_bind(body).push_bind(marked);
+            on_pool!(database, |pool| {
+                let mut insert = QueryBuilder::new("INSERT INTO copy (event_id, body, marked) ");
+                insert.push_values(copies.drain(..), |mut row, (event_id, body, marked)| {
+                    row.push_bind(event_id).push_bind(body).push_bind(marked);
+                });
+                insert.build().execute(pool).await?;
             });
-            insert.build().execute(pool).await?;
         }
         if at_end {
             break;

@@ -1,7 +1,7 @@
 //! The catalogue of faults.
 //!
 //! - [`process`]: crashes, freezes and terminates relays and consumers
-//! - [`server`]: kills, restarts and freezes MySQL and RabbitMQ, or makes them reject writes
+//! - [`server`]: kills, restarts and freezes the database and RabbitMQ, or makes them reject writes
 //! - [`network`]: disturbs the connections between processes and servers
 
 mod network;
@@ -11,8 +11,9 @@ mod server;
 use anyhow::Result;
 use serde::Serialize;
 
+use crate::database::Kind;
 use crate::fleet::{Mode, Role};
-use crate::servers::{MYSQL, RABBITMQ};
+use crate::servers::{MYSQL, POSTGRES, RABBITMQ};
 use crate::stage::Stage;
 use network::NetworkFault;
 
@@ -35,6 +36,8 @@ pub enum Fault {
     RestartServer(&'static str),
     /// SIGSTOP for every process of a server, then SIGCONT.
     FreezeServer(&'static str),
+    /// SIGKILL for PostgreSQL, whose synchronous replica then takes its place.
+    PromoteReplica,
     /// The database closes all client connections.
     KillConnections,
     /// The database rejects all writes.
@@ -82,15 +85,20 @@ pub struct Entry {
 }
 
 /// Returns the faults of `--short`: every failpoint, and a kill of each process and server. Exclusive mode
-/// gets one crash, one shutdown and one freeze, because every takeover waits for a lease.
+/// gets one crash, one shutdown and one freeze, because every takeover waits for a lease. On PostgreSQL it
+/// also gets a kill of the server and a failover.
 pub fn short(mode: Mode) -> Vec<Entry> {
     let is_short = |entry: &&Entry| match mode {
-        Mode::Competing => matches!(entry.fault, Fault::Point(_) | Fault::Kill(_) | Fault::KillServer(_)),
+        Mode::Competing | Mode::Ordered => {
+            matches!(entry.fault, Fault::Point(_) | Fault::Kill(_) | Fault::KillServer(_))
+        }
         Mode::Exclusive => matches!(
             entry.fault,
             Fault::Point("settle.after_update_before_commit")
                 | Fault::Terminate(Role::Relay)
                 | Fault::Freeze(Role::Relay)
+                | Fault::KillServer(POSTGRES)
+                | Fault::PromoteReplica
         ),
     };
     FAULTS.iter().filter(is_short).copied().collect()
@@ -130,6 +138,10 @@ pub const FAULTS: &[Entry] = &[
     entry("kill-mysql", Fault::KillServer(MYSQL)),
     entry("restart-mysql", Fault::RestartServer(MYSQL)),
     entry("freeze-mysql", Fault::FreezeServer(MYSQL)),
+    entry("kill-postgres", Fault::KillServer(POSTGRES)),
+    entry("restart-postgres", Fault::RestartServer(POSTGRES)),
+    entry("freeze-postgres", Fault::FreezeServer(POSTGRES)),
+    entry("promote-replica", Fault::PromoteReplica),
     entry("kill-connections", Fault::KillConnections),
     entry("read-only", Fault::ReadOnly),
     entry("locked-rows", Fault::LockedRows),
@@ -165,6 +177,16 @@ impl Fault {
         }
     }
 
+    pub fn applies_to(self, database: Kind) -> bool {
+        match self {
+            Self::KillServer(name) | Self::RestartServer(name) | Self::FreezeServer(name) => {
+                name == RABBITMQ || name == database.server()
+            }
+            Self::PromoteReplica => database == Kind::Postgres,
+            _ => true,
+        }
+    }
+
     /// Injects the fault and then removes it. Does not wait for the system to catch up.
     pub async fn inject(self, stage: &mut Stage) -> Result<()> {
         match self {
@@ -176,6 +198,7 @@ impl Fault {
             Self::KillServer(name) => server::kill(stage, name).await,
             Self::RestartServer(name) => server::restart(stage, name).await,
             Self::FreezeServer(name) => server::freeze(stage, name).await,
+            Self::PromoteReplica => server::promote_replica(stage).await,
             Self::KillConnections => server::kill_connections(stage).await,
             Self::ReadOnly => server::read_only(stage).await,
             Self::LockedRows => server::locked_rows(stage).await,

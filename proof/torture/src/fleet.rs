@@ -31,6 +31,7 @@ impl Role {
 pub enum Mode {
     Competing,
     Exclusive,
+    Ordered,
 }
 
 /// The paths of the program and its configs.

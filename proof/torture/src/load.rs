@@ -10,11 +10,11 @@ use std::time::Duration;
 
 use anyhow::Result;
 use consign_testkit::random::Random;
-use sqlx::mysql::{MySql, MySqlPool};
-use sqlx::{QueryBuilder, query_scalar};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
+
+use crate::database::Database;
 
 const WRITERS: usize = 4;
 /// Maximum number of events per transaction.
@@ -31,7 +31,7 @@ pub struct Load {
 }
 
 struct Shared {
-    pool: MySqlPool,
+    database: Database,
     permits: Semaphore,
     next: AtomicU64,
     granted: AtomicU64,
@@ -42,9 +42,9 @@ struct Shared {
 }
 
 impl Load {
-    pub fn start(pool: MySqlPool, random: &mut Random) -> Self {
+    pub fn start(database: Database, random: &mut Random) -> Self {
         let shared = Arc::new(Shared {
-            pool,
+            database,
             permits: Semaphore::new(0),
             next: AtomicU64::new(1),
             granted: AtomicU64::new(0),
@@ -153,9 +153,9 @@ impl Shared {
         while self.insert(numbers.clone(), true).await.is_err() {
             self.unknown.fetch_add(1, Ordering::SeqCst);
             sleep(PAUSE).await;
-            let found: i64 = loop {
-                let count = query_scalar("SELECT COUNT(*) FROM ledger WHERE number = ?");
-                match count.bind(numbers.start).fetch_one(&self.pool).await {
+            let count = format!("SELECT COUNT(*) FROM ledger WHERE number = {}", numbers.start);
+            let found = loop {
+                match self.database.number(&count).await {
                     Ok(found) => break found,
                     Err(_) => sleep(PAUSE).await,
                 }
@@ -167,33 +167,22 @@ impl Shared {
     }
 
     async fn insert(&self, numbers: Range<u64>, commit: bool) -> sqlx::Result<()> {
-        let mut tx = self.pool.begin().await?;
-        let mut orders = QueryBuilder::<MySql>::new("INSERT INTO purchase_order (number, user_id, amount) ");
-        orders.push_values(numbers.clone(), |mut row, number| {
-            row.push_bind(number).push_bind(user(number)).push_bind(amount(number));
-        });
-        orders.build().execute(&mut *tx).await?;
-        let mut events = QueryBuilder::<MySql>::new(
-            "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at) ",
-        );
-        events.push_values(numbers.clone(), |mut row, number| {
-            let (user, amount) = (user(number), amount(number));
+        let rows = |row: fn(u64) -> String| numbers.clone().map(row).collect::<Vec<_>>().join("), (");
+        let orders = rows(|number| format!("{number}, {}, {}", user(number), amount(number)));
+        let events = rows(|number| {
+            let (user, amount, now) = (user(number), amount(number), "CURRENT_TIMESTAMP(6)");
             let payload = format!(r#"{{"number": {number}, "userId": {user}, "amount": {amount}}}"#);
-            row.push_bind(event_id(number)).push_bind(user).push_bind("OrderPaid").push_bind(payload);
-            row.push("'NEW'").push("NOW(6)").push("NOW(6)");
+            format!("'e-{number:09}', '{user}', 'OrderPaid', '{payload}', 'NEW', {now}, {now}")
         });
-        events.build().execute(&mut *tx).await?;
-        let mut ledger = QueryBuilder::<MySql>::new("INSERT INTO ledger (number, event_id) ");
-        ledger.push_values(numbers, |mut row, number| {
-            row.push_bind(number).push_bind(event_id(number));
-        });
-        ledger.build().execute(&mut *tx).await?;
-        if commit { tx.commit().await } else { tx.rollback().await }
+        let ledger = rows(|number| format!("{number}, 'e-{number:09}'"));
+        let sql = format!(
+            "INSERT INTO purchase_order (number, user_id, amount) VALUES ({orders});
+             INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
+             VALUES ({events});
+             INSERT INTO ledger (number, event_id) VALUES ({ledger})"
+        );
+        self.database.transact(&sql, Duration::ZERO, commit).await
     }
-}
-
-pub fn event_id(number: u64) -> String {
-    format!("e-{number:09}")
 }
 
 fn user(number: u64) -> u64 {

@@ -3,12 +3,14 @@
 //!
 //! - [`round`]: runs one round; [`fault`]: the faults; [`stage`]: the database, queues and proxies of a round
 //! - [`setup`]: the server setups; [`servers`]: starts and kills servers
+//! - [`database`]: the differences between MySQL and PostgreSQL
 //! - [`load`]: the producers; [`fleet`]: the relay and consumer processes
 //! - [`audit`]: counts lost and duplicated events; [`random`]: seeded random choices
 //!
 //! Run it with `cargo xtask torture`, which builds `consign` with failpoints.
 
 mod audit;
+mod database;
 mod fault;
 mod fleet;
 mod load;
@@ -27,6 +29,7 @@ use clap::Parser;
 use consign_testkit::random::{Random, random_bytes};
 use serde_json::json;
 
+use database::Kind;
 use fault::{Entry, FAULTS, Setup};
 use fleet::Mode;
 use round::{Plan, Report};
@@ -56,6 +59,9 @@ struct Arguments {
     /// Inject only this fault. May be repeated.
     #[arg(long)]
     only: Vec<String>,
+    /// The database [default: mysql; with --short, postgres in exclusive mode].
+    #[arg(long, value_enum)]
+    database: Option<Kind>,
     /// Run only this relay mode.
     #[arg(long, value_enum, default_values = ["competing", "exclusive"])]
     mode: Vec<Mode>,
@@ -86,6 +92,16 @@ async fn main() -> ExitCode {
 async fn run(arguments: &Arguments) -> Result<bool> {
     let _alone = lock_servers(&arguments.services)?;
     let faults = chosen(&arguments.only)?;
+    let database = arguments.database.unwrap_or(Kind::Mysql);
+    if let Some(entry) =
+        faults.iter().find(|entry| !arguments.only.is_empty() && !entry.fault.applies_to(database))
+    {
+        bail!(
+            "the fault `{}` does not apply to {}: choose another --database",
+            entry.name,
+            database.server()
+        );
+    }
     let seed = match arguments.seed {
         Some(seed) => seed,
         None => u64::from(u32::from_le_bytes(random_bytes())),
@@ -99,7 +115,9 @@ async fn run(arguments: &Arguments) -> Result<bool> {
                 .filter_map(|&mode| plan(arguments, &faults, (place, mode), seed + round));
             let plans: Vec<Plan> = plans.collect();
             let Some(plan) = plans.first() else { continue };
-            match Ready::prepare(place, &arguments.xtask).await? {
+            let mut databases: Vec<_> = plans.iter().map(|plan| plan.database.server()).collect();
+            databases.dedup();
+            match Ready::prepare(place, &databases, &arguments.xtask).await? {
                 Ok(ready) => outcome.reports.extend(run_plans(ready, &arguments.consign, &plans).await?),
                 Err(Impossible(why)) => {
                     eprintln!("torture: skipping faults that this machine does not support: {why}");
@@ -135,7 +153,11 @@ fn lock_servers(folder: &Path) -> Result<File> {
 /// Plans the part of a round that uses this setup and mode. Returns `None` if it has no faults.
 fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Setup, Mode), seed: u64) -> Option<Plan> {
     let faults = if arguments.short { &fault::short(mode) } else { faults };
-    let here = |place: Setup| faults.iter().filter(move |entry| entry.fault.place() == place).copied();
+    // One short run covers both databases.
+    let usual = if arguments.short && mode == Mode::Exclusive { Kind::Postgres } else { Kind::Mysql };
+    let database = arguments.database.unwrap_or(usual);
+    let faults = faults.iter().filter(|entry| entry.fault.applies_to(database));
+    let here = |place: Setup| faults.clone().filter(move |entry| entry.fault.place() == place).copied();
     let mut random = Random::new(seed);
     // Each pass injects all faults in a new random order.
     let passes = if arguments.only.is_empty() { arguments.events.div_ceil(EVENTS_PER_PASS) } else { 1 };
@@ -158,7 +180,7 @@ fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Setup, Mode), s
         Setup::Cluster | Setup::SmallDisk => arguments.events / others,
     };
     let together = if arguments.short { 4 } else { 1 };
-    Some(Plan { events, faults: chosen, place, mode, together, seed })
+    Some(Plan { events, faults: chosen, place, database, mode, together, seed })
 }
 
 /// Runs the plans on one setup, then restores its servers.
@@ -249,6 +271,7 @@ mod tests {
         let report = |exits: &[&str]| Report {
             seed: 1,
             place: Setup::Usual,
+            database: Kind::Mysql,
             mode: Mode::Competing,
             kills: 0,
             faults: BTreeMap::new(),

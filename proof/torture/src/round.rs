@@ -5,11 +5,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use consign_testkit::random::Random;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 use crate::audit::{self, Findings};
+use crate::database::Kind;
 use crate::fault::{Entry, Setup};
 use crate::fleet::Mode;
 use crate::stage::{Scenery, Stage};
@@ -23,6 +23,7 @@ pub struct Plan {
     /// The faults, in injection order.
     pub faults: Vec<Entry>,
     pub place: Setup,
+    pub database: Kind,
     pub mode: Mode,
     /// Number of faults to inject between checks for full recovery.
     pub together: usize,
@@ -34,6 +35,7 @@ pub struct Plan {
 pub struct Report {
     pub seed: u64,
     pub place: Setup,
+    pub database: Kind,
     pub mode: Mode,
     pub kills: u64,
     /// Number of injections per fault.
@@ -59,10 +61,11 @@ impl Report {
 pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Report> {
     let started = Instant::now();
     let (events, seed) = (plan.events, plan.seed);
-    let mut stage = Stage::set(scenery, program, plan.mode, events, Random::new(seed)).await?;
+    let mut stage = Stage::set(scenery, program, plan).await?;
     eprintln!(
-        "torture: setup {:?}, mode {:?}, seed {seed}, {events} events, faults: {}",
+        "torture: setup {:?}, {}, mode {:?}, seed {seed}, {events} events, faults: {}",
         plan.place,
+        plan.database.server(),
         plan.mode,
         plan.faults.len()
     );
@@ -81,6 +84,7 @@ pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Repor
     let report = Report {
         seed,
         place: plan.place,
+        database: plan.database,
         mode: plan.mode,
         kills,
         faults,
@@ -146,7 +150,7 @@ async fn conclude(stage: &mut Stage) -> Result<Findings> {
     stage.recovered().await?;
     stage.fleet.stop()?;
     let queue = format!("{}-audit", stage.name);
-    audit::audit(&stage.pool, &stage.broker_url, &queue, stage.mode, &acknowledged).await
+    audit::audit(&stage.database, &stage.broker_url, &queue, stage.mode, &acknowledged).await
 }
 
 /// Keeps the database and logs of a failed round for inspection.

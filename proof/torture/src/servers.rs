@@ -7,8 +7,10 @@ use anyhow::{Context, Result};
 use consign_testkit::process::output;
 use serde_json::Value;
 
-/// The database server.
 pub const MYSQL: &str = "mysql";
+pub const POSTGRES: &str = "postgres";
+/// The synchronous standby of [`POSTGRES`].
+pub const REPLICA: &str = "postgres-replica";
 /// The broker.
 pub const RABBITMQ: &str = "rabbitmq4";
 /// The nodes of the broker's cluster.

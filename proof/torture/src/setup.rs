@@ -9,7 +9,7 @@ use consign_testkit::process::output;
 use tempfile::TempDir;
 
 use crate::fault::Setup;
-use crate::servers::{CLUSTER, MYSQL, RABBITMQ, Servers};
+use crate::servers::{CLUSTER, RABBITMQ, Servers};
 use crate::stage::Scenery;
 
 /// A running server setup. Call [`Ready::leave`] to stop it.
@@ -25,18 +25,21 @@ pub struct Impossible(pub String);
 
 impl Ready {
     /// Starts the servers, or returns why this machine does not support the setup.
-    pub async fn prepare(place: Setup, runner: &Path) -> Result<Result<Self, Impossible>> {
+    pub async fn prepare(
+        place: Setup,
+        databases: &[&'static str],
+        runner: &Path,
+    ) -> Result<Result<Self, Impossible>> {
         let raise =
             async |names: &[&'static str]| Servers::raise(runner.to_owned(), names).await.map(Arc::new);
         let nodes = [RABBITMQ, RABBITMQ];
         let (scenery, disk) = match place {
             Setup::Usual => {
-                let servers = raise(&[MYSQL, RABBITMQ]).await?;
+                let servers = raise(&[databases, &[RABBITMQ]].concat()).await?;
                 (Scenery { store: Arc::clone(&servers), broker: servers, nodes, disk: None }, None)
             }
             Setup::Cluster => {
-                let names: Vec<&'static str> = [MYSQL].into_iter().chain(CLUSTER).collect();
-                let servers = raise(&names).await?;
+                let servers = raise(&[databases, &CLUSTER].concat()).await?;
                 // Connect to two different nodes, so that killing the leader cannot break both sets of
                 // connections.
                 let nodes = [CLUSTER[1], CLUSTER[2]];
@@ -48,7 +51,7 @@ impl Ready {
                     Err(error) => return Ok(Err(Impossible(format!("{error:#}")))),
                 };
                 let folder = small.path().join("services");
-                let store = Arc::new(Servers::raise_in(runner.to_owned(), &[MYSQL], folder).await?);
+                let store = Arc::new(Servers::raise_in(runner.to_owned(), databases, folder).await?);
                 let broker = raise(&[RABBITMQ]).await?;
                 let disk = Some(small.path());
                 (Scenery { store, broker, nodes, disk }, Some(small))

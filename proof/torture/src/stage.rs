@@ -10,17 +10,17 @@ use consign_testkit::process::output;
 use consign_testkit::proxy::Proxy;
 use consign_testkit::random::{Random, unique_suffix};
 use consign_testkit::servers::{address, with_address, with_database};
-use sqlx::mysql::{MySqlConnectOptions, MySqlPool, MySqlPoolOptions};
-use sqlx::{AssertSqlSafe, ConnectOptions, Connection, query, query_as, query_scalar};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::database::Database;
 use crate::fleet::{Fleet, Mode, Paths};
 use crate::load::Load;
-use crate::servers::{MYSQL, Servers};
+use crate::round::Plan;
+use crate::servers::Servers;
 
 /// The time limit for one database query.
-const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
+pub const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 /// The time after a fault ends within which every committed event must be sent and applied.
 const RECOVERY_LIMIT: Duration = Duration::from_mins(3);
 /// The interval at which a slow recovery prints what it is still waiting for.
@@ -31,28 +31,26 @@ const CONSUMERS: usize = 2;
 
 /// The application's tables. `effect.number` deliberately has no unique key, so that a duplicate effect is visible.
 pub const TABLES: &str = "
-CREATE TABLE purchase_order (number BIGINT UNSIGNED PRIMARY KEY, user_id BIGINT NOT NULL, amount BIGINT NOT NULL);
-CREATE TABLE ledger (number BIGINT UNSIGNED PRIMARY KEY, event_id VARCHAR(64) NOT NULL UNIQUE);
-CREATE TABLE acknowledged (number BIGINT UNSIGNED PRIMARY KEY);
-CREATE TABLE effect (
-    id BIGINT PRIMARY KEY AUTO_INCREMENT, number BIGINT UNSIGNED NOT NULL, user_id BIGINT NOT NULL,
-    amount BIGINT NOT NULL, KEY idx_number (number));
-CREATE TABLE copy (
-    id BIGINT PRIMARY KEY AUTO_INCREMENT, event_id VARCHAR(64) NOT NULL, body JSON NOT NULL,
-    marked BOOL NOT NULL DEFAULT FALSE, KEY idx_event (event_id));";
+CREATE TABLE purchase_order (number BIGINT PRIMARY KEY, user_id BIGINT NOT NULL, amount BIGINT NOT NULL);
+CREATE TABLE ledger (number BIGINT PRIMARY KEY, event_id VARCHAR(64) NOT NULL UNIQUE);
+CREATE TABLE acknowledged (number BIGINT PRIMARY KEY);
+CREATE TABLE effect (id SERIAL, number BIGINT NOT NULL, user_id BIGINT NOT NULL, amount BIGINT NOT NULL);
+CREATE INDEX idx_number ON effect (number);
+CREATE TABLE copy (id SERIAL, event_id VARCHAR(64) NOT NULL, body TEXT NOT NULL, marked BOOL NOT NULL DEFAULT FALSE);
+CREATE INDEX idx_event ON copy (event_id);";
 
 /// Counts, by outbox status, the events in a range of numbers that are not yet both sent and applied. A count under SENT
 /// means that no consumer has applied those events.
 const UNFINISHED: &str = "
-SELECT COALESCE(outbox_event.status, 'missing'), COUNT(*) FROM ledger
+SELECT CONCAT(COUNT(*), ' ', COALESCE(outbox_event.status, 'missing')) FROM ledger
 LEFT JOIN outbox_event USING (event_id)
 LEFT JOIN consumed_operation
     ON consumer_name = 'effects' AND consumed_operation.business_key = CONCAT('event:', ledger.number)
-WHERE ledger.number >= ? AND ledger.number < ?
+WHERE ledger.number >= :first AND ledger.number < :end
     AND (outbox_event.status IS NULL OR outbox_event.status <> 'SENT' OR consumed_operation.business_key IS NULL)
 GROUP BY outbox_event.status";
 
-const LEADER: &str = "SELECT CAST(relay AS BINARY) FROM consign_partition WHERE partition_count = 0";
+const LEADER: &str = "SELECT relay FROM consign_partition WHERE partition_count = 0";
 
 /// The proxies between the processes and the servers.
 pub struct Network {
@@ -88,7 +86,9 @@ pub struct Scenery {
 pub struct Stage {
     /// The name of the database and the exchange.
     pub name: String,
-    pub pool: MySqlPool,
+    pub database: Database,
+    /// Connections to the server outside the round's database.
+    pub server: Database,
     pub scenery: Scenery,
     pub mode: Mode,
     pub broker_url: String,
@@ -109,30 +109,20 @@ pub struct Stage {
 
 impl Stage {
     /// Creates the database, the queues and the configs, and starts the processes and producers.
-    pub async fn set(
-        scenery: &Scenery,
-        program: &Path,
-        mode: Mode,
-        events: u64,
-        mut random: Random,
-    ) -> Result<Self> {
+    pub async fn set(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Self> {
+        let (kind, mode, events, mut random) =
+            (plan.database, plan.mode, plan.events, Random::new(plan.seed));
         let name = format!("torture_{}", unique_suffix());
-        let store_url = scenery.store.url(MYSQL).await?;
+        let store_url = scenery.store.url(kind.server()).await?;
         let [relays, consumers] = scenery.nodes;
         let relays_url = scenery.broker.url(relays).await?;
         let broker_url = scenery.broker.url(consumers).await?;
         let clustered = relays != consumers;
-        let server: MySqlConnectOptions = store_url.parse()?;
-        let server = server.timezone(None).disable_statement_logging();
-        let mut connection = server.connect().await.context("cannot connect to the database server")?;
-        let create = format!("CREATE DATABASE {name} CHARACTER SET utf8mb4 COLLATE utf8mb4_0900_bin");
-        query(AssertSqlSafe(create)).execute(&mut connection).await?;
-        connection.close().await?;
-        let pool = MySqlPoolOptions::new()
-            .max_connections(8)
-            .acquire_timeout(QUERY_TIMEOUT)
-            .connect_lazy_with(server.database(&name));
-        sqlx::raw_sql(TABLES).execute(&pool).await?;
+        let server = Database::open(kind, &store_url)?;
+        let options = kind.either("CHARACTER SET utf8mb4 COLLATE utf8mb4_0900_bin", "");
+        server.run(&format!("CREATE DATABASE {name} {options}")).await.context("cannot create a database")?;
+        let database = Database::open(kind, &with_database(&store_url, &name))?;
+        database.run(TABLES).await?;
 
         let network = Network::start(address(&store_url), address(&relays_url), address(&broker_url)).await?;
         let folder = tempfile::tempdir()?;
@@ -153,10 +143,11 @@ impl Stage {
         run(program, &["topology", "apply"], &paths.relay_config).await?;
         let declared = Instant::now();
         let fleet = Fleet::start(paths, RELAYS, CONSUMERS)?;
-        let load = Load::start(pool.clone(), &mut random);
+        let load = Load::start(database.clone(), &mut random);
         Ok(Self {
             name,
-            pool,
+            database,
+            server,
             scenery: scenery.clone(),
             mode,
             broker_url,
@@ -176,11 +167,12 @@ impl Stage {
     pub async fn recovered(&mut self) -> Result<f64> {
         let started = Instant::now();
         let end = self.load.next_number();
+        let query =
+            UNFINISHED.replace(":first", &self.finished.to_string()).replace(":end", &end.to_string());
         let mut last_report = started;
         loop {
             self.fleet.tend()?;
-            let unfinished = query_as::<_, (String, i64)>(UNFINISHED).bind(self.finished).bind(end);
-            let unfinished = timeout(QUERY_TIMEOUT, unfinished.fetch_all(&self.pool)).await;
+            let unfinished = timeout(QUERY_TIMEOUT, self.database.column(&query)).await;
             if unfinished.as_ref().is_ok_and(|rows| rows.as_ref().is_ok_and(Vec::is_empty)) {
                 self.finished = end;
                 return Ok(started.elapsed().as_secs_f64());
@@ -205,9 +197,8 @@ impl Stage {
 
     /// Returns the slot of the current or most recent leader in exclusive mode.
     pub async fn owner(&self) -> Option<usize> {
-        let leader = query_scalar::<_, Option<Vec<u8>>>(LEADER).fetch_optional(&self.pool);
-        let name = timeout(QUERY_TIMEOUT, leader).await.ok()?.ok()???;
-        self.fleet.slot_of(&String::from_utf8_lossy(&name))
+        let leaders = timeout(QUERY_TIMEOUT, self.database.column(LEADER)).await.ok()?.ok()?;
+        self.fleet.slot_of(leaders.first()?)
     }
 
     /// Returns the number of events of the round that have not been granted to producers yet.
@@ -221,8 +212,8 @@ impl Stage {
     }
 
     pub async fn drop_database(&self) -> Result<()> {
-        query(AssertSqlSafe(format!("DROP DATABASE {}", self.name))).execute(&self.pool).await?;
-        Ok(())
+        let force = self.server.kind().either("", "WITH (FORCE)");
+        Ok(self.server.run(&format!("DROP DATABASE {} {force}", self.name)).await?)
     }
 }
 
@@ -235,7 +226,7 @@ async fn run(program: &Path, words: &[&str], config: &Path) -> Result<()> {
 }
 
 fn config(name: &str, store: &str, broker: &str, clustered: bool, mode: Mode) -> String {
-    let mode = if mode == Mode::Exclusive { "exclusive" } else { "competing" };
+    let mode = format!("{mode:?}").to_lowercase();
     // A classic queue is unavailable while its node is down.
     let audit = if clustered { "quorum" } else { "classic" };
     let store = with_database(store, name);

@@ -1,6 +1,6 @@
-//! Damages the data in each possible way and checks that the audit notices. Needs `CONSIGN_TEST_MYSQL_URL`.
+//! Damages the data in each possible way and checks that the audit notices. Needs MySQL and PostgreSQL.
 
-use consign_testkit::mysql::{Server, TestDatabase};
+use consign_testkit::{mysql, postgres};
 
 use super::*;
 use crate::stage::TABLES;
@@ -10,10 +10,10 @@ const PRODUCT: &str = "
 CREATE TABLE outbox_event (event_id VARCHAR(64) PRIMARY KEY, status VARCHAR(16) NOT NULL, payload JSON NOT NULL);
 CREATE TABLE consumed_operation (consumer_name VARCHAR(64), business_key VARCHAR(128), PRIMARY KEY (consumer_name, business_key));
 CREATE TABLE consign_attempt (
-    attempt_id BIGINT PRIMARY KEY AUTO_INCREMENT, event_id VARCHAR(64) NOT NULL, lease_token VARCHAR(64) NOT NULL,
+    event_id VARCHAR(64) NOT NULL, lease_token VARCHAR(64) NOT NULL,
     outcome VARCHAR(16) NOT NULL, detail VARCHAR(1024) NULL);
-CREATE TABLE consign_dead_delivery (id BIGINT PRIMARY KEY AUTO_INCREMENT);
-CREATE TABLE consign_conflict (id BIGINT PRIMARY KEY AUTO_INCREMENT);";
+CREATE TABLE consign_dead_delivery (id BIGINT);
+CREATE TABLE consign_conflict (id BIGINT);";
 
 /// Three correctly processed events. The third needed two attempts and was delivered twice. Its first attempt
 /// is logged twice: as swept when the lease expired, and as fenced when its relay settled late.
@@ -35,9 +35,15 @@ async fn findings(damage: &str) -> Findings {
 }
 
 async fn findings_in(mode: Mode, damage: &str) -> Findings {
-    let database = TestDatabase::new(Server::MySql).await;
-    database.run(&format!("{TABLES} {PRODUCT} {HEALTHY} {damage}")).await;
-    query_findings(&database.pool, mode).await.expect("the audit queries succeed")
+    let audit = async |database: Database| {
+        database.run(&format!("{TABLES} {PRODUCT} {HEALTHY} {damage}")).await.expect("the SQL is valid");
+        query_findings(&database, mode).await.expect("the audit queries succeed")
+    };
+    let (mysql, postgres) =
+        (mysql::TestDatabase::new(mysql::Server::MySql).await, postgres::TestDatabase::new().await);
+    let found = audit(Database::Mysql(mysql.pool.clone())).await;
+    assert_eq!(audit(Database::Postgres(postgres.pool.clone())).await, found, "{damage}");
+    found
 }
 
 #[tokio::test]

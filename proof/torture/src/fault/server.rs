@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
-use sqlx::{AssertSqlSafe, Row, query, raw_sql};
 use tokio::time::sleep;
 
+use crate::database::Kind;
 use crate::fleet::Mode;
-use crate::servers::{CLUSTER, MYSQL, RABBITMQ, Servers};
+use crate::servers::{CLUSTER, RABBITMQ, REPLICA, Servers};
 use crate::stage::Stage;
 
 /// How long a server stays frozen, read-only, locked or in an alarm state.
@@ -19,15 +19,16 @@ const FAULT_DURATION: Duration = Duration::from_secs(3);
 const ELECTION: Duration = Duration::from_secs(8);
 /// How long the disk stays full.
 const FULL: Duration = Duration::from_secs(6);
-const LOCKED_ROWS: &str = "SELECT event_id FROM outbox_event WHERE status = ? LIMIT 200 FOR UPDATE";
 
 /// Returns the controller of the named server.
 fn of<'a>(stage: &'a Stage, name: &str) -> &'a Servers {
-    if name == MYSQL { &stage.scenery.store } else { &stage.scenery.broker }
+    if name == RABBITMQ { &stage.scenery.broker } else { &stage.scenery.store }
 }
 
 pub async fn kill(stage: &mut Stage, name: &'static str) -> Result<()> {
-    stage.declaration_is_durable().await;
+    if name == RABBITMQ {
+        stage.declaration_is_durable().await;
+    }
     of(stage, name).run(&["kill", name]).await?;
     stage.server_kills += 1;
     of(stage, name).run(&["up", name]).await.map(drop)
@@ -44,32 +45,54 @@ pub async fn freeze(stage: &mut Stage, name: &'static str) -> Result<()> {
     of(stage, name).run(&["resume", name]).await.map(drop)
 }
 
+/// Starts a replica, and fails over to it while the producers write.
+pub async fn promote_replica(stage: &mut Stage) -> Result<()> {
+    const EVENTS: u64 = 400;
+    const WRITING: Duration = Duration::from_secs(1);
+    let failover = async {
+        stage.scenery.store.run(&["up", REPLICA]).await?;
+        // The events of this fault may have run out while the replica was copied.
+        stage.load.grant(EVENTS, WRITING);
+        sleep(WRITING / 2).await;
+        stage.scenery.store.run(&["promote"]).await
+    };
+    let promoted = failover.await;
+    stage.server_kills += 1;
+    // The replica is still running only after a failure.
+    stage.scenery.store.run(&["down", REPLICA]).await.and(promoted).map(drop)
+}
+
 pub async fn kill_connections(stage: &mut Stage) -> Result<()> {
-    let others = "SELECT CAST(id AS SIGNED) FROM performance_schema.processlist
-        WHERE db = ? AND id <> CONNECTION_ID()";
-    let mut connection = stage.pool.acquire().await?;
-    for row in query(others).bind(&stage.name).fetch_all(&mut *connection).await? {
-        let id: i64 = row.get(0);
+    let kills = stage.database.kind().either(
+        "SELECT CONCAT('KILL ', id) FROM performance_schema.processlist WHERE db = DATABASE()",
+        "SELECT CONCAT('SELECT pg_terminate_backend(', pid, ')') FROM pg_stat_activity WHERE datname = current_database()",
+    );
+    for kill in stage.database.column(kills).await? {
         // The connection may have closed in the meantime.
-        let _ = raw_sql(AssertSqlSafe(format!("KILL {id}"))).execute(&mut *connection).await;
+        let _ = stage.server.run(&kill).await;
     }
     Ok(())
 }
 
-pub async fn read_only(stage: &mut Stage) -> Result<()> {
-    let mut connection = stage.pool.acquire().await?;
-    raw_sql("SET GLOBAL super_read_only = ON").execute(&mut *connection).await?;
+pub async fn read_only(Stage { server, .. }: &mut Stage) -> Result<()> {
+    let set = async |state| match server.kind() {
+        Kind::Mysql => {
+            server.run(&format!("SET GLOBAL super_read_only = {state}, read_only = {state}")).await
+        }
+        Kind::Postgres => {
+            server.run(&format!("ALTER SYSTEM SET default_transaction_read_only = {state}")).await?;
+            server.run("SELECT pg_reload_conf()").await
+        }
+    };
+    set("ON").await?;
     sleep(FAULT_DURATION).await;
-    raw_sql("SET GLOBAL super_read_only = OFF; SET GLOBAL read_only = OFF").execute(&mut *connection).await?;
-    Ok(())
+    Ok(set("OFF").await?)
 }
 
 pub async fn locked_rows(stage: &mut Stage) -> Result<()> {
-    let mut tx = stage.pool.begin().await?;
     let in_flight = if stage.mode == Mode::Exclusive { "NEW" } else { "SENDING" };
-    query(LOCKED_ROWS).bind(in_flight).fetch_all(&mut *tx).await?;
-    sleep(FAULT_DURATION).await;
-    Ok(tx.rollback().await?)
+    let lock = format!("SELECT event_id FROM outbox_event WHERE status = '{in_flight}' LIMIT 200 FOR UPDATE");
+    Ok(stage.database.transact(&lock, FAULT_DURATION, false).await?)
 }
 
 async fn control(stage: &Stage, arguments: &[&str]) -> Result<()> {
@@ -132,8 +155,8 @@ pub async fn fill_disk(stage: &mut Stage) -> Result<()> {
     std::fs::remove_file(ballast)?;
     let bytes = filled?;
     eprintln!("torture: filled the disk with {bytes} bytes");
-    // MySQL either waits for free space or exits because it cannot write its binary log.
-    stage.scenery.store.run(&["up", MYSQL]).await.map(drop)
+    // The server may have exited because it could not write its log.
+    stage.scenery.store.run(&["up", stage.database.kind().server()]).await.map(drop)
 }
 
 fn fill(file: &Path) -> Result<u64> {
