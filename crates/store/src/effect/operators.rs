@@ -21,7 +21,7 @@ use crate::operators::record::draft::AuditDraft;
 use crate::outbox::Outbox;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::settling::{count, micros};
-use crate::sql::{EFFECT_COUNT, IN_DOUBT_LIST, RESULT_EVENTS, RESULT_LIST, RESULT_PAGE, RESULT_RESOLVE};
+use crate::sql::{EFFECT_COUNT, EVENTS_STANDING, IN_DOUBT_LIST, RESULT_LIST, RESULT_PAGE, RESULT_RESOLVE};
 use crate::statement::LIST_MAX;
 use crate::statement::text::Text;
 use crate::table::introspection::catalog;
@@ -144,7 +144,7 @@ impl<D: Backend> Outbox<D> {
 
 async fn purge(session: &mut Session<'_>, prepared: &Prepared, before: &str) -> Result<bool, UnitError> {
     let Prepared { names, shape, ids, .. } = prepared;
-    let events = Text::new(session.dialect(), RESULT_EVENTS, names, shape);
+    let events = Text::new(session.dialect(), EVENTS_STANDING, names, shape);
     let mut skipped = 0;
     loop {
         let page = query(&session.own(RESULT_PAGE))

@@ -132,8 +132,8 @@ pub(crate) fn index_word(shape: &TableShape) -> Option<&'static str> {
     const CHARACTERS_MAX: u64 = 255;
     let column = shape.column("aggregate_id")?;
     let text = matches!(column.kind, ColumnKind::Text | ColumnKind::Bytes);
-    let short = column.length.is_some_and(|length| length <= CHARACTERS_MAX);
-    let other = matches!(column.kind, ColumnKind::Integer | ColumnKind::Decimal);
+    let short = column.length.is_none_or(|length| length <= CHARACTERS_MAX);
+    let other = matches!(column.kind, ColumnKind::Integer | ColumnKind::Decimal) || column.declared == "uuid";
     let word = if shape.has("sequence") { "order_by_sequence" } else { "order_by_date" };
     (other || text && short).then_some(word)
 }

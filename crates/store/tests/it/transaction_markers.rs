@@ -119,8 +119,12 @@ async fn answer(markers: &TransactionMarkers) -> Verdict {
 async fn a_late_local_transaction_cannot_commit_behind_a_rollback_marker(place: Place) {
     let (site, checker) = migrated(place).await;
     site.run("CREATE TABLE purchase_order (id BIGINT PRIMARY KEY)").await;
+    let insert = "INSERT INTO purchase_order VALUES (42)";
     let mut tx = match &site {
-        Site::Server(_) | Site::Postgres(_) => site.hold("INSERT INTO purchase_order VALUES (42)").await,
+        Site::Server(_) => site.hold(insert).await,
+        Site::Postgres(_) => {
+            site.hold(&format!("SET TRANSACTION ISOLATION LEVEL READ COMMITTED; {insert}")).await
+        }
         // On SQLite, a write would lock the file and so block the check.
         Site::File(file) => Held::File(file.pool.begin().await.unwrap()),
     };

@@ -38,6 +38,7 @@ pub(crate) fn columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
     }
     if let Some(column) = shape.column("aggregate_id")
         && matches!(column.kind, ColumnKind::Float | ColumnKind::Json | ColumnKind::Other)
+        && column.declared != "uuid"
     {
         findings.push(Finding::error(
             "outbox-order-type",

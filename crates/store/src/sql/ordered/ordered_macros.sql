@@ -35,7 +35,9 @@ EXISTS (SELECT 1 FROM "outbox_event" AS dead @force_index("idx_aggregate")
 
 -- @define is_behind_dead(row)
 -- ? !block: FALSE
--- ? block: EXISTS (SELECT 1 FROM "outbox_event" AS any_dead WHERE any_dead."status" = 'DEAD') AND @follows_dead({row}, {row})
+-- ? block: @is_any_dead AND @follows_dead({row}, {row})
+-- @define is_any_dead
+EXISTS (SELECT 1 FROM "outbox_event" AS any_dead WHERE any_dead."status" = 'DEAD')
 
 -- The last columns of a waiting row: its attempts, and whether a sweep ended the latest one.
 

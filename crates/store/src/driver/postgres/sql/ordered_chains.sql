@@ -3,5 +3,6 @@
 -- Locks: none; ordered_lock.sql locks the chosen rows afterwards.
 -- Index: the key on event_id for the heads, then `idx_aggregate` up to LIMIT for each.
 -- Guards: one statement reads all statuses, so that a row that goes from NEW to SENDING and back is never missed.
-WITH head AS (SELECT * FROM "outbox_event" WHERE "event_id" IN (:heads))
+-- Why: without the ORDER BY, a plan made for an empty table may search all of `idx_pending` for the heads.
+WITH head AS (SELECT * FROM "outbox_event" WHERE "event_id" IN (:heads) ORDER BY "event_id")
 @chains_of(:length);

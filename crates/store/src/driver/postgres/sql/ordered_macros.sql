@@ -41,6 +41,11 @@ EXISTS @earliest({of}, 'SENDING', 1)
 -- @define follows_dead(of, row)
 EXISTS (SELECT 1 FROM @earliest({of}, 'DEAD', 1) AS dead WHERE @precedes(dead, {row}))
 
+-- Without the ORDER BY, a plan made for an empty table may search all of `idx_aggregate`.
+
+-- @define is_any_dead
+(SELECT TRUE FROM "outbox_event" WHERE "status" = 'DEAD' ORDER BY "available_at" LIMIT 1) IS NOT NULL
+
 -- The chains of the rows `head`, for ordered_chain.sql and ordered_chains.sql.
 
 -- @define chains_of(length)
