@@ -102,6 +102,8 @@ pub struct StoreCapabilities {
     pub exact_payload: bool,
     /// The payload column stores JSON text unchanged.
     pub exact_json_text: bool,
+    /// The payload column accepts `\u0000` in a JSON string.
+    pub escaped_nul: bool,
     /// Sent rows are kept with the status SENT. Otherwise the settle deletes them.
     pub keeps_sent: bool,
     /// The table has the optional columns: headers, destination, route key, aggregate type and version, business

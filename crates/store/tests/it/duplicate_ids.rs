@@ -28,7 +28,7 @@ impl Relay {
     async fn each(site: &Site) -> Vec<Self> {
         let mut relays =
             vec![Self::Competing(site.outbox().await), Self::Ordered(site.outbox().await.ordered(BLOCK))];
-        if let Site::Server(_) = site {
+        if !matches!(site, Site::File(_)) {
             relays.push(Self::Exclusive(site.outbox().await.exclusive(
                 "ada".into(),
                 Duration::from_hours(1),
@@ -71,7 +71,13 @@ impl Relay {
 /// Creates a table whose ids are case-insensitive and whose key has a second column.
 async fn site(place: Place) -> Site {
     let site = Site::empty(place).await;
-    let collation = if place == Place::File { "NOCASE" } else { "latin1_swedish_ci" };
+    if place == Place::Postgres {
+        site.run(
+            "CREATE COLLATION nocase (provider = icu, locale = 'und-u-ks-level2', deterministic = false)",
+        )
+        .await;
+    }
+    let collation = if let Place::Server(_) = place { "latin1_swedish_ci" } else { "NOCASE" };
     site.run(&format!(
         "CREATE TABLE outbox_event (event_id VARCHAR(64) COLLATE {collation} NOT NULL, aggregate_id VARCHAR(64),
          event_type VARCHAR(64), payload VARCHAR(64) NOT NULL, PRIMARY KEY (event_id, payload))"

@@ -44,17 +44,20 @@ macro_rules! on_both_servers {
 
 mod advice;
 mod applying;
+mod bookmark;
 mod caller_transactions;
 mod changing_columns;
 mod delays;
 mod deliveries;
 mod duplicate_ids;
 mod effects;
+mod exclusive;
 mod findings;
 mod foreign_schemas;
 mod handlers;
 mod idempotent_requests;
 mod inbox;
+mod lost_commits;
 mod markers;
 mod migrations;
 mod mysql;
@@ -64,6 +67,7 @@ mod ordered;
 mod oversize;
 mod partitions;
 mod postgres;
+mod race;
 mod rejected_rows;
 mod site;
 mod sql_injection;

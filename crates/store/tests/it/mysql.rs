@@ -3,11 +3,9 @@
 
 mod append;
 mod batched_statements;
-mod bookmark;
 mod clusters;
 mod connection;
 mod errors;
-mod exclusive;
 pub mod files;
 mod findings;
 mod foreign_markers;
@@ -18,7 +16,6 @@ mod ordered;
 mod outbox;
 mod parking;
 mod purge;
-mod race;
 mod rejected_rows;
 mod rewriting_proxy;
 mod rows;

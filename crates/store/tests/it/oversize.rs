@@ -1,7 +1,5 @@
 //! Payloads that exceed the relay's size limit.
 
-use std::time::Duration;
-
 use consign_conformance::proxy::Direction;
 use consign_conformance::store::request::{ids, request};
 use consign_core::ports::{Claimed, OutboxStore};
@@ -10,7 +8,7 @@ use consign_core::settle::{SettleBatch, Settled};
 use consign_store::order::OrderSettings;
 use consign_store::{Outbox, PayloadColumn};
 
-use crate::site::{Place, Site};
+use crate::site::{Place, Site, outbox_on};
 
 on_every_database!(
     an_oversized_payload_is_dead_lettered_unread_and_other_rows_are_claimed,
@@ -27,7 +25,7 @@ async fn site(place: Place) -> Site {
     let text = match place {
         Place::Server(_) => format!("REPEAT('x', {LONG})"),
         Place::File => format!("CAST(hex(zeroblob({})) AS BLOB)", LONG / 2),
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
+        Place::Postgres => format!("CAST(REPEAT('x', {LONG}) AS BYTEA)"),
     };
     site.run(&format!("UPDATE outbox_event SET payload = {text} WHERE event_id = 'b'")).await;
     site
@@ -50,11 +48,12 @@ async fn check(site: &Site, settler: &impl OutboxStore, claimed: Claimed) {
 async fn an_oversized_payload_is_dead_lettered_unread_and_other_rows_are_claimed(place: Place) {
     let site = site(place).await;
     let outbox = site.outbox().await.with_payload_max(LIMIT);
-    let Site::Server(bench) = &site else {
+    if place == Place::File {
         let claimed = outbox.claim(request(10)).await.expect("the claim succeeds");
         return check(&site, &outbox, claimed).await;
-    };
-    let (proxy, counted) = bench.behind_proxy(Duration::from_mins(1)).await;
+    }
+    let (proxy, open) = site.behind_proxy().await;
+    let counted = outbox_on(open(1));
 
     let claimed = counted.with_payload_max(LIMIT).claim(request(10)).await.expect("the claim succeeds");
 

@@ -3,4 +3,5 @@
 mod aborted_transactions;
 mod inbox;
 mod operators;
+mod outbox;
 pub mod server;

@@ -115,7 +115,7 @@ async fn keys_that_would_reject_deliveries_are_errors_and_the_fix_works(place: P
 }
 
 /// Returns the statements that each make the database reject updates of outbox rows: a constraint that requires
-/// `check` on a server, and triggers that fire if `condition` holds on SQLite.
+/// `check`, and triggers that fire if `condition` holds.
 fn rejections(place: Place, check: &str, condition: &str) -> Vec<String> {
     let trigger = format!("CREATE TRIGGER frozen BEFORE UPDATE ON outbox_event WHEN {condition}");
     match place {
@@ -123,16 +123,19 @@ fn rejections(place: Place, check: &str, condition: &str) -> Vec<String> {
         Place::File => ["ABORT", "ROLLBACK"]
             .map(|how| format!("{trigger} BEGIN SELECT RAISE({how}, 'frozen'); END"))
             .into(),
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
+        // The trigger fails with a schema error, which only some rows cause.
+        Place::Postgres => vec![format!("ALTER TABLE outbox_event ADD CHECK ({check})"), format!(
+            "CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN DELETE FROM missing; END';
+             CREATE TRIGGER frozen BEFORE UPDATE ON outbox_event FOR EACH ROW WHEN ({condition}) EXECUTE FUNCTION fail()"
+        )],
     }
 }
 
 /// Creates an outbox with these due events, then runs `rejection`.
 async fn rejecting(place: Place, ids: &[&str], rejection: &str) -> Site {
     let site = match place {
-        Place::Server(_) => Site::contract(place).await,
+        Place::Server(_) | Place::Postgres => Site::contract(place).await,
         Place::File => Site::ordered(place, PayloadColumn::LongBlob).await,
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     site.insert_all(ids).await;
     site.run(rejection).await;
@@ -145,7 +148,7 @@ async fn rows_that_cannot_be_claimed_do_not_block_the_others(place: Place) {
         SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'this event is frozen'; END IF";
     // A claim increments `attempts`.
     let rejections = rejections(place, "event_id >= 'b' OR attempts = 0", "OLD.event_id < 'b'");
-    for rejection in rejections.into_iter().chain((place != Place::File).then(|| TRIGGER.into())) {
+    for rejection in rejections.into_iter().chain(matches!(place, Place::Server(_)).then(|| TRIGGER.into())) {
         let site =
             rejecting(place, &["a1", "a2", "a3", "a4", "a5", "a6", "b1", "b2", "b3"], &rejection).await;
         let outbox = site.outbox().await;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use consign_conformance::ordered::OrderedRow;
+use consign_conformance::proxy::Proxy;
 use consign_core::delivery::Message;
 use consign_core::event::{EventId, NewEvent};
 use consign_core::inbox::{ProcessError, Processed};
@@ -10,8 +11,9 @@ use consign_core::operation::Operation;
 use consign_store::append::AppendError;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::retention::Keeping;
-use consign_store::{Backend, Database, Inbox, Outbox, PayloadColumn, Schema};
+use consign_store::{Backend, Database, Inbox, Outbox, PayloadColumn, Schema, mysql};
 use consign_testkit::postgres::{OPEN_TRANSACTIONS, TestDatabase};
+use consign_testkit::servers::proxied;
 use consign_testkit::sql::Sql;
 use sqlx::{AssertSqlSafe, MySql, Postgres, Sqlite, Transaction, raw_sql};
 use tokio::task::JoinSet;
@@ -103,14 +105,19 @@ impl Held {
         ended.expect("the commit failed");
     }
 
-    pub async fn run(&mut self, sql: &str) {
+    /// Runs SQL, and returns how many rows it returned.
+    pub async fn count(&mut self, sql: &str) -> usize {
         let statement = raw_sql(AssertSqlSafe(sql));
         let result = match self {
-            Self::Server(held) => statement.execute(&mut **held).await.map(drop),
-            Self::Postgres(held) => statement.execute(&mut **held).await.map(drop),
-            Self::File(held) => statement.execute(&mut **held).await.map(drop),
+            Self::Server(held) => statement.fetch_all(&mut **held).await.map(|rows| rows.len()),
+            Self::Postgres(held) => statement.fetch_all(&mut **held).await.map(|rows| rows.len()),
+            Self::File(held) => statement.fetch_all(&mut **held).await.map(|rows| rows.len()),
         };
-        result.unwrap_or_else(|error| panic!("{sql}: {error}"));
+        result.unwrap_or_else(|error| panic!("{sql}: {error}"))
+    }
+
+    pub async fn run(&mut self, sql: &str) {
+        self.count(sql).await;
     }
 
     /// Appends events, as a producer would.
@@ -231,6 +238,25 @@ impl Site {
             Self::Postgres(scratch) => postgres::open(scratch).into(),
             Self::File(file) => file.database().await.into(),
         }
+    }
+
+    /// Starts a proxy in front of a server. Returns it with a function that opens a pool of a given size.
+    pub async fn behind_proxy(&self) -> (Proxy, Box<dyn Fn(u32) -> Database + Send + Sync>) {
+        if let Self::Postgres(scratch) = self {
+            let (proxy, url) = proxied(&scratch.url()).await;
+            let open = move |connections| {
+                let mut options = postgres::options(url.clone());
+                options.connections_max = connections;
+                consign_store::postgres::Database::open(&options).unwrap().into()
+            };
+            return (proxy, Box::new(open));
+        }
+        let Self::Server(bench) = self else { panic!("this test needs a server") };
+        let (proxy, options) = bench.proxied().await;
+        let open = move |connections_max| {
+            mysql::Database::open(&mysql::Options { connections_max, ..options.clone() }).unwrap().into()
+        };
+        (proxy, Box::new(open))
     }
 
     pub async fn outbox(&self) -> Outbox {

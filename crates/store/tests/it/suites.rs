@@ -30,8 +30,10 @@ suites! {
         mariadb_inbox_contract MARIADB CONTRACT, sqlite_inbox SQLITE BYTES, sqlite_inbox_contract SQLITE CONTRACT;
     ordered_suite: mysql_ordered MYSQL ORDERED, mysql_ordered_contract MYSQL CONTRACT, mariadb_ordered MARIADB ORDERED,
         mariadb_ordered_contract MARIADB CONTRACT, sqlite_ordered SQLITE ORDERED, sqlite_ordered_contract SQLITE CONTRACT;
-    store_suite: postgres_contract POSTGRES CONTRACT, postgres_json POSTGRES JSON, postgres_bytes POSTGRES BYTES;
-    ordered_suite: postgres_ordered POSTGRES ORDERED, postgres_ordered_contract POSTGRES CONTRACT;
+    store_suite: postgres_contract_pooled POSTGRES POOLED, postgres_json POSTGRES JSON, postgres_bytes POSTGRES BYTES,
+        postgres_deleting POSTGRES DELETING, mapped_postgres_enum POSTGRES ENUM;
+    ordered_suite: postgres_ordered POSTGRES ORDERED, mapped_postgres_ordered_numbers POSTGRES NUMBERS,
+        postgres_ordered_contract POSTGRES CONTRACT;
 
     inbox_suite: postgres_inbox POSTGRES JSON, postgres_inbox_contract_pooled POSTGRES POOLED;
 
@@ -88,8 +90,8 @@ impl Tables {
             let schema = schema.with_outbox(self.words.mapping(), payload);
             let schema = if self.order { schema.with_order() } else { schema };
             schema.apply().await.expect("the migration succeeds");
-            if let (Place::Server(_), Some(kind)) = (self.place, self.words.kind()) {
-                site.run(&format!("ALTER TABLE outbox_event MODIFY status {kind} NOT NULL")).await;
+            if let Some(alter) = self.words.alter(self.place) {
+                site.run(&alter).await;
             }
             site.run("ALTER TABLE consumed_operation ADD user_id BIGINT").await;
             site.run("ALTER TABLE consumed_operation ADD amount BIGINT").await;
@@ -133,13 +135,19 @@ impl Words {
         }
     }
 
-    /// Returns the column's type on a server, if it differs from the type that a migration creates.
-    fn kind(self) -> Option<String> {
-        match self {
-            Self::Contract | Self::Texts => None,
-            Self::Enum => Some(format!("ENUM('{}')", self.all().join("', '"))),
-            Self::Numbers => Some("TINYINT".into()),
-        }
+    /// Returns the statements that change the column's type on a server, unless a migration creates that type.
+    fn alter(self, place: Place) -> Option<String> {
+        let labels = format!("ENUM('{}')", self.all().join("', '"));
+        let change = |kind| {
+            format!("ALTER TABLE outbox_event ALTER status DROP DEFAULT, ALTER status TYPE {kind} USING NULL")
+        };
+        Some(match (self, place) {
+            (Self::Contract | Self::Texts, _) | (_, Place::File) => return None,
+            (Self::Enum, Place::Postgres) => format!("CREATE TYPE state AS {labels}; {}", change("state")),
+            (Self::Numbers, Place::Postgres) => change("SMALLINT"),
+            (Self::Enum, _) => format!("ALTER TABLE outbox_event MODIFY status {labels} NOT NULL"),
+            (Self::Numbers, _) => "ALTER TABLE outbox_event MODIFY status TINYINT NOT NULL".into(),
+        })
     }
 
     fn mapping(self) -> OutboxMapping {
@@ -211,11 +219,13 @@ impl StoreFixture for Fixture {
     fn capabilities(&self) -> StoreCapabilities {
         let bytes = self.tables.payload == Some(PayloadColumn::LongBlob);
         let file = self.tables.place == Place::File;
+        let jsonb = self.tables.place == Place::Postgres && !self.tables.full();
         StoreCapabilities {
             skip_locked: !file,
             // SQLite stores text and bytes unchanged, except bare numbers in the minimal table's JSON column.
             exact_payload: bytes || (file && self.tables.full()),
-            exact_json_text: bytes || self.tables.place != Place::Server(Server::MySql),
+            exact_json_text: bytes || (self.tables.place != Place::Server(Server::MySql) && !jsonb),
+            escaped_nul: !jsonb,
             keeps_sent: self.tables.on_sent == OnSent::Keep,
             full_table: self.tables.full(),
             keeps_outcome: self.tables.full(),
@@ -233,9 +243,8 @@ impl StoreFixture for Fixture {
 
     async fn hasty_store(&self) -> Outbox {
         match &self.site {
-            Site::Server(_) => StoreFixture::store(self),
+            Site::Server(_) | Site::Postgres(_) => StoreFixture::store(self),
             Site::File(file) => self.outbox(file.hasty_database().await.into()),
-            _ => unreachable!("TRANSITIONAL: PostgreSQL"),
         }
     }
 
@@ -244,7 +253,11 @@ impl StoreFixture for Fixture {
         // With the minimal table, SQLite imitates a server that validates JSON.
         let checks_json =
             if file { !self.tables.full() } else { self.tables.payload != Some(PayloadColumn::LongBlob) };
-        let payload = match row.payload.map(String::from_utf8) {
+        let payload = match row.payload.clone().map(String::from_utf8) {
+            Some(_) if self.tables.place == Place::Postgres && !checks_json => {
+                Site::bytes(&row.payload.unwrap_or_default()).replacen("X'", r"'\x", 1)
+            }
+            Some(Ok(text)) if text.contains('\0') && checks_json && !file => return Err("no JSON".into()),
             None => "NULL".into(),
             Some(Ok(text)) if text.is_empty() && checks_json => return Err("no JSON".into()),
             Some(Ok(text)) => self.site.text(&text),

@@ -27,7 +27,8 @@ async fn payload_of<F: StoreFixture>(kind: F::Kind, row: NewRow) -> Option<Bytes
 pub async fn payload_text_is_passed_on_unchanged<F: StoreFixture>(kind: F::Kind) {
     let texts = [
         r#"{"zeta":1, "a":2,"bb":{"y":1,"x":2}}"#,
-        r#"{"id":9007199254740993,"text":"\u0000 nul"}"#,
+        r#"{"id":9007199254740993}"#,
+        r#"{"text":"\u0000 nul"}"#,
         r#"{"price":1.5777777777770001,"tax":1.10}"#,
         "{\"text\":\"\u{1f600} \u{4e2d}\u{6587} e\u{301}\"}",
         "[]",
@@ -36,7 +37,7 @@ pub async fn payload_text_is_passed_on_unchanged<F: StoreFixture>(kind: F::Kind)
         "null",
     ];
     let capabilities = F::fresh(kind).await.capabilities();
-    for text in texts {
+    for text in texts.into_iter().filter(|text| capabilities.escaped_nul || !text.contains(r"\u0000")) {
         let payload =
             payload_of::<F>(kind, NewRow::new("event").with_payload(text)).await.expect("a payload");
 

@@ -105,6 +105,7 @@ impl StoreFixture for SimulatedOutbox {
             skip_locked: true,
             exact_payload: true,
             exact_json_text: true,
+            escaped_nul: true,
             keeps_sent: true,
             full_table: false,
             keeps_outcome: true,

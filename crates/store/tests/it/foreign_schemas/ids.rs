@@ -1,7 +1,6 @@
 //! Id types in existing tables: numbers, 16-byte UUIDs, and text with other collations.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::time::Duration;
 
 use consign_conformance::store::request::{claim, settle, settle_batch, sweeping};
@@ -13,19 +12,16 @@ use consign_core::relay::DeadHead;
 use consign_core::settle::{SettleBatch, Settled, Settlement};
 use consign_store::append::AppendError;
 use consign_store::ids::{IdSettings, UuidBytes};
-use consign_store::mapping::{Identifier, OutboxMapping};
+use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
 use consign_store::order::OrderSettings;
 use consign_store::record::{Audit, DeadFilter};
 use consign_store::replay::ReplayFilter;
 use consign_store::retention::Retention;
-use consign_store::statement::Rendering;
 use consign_store::{Outbox, PayloadColumn, Schema};
 use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Row};
 
 use crate::findings::{errors, with_code};
-use crate::mysql::files;
-use crate::mysql::server::Server;
 use crate::site::{Held, Place, Site};
 
 mod exclusive;
@@ -35,9 +31,16 @@ on_every_database!(
     an_ordered_relay_works_with_every_id_type,
     producers_append_under_any_kind_of_id,
     numeric_ids_need_a_prefix_and_other_types_need_a_text_column,
-    a_wrong_uuid_byte_order_is_reported,
-    ids_are_found_by_their_index,
 );
+
+/// PostgreSQL has a UUID type instead of byte orders, and its plans are tested in `postgres/outbox.rs`.
+mod without_postgres {
+    use super::{a_wrong_uuid_byte_order_is_reported, ids_are_found_by_their_index};
+
+    on_every_database!(@ mysql, MYSQL, a_wrong_uuid_byte_order_is_reported, ids_are_found_by_their_index);
+    on_every_database!(@ mariadb, MARIADB, a_wrong_uuid_byte_order_is_reported, ids_are_found_by_their_index);
+    on_every_database!(@ sqlite, SQLITE, a_wrong_uuid_byte_order_is_reported, ids_are_found_by_their_index);
+}
 
 /// More events than fit into one statement.
 const EVENTS: usize = 300;
@@ -54,6 +57,9 @@ enum Form {
 
 impl Form {
     fn all(place: Place) -> Vec<Self> {
+        if place == Place::Postgres {
+            return vec![Self::Number, Self::Char, Self::Uuid];
+        }
         let uuid = (place == Place::MARIADB).then_some(Self::Uuid);
         let forms = UuidBytes::ALL.map(Self::Bytes).into_iter().chain([Self::Number, Self::Char]);
         forms.chain(uuid).collect()
@@ -64,13 +70,13 @@ impl Form {
             (Self::Number, Place::File) => "INTEGER PRIMARY KEY",
             (Self::Bytes(_), Place::File) => "BLOB NOT NULL PRIMARY KEY",
             (Self::Number, Place::Server(_)) => "BIGINT UNSIGNED NOT NULL AUTO_INCREMENT PRIMARY KEY",
-            (Self::Bytes(_), Place::Server(_)) => "BINARY(16) NOT NULL PRIMARY KEY",
+            (Self::Number, Place::Postgres) => "BIGSERIAL PRIMARY KEY",
+            (Self::Bytes(_), _) => "BINARY(16) NOT NULL PRIMARY KEY",
             (Self::Uuid, _) => "UUID NOT NULL PRIMARY KEY",
-            (Self::Char, Place::File) => "CHAR(36) NOT NULL PRIMARY KEY",
+            (Self::Char, Place::File | Place::Postgres) => "CHAR(36) NOT NULL PRIMARY KEY",
             (Self::Char, Place::Server(_)) => {
                 "CHAR(36) CHARACTER SET latin1 COLLATE latin1_swedish_ci NOT NULL PRIMARY KEY"
             }
-            _ => unreachable!("TRANSITIONAL: PostgreSQL"),
         }
     }
 
@@ -126,18 +132,18 @@ impl Shop {
     async fn unmigrated(place: Place, form: Form) -> Self {
         let site = Site::empty(place).await;
         let now = match place {
-            Place::Server(_) => "CURRENT_TIMESTAMP(6)",
+            Place::Server(_) | Place::Postgres => "CURRENT_TIMESTAMP(6)",
             Place::File => "(strftime('%Y-%m-%d %H:%M:%f000', 'now'))",
-            _ => unreachable!("TRANSITIONAL: PostgreSQL"),
         };
+        let time = if place == Place::Postgres { "TIMESTAMPTZ" } else { "DATETIME(6)" };
         site.run(&format!(
             "CREATE TABLE outbox_events (
                  id {}, aggregate_type VARCHAR(64) NOT NULL DEFAULT 'Order', aggregate_id VARCHAR(64) NOT NULL,
                  event_type VARCHAR(128) NOT NULL, payload JSON NOT NULL, headers JSON NULL,
                  status VARCHAR(16) NOT NULL DEFAULT 'NEW', attempts INT NOT NULL DEFAULT 0,
-                 available_at DATETIME(6) NOT NULL DEFAULT {now}, lease_token VARCHAR(64) NULL,
-                 locked_until DATETIME(6) NULL, last_error VARCHAR(512) NULL,
-                 created_at DATETIME(6) NOT NULL DEFAULT {now})",
+                 available_at {time} NOT NULL DEFAULT {now}, lease_token VARCHAR(64) NULL,
+                 locked_until {time} NULL, last_error VARCHAR(512) NULL,
+                 created_at {time} NOT NULL DEFAULT {now})",
             form.declared(place)
         ))
         .await;
@@ -207,16 +213,6 @@ impl Form {
                 Bound::Bytes((0..digits.len()).step_by(2).map(byte).collect())
             }
             Self::Uuid | Self::Char => Bound::Text(self.name(number)),
-        }
-    }
-
-    /// The keyword that selects this id type in the SQL files.
-    fn word(self) -> Option<&'static str> {
-        match self {
-            Self::Number => Some("id_number"),
-            Self::Bytes(_) => Some("id_bytes"),
-            Self::Uuid => Some("id_uuid"),
-            Self::Char => None,
         }
     }
 }
@@ -399,10 +395,12 @@ async fn append(shop: &Shop, events: Vec<NewEvent>) -> Result<Vec<EventId>, Appe
         (Held::File(tx), Site::File(file)) => {
             Outbox::new(file.database().await, mapping, "producer").append_all(tx, events).await
         }
-        (Held::Server(_), Site::File(_)) | (Held::File(_), Site::Server(_)) => {
-            panic!("the transaction and the site use different databases")
+        (Held::Postgres(tx), Site::Postgres(scratch)) => {
+            Outbox::new(crate::postgres::server::open(scratch), mapping, "producer")
+                .append_all(tx, events)
+                .await
         }
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
+        _ => panic!("the transaction and the site use different databases"),
     };
     match &appended {
         Ok(_) => held.commit().await,
@@ -495,8 +493,21 @@ async fn ids_are_found_by_their_index(place: Place) {
     for form in Form::all(place) {
         let shop = Shop::open(place, form).await;
         shop.insert(ROWS, 100).await;
+        let statements = shop.outbox.statements(&MarkerMapping::default(), &[]).await.unwrap();
+        let by_id = statements.iter().filter_map(|(&name, statement)| {
+            let (sql, quote) = (&statement.sql, if place == Place::File { '"' } else { '`' });
+            let at =
+                ["IN (?)", "= ?"].iter().find_map(|named| sql.find(&format!("{quote}id{quote} {named}")))?;
+            // Neither SQLite nor MariaDB has the features that the excluded statements need.
+            let usable = !(place == Place::File && sql.contains("@checksum")
+                || place == Place::MARIADB && name == "ordered_chains");
+            (usable && sql.contains("outbox_events")).then(|| (name, sql, sql[..at].matches('?').count()))
+        });
+        let by_id: Vec<_> = by_id.collect();
+        assert!(by_id.len() > 10, "too few statements select events by id");
         let Site::Server(bench) = &shop.site else {
-            for (name, plan) in plans_on_sqlite(&shop).await {
+            for (name, sql, _) in by_id {
+                let plan = format!("{:?}", shop.site.rows(&format!("EXPLAIN QUERY PLAN {sql}")).await);
                 let by_id = plan.contains("(id=?)") || plan.contains("INTEGER PRIMARY KEY (rowid=?)");
                 assert!(by_id && !plan.contains("SCAN outbox_events"), "{form:?} {name}: {plan}");
             }
@@ -509,20 +520,13 @@ async fn ids_are_found_by_their_index(place: Place) {
         // be changing.
         bench.run("ALTER TABLE outbox_events FORCE").await;
         bench.run("ANALYZE TABLE outbox_events").await;
-        for (name, file) in files::files().into_iter().filter(|(_, file)| file.contains("`outbox_event`")) {
-            let text = files::bare(&file);
-            let place = ["`event_id` IN (?)", "`event_id` = ?"].iter().find_map(|named| text.find(named));
-            let lateral = name == "ordered_chains" && bench.server == Server::MariaDb;
-            let Some(place) = place.filter(|_| !lateral) else { continue };
-            let before = text[..place].matches('?').count();
-            let sql = rendered(&shop, &file, &[]);
+        for (name, sql, before) in by_id {
             let mut explain = sqlx::query(AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {sql}")));
             for value in 0..sql.matches('?').count() {
                 explain = match form.bound(ROWS) {
                     _ if value < before => explain.bind(100_i64),
-                    _ if value > before && name == "sent_purge" => explain.bind("2030-01-01"),
                     _ if value > before && sql.contains("LIMIT ?") => explain.bind(100_i64),
-                    _ if value > before => explain.bind("token"),
+                    _ if value > before => explain.bind("2030-01-01"),
                     Bound::Number(number) => explain.bind(number),
                     Bound::Bytes(bytes) => explain.bind(bytes),
                     Bound::Text(text) => explain.bind(text),
@@ -533,8 +537,7 @@ async fn ids_are_found_by_their_index(place: Place) {
             assert!(most.is_some_and(|rows| rows < 100), "{form:?} {name} reads {most:?} rows");
         }
         // A claim resumes from an id among rows with the same timestamp.
-        let words = ["from"].into_iter().chain(form.word()).collect::<Vec<_>>();
-        let claim = rendered(&shop, &files::files()["claim_select"], &words);
+        let claim = &statements["claim_resume"].sql;
         let place =
             shop.site.lines("SELECT CAST(MAX(available_at) AS CHAR) FROM outbox_events").await.remove(0);
         let claim = sqlx::query(AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {claim}")))
@@ -558,29 +561,4 @@ fn rows_read(step: &MySqlRow) -> u64 {
         Ok::<_, sqlx::Error>(text.map(|text| text.parse().expect("a number")))
     });
     number.expect("the plan has a row estimate").unwrap_or(0)
-}
-
-fn rendered(shop: &Shop, file: &str, words: &[&str]) -> String {
-    let present: BTreeSet<String> = words.iter().map(|&word| word.to_owned()).collect();
-    let quote = if matches!(shop.site, Site::File(_)) { '"' } else { '`' };
-    Rendering::new(quote).names(shop.mapping.names()).present(&present).render(file)
-}
-
-async fn plans_on_sqlite(shop: &Shop) -> Vec<(String, String)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/driver/sqlite/sql");
-    let mut plans = Vec::new();
-    for entry in std::fs::read_dir(folder).expect("the folder is there") {
-        let path = entry.expect("readable").path();
-        let file = std::fs::read_to_string(&path).expect("readable");
-        let sql = rendered(shop, &file, &[]);
-        if sql.contains("\"outbox_events\"")
-            && ["\"id\" IN (?)", "\"id\" = ?"].iter().any(|named| sql.contains(named))
-        {
-            let plan = shop.site.rows(&format!("EXPLAIN QUERY PLAN {sql}")).await;
-            let steps: Vec<String> = plan.into_iter().filter_map(|mut row| row.pop().flatten()).collect();
-            plans.push((path.display().to_string(), steps.join("; ")));
-        }
-    }
-    assert!(plans.len() > 10, "too few statements select events by id");
-    plans
 }

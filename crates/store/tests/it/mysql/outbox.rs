@@ -1,16 +1,13 @@
-//! Outbox behaviour that the conformance suites cannot observe: row counts, lost responses, records and
-//! names.
+//! Outbox behaviour that the conformance suites cannot observe: row counts, records and names.
 
 use std::time::Duration;
 
-use consign_conformance::proxy::{Direction, Flow};
 use consign_conformance::store::request::{request_with_bytes, sweeping};
-use consign_conformance::waiting::eventually;
 use consign_core::event::NewEvent;
 use consign_core::ports::{OutboxStore, StoreError};
-use consign_core::settle::{SettleBatch, Settled};
+use consign_core::settle::Settled;
 use consign_store::mapping::{Identifier, OutboxMapping};
-use consign_store::mysql::{Database, Options, Outbox, PayloadColumn, Schema};
+use consign_store::mysql::{Outbox, PayloadColumn, Schema};
 use consign_store::record::{DeadFilter, LIST_PAYLOAD_BYTES};
 
 use crate::mysql::server::{Bench, Server, claim, dead, ids, released, request, settle};
@@ -18,8 +15,6 @@ use crate::mysql::server::{Bench, Server, claim, dead, ids, released, request, s
 on_both_servers!(
     dead_events_with_large_payloads_are_listed_without_an_index,
     a_claim_that_would_change_more_rows_than_it_read_changes_none,
-    a_claim_with_an_unknown_commit_is_recovered_by_a_sweep,
-    a_settle_with_a_lost_commit_response_is_retried_and_never_fenced,
     a_fenced_settle_is_recorded_and_counted,
     fenced_settles_are_not_counted_without_their_table,
     without_an_outcome_column_only_swept_rows_are_claimed_alone,
@@ -43,109 +38,6 @@ async fn a_claim_that_would_change_more_rows_than_it_read_changes_none(server: S
     assert_eq!(ids(&claimed), <[&str; 0]>::default());
     let untouched = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND attempts = 0";
     assert_eq!(bench.number(untouched).await, 2);
-}
-
-/// Returns byte offsets at which to cut `total` bytes of responses: sparse at first, dense around the COMMIT
-/// response.
-fn cuts(total: u64) -> impl Iterator<Item = u64> {
-    let last = total.saturating_sub(120);
-    (0..last).step_by(usize::try_from(last / 8 + 1).expect("a small number")).chain((last..total).step_by(4))
-}
-
-/// Returns a new store behind the proxy with its connections already open, so the next statement is BEGIN.
-async fn warm(options: &Options) -> Outbox {
-    let database = Database::open(options).expect("valid options");
-    let outbox = Outbox::new(database, OutboxMapping::default(), "relay-proxied");
-    claim(&outbox, 0).await;
-    outbox.sweep(sweeping(0, Duration::ZERO)).await.expect("the sweep succeeds");
-    outbox
-}
-
-/// The relay discards a claim whose commit is in doubt. If the commit succeeded, the lease expires and the
-/// row is claimed again.
-async fn a_claim_with_an_unknown_commit_is_recovered_by_a_sweep(server: Server) {
-    let bench = Bench::contract(server).await;
-    let (proxy, options) = bench.proxied().await;
-    let direct = bench.outbox();
-    let proxied = warm(&options).await;
-    bench.insert("event-none").await;
-    let before = proxy.bytes(Direction::ToClient);
-    assert_eq!(ids(&claim(&proxied, 1).await), ["event-none"]);
-    let total = proxy.bytes(Direction::ToClient) - before;
-    bench.run("DELETE FROM outbox_event").await;
-    let (mut unknown, mut applied) = (0, 0);
-    for cut in cuts(total) {
-        let id = format!("event-{cut:04}");
-        let proxied = warm(&options).await;
-        bench.insert(&id).await;
-        proxy.set(Direction::ToClient, Flow::CutAfter(cut));
-
-        let claimed = proxied.claim(request(1)).await;
-
-        proxy.heal();
-        match claimed {
-            Ok(claimed) => assert_eq!(ids(&claimed), [id.as_str()]),
-            Err(StoreError::CommitUnknown(_)) => unknown += 1,
-            Err(StoreError::Unavailable(_)) => {}
-            Err(other) => panic!("cut after {cut} bytes: {other}"),
-        }
-        eventually(Duration::from_secs(20), || async { bench.open_transactions().await == 0 }).await;
-        applied += i32::from(bench.status_of(&id).await == "SENDING");
-        bench.run("UPDATE outbox_event SET locked_until = NOW(6) - INTERVAL 1 SECOND").await;
-        direct.sweep(sweeping(10, Duration::ZERO)).await.expect("the sweep succeeds");
-        assert_eq!(ids(&claim(&direct, 10).await), [id.as_str()]);
-        bench.run("DELETE FROM outbox_event").await;
-    }
-    assert!(unknown > 0, "no cut hit the response to COMMIT");
-    assert!(applied > 0, "no claim was applied");
-}
-
-/// A settle may be retried after a lost response. The retry finds the row as the first attempt left it.
-async fn a_settle_with_a_lost_commit_response_is_retried_and_never_fenced(server: Server) {
-    let bench = Bench::migrated(server, PayloadColumn::Json).await;
-    let (proxy, options) = bench.proxied().await;
-    let direct = bench.outbox();
-    let proxied = warm(&options).await;
-    bench.insert("event-none").await;
-    let claims = claim(&direct, 1).await.claims;
-    let before = proxy.bytes(Direction::ToClient);
-    settle(&proxied, dead(claims, "test")).await;
-    let total = proxy.bytes(Direction::ToClient) - before;
-    let (mut unknown, mut already) = (0, 0);
-    for cut in cuts(total) {
-        let id = format!("event-{cut:04}");
-        let proxied = warm(&options).await;
-        bench.insert(&id).await;
-        let claims = claim(&direct, 1).await.claims;
-        let mut batch = SettleBatch { settlements: dead(claims, "test"), repeat: false };
-        proxy.set(Direction::ToClient, Flow::CutAfter(cut));
-
-        let settled = proxied.settle(&batch).await;
-
-        proxy.heal();
-        batch.repeat = match settled {
-            Ok(answers) => {
-                assert_eq!(answers, [Settled::Applied]);
-                false
-            }
-            Err(StoreError::CommitUnknown(_)) => {
-                unknown += 1;
-                true
-            }
-            Err(StoreError::Unavailable(_)) => true,
-            Err(other) => panic!("cut after {cut} bytes: {other}"),
-        };
-        if batch.repeat {
-            // The server may still have to notice that the session is gone.
-            eventually(Duration::from_secs(20), || async { bench.open_transactions().await == 0 }).await;
-            let answers = direct.settle(&batch).await.expect("the retry succeeds");
-            assert_ne!(answers, [Settled::Fenced], "cut after {cut} bytes");
-            already += i32::from(answers == [Settled::AlreadyApplied]);
-        }
-        assert_eq!(bench.status_of(&id).await, "DEAD");
-    }
-    assert!(unknown > 0, "no cut hit the response to COMMIT");
-    assert!(already > 0, "no settle was applied before its response was lost");
 }
 
 /// `xavierjohn/Trellis#644`: the late settle of a slow relay changes nothing and is visible.

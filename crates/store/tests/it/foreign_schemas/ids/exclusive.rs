@@ -7,16 +7,17 @@ use consign_conformance::store::settlement::sent;
 use consign_core::settle::{SettleBatch, Settled};
 
 use super::{EVENTS, Form, Shop};
-use crate::mysql::server::Server;
 use crate::site::Place;
 
-on_both_servers!(a_leader_works_with_every_id_type);
+on_every_server!(a_leader_works_with_every_id_type);
 
-async fn a_leader_works_with_every_id_type(server: Server) {
-    for form in Form::all(Place::Server(server)) {
-        let shop = Shop::open(Place::Server(server), form).await;
-        // The leader reads whole rows without claiming them only if the index has this name.
-        shop.site.run("ALTER TABLE outbox_events RENAME INDEX idx_outbox_pending TO idx_pending").await;
+async fn a_leader_works_with_every_id_type(place: Place) {
+    for form in Form::all(place) {
+        let shop = Shop::open(place, form).await;
+        // On MySQL, the leader reads whole rows without claiming them only if the index has this name.
+        if place != Place::Postgres {
+            shop.site.run("ALTER TABLE outbox_events RENAME INDEX idx_outbox_pending TO idx_pending").await;
+        }
         shop.insert(EVENTS, 7).await;
         let owner = shop.outbox.clone().exclusive("ada".into(), Duration::from_hours(1), EVENTS);
         let count = async |status: &str| {

@@ -14,10 +14,9 @@ use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::retention::{AttemptLog, Keeping, OnSent};
 use consign_store::{ExclusiveOutbox, Outbox};
 
-use crate::mysql::server::Server;
 use crate::site::{Place, Site};
 
-on_both_servers!(
+on_every_server!(
     a_leader_writes_only_when_it_settles,
     no_other_relay_claims_rows_until_the_leader_has_left,
     a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_duplicates,
@@ -29,8 +28,8 @@ on_both_servers!(
 
 const HOUR: Duration = Duration::from_hours(1);
 
-async fn site(server: Server, ids: &str) -> Site {
-    let site = Site::migrated(Place::Server(server)).await;
+async fn site(place: Place, ids: &str) -> Site {
+    let site = Site::migrated(place).await;
     for id in ids.split(' ') {
         site.insert(id).await;
     }
@@ -65,10 +64,10 @@ async fn rows(site: &Site) -> String {
     site.lines("SELECT CONCAT(status, attempts) FROM outbox_event ORDER BY event_id").await.join(" ")
 }
 
-async fn a_leader_writes_only_when_it_settles(server: Server) {
+async fn a_leader_writes_only_when_it_settles(place: Place) {
     for (on_sent, after) in [(OnSent::Keep, "SENT1 DEAD1 NEW0"), (OnSent::Delete, "DEAD1 NEW0")] {
-        let site = site(server, "a b c").await;
-        let late = site.hold("INSERT INTO outbox_event (event_id, event_type, available_at) VALUES ('0', 'T', NOW(6) - INTERVAL 1 HOUR)").await;
+        let site = site(place, "a b c").await;
+        let late = site.hold("INSERT INTO outbox_event (event_id, event_type, available_at) VALUES ('0', 'T', CURRENT_TIMESTAMP(6) - INTERVAL '1' HOUR)").await;
         let owner = relay(&site, on_sent).await;
         let [a, b] = take(&owner, 2).await.try_into().unwrap();
         let [c] = take(&owner, 2).await.try_into().unwrap();
@@ -86,8 +85,8 @@ async fn a_leader_writes_only_when_it_settles(server: Server) {
     }
 }
 
-async fn no_other_relay_claims_rows_until_the_leader_has_left(server: Server) {
-    let site = site(server, "a b c").await;
+async fn no_other_relay_claims_rows_until_the_leader_has_left(place: Place) {
+    let site = site(place, "a b c").await;
     let (owner, next, competing) =
         (relay(&site, OnSent::Keep).await, relay(&site, OnSent::Keep).await, site.outbox().await);
     let held = all_sent(take(&owner, 1).await);
@@ -104,13 +103,13 @@ async fn no_other_relay_claims_rows_until_the_leader_has_left(server: Server) {
     assert_eq!(rows(&site).await, "SENT1 NEW0 NEW0");
 }
 
-async fn a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_duplicates(server: Server) {
-    let site = site(server, "a b c d").await;
+async fn a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_duplicates(place: Place) {
+    let site = site(place, "a b c d").await;
     let (paused, next) = (relay(&site, OnSent::Keep).await, relay(&site, OnSent::Keep).await);
     let [a, b] = take(&paused, 2).await.try_into().unwrap();
     // Lock a row as a settle in progress would.
     let settling = site.hold("UPDATE outbox_event SET status = 'SENT' WHERE event_id IN ('a', 'b')").await;
-    site.run("UPDATE consign_partition SET lease_until = NOW(6)").await;
+    site.run("UPDATE consign_partition SET lease_until = CURRENT_TIMESTAMP(6)").await;
 
     assert_eq!(names(&take(&next, 4).await), "c*d*");
 
@@ -125,22 +124,25 @@ async fn a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_du
     eventually(HOUR / 60, || async { names(&take(&next, 1).await) == "a*" }).await;
 }
 
-async fn a_row_that_was_changed_while_it_was_held_is_not_settled(server: Server) {
-    let site = site(server, "a b c d e f g h i j k").await;
+async fn a_row_that_was_changed_while_it_was_held_is_not_settled(place: Place) {
+    let site = site(place, "a b c d e f g h i j k").await;
     site.run("UPDATE outbox_event SET destination = 'x', route_key = 'y' WHERE event_id = 'h'").await;
+    site.run("ALTER TABLE outbox_event ADD note INT").await;
     let owner = relay(&site, OnSent::Delete).await;
     let held = all_sent(take(&owner, 11).await);
     for (id, change) in [
         ("a", "status = 'DISCARDED'"),
         ("b", "payload = '[2]'"),
-        ("c", "available_at = NOW(6)"),
+        ("c", "available_at = CURRENT_TIMESTAMP(6)"),
         ("d", "route_key = 'k'"),
         ("e", "aggregate_id = '43'"),
         ("f", "aggregate_type = 'order'"),
         ("g", "aggregate_version = 2"),
         ("h", "destination = 'y', route_key = 'x'"),
         ("i", "business_key = ''"),
-        ("j", "created_at = NOW(6)"),
+        ("j", "created_at = CURRENT_TIMESTAMP(6)"),
+        // A column of the application is not part of the message.
+        ("k", "note = 1"),
     ] {
         site.run(&format!("UPDATE outbox_event SET {change} WHERE event_id = '{id}'")).await;
     }
@@ -150,8 +152,8 @@ async fn a_row_that_was_changed_while_it_was_held_is_not_settled(server: Server)
     assert_eq!(rows(&site).await, format!("DISCARDED0{}", " NEW0".repeat(9)));
 }
 
-async fn a_leader_claims_alongside_a_relay_that_ignores_the_leader_lease(server: Server) {
-    let site = site(server, "a b").await;
+async fn a_leader_claims_alongside_a_relay_that_ignores_the_leader_lease(place: Place) {
+    let site = site(place, "a b").await;
     assert_eq!(names(&site.outbox().await.claim(request(1)).await.unwrap().claims), "a");
     let owner = relay(&site, OnSent::Keep).await;
 
@@ -161,15 +163,16 @@ async fn a_leader_claims_alongside_a_relay_that_ignores_the_leader_lease(server:
     assert_eq!(owner.settle(&held).await.unwrap(), [Applied]);
 }
 
-/// Returns a relay whose config qualifies the table with its database, and the qualified name.
+/// Returns a relay whose config qualifies the table with its database or schema, and the qualified name.
 async fn qualified(site: &Site) -> (ExclusiveOutbox, String) {
-    let name = site.lines("SELECT CONCAT(DATABASE(), '.outbox_event')").await.remove(0);
+    let name =
+        format!("{}.outbox_event", if let Site::Server(bench) = site { &bench.name } else { "public" });
     let mapping = OutboxMapping::new(Identifier::table(&name).unwrap());
     (Outbox::new(site.database().await, mapping, "bob").exclusive("bob".into(), HOUR, 2), name)
 }
 
-async fn every_spelling_of_a_table_has_the_same_lease(server: Server) {
-    let site = site(server, "a b").await;
+async fn every_spelling_of_a_table_has_the_same_lease(place: Place) {
+    let site = site(place, "a b").await;
     let ((owner, _), next) = (qualified(&site).await, relay(&site, OnSent::Keep).await);
     let held = all_sent(take(&owner, 1).await);
 
@@ -182,18 +185,19 @@ async fn every_spelling_of_a_table_has_the_same_lease(server: Server) {
 }
 
 /// Earlier releases only use the lease row named exactly as their config spells the table.
-async fn a_lease_under_the_configs_spelling_is_respected_and_kept(server: Server) {
-    let site = site(server, "a").await;
+async fn a_lease_under_the_configs_spelling_is_respected_and_kept(place: Place) {
+    let site = site(place, "a").await;
     let (owner, name) = qualified(&site).await;
-    let live =
-        format!("SELECT relay FROM consign_partition WHERE outbox = '{name}' AND lease_until > NOW(6)");
+    let live = format!(
+        "SELECT relay FROM consign_partition WHERE outbox = '{name}' AND lease_until > CURRENT_TIMESTAMP(6)"
+    );
     site.run(&format!(
-        "INSERT INTO consign_partition VALUES ('{name}', 0, 0, 'old', 't', NOW(6) + INTERVAL 1 HOUR)"
+        "INSERT INTO consign_partition VALUES ('{name}', 0, 0, 'old', 't', CURRENT_TIMESTAMP(6) + INTERVAL '1' HOUR)"
     ))
     .await;
     assert_eq!(names(&take(&owner, 9).await), "");
 
-    site.run("UPDATE consign_partition SET lease_until = NOW(6)").await;
+    site.run("UPDATE consign_partition SET lease_until = CURRENT_TIMESTAMP(6)").await;
     let held = all_sent(take(&owner, 9).await);
 
     assert_eq!(site.lines(&live).await, ["bob"]);

@@ -8,14 +8,16 @@ use consign_core::operation::Operation;
 use consign_core::ports::{CommitError, InboxStore, InboxTransaction, Mark, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled};
 use consign_core::value::Value;
-use consign_store::mysql::{Database, Options};
+use consign_store::mapping::MarkerMapping;
+use futures_util::future::join_all;
 
+use crate::bookmark::backlog;
 use crate::deliveries::mark;
-use crate::mysql::server::{Bench, Server, claim, dead, ids, released, request, settle};
+use crate::mysql::server::{claim, dead, ids, released, request, settle};
 use crate::operation::{award, of_event};
-use crate::site::{POINTS_ACCOUNT, in_parallel, inbox_on, outbox_on};
+use crate::site::{POINTS_ACCOUNT, Place, Site, in_parallel, inbox_on, outbox_on};
 
-on_both_servers!(
+on_every_server!(
     eight_claimers_take_two_hundred_rows_once,
     every_worker_gets_its_share_in_one_round,
     shuffled_settles_of_eight_relays_never_deadlock,
@@ -27,20 +29,17 @@ on_both_servers!(
 );
 
 /// `dotnetcore/CAP#1257`: instances that start together must not take the same rows.
-async fn eight_claimers_take_two_hundred_rows_once(server: Server) {
-    let bench = Bench::contract(server).await;
-    bench.fill(200).await;
-    let claimers = (0..8).map(|_| {
-        let outbox = bench.outbox();
-        async move {
-            let mut taken = Vec::new();
-            loop {
-                let claimed = outbox.claim(request(7)).await.expect("a claim never fails");
-                if claimed.claims.is_empty() && !claimed.more {
-                    return taken;
-                }
-                taken.extend(ids(&claimed).into_iter().map(str::to_owned));
+async fn eight_claimers_take_two_hundred_rows_once(place: Place) {
+    let site = Site::contract(place).await;
+    backlog(&site, "e", 200, 1, true).await;
+    let claimers = join_all((0..8).map(|_| site.outbox())).await.into_iter().map(|outbox| async move {
+        let mut taken = Vec::new();
+        loop {
+            let claimed = outbox.claim(request(7)).await.expect("a claim never fails");
+            if claimed.claims.is_empty() && !claimed.more {
+                return taken;
             }
+            taken.extend(ids(&claimed).into_iter().map(str::to_owned));
         }
     });
     let mut taken = in_parallel(claimers).await.concat();
@@ -49,36 +48,32 @@ async fn eight_claimers_take_two_hundred_rows_once(server: Server) {
     let claimed_once = taken.windows(2).all(|pair| pair[0] != pair[1]);
     assert!(claimed_once, "a row was claimed twice");
     // A claimer that found only locked rows stopped early, so claim the rest.
-    let left = bench.outbox().claim(request(200)).await.expect("the claim succeeds").claims.len();
+    let left = site.outbox().await.claim(request(200)).await.expect("the claim succeeds").claims.len();
     assert_eq!(taken.len() + left, 200);
     assert!(taken.len() > 100, "the claimers took only {}", taken.len());
 }
 
 /// `cockroachdb/cockroach#121917`: sorting after locking locks more rows than the query returns.
-async fn every_worker_gets_its_share_in_one_round(server: Server) {
-    let bench = Bench::contract(server).await;
-    bench.fill(40).await;
-    let select = include_str!("../../../src/sql/outbox/claim_select.sql");
+async fn every_worker_gets_its_share_in_one_round(place: Place) {
+    let site = Site::contract(place).await;
+    backlog(&site, "e", 40, 1, true).await;
+    let statements = site.outbox().await.statements(&MarkerMapping::default(), &[]).await.unwrap();
+    let select = statements["claim_select"].sql.replace("$1", "?").replace('?', "10");
     let mut open = Vec::new();
     for _ in 0..4 {
-        let mut tx = bench.begin().await;
-        let level = "ROLLBACK; SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; BEGIN";
-        sqlx::raw_sql(level).execute(&mut *tx).await.expect("the transaction begins");
+        let mut tx = site.begin_at("READ COMMITTED").await;
 
-        let rows = sqlx::query(select).bind(10).fetch_all(&mut *tx).await.expect("the query succeeds");
-
-        assert_eq!(rows.len(), 10);
+        assert_eq!(tx.count(&select).await, 10);
         open.push(tx);
     }
 }
 
 /// `cenkalti/dalga#25`: rows locked in different orders.
-async fn shuffled_settles_of_eight_relays_never_deadlock(server: Server) {
-    let bench = Bench::contract(server).await;
-    bench.fill(320).await;
-    let relays = (0..8_usize).map(|relay| {
-        let outbox = bench.outbox();
-        async move {
+async fn shuffled_settles_of_eight_relays_never_deadlock(place: Place) {
+    let site = Site::contract(place).await;
+    backlog(&site, "e", 320, 1, true).await;
+    let relays = join_all((0..8).map(|_| site.outbox())).await.into_iter().enumerate().map(
+        |(relay, outbox)| async move {
             let mut settled = 0;
             for round in 0..6 {
                 let claims = outbox.claim(request(40)).await.expect("a claim never fails").claims;
@@ -92,12 +87,12 @@ async fn shuffled_settles_of_eight_relays_never_deadlock(server: Server) {
                 settled += answers.len();
             }
             settled
-        }
-    });
+        },
+    );
     let settled: usize = in_parallel(relays).await.iter().sum();
 
     assert!(settled >= 320, "only {settled} rows were settled");
-    assert_eq!(bench.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENDING'").await, 0);
+    assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENDING'").await, 0);
 }
 
 fn operation(key: &str) -> Operation {
@@ -105,15 +100,14 @@ fn operation(key: &str) -> Operation {
 }
 
 /// `TencentBlueKing/bk-ci#11779`: gap locks of locking reads and upserts on an empty table.
-async fn fresh_markers_of_sixteen_consumers_never_deadlock(server: Server) {
-    let bench = Bench::contract(server).await;
-    bench.run(POINTS_ACCOUNT).await;
+async fn fresh_markers_of_sixteen_consumers_never_deadlock(place: Place) {
+    let site = Site::contract(place).await;
+    site.run(POINTS_ACCOUNT).await;
     for user in 0..16 {
-        bench.run(&format!("INSERT INTO points_account VALUES ({user}, 0)")).await;
+        site.run(&format!("INSERT INTO points_account VALUES ({user}, 0)")).await;
     }
-    let database =
-        Database::open(&Options { connections_max: 16, ..bench.options() }).expect("valid options");
-    let inbox = inbox_on(database);
+    let (_proxy, open) = site.behind_proxy().await;
+    let inbox = inbox_on(open(16));
     let consumers = (0..16_i128).map(|consumer| {
         let inbox = inbox.clone();
         async move {
@@ -129,20 +123,18 @@ async fn fresh_markers_of_sixteen_consumers_never_deadlock(server: Server) {
     });
     in_parallel(consumers).await;
 
-    assert_eq!(bench.number("SELECT SUM(points) FROM points_account").await, 640);
-    assert_eq!(bench.number("SELECT COUNT(*) FROM consumed_operation").await, 640);
+    assert_eq!(site.number("SELECT SUM(points) FROM points_account").await, 640);
+    assert_eq!(site.number("SELECT COUNT(*) FROM consumed_operation").await, 640);
 }
 
 /// `zodb/relstorage#313`: a lock wait timeout rolls back only one statement, so earlier ones could still
 /// commit.
-async fn a_lock_wait_timeout_prevents_a_partial_commit(server: Server) {
-    let bench = Bench::contract(server).await;
-    bench.run(POINTS_ACCOUNT).await;
-    bench.run("INSERT INTO points_account VALUES (1, 0), (2, 0)").await;
-    let inbox = bench.inbox();
-    let mut holder = bench.begin().await;
-    let hold = "UPDATE points_account SET points = points WHERE user_id = 2";
-    sqlx::raw_sql(hold).execute(&mut *holder).await.expect("the row is locked");
+async fn a_lock_wait_timeout_prevents_a_partial_commit(place: Place) {
+    let site = Site::contract(place).await;
+    site.run(POINTS_ACCOUNT).await;
+    site.run("INSERT INTO points_account VALUES (1, 0), (2, 0)").await;
+    let inbox = site.inbox().await;
+    let holder = site.hold("UPDATE points_account SET points = points WHERE user_id = 2").await;
     let mut tx = inbox.begin().await.expect("a transaction");
     assert_eq!(tx.mark(&operation("order:1")).await, Ok(Mark::Inserted));
     let add = "UPDATE points_account SET points = points + 1 WHERE user_id = ?";
@@ -153,20 +145,19 @@ async fn a_lock_wait_timeout_prevents_a_partial_commit(server: Server) {
 
     assert!(matches!(waited, Err(StoreError::Contended(_))), "{waited:?}");
     assert!(matches!(committed, Err(CommitError::RolledBack(StoreError::Contended(_)))), "{committed:?}");
-    assert_eq!(bench.number("SELECT SUM(points) FROM points_account").await, 0);
-    assert_eq!(bench.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
-    holder.rollback().await.expect("the rollback succeeds");
+    assert_eq!(site.number("SELECT SUM(points) FROM points_account").await, 0);
+    assert_eq!(site.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
+    holder.release().await;
     assert_eq!(mark(&inbox, &operation("order:1")).await, Ok(Mark::Inserted));
 }
 
 /// `transact-rs/sqlx#4385`: a cancelled BEGIN leaves its transaction open on a pooled connection, and the next
 /// user's writes are lost in it.
-async fn cancelled_calls_leave_no_transaction_open(server: Server) {
-    let bench = Bench::contract(server).await;
-    bench.fill(60).await;
-    let (proxy, options) = bench.proxied().await;
-    let options = Options { connections_max: 1, ..options };
-    let database = Database::open(&options).expect("valid options");
+async fn cancelled_calls_leave_no_transaction_open(place: Place) {
+    let site = Site::contract(place).await;
+    backlog(&site, "e", 60, 1, true).await;
+    let (proxy, open) = site.behind_proxy().await;
+    let database = open(1);
     let outbox = outbox_on(database.clone());
     let inbox = inbox_on(database);
     outbox.claim(request(0)).await.expect("the claim succeeds");
@@ -178,7 +169,7 @@ async fn cancelled_calls_leave_no_transaction_open(server: Server) {
         let work = async {
             let mut tx = inbox.begin().await?;
             tx.mark(&operation(&format!("order:{round}"))).await?;
-            tx.execute("UPDATE outbox_event SET aggregate_id = 1 WHERE event_id = 'event-0000'", &[]).await?;
+            tx.execute("UPDATE outbox_event SET aggregate_id = 1 WHERE event_id = 'e00000'", &[]).await?;
             tx.commit().await.map_err(|error| match error {
                 CommitError::RolledBack(error) | CommitError::Unknown(error) => error,
             })
@@ -189,21 +180,21 @@ async fn cancelled_calls_leave_no_transaction_open(server: Server) {
     proxy.heal();
 
     assert!(cut_short > 50, "only {cut_short} calls were cancelled");
-    eventually(Duration::from_secs(30), || async { bench.open_transactions().await == 0 }).await;
+    eventually(Duration::from_secs(30), || async { site.open_transactions().await == 0 }).await;
     // On a busy machine, reconnecting can take longer than one call's timeout.
     eventually(Duration::from_secs(30), || async { inbox.begin().await.is_ok() }).await;
     assert_eq!(mark(&inbox, &operation("afterwards")).await, Ok(Mark::Inserted));
     let seen = "SELECT COUNT(*) FROM consumed_operation WHERE business_key = 'afterwards'";
-    assert_eq!(bench.number(seen).await, 1);
+    assert_eq!(site.number(seen).await, 1);
     let half = "SELECT COUNT(*) FROM outbox_event WHERE (status = 'SENDING') <> (lease_token IS NOT NULL)";
-    assert_eq!(bench.number(half).await, 0);
+    assert_eq!(site.number(half).await, 0);
 }
 
 /// Claims that wait for a metadata lock must not use up the connections that settles need.
-async fn settles_do_not_starve_behind_claims(server: Server) {
-    let bench = Bench::contract(server).await;
-    bench.insert("a").await;
-    let outbox = bench.outbox();
+async fn settles_do_not_starve_behind_claims(place: Place) {
+    let site = Site::contract(place).await;
+    site.insert("a").await;
+    let outbox = site.outbox().await;
     let claims = outbox.claim(request(1)).await.expect("the claim succeeds").claims;
     let hanging = (0..20)
         .map(|_| {
@@ -223,11 +214,11 @@ async fn settles_do_not_starve_behind_claims(server: Server) {
 
 /// `TencentBlueKing/bk-ci#11779`, `cenkalti/dalga#25`: locking rows in different orders deadlocks. Shuffled
 /// settles must still lock in key order. A call that loses a race reports contention and succeeds later.
-async fn claimers_settlers_and_producers_never_fail_each_other(server: Server) {
+async fn claimers_settlers_and_producers_never_fail_each_other(place: Place) {
     const ROWS: usize = 600;
-    let bench = Bench::contract(server).await;
-    bench.fill(ROWS).await;
-    let outbox = bench.outbox();
+    let site = Site::contract(place).await;
+    backlog(&site, "e", ROWS, 1, true).await;
+    let outbox = site.outbox().await;
     let workers = (0..8).map(|_| {
         let outbox = outbox.clone();
         async move {
@@ -260,7 +251,7 @@ async fn claimers_settlers_and_producers_never_fail_each_other(server: Server) {
     });
     let producer = async {
         for number in 0..200 {
-            bench.insert(&format!("late-{number}")).await;
+            site.insert(&format!("late-{number}")).await;
         }
     };
 
@@ -272,6 +263,6 @@ async fn claimers_settlers_and_producers_never_fail_each_other(server: Server) {
     let late = ids(&rest).len();
     let _ = settle(&outbox, released(rest.claims)).await;
     assert_eq!(settled + late, ROWS + 200);
-    let dead = bench.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD'").await;
+    let dead = site.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD'").await;
     assert_eq!(usize::try_from(dead).expect("a count"), settled);
 }
