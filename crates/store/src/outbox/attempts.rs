@@ -5,7 +5,6 @@
 use consign_core::event::EventId;
 use consign_core::settle::Trial;
 
-use crate::driver::dialect::Dialect;
 use crate::driver::session::{Bind, Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::retention::{AttemptLog, Keeping, OnSent};
@@ -28,7 +27,7 @@ const DETAIL_BYTES_MAX: usize = 1024;
 /// consign's own outbox columns that record a success inline, together with `sent_at`.
 pub(crate) const INLINE_COLUMNS: [&str; 2] = ["consign_sent_by", "consign_claimed_at"];
 
-pub(super) fn has_inline_columns(_: Dialect, shape: &TableShape) -> bool {
+pub(super) fn has_inline_columns(shape: &TableShape) -> bool {
     shape.has("sent_at") && INLINE_COLUMNS.iter().all(|&column| shape.others.contains_key(column))
 }
 
@@ -68,7 +67,7 @@ impl AttemptTexts {
         let dialect = session.dialect();
         let words = [("started", started), ("id_prefix", !ids.prefix().is_empty())];
         let text = |file| Text::with_words(dialect, file, names, shape, words);
-        let has_inline = has_inline_columns(dialect, shape);
+        let has_inline = has_inline_columns(shape);
         let wanted = matches!(keeping.attempts, AttemptLog::Inline | AttemptLog::Failures);
         Ok(Self {
             relay: cut(relay, RELAY_BYTES_MAX).to_owned(),

@@ -36,8 +36,8 @@ impl<D: Backend> Outbox<D> {
         limit: u32,
     ) -> Result<Option<Vec<TracedAttempt>>, StoreError> {
         let (id, prepared) = (event_id.clone(), self.prepared().await?);
-        let inline = has_inline_columns(self.dialect(), &prepared.shape)
-            .then(|| self.search_query(ATTEMPT_INLINE, &prepared, []));
+        let inline =
+            has_inline_columns(&prepared.shape).then(|| self.search_query(ATTEMPT_INLINE, &prepared, []));
         let reading = self.store().read(move |session| {
             async move {
                 let logged = attempts(session, &id, limit).await?;

@@ -40,14 +40,14 @@ pub async fn assert_second_fails(
 async fn an_extra_unique_key_fails_only_one_delivery_of_a_batch(place: Place) {
     let keys = match place {
         // The second name contains characters that servers use to quote and qualify names.
-        Place::Server(_) => [("uq_event", "event_id"), ("odd.na'me", "event_id")],
+        Place::Server(_) | Place::Postgres => [("uq_event", "event_id"), ("odd.na'me", "event_id")],
         // The second index shares a column with the markers' own key, and SQLite's error names that column.
         Place::File => [("uq", "event_id"), ("uq", "business_key")],
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     for (name, column) in keys {
         let site = Site::migrated(place).await;
-        site.run(&format!("CREATE UNIQUE INDEX `{name}` ON consumed_operation ({column})")).await;
+        let quote = if place == Place::Postgres { '"' } else { '`' };
+        site.run(&format!("CREATE UNIQUE INDEX {quote}{name}{quote} ON consumed_operation ({column})")).await;
         for earlier in [award("sms", "order:2", "e2"), award("points", "order:0", "e0")] {
             assert_eq!(process(site.inbox().await, vec![earlier]).await, [Ok(Processed::Applied)]);
         }
@@ -69,7 +69,8 @@ async fn a_loose_collation_fails_only_one_delivery_of_a_batch(place: Place) {
     site.run(match place {
         Place::Server(_) => "ALTER TABLE consumed_operation MODIFY business_key VARCHAR(128) COLLATE utf8mb4_general_ci NOT NULL",
         Place::File => crate::markers::IGNORE_CASE_ON_SQLITE,
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
+        Place::Postgres => "CREATE COLLATION nocase (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+            ALTER TABLE consumed_operation ALTER business_key TYPE TEXT COLLATE nocase",
     })
     .await;
     process(site.inbox().await, vec![award("points", "order:a", "e1")]).await;
@@ -96,10 +97,9 @@ async fn keys_that_would_reject_deliveries_are_errors_and_the_fix_works(place: P
             (alter("DROP PRIMARY KEY, ADD PRIMARY KEY (consumer_name, business_key(10))"), "business_key"),
             (alter("ADD UNIQUE KEY short (business_key(20), consumer_name)"), "short"),
         ],
-        Place::File => {
+        Place::Postgres | Place::File => {
             vec![(r#"CREATE UNIQUE INDEX "odd""name" ON consumed_operation (event_id)"#.into(), "event_id")]
         }
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
     };
     for (key, named) in keys {
         let site = Site::migrated(place).await;

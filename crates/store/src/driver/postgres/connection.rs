@@ -30,8 +30,10 @@ const BEGIN: &str =
     "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '2s'; SET LOCAL statement_timeout = '10s'";
 
 /// Keeps claims and settles on their indexes. An outbox is often empty when it is analyzed, and a plan for an
-/// empty table would scan the next backlog. The penalty for a disabled plan would turn on JIT compilation.
-const INDEXES_ONLY: &str = "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL jit = off";
+/// empty table would scan the next backlog. For the same reason no plan is kept: in an empty table, a search by
+/// id may use any index that contains the id. The penalty for a disabled plan would turn on JIT compilation.
+const INDEXES_ONLY: &str = "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; \
+    SET LOCAL plan_cache_mode = force_custom_plan; SET LOCAL jit = off";
 
 /// CREATE SCHEMA IF NOT EXISTS would need the privilege to create schemas even if this one exists.
 const CREATE_SCHEMA: &str = "DO $$ BEGIN IF current_schema() IS NULL THEN \

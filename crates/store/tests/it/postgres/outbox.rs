@@ -115,7 +115,7 @@ async fn a_settle_that_loses_a_deadlock_changes_nothing_and_succeeds_later() {
     assert_eq!(outbox.settle(&batch).await.unwrap(), [Settled::Applied; 2]);
 }
 
-/// The statistics are those of an idle outbox, and the plans are those that a prepared statement keeps.
+/// The statistics are those of an idle outbox, and the plans are made without the values.
 #[tokio::test]
 async fn a_backlog_after_stale_statistics_is_neither_sorted_nor_searched_by_status() {
     let site = Site::migrated(Place::POSTGRES).await;
