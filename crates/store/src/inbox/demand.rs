@@ -47,18 +47,11 @@ impl MarkerDemand {
         };
         let mut findings = Vec::new();
         findings.extend(self.key_lengths(table, shape));
+        let (typing, time_type) = (dialect.typing, dialect.marker_time_type);
         for wanted in &self.columns {
             match shape.others.get(&wanted.name.as_str().to_ascii_lowercase()) {
                 Some(column) if (dialect.stores_exactly)(wanted.kind, column) => {}
-                Some(column) => {
-                    findings.extend(fit(
-                        table,
-                        column,
-                        wanted.kind,
-                        dialect.typing,
-                        dialect.marker_time_type,
-                    ));
-                }
+                Some(column) => findings.extend(fit(table, column, wanted.kind, typing, time_type)),
                 None => findings.push(Finding::error(
                     "comparison-column-missing",
                     table.as_str(),

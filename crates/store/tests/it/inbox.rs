@@ -28,6 +28,7 @@ on_every_server!(
     long_and_unusual_texts_are_recorded,
     locked_rows_are_skipped,
 );
+on_every_database!(@ sqlite, SQLITE, a_duplicate_marker_cannot_be_committed);
 on_every_database!(@ only_mysql, MYSQL, values_are_bound_exactly, a_rejected_value_leaves_the_transaction_usable);
 on_every_database!(@ only_mariadb, MARIADB, values_are_bound_exactly, a_rejected_value_leaves_the_transaction_usable);
 

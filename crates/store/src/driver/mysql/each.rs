@@ -15,14 +15,14 @@ use consign_core::ports::{EachError, StoreError};
 use consign_core::value::Value;
 use futures_util::FutureExt;
 
-use crate::inbox::transaction::Open;
-use crate::table::introspection::{ColumnKind, Index, TableShape, catalog};
-use crate::table::mapping::{Identifier, Names};
 use crate::driver::mysql::each::insert::InsertPlan;
 use crate::driver::mysql::each::update::UpdatePlan;
 use crate::driver::mysql::introspection::{engine, has_triggers};
 use crate::driver::session::{Query, Session};
 use crate::driver::unit::UnitError;
+use crate::inbox::transaction::Open;
+use crate::table::introspection::{ColumnKind, Index, TableShape, catalog};
+use crate::table::mapping::{Identifier, Names};
 
 mod insert;
 mod update;
@@ -97,90 +97,89 @@ impl Target {
     }
 }
 
-    /// Runs the statement for each list of values, merging the runs where that is safe.
-    pub(super) async fn in_sets(
-        open: &mut Open,
-        statement: &Statement,
-        values: &[&[Value]],
-    ) -> Result<Vec<u64>, EachError> {
-        let mut rows = vec![0; values.len()];
-        let plan = match values.len() {
-            0 | 1 => None,
-            _ => set_plan(open, statement).await.map_err(|error| EachError { at: None, error })?,
-        };
-        let Some(runs) = plan.and_then(|plan| plan.runs(values)) else {
-            open.one_by_one(statement, values, 0..values.len(), &mut rows).await?;
-            return Ok(rows);
-        };
-        for Run { members, statement: all } in runs {
-            if members.len() == 1 {
+/// Runs the statement for each list of values, merging the runs where that is safe.
+pub(super) async fn in_sets(
+    open: &mut Open,
+    statement: &Statement,
+    values: &[&[Value]],
+) -> Result<Vec<u64>, EachError> {
+    let mut rows = vec![0; values.len()];
+    let plan = match values.len() {
+        0 | 1 => None,
+        _ => set_plan(open, statement).await.map_err(|error| EachError { at: None, error })?,
+    };
+    let Some(runs) = plan.and_then(|plan| plan.runs(values)) else {
+        open.one_by_one(statement, values, 0..values.len(), &mut rows).await?;
+        return Ok(rows);
+    };
+    for Run { members, statement: all } in runs {
+        if members.len() == 1 {
+            open.one_by_one(statement, values, members, &mut rows).await?;
+            continue;
+        }
+        match open.run(all).await {
+            // Each operation matches at most one row, so this total means exactly one each.
+            Ok(total) if total == members.len() as u64 => members.iter().for_each(|&at| rows[at] = 1),
+            Ok(total) => {
+                let error = open.fail(StoreError::Mismatch(format!(
+                    "a batch of {} operations matched {total} rows instead of one each",
+                    members.len()
+                )));
+                return Err(EachError { at: None, error });
+            }
+            // Only this statement was undone. Run the operations one by one to find the one that fails.
+            Err(error) if can_continue_after(open, &error, statement) => {
+                if open.check_open().await.is_err() {
+                    let error = open.classify(&error);
+                    return Err(EachError { at: None, error: open.fail(error) });
+                }
                 open.one_by_one(statement, values, members, &mut rows).await?;
-                continue;
             }
-            match open.run(all).await {
-                // Each operation matches at most one row, so this total means exactly one each.
-                Ok(total) if total == members.len() as u64 => members.iter().for_each(|&at| rows[at] = 1),
-                Ok(total) => {
-                    let error = open.fail(StoreError::Mismatch(format!(
-                        "a batch of {} operations matched {total} rows instead of one each",
-                        members.len()
-                    )));
-                    return Err(EachError { at: None, error });
-                }
-                // Only this statement was undone. Run the operations one by one to find the one that fails.
-                Err(error) if can_continue_after(open, &error, statement) => {
-                    if open.check_open().await.is_err() {
-                        let error = open.classify(&error);
-                        return Err(EachError { at: None, error: open.fail(error) });
-                    }
-                    open.one_by_one(statement, values, members, &mut rows).await?;
-                }
-                Err(error) => return Err(EachError { at: None, error: open.classify(&error) }),
-            }
+            Err(error) => return Err(EachError { at: None, error: open.classify(&error) }),
         }
-        Ok(rows)
     }
+    Ok(rows)
+}
 
-    /// Returns whether the error affects only this statement. A schema error disables its batching.
-    fn can_continue_after(open: &Open, error: &UnitError, statement: &Statement) -> bool {
-        match error.meaning() {
-            StoreError::Data(_) => true,
-            StoreError::Schema(reason) => {
-                tracing::debug!(
-                    %reason,
-                    "the server rejected a batched statement; running its operations one by one"
-                );
-                let _ = open.plans().keep(statement.sql(), SetPlan::OneByOne);
-                true
-            }
-            StoreError::Unavailable(_)
-            | StoreError::Contended(_)
-            | StoreError::CommitUnknown(_)
-            | StoreError::Mismatch(_) => false,
+/// Returns whether the error affects only this statement. A schema error disables its batching.
+fn can_continue_after(open: &Open, error: &UnitError, statement: &Statement) -> bool {
+    match error.meaning() {
+        StoreError::Data(_) => true,
+        StoreError::Schema(reason) => {
+            tracing::debug!(
+                %reason,
+                "the server rejected a batched statement; running its operations one by one"
+            );
+            let _ = open.plans().keep(statement.sql(), SetPlan::OneByOne);
+            true
         }
+        StoreError::Unavailable(_)
+        | StoreError::Contended(_)
+        | StoreError::CommitUnknown(_)
+        | StoreError::Mismatch(_) => false,
     }
+}
 
-    /// Returns the statement's batching plan, introspecting its table on first use.
-    async fn set_plan(open: &mut Open, statement: &Statement) -> Result<Option<Arc<SetPlan>>, StoreError> {
-        let Some(shape) = statement.shape().filter(|shape| serves(shape, statement.expect_rows)) else {
-            return Ok(None);
-        };
-        if let Some(known) = open.plans().known(statement.sql()) {
-            return Ok(Some(known));
-        }
-        let (SetShape::Insert(InsertShape { table, .. }) | SetShape::Update(UpdateShape { table, .. })) =
-            shape;
-        let target = match Identifier::table(table) {
-            Ok(table) => {
-                let reading =
-                    open.step(move |session| async move { Target::read(session, &table).await }.boxed());
-                reading.await.map_err(|error| open.classify(&error))?
-            }
-            Err(_) => None,
-        };
-        let plan = target.map_or(SetPlan::OneByOne, |target| SetPlan::new(shape, &target));
-        Ok(Some(open.plans().keep(statement.sql(), plan)))
+/// Returns the statement's batching plan, introspecting its table on first use.
+async fn set_plan(open: &mut Open, statement: &Statement) -> Result<Option<Arc<SetPlan>>, StoreError> {
+    let Some(shape) = statement.shape().filter(|shape| serves(shape, statement.expect_rows)) else {
+        return Ok(None);
+    };
+    if let Some(known) = open.plans().known(statement.sql()) {
+        return Ok(Some(known));
     }
+    let (SetShape::Insert(InsertShape { table, .. }) | SetShape::Update(UpdateShape { table, .. })) = shape;
+    let target = match Identifier::table(table) {
+        Ok(table) => {
+            let reading =
+                open.step(move |session| async move { Target::read(session, &table).await }.boxed());
+            reading.await.map_err(|error| open.classify(&error))?
+        }
+        Err(_) => None,
+    };
+    let plan = target.map_or(SetPlan::OneByOne, |target| SetPlan::new(shape, &target));
+    Ok(Some(open.plans().keep(statement.sql(), plan)))
+}
 
 /// Returns whether `expected` can be verified from a batch's total. If an UPDATE may match no row, the total
 /// does not show which operations matched.

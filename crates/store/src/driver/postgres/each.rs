@@ -30,7 +30,11 @@ const UNDO: &str = "ROLLBACK TO SAVEPOINT consign_each; RELEASE SAVEPOINT consig
 /// The plan of a statement that a block cannot run, such as one that returns rows.
 struct OneByOne;
 
-pub(super) async fn in_one_block(open: &mut Open, statement: &Statement, values: &[&[Value]]) -> Result<Vec<u64>, EachError> {
+pub(super) async fn in_one_block(
+    open: &mut Open,
+    statement: &Statement,
+    values: &[&[Value]],
+) -> Result<Vec<u64>, EachError> {
     let (sql, width) = (statement.sql(), statement.parameters().len());
     let is_suitable = values.len() >= BATCH_MIN
         && width > 0
@@ -39,7 +43,9 @@ pub(super) async fn in_one_block(open: &mut Open, statement: &Statement, values:
         && open.plans().known::<OneByOne>(sql).is_none();
     if is_suitable && let Database::Postgres(database) = open.database() {
         let (pools, owned, all) = (Arc::clone(&database.pools), statement.clone(), values.concat());
-        let step = open.step(move |session| async move { run_block(session.sqlx(), pools.server(), &owned, &all).await }.boxed());
+        let step = open.step(move |session| {
+            async move { run_block(session.sqlx(), pools.server(), &owned, &all).await }.boxed()
+        });
         match step.await.map_err(|error| EachError { at: None, error: open.classify(&error) })? {
             Ok(rows) => return Ok(rows),
             Err(StoreError::Schema(reason)) => {
@@ -54,28 +60,33 @@ pub(super) async fn in_one_block(open: &mut Open, statement: &Statement, values:
     Ok(rows)
 }
 
-    /// `values` has the values of all operations in order. After the inner error, the transaction is unchanged.
-    async fn run_block(connection: &mut PgConnection, sessions: &Sessions, statement: &Statement, values: &[Value]) -> Result<Result<Vec<u64>, StoreError>, UnitError> {
-        let types = &sessions.signatures.of(connection, statement.sql()).await?.types;
-        let text = |(value, name): (&Value, &String)| {
-            raw(&value.into(), name).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
-        };
-        let texts: Vec<Option<String>> = values.iter().zip(types.iter().cycle()).map(text).collect();
-        if types.len() != statement.parameters().len() || texts.iter().flatten().any(|text| text.contains('\0')) {
-            return Ok(Err(StoreError::Data("the values cannot be passed as text".into())));
-        }
-        let pass = sqlx::query(PASS_VALUES).bind(texts).persistent(!sessions.options.pooled);
-        pass.execute(&mut *connection).await?;
-        match raw_sql(AssertSqlSafe(script(statement, types))).fetch_one(&mut *connection).await {
-            Ok(row) => Ok(Ok(row.try_get::<Vec<i64>, _>(0)?.into_iter().map(i64::cast_unsigned).collect())),
-            Err(error) => match store_error(&error) {
-                rejected @ (StoreError::Data(_) | StoreError::Schema(_)) => {
-                    raw_sql(UNDO).execute(&mut *connection).await?;
-                    Ok(Err(rejected))
-                }
-                _ => Err(error.into()),
-            },
-        }
+/// `values` has the values of all operations in order. After the inner error, the transaction is unchanged.
+async fn run_block(
+    connection: &mut PgConnection,
+    sessions: &Sessions,
+    statement: &Statement,
+    values: &[Value],
+) -> Result<Result<Vec<u64>, StoreError>, UnitError> {
+    let types = &sessions.signatures.of(connection, statement.sql()).await?.types;
+    let text = |(value, name): (&Value, &String)| {
+        raw(&value.into(), name).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+    };
+    let texts: Vec<Option<String>> = values.iter().zip(types.iter().cycle()).map(text).collect();
+    if types.len() != statement.parameters().len() || texts.iter().flatten().any(|text| text.contains('\0')) {
+        return Ok(Err(StoreError::Data("the values cannot be passed as text".into())));
+    }
+    let pass = sqlx::query(PASS_VALUES).bind(texts).persistent(!sessions.options.pooled);
+    pass.execute(&mut *connection).await?;
+    match raw_sql(AssertSqlSafe(script(statement, types))).fetch_one(&mut *connection).await {
+        Ok(row) => Ok(Ok(row.try_get::<Vec<i64>, _>(0)?.into_iter().map(i64::cast_unsigned).collect())),
+        Err(error) => match store_error(&error) {
+            rejected @ (StoreError::Data(_) | StoreError::Schema(_)) => {
+                raw_sql(UNDO).execute(&mut *connection).await?;
+                Ok(Err(rejected))
+            }
+            _ => Err(error.into()),
+        },
+    }
 }
 
 fn script(statement: &Statement, types: &[String]) -> String {

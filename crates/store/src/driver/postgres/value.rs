@@ -10,16 +10,22 @@ pub(super) fn check_value(value: &Value, column: &Column) -> Result<(), String> 
     let Column { name, declared, .. } = column;
     let text = value.text();
     if text.contains('\0') && column.kind != ColumnKind::Bytes {
-        return Err(format!("the value for column {name} contains NUL (\\u0000), which PostgreSQL cannot store"));
+        return Err(format!(
+            "the value for column {name} contains NUL (\\u0000), which PostgreSQL cannot store"
+        ));
     }
     // The server would drop excess spaces without an error.
     if let (Some(length), Some(limit)) = (column.excess(&text), column.length) {
-        return Err(format!("column {name} has length {limit}, but the value has length {length}: widen the column"));
+        return Err(format!(
+            "column {name} has length {limit}, but the value has length {length}: widen the column"
+        ));
     }
     let is_exact = match (value, column.kind) {
         (Value::Null, _) | (_, ColumnKind::Bytes) => true,
         // char(n) does not distinguish trailing spaces from its padding.
-        (_, ColumnKind::Text) if declared.starts_with("character(") || declared == "bpchar" => !text.ends_with(' '),
+        (_, ColumnKind::Text) if declared.starts_with("character(") || declared == "bpchar" => {
+            !text.ends_with(' ')
+        }
         (_, ColumnKind::Text) => declared != "name" || text.len() < 64,
         // A timestamp is truncated to whole seconds or milliseconds before it is stored, and compared likewise.
         (Value::Timestamp(instant), ColumnKind::DateTime) => {
@@ -34,7 +40,9 @@ pub(super) fn check_value(value: &Value, column: &Column) -> Result<(), String> 
         (_, ColumnKind::Integer) => text.parse::<i64>().is_ok_and(|number| number.to_string() == text),
         (Value::Text(_), ColumnKind::Json) => declared == "json",
         (_, ColumnKind::Json) => true,
-        (_, ColumnKind::Other) if declared == "uuid" => Uuid::try_parse(&text).is_ok_and(|id| id.to_string() == text),
+        (_, ColumnKind::Other) if declared == "uuid" => {
+            Uuid::try_parse(&text).is_ok_and(|id| id.to_string() == text)
+        }
         // Such as the label of an enum.
         (Value::Text(_), ColumnKind::Other) => declared != "boolean",
         (_, ColumnKind::Decimal | ColumnKind::Float | ColumnKind::DateTime | ColumnKind::Other) => false,
@@ -51,7 +59,9 @@ pub(super) fn check_value(value: &Value, column: &Column) -> Result<(), String> 
 /// Converts the server's text for a value to the text that the other databases return.
 pub(super) fn read_value(text: String, column: &Column) -> String {
     let converted = match column.kind {
-        ColumnKind::Bytes => text.strip_prefix("\\x").and_then(|hex| String::from_utf8(hex::decode(hex).ok()?).ok()),
+        ColumnKind::Bytes => {
+            text.strip_prefix("\\x").and_then(|hex| String::from_utf8(hex::decode(hex).ok()?).ok())
+        }
         // The server omits trailing zeros, but the number of digits shows how precisely to compare.
         ColumnKind::DateTime => Timestamp::parse_stored(&text).map(|instant| {
             let full = instant.to_string();

@@ -8,10 +8,10 @@ use consign_core::value::Value;
 use futures_util::{FutureExt, TryStreamExt};
 use sqlx::{AssertSqlSafe, Either, Executor, SqlSafeStr, SqliteConnection, Statement as _, query};
 
-use crate::inbox::handlers::Plans;
-use crate::inbox::transaction::Open;
 use crate::driver::sqlite::value::{Bound, bind_value};
 use crate::driver::unit::UnitError;
+use crate::inbox::handlers::Plans;
+use crate::inbox::transaction::Open;
 
 /// Maximum number of runs per script; a power of two. More would save little and prepare more statements.
 const RUNS_MAX: usize = 16;
@@ -61,28 +61,28 @@ impl Description {
 }
 
 pub(super) async fn in_runs(
-        open: &mut Open,
-        statement: &Statement,
-        values: &[&[Value]],
-    ) -> Result<Vec<u64>, EachError> {
-        let (prepared, sql) = (Arc::clone(open.prepared()), statement.sql().to_owned());
-        let values: Vec<Vec<Value>> = values.iter().map(|values| values.to_vec()).collect();
-        let step = open.step(move |session| {
-            async move {
-                let mut rows = Vec::with_capacity(values.len());
-                let connection = session.sqlx();
-                let ran = run_each(connection, &prepared.plans, &sql, &values, &mut rows).await;
-                Ok((rows, ran))
-            }
-            .boxed()
-        });
-        match step.await {
-            Ok((rows, Ok(()))) => Ok(rows),
-            Ok((rows, Err(error))) => {
-                Err(EachError { at: Some(rows.len()), error: open.classify_statement(&error).await })
-            }
-            Err(error) => Err(EachError { at: None, error: open.classify(&error) }),
+    open: &mut Open,
+    statement: &Statement,
+    values: &[&[Value]],
+) -> Result<Vec<u64>, EachError> {
+    let (prepared, sql) = (Arc::clone(open.prepared()), statement.sql().to_owned());
+    let values: Vec<Vec<Value>> = values.iter().map(|values| values.to_vec()).collect();
+    let step = open.step(move |session| {
+        async move {
+            let mut rows = Vec::with_capacity(values.len());
+            let connection = session.sqlx();
+            let ran = run_each(connection, &prepared.plans, &sql, &values, &mut rows).await;
+            Ok((rows, ran))
         }
+        .boxed()
+    });
+    match step.await {
+        Ok((rows, Ok(()))) => Ok(rows),
+        Ok((rows, Err(error))) => {
+            Err(EachError { at: Some(rows.len()), error: open.classify_statement(&error).await })
+        }
+        Err(error) => Err(EachError { at: None, error: open.classify(&error) }),
+    }
 }
 
 /// Runs a handler's statement and counts the rows it matched: those it returns, or those it changed.

@@ -1,8 +1,8 @@
-//! Writing markers on SQLite: multi-row inserts, comparison versions, and handlers that end the transaction.
+//! Writing markers on SQLite: comparison versions, batches, and handlers that end the transaction.
 
 use consign_core::declared::{ExpectRows, Statement};
 use consign_core::guard::Progress;
-use consign_core::operation::{Comparison, EarlierComparison, Operation};
+use consign_core::operation::{Comparison, Operation};
 use consign_core::ports::{Advance, CommitError, EachError, InboxStore, InboxTransaction, Mark, StoreError};
 use consign_core::value::Value;
 use consign_store::sqlite::Inbox;
@@ -28,44 +28,6 @@ async fn apply(inbox: &Inbox, operations: &[&Operation]) {
 }
 
 #[tokio::test]
-async fn any_number_of_markers_is_inserted_and_read_in_order() {
-    for number in [1_usize, 2, 63, 64, 65, 200] {
-        let (_file, inbox) = migrated().await;
-        let operations: Vec<_> = (0..number)
-            .map(|at| comparing(&format!("key-{at:03}"), &[("amount", i128::try_from(at).unwrap())]))
-            .collect();
-        apply(&inbox, &operations.iter().collect::<Vec<_>>()).await;
-
-        let other = comparing("other", &[("amount", 0)]);
-        let mut asked: Vec<_> = operations.iter().rev().collect();
-        asked.insert(0, &other);
-        asked.push(&operations[0]);
-        let markers = inbox.markers(&asked).await.unwrap();
-
-        assert_eq!(markers[0], None, "this marker was never written");
-        for (operation, marker) in asked.iter().zip(&markers).skip(1) {
-            assert_eq!(operation.same_as(marker.as_ref().unwrap()), Ok(true), "{}", operation.key);
-        }
-    }
-}
-
-#[tokio::test]
-async fn one_duplicate_key_rolls_back_the_whole_insert() {
-    let (file, inbox) = migrated().await;
-    let operations: Vec<_> =
-        (0..100).map(|at| comparing(&format!("key-{at:03}"), &[("amount", 1)])).collect();
-    let all: Vec<_> = operations.iter().collect();
-    apply(&inbox, &[all[70]]).await;
-
-    let mut tx = inbox.begin().await.unwrap();
-    assert_eq!(tx.mark_all(&all).await, Ok(Mark::Taken));
-    let after = tx.commit().await;
-
-    assert!(matches!(after, Err(CommitError::RolledBack(_))), "{after:?}");
-    assert_eq!(file.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
-}
-
-#[tokio::test]
 async fn operations_that_compare_differently_share_a_transaction() {
     let (_file, inbox) = migrated().await;
     let print = Operation { comparison: Comparison::Fingerprint("a".repeat(64)), ..comparing("b", &[]) };
@@ -77,30 +39,6 @@ async fn operations_that_compare_differently_share_a_transaction() {
     for (operation, marker) in operations.into_iter().zip(inbox.markers(&operations).await.unwrap()) {
         assert_eq!(operation.same_as(&marker.unwrap()), Ok(true), "{}", operation.key);
     }
-}
-
-/// Adding a field to the comparison must not turn existing markers into conflicts.
-#[tokio::test]
-async fn a_marker_stores_its_comparison_version() {
-    let (_file, inbox) = migrated().await;
-    let first = comparing("order:1", &[("amount", 100)]);
-    apply(&inbox, &[&first]).await;
-    let second = |key: &str, amount: i128| Operation {
-        comparison_version: 2,
-        earlier: vec![EarlierComparison {
-            version: 1,
-            comparison: comparing(key, &[("amount", amount)]).comparison,
-        }],
-        ..comparing(key, &[("amount", amount), ("user_id", 7)])
-    };
-    let (same, other, new) = (second("order:1", 100), second("order:1", 101), second("order:2", 5));
-    apply(&inbox, &[&new]).await;
-
-    let marker = inbox.marker(&same).await.unwrap().unwrap();
-    assert_eq!(marker.comparison_version, Some(1));
-    assert_eq!((same.same_as(&marker), other.same_as(&marker)), (Ok(true), Ok(false)));
-    let marker = inbox.marker(&new).await.unwrap().unwrap();
-    assert_eq!((marker.comparison_version, new.same_as(&marker)), (Some(2), Ok(true)));
 }
 
 /// Without the column, version 2 would be mistaken for version 1.
@@ -123,28 +61,6 @@ async fn a_second_version_needs_its_column_and_finds_it_once_it_is_there() {
 }
 
 #[tokio::test]
-async fn progress_is_kept_per_consumer_and_aggregate() {
-    let (_file, inbox) = migrated().await;
-    let at = |version| Progress { version: Some(version), state: None };
-    let paid = Progress { version: None, state: Some("PAID".into()) };
-    let mut tx = inbox.begin().await.unwrap();
-    assert_eq!(tx.lock_progress("a", &["order:1", "order:2"]).await, Ok(vec![None, None]));
-    let advances = [
-        Advance { aggregate: "order:1", progress: at(1), first: true },
-        Advance { aggregate: "order:2", progress: paid.clone(), first: true },
-    ];
-    tx.save_progress("a", &advances).await.unwrap();
-    tx.commit().await.unwrap();
-
-    let mut tx = inbox.begin().await.unwrap();
-    tx.save_progress("a", &[Advance { aggregate: "order:1", progress: at(2), first: false }]).await.unwrap();
-    let found = tx.lock_progress("a", &["order:1", "Order:1", "order:2"]).await.unwrap();
-    assert_eq!(found, [Some(at(2)), None, Some(paid)]);
-    assert_eq!(tx.lock_progress("b", &["order:1"]).await, Ok(vec![None]));
-    tx.commit().await.unwrap();
-}
-
-#[tokio::test]
 async fn a_version_applied_concurrently_is_contended() {
     let (file, inbox) = migrated().await;
     let first = [Advance { aggregate: "order:1", progress: Progress::default(), first: true }];
@@ -158,17 +74,6 @@ async fn a_version_applied_concurrently_is_contended() {
     assert!(matches!(error, StoreError::Contended(_)), "{error}");
     assert!(tx.commit().await.is_err());
     assert_eq!(file.number("SELECT COUNT(*) FROM consign_progress").await, 1);
-}
-
-#[tokio::test]
-async fn an_aggregate_too_long_for_its_column_is_rejected() {
-    let file = File::migrated().await;
-    let mut tx = file.inbox().await.begin().await.unwrap();
-
-    let error = tx.lock_progress("a", &[&"x".repeat(256)]).await.unwrap_err();
-
-    assert!(matches!(&error, StoreError::Data(text) if text.starts_with("aggregate has 256")), "{error}");
-    tx.rollback().await.unwrap();
 }
 
 /// Statements after the end of the transaction would autocommit, separating the marker from its effect.

@@ -5,8 +5,8 @@ use consign_core::value::Value;
 
 use crate::driver::mysql::DIALECT;
 use crate::driver::mysql::each::Run;
-use crate::statement::packet::{self, weight_of};
 use crate::driver::session::query;
+use crate::statement::packet::{self, weight_of};
 use crate::statement::text::Text;
 
 #[derive(Debug)]

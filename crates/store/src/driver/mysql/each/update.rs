@@ -12,11 +12,11 @@ use consign_core::json::Json;
 use consign_core::value::Value;
 
 use crate::driver::mysql::DIALECT;
-use crate::table::introspection::ColumnKind;
 use crate::driver::mysql::each::{Run, Target};
-use crate::statement::packet;
 use crate::driver::session::query;
+use crate::statement::packet;
 use crate::statement::text::Text;
+use crate::table::introspection::ColumnKind;
 
 /// The digits of `DECIMAL(65, 30)` on either side of the point.
 const WHOLE_DIGITS: usize = 35;
