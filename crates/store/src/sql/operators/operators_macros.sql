@@ -15,6 +15,11 @@
 -- @define seek(direction, time, id)
 ("available_at", "event_id") {direction} ({time}, {id})
 
+-- A timestamp as text that @timestamp reads back.
+
+-- @define cursor(time)
+@printed({time})
+
 -- When an event was sent, or else the given estimate.
 
 -- @define sent_or(estimate)

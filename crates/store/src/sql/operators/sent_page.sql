@@ -5,7 +5,7 @@
 --   `available_at` is the best estimate of the send time.
 SELECT @index_hint(listed, "idx_pending")
     "event_id" AS event_id,
-    @printed("available_at") AS due_at,
+    @cursor("available_at") AS due_at,
     @printed(@sent_or("available_at")) AS dated,
     (@is_time(@sent_or("available_at")) AND @sent_or("available_at") < @timestamp(:before)) AS old
 FROM "outbox_event" AS listed

@@ -5,13 +5,14 @@ use std::time::Duration;
 use consign_core::ports::StoreError;
 use consign_store::Schema;
 use consign_store::reconcile::{Counts, DiscrepancyRecord};
-use consign_store::walk::{Cell, Position, Rows};
+use consign_store::walk::{Cell, LackingEvent, Position, Rows};
 
 use crate::site::{Place, Site};
 
 on_every_database!(
     every_row_is_returned_once_for_any_key_type,
     a_value_gives_the_same_cell_on_every_database,
+    a_missing_event_is_appended_once_and_then_walked,
     a_subject_has_one_lease_holder_and_a_failed_run_keeps_the_earlier_state,
 );
 
@@ -116,6 +117,35 @@ async fn a_value_gives_the_same_cell_on_every_database(place: Place) {
     );
     let is_instant = matches!(&row.cells[7], Cell::Timestamp(_, instant) if instant.ends_with("00.5"));
     assert_eq!(is_instant, place != Place::File, "{row:?}");
+}
+
+async fn a_missing_event_is_appended_once_and_then_walked(place: Place) {
+    let site = Site::migrated(place).await;
+    site.insert("z").await;
+    site.run(&format!(
+        "CREATE TABLE paid (id INT PRIMARY KEY, at TIMESTAMP NULL); INSERT INTO paid VALUES (7, {})",
+        site.at(0)
+    ))
+    .await;
+    let rows =
+        Rows { table: "paid".into(), columns: vec!["id".into()], at: Some("at".into()), ..Rows::default() };
+    let (outbox, table) = (site.outbox().await, site.database().await.walk(rows).await.unwrap());
+    let lacking = LackingEvent {
+        row: table.find(&["7", "8"]).await.unwrap().remove(0).position,
+        age_max: Duration::from_hours(1),
+        event_type: "Paid".into(),
+        aggregate_id: "7".into(),
+        payload: "id + 1".into(),
+    };
+
+    let id = outbox.append_lacking(&table, lacking.clone(), &super::ada()).await.unwrap();
+    let again = outbox.append_lacking(&table, lacking, &super::ada()).await;
+
+    assert!(matches!(again, Err(StoreError::Data(_))), "{again:?}");
+    let first = outbox.walk(&Position::new(), 1, |walked| Some(walked.event.id)).await.unwrap();
+    let rest = outbox.walk(&first.end, 9, |walked| Some(walked.event.id.to_string())).await.unwrap();
+    let revisited = outbox.revisit(&[id.as_str(), "none"]).await.unwrap().remove(0).event;
+    assert_eq!((first.kept, rest.kept, revisited.payload), (vec![id], vec!["z".into()], Some("8".into())));
 }
 
 async fn a_subject_has_one_lease_holder_and_a_failed_run_keeps_the_earlier_state(place: Place) {
