@@ -38,10 +38,12 @@ pub(crate) fn read(
     let finding = |make: fn(_, _, _, _) -> Finding| {
         make("outbox-id-prefix", subject(table, column), shared.to_owned(), prefix.to_owned())
     };
+    let ids = Ids::new(kind, settings);
+    let ids = if dialect.rejects_unstorable { ids.storable_in(column) } else { ids };
     match settings.prefix.as_deref() {
         None if numbered => Err(finding(Finding::error)),
-        Some("") if numbered => Ok((Ids::new(kind, settings), Some(finding(Finding::warning)))),
-        None | Some(_) => Ok((Ids::new(kind, settings), None)),
+        Some("") if numbered => Ok((ids, Some(finding(Finding::warning)))),
+        None | Some(_) => Ok((ids, None)),
     }
 }
 

@@ -94,7 +94,6 @@ impl Prepared {
         if let Some(Finding { subject, text, fix, .. }) = warning {
             tracing::warn!(subject, fix, "{text}");
         }
-        let ids = if dialect.rejects_unstorable { ids.storable_in(&shape.columns["event_id"]) } else { ids };
         if !matches!(dialect.typing, Typing::Affinity)
             && let Some(reason) = status_column::misread(mapping, &shape)
         {
