@@ -499,7 +499,8 @@ async fn ids_are_found_by_their_index(place: Place) {
             let at =
                 ["IN (?)", "= ?"].iter().find_map(|named| sql.find(&format!("{quote}id{quote} {named}")))?;
             // Neither SQLite nor MariaDB has the features that the excluded statements need.
-            let usable = !(place == Place::File && sql.contains("@checksum")
+            let usable = !(place == Place::File
+                && (sql.contains("@checksum") || sql.contains("consign_sent_by"))
                 || place == Place::MARIADB && name == "ordered_chains");
             (usable && sql.contains("outbox_events")).then(|| (name, sql, sql[..at].matches('?').count()))
         });
