@@ -9,6 +9,7 @@
 //! | `statements.rs` | [`Statements`]: running SQL, binding values and reading rows |
 //! | `failure.rs` | the meaning of each error code |
 //! | `introspection.rs` | [`Catalog`]: table definitions |
+//! | `migration.rs` | [`Migrations`]: changing them online |
 //! | `findings.rs` | [`Checks`]: the database's part of `consign doctor` |
 //! | `handlers.rs` | [`Handlers`]: the statements of consumers |
 //! | `walk.rs` | how `consign reconcile` reads the tables of applications |
@@ -32,6 +33,7 @@ use crate::driver::unit::Work;
 use crate::driver::value::Bind;
 use crate::findings::Checks;
 use crate::inbox::handlers::Handlers;
+use crate::schema::steps::Migrations;
 use crate::table::introspection::catalog::Catalog;
 
 pub(crate) mod database;
@@ -170,9 +172,9 @@ pub(crate) trait Driver: Send + Sync {
 }
 
 /// Everything that a driver does on one connection.
-pub(crate) trait Connection: Statements + Catalog + Checks + Handlers + Send {}
+pub(crate) trait Connection: Statements + Catalog + Migrations + Checks + Handlers + Send {}
 
-impl<C: Statements + Catalog + Checks + Handlers + Send> Connection for C {}
+impl<C: Statements + Catalog + Migrations + Checks + Handlers + Send> Connection for C {}
 
 /// Runs SQL on one connection.
 pub(crate) trait Statements {

@@ -1,17 +1,18 @@
-//! The table checks of `consign doctor` that apply to every dialect. The others are in `mysql` and `sqlite`.
+//! The table checks of `consign doctor` that apply to every dialect. Drivers add theirs as [`Checks`].
 
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, Severity};
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::Database;
+use crate::driver::dialect::Dialect;
 use crate::driver::session::{Query, Row, Session};
 use crate::driver::unit::{Pending, UnitError};
 use crate::inbox::held;
 use crate::outbox::systemic_failures;
-use crate::schema::{CONFLICT_ADDED, DEAD_DELIVERY_ADDED, OUTBOX_CONTENT, PENDING_INDEX};
+use crate::schema::{CONFLICT_ADDED, DEAD_DELIVERY_ADDED, OUTBOX_CONTENT};
 use crate::table::introspection::Index;
-use crate::table::introspection::catalog::{self, index_on, own_columns};
+use crate::table::introspection::catalog::{self, own_columns};
 use crate::table::introspection::{Column, TableShape};
 use crate::table::mapping::{
     Identifier, MARKER_OPTIONAL, MarkerMapping, OUTBOX_OPTIONAL, OUTBOX_REQUIRED, OutboxMapping,
@@ -28,7 +29,10 @@ pub(crate) mod unclaimable;
 /// Codes of the warnings about table definitions that break a relay's assumptions. Relays log them at start.
 pub(crate) const ASSUMPTIONS: [&str; 2] = ["outbox-key", "outbox-column-changes"];
 
-const MIGRATE: &str = "run `consign migrate`";
+/// Maximum difference between the process's clock and the database's clock before a warning.
+pub(crate) const SKEW_MICROS_MAX: i64 = 2_000_000;
+
+pub(crate) const MIGRATE: &str = "run `consign migrate`";
 /// The fix for a column whose type the application depends on, so that it cannot be changed.
 pub(crate) const ANOTHER_COLUMN: &str = "map this column to a new name in `columns` of this outbox, then run `consign migrate` to add a column \
      of that name";
@@ -78,12 +82,37 @@ async fn outbox_findings(
             remedy(&lacking, is_view),
         )]);
     }
-    let mut findings = Vec::from_iter(dotted);
-    findings.extend(match ids::read(session.dialect(), mapping, &shape) {
+    let indexed = catalog::has_pending_index(session, mapping).await?;
+    let own = session.outbox(mapping, &shape, indexed).await?;
+    let portable = match portable(session, mapping, &shape, is_view, indexed).await {
+        Err(error) if is_explained(&error, &own) => Vec::new(),
+        result => result?,
+    };
+    Ok(dotted.into_iter().chain(portable).chain(own).collect())
+}
+
+/// Returns whether queries failed for a reason that one of the findings reports, such as a missing privilege.
+fn is_explained(error: &UnitError, findings: &[Finding]) -> bool {
+    matches!(error.meaning(), StoreError::Schema(_) | StoreError::Data(_)) && has_error(findings)
+}
+
+pub(crate) fn has_error(findings: &[Finding]) -> bool {
+    findings.iter().any(|finding| finding.severity == Severity::Error)
+}
+
+async fn portable(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+    is_view: bool,
+    indexed: bool,
+) -> Result<Vec<Finding>, UnitError> {
+    let (table, mut findings) = (mapping.table(), Vec::new());
+    findings.extend(match ids::read(session.dialect(), mapping, shape) {
         Ok((_, finding)) => finding,
         Err(finding) => Some(finding),
     });
-    findings.extend(ids::misread(session, mapping, &shape).await?);
+    findings.extend(ids::misread(session, mapping, shape).await?);
     // Only ordered mode needs `sequence`, and a migration does not add it to an existing table.
     let optional: Vec<&str> =
         shape.missing(&OUTBOX_OPTIONAL).into_iter().filter(|column| *column != "sequence").collect();
@@ -99,25 +128,19 @@ async fn outbox_findings(
         ));
     }
     // A view has no indexes. The check of the claim's query plan covers the underlying table.
-    let index = index_on(session, mapping, &PENDING_INDEX).await?;
     if !is_view {
-        findings.extend(duplicate_ids::key(session, mapping, &shape).await?);
-        findings.push(match index {
-            Some(_) => Finding::fine("outbox-index", table.as_str(), "the index on pending rows exists"),
-            None => Finding::error(
-                "outbox-index",
-                table.as_str(),
-                "the table has no index on status, available_at, event_id: every claim sorts and locks all \
-                 due rows",
-                MIGRATE,
-            ),
+        findings.extend(duplicate_ids::key(session, mapping, shape).await?);
+        findings.push(if indexed {
+            Finding::fine("outbox-index", table.as_str(), "the index on pending rows exists")
+        } else {
+            let text = "the table has no index on status, available_at, event_id: every claim sorts and locks all due rows";
+            Finding::error("outbox-index", table.as_str(), text, MIGRATE)
         });
     }
-    findings.extend(mutable_columns::columns(session, mapping, &shape).await?);
-    findings.extend(headers::unreadable(session, mapping, &shape).await?);
-    findings.extend(systemic_failures::findings(session, mapping, &shape).await?);
-    findings.extend(session.outbox(mapping, &shape, index.is_some()).await?);
-    findings.extend(rows(session, mapping, &shape).await?);
+    findings.extend(mutable_columns::columns(session, mapping, shape).await?);
+    findings.extend(headers::unreadable(session, mapping, shape).await?);
+    findings.extend(systemic_failures::findings(session, mapping, shape).await?);
+    findings.extend(rows(session, mapping, shape).await?);
     Ok(findings)
 }
 
@@ -149,7 +172,7 @@ async fn rows(
 
 /// Runs a query that samples the outbox. Returns no rows on a timeout, which `outbox-rows` reports.
 async fn sampled(session: &mut Session<'_>, select: Query) -> Result<Vec<Row>, UnitError> {
-    match select.fetch_all(session).await.map_err(UnitError::from) {
+    match select.once().fetch_all(session).await.map_err(UnitError::from) {
         Err(error) if matches!(error.meaning(), StoreError::Contended(_)) => Ok(Vec::new()),
         rows => rows,
     }
@@ -205,7 +228,10 @@ async fn inbox_findings(
     }
     let parked = Identifier::table("consign_parked_delivery").expect("the constant is a valid table name");
     if catalog::exists(session, &parked).await? {
-        findings.extend(held::held(session).await?.iter().map(held::finding));
+        match held::held(session).await {
+            Err(error) if is_explained(&error, &findings) => {}
+            held => findings.extend(held?.iter().map(held::finding)),
+        }
     }
     Ok(findings)
 }
@@ -258,6 +284,29 @@ pub(crate) fn subject(table: &Identifier, column: &Column) -> String {
     format!("{table}.{}", column.name)
 }
 
+/// Renders the SQL of a fix on one line. The template can use the macros in `doctor_macros.sql`.
+fn fix_sql(dialect: Dialect, mapping: &OutboxMapping, flags: &[&str], template: &str) -> String {
+    let flags = flags.iter().map(|&flag| flag.to_owned()).collect();
+    let sql = dialect.rendering().names(mapping.names()).present(&flags).render(template);
+    sql.lines().map(str::trim).collect::<Vec<_>>().join(" ")
+}
+
+/// Compares a server's clock with the process's.
+pub(crate) fn clock(now_micros: i64, process_micros: i64) -> Finding {
+    let skew = now_micros.saturating_sub(process_micros);
+    let seconds = skew / 1_000_000;
+    if skew.abs() <= SKEW_MICROS_MAX {
+        return Finding::fine("clock-skew", "server", "the server's clock agrees with this machine's");
+    }
+    Finding::warning(
+        "clock-skew",
+        "server",
+        format!("the server's clock is {seconds} s ahead of this machine's (negative: behind)"),
+        "synchronise both clocks; leases use only the server's clock, but log times will not match database \
+         timestamps",
+    )
+}
+
 /// The checks of `consign doctor` that depend on the database.
 pub(crate) trait Checks {
     /// Checks an outbox table. `indexed` means that it has the index on pending rows.
@@ -275,6 +324,20 @@ pub(crate) trait Checks {
         shape: &'a TableShape,
         indexes: &'a [Index],
     ) -> Pending<'a, Vec<Finding>>;
+
+    /// Returns an error text if statements would misread or reject the configured status values.
+    fn misread_status<'a>(
+        &'a mut self,
+        _: &'a OutboxMapping,
+        _: &'a TableShape,
+    ) -> Pending<'a, Option<String>> {
+        async { Ok(None) }.boxed()
+    }
+
+    /// Returns the statement that removes a column's `ON UPDATE`, in a database that has that clause.
+    fn without_on_update(&self, _table: &Identifier, _column: &Column) -> String {
+        String::new()
+    }
 
     /// Reports a column whose comparisons would merge different aggregates into one.
     fn aggregate_column(&self, _table: &Identifier, _column: &Column) -> Option<Finding> {

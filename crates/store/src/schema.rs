@@ -25,16 +25,16 @@ use crate::sql::{
 };
 use crate::statement::text::taken;
 use crate::table::introspection::DELAY_COLUMN;
-use crate::table::introspection::catalog::{self, index_on, own_columns};
+use crate::table::introspection::catalog::{self, own_columns};
 use crate::table::mapping::{
     ComparisonColumn, Identifier, MARKER_OPTIONAL, MarkerMapping, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED,
     OutboxMapping,
 };
 
 mod notes;
-mod steps;
+pub(crate) mod steps;
 
-use steps::Server;
+use steps::Features;
 pub use steps::{Migration, Rebuilds, Step};
 
 /// The columns of the index that claims and sweeps read.
@@ -57,10 +57,10 @@ pub(crate) const DEAD_DELIVERY_ADDED: [&str; 2] = ["id", "attempts"];
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum PayloadColumn {
     /// JSON, which SQL can query. MySQL normalizes key order and spacing, and rounds numbers beyond the
-    /// precision of a double. MariaDB keeps the original text.
+    /// precision of a double. MariaDB and PostgreSQL keep the original text.
     #[default]
     Json,
-    /// LONGBLOB, which stores any bytes exactly.
+    /// LONGBLOB, or BYTEA on PostgreSQL, which stores any bytes exactly.
     LongBlob,
 }
 
@@ -93,40 +93,13 @@ impl Schema<Database> {
     }
 }
 
-#[cfg(feature = "mysql")]
-impl Schema<crate::driver::mysql::Database> {
-    /// Adds the outbox table and the attempt log.
-    #[must_use]
-    pub fn with_outbox(self, mapping: OutboxMapping, payload: PayloadColumn) -> Self {
-        self.with_events(mapping, payload)
-    }
-}
-
-#[cfg(feature = "postgres")]
-impl Schema<crate::driver::postgres::Database> {
-    /// Adds the outbox table and the attempt log.
-    #[must_use]
-    pub fn with_outbox(self, mapping: OutboxMapping, payload: PayloadColumn) -> Self {
-        self.with_events(mapping, payload)
-    }
-}
-
-#[cfg(feature = "sqlite")]
-impl Schema<crate::driver::sqlite::Database> {
-    /// Adds the outbox table and the attempt log.
-    #[must_use]
-    pub fn with_outbox(self, mapping: OutboxMapping) -> Self {
-        self.with_events(mapping, PayloadColumn::default())
-    }
-}
-
 impl<D: Backend> Schema<D> {
     /// Creates an empty schema. Add tables with the `with_` methods.
     pub fn new(database: D) -> Self {
         Self { database, tables: Tables::default() }
     }
 
-    fn with_events(mut self, mapping: OutboxMapping, payload: PayloadColumn) -> Self {
+    pub(crate) fn with_events(mut self, mapping: OutboxMapping, payload: PayloadColumn) -> Self {
         self.tables.outbox = Some(mapping);
         self.tables.payload = payload;
         self
@@ -189,8 +162,7 @@ impl<D: Backend> Schema<D> {
 
     /// Like [`Schema::plan`], but also returns the warnings that an operator should read first.
     pub async fn migration(&self) -> Result<Migration, StoreError> {
-        let (database, tables): (Database, _) = (self.database.clone().into(), self.tables.clone());
-        database.read(move |session| async move { tables.migration(session).await }.boxed()).await
+        self.tables.clone().plan(&self.database.clone().into()).await
     }
 
     /// Runs the migration and returns the statements that ran. It is safe to repeat, and only one runs per
@@ -207,7 +179,7 @@ impl<D: Backend> Schema<D> {
         let (database, tables): (Database, _) = (self.database.clone().into(), self.tables.clone());
         shielded(async move {
             let mut connection = database.dedicated().await?;
-            let result = tables.migrate(&mut connection.session(), rebuilds).await;
+            let result = tables.migrate(&database, &mut connection.session(), rebuilds).await;
             // Closing also releases the lock, and rolls back what a failed migration left open.
             connection.close().await;
             result.map_err(|error| database.classify(&error))
@@ -220,17 +192,34 @@ impl<D: Backend> Schema<D> {
 }
 
 impl Tables {
-    async fn migrate(&self, session: &mut Session<'_>, rebuilds: Rebuilds) -> Result<Vec<String>, UnitError> {
+    async fn plan(self, database: &Database) -> Result<Migration, StoreError> {
+        database.read(move |session| async move { self.migration(session).await }.boxed()).await
+    }
+
+    async fn migrate(
+        self,
+        database: &Database,
+        session: &mut Session<'_>,
+        rebuilds: Rebuilds,
+    ) -> Result<Vec<String>, UnitError> {
         session.lock_schema().await?;
-        let steps = self.migration(session).await?.steps;
-        let statements = steps::run(session, steps, rebuilds).await?;
+        let statements = if session.features().await?.separate_lock {
+            let steps = self.plan(database).await?.steps;
+            let mut connection = database.dedicated().await?;
+            let result = steps::run(&mut connection.session(), steps, rebuilds).await;
+            connection.close().await;
+            result?
+        } else {
+            let steps = self.migration(session).await?.steps;
+            steps::run(session, steps, rebuilds).await?
+        };
         session.unlock_schema().await?;
         Ok(statements)
     }
 
     async fn migration(&self, session: &mut Session<'_>) -> Result<Migration, UnitError> {
         let statements = self.missing(session).await?;
-        let (mut migration, server) = (Migration::default(), Server::read(session).await?);
+        let (mut migration, server) = (Migration::default(), session.features().await?);
         if let Some(mapping) = &self.outbox {
             let mapped = *mapping != OutboxMapping::default();
             migration
@@ -243,9 +232,7 @@ impl Tables {
                 .notes
                 .extend(notes::about(session, server, mapping.table(), mapped, &statements).await?);
         }
-        for statement in statements {
-            migration.steps.push(steps::plan(session, server, statement).await?);
-        }
+        migration.steps = session.steps(statements).await?;
         Ok(migration)
     }
 
@@ -298,8 +285,8 @@ impl Tables {
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
     ) -> Result<Vec<String>, UnitError> {
-        let (dialect, server) = (session.dialect(), Server::read(session).await?);
-        let mut names = with_index_names(dialect, mapping);
+        let (dialect, server) = (session.dialect(), session.features().await?);
+        let mut names = with_index_names(server, mapping);
         let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
             let words = [
                 ("longblob", self.payload == PayloadColumn::LongBlob),
@@ -319,7 +306,7 @@ impl Tables {
             return Err(StoreError::Schema(format!("{table} exists and lacks {columns}: {remedy}")).into());
         }
         let mut present = shape.present();
-        if index_on(session, mapping, &PENDING_INDEX).await?.is_some() {
+        if catalog::has_pending_index(session, mapping).await? {
             present.insert("idx_pending".into());
         }
         let index = match index_word(&shape) {
@@ -329,16 +316,19 @@ impl Tables {
             _ => None,
         };
         present.extend(index.map(str::to_owned));
-        let visible = !server.mariadb && !shape.missing(&["available_at", "created_at"]).is_empty();
+        let visible =
+            server.skips_invisible_clocks && !shape.missing(&["available_at", "created_at"]).is_empty();
         present.extend(taken([("untyped", !index_holds_type(&shape)), ("visible", visible)]));
         // `sequence` is never added to an existing table; see `extend_outbox_event.sql`.
         present.insert("sequence".into());
         // A new visible column breaks statements without a column list. So if the server lacks invisible
-        // columns, omit consign's own, and add the delay column only when other columns are added anyway.
+        // columns, add consign's own only when other columns are added anyway, and only those that pay off.
         let gains_columns =
             !lacking.is_empty() || OUTBOX_OPTIONAL.iter().any(|&column| !present.contains(column));
         let own = [&INLINE_COLUMNS[..], &[PADDING_COLUMN, DELAY_COLUMN]].concat();
-        let is_wanted = |column: &str| server.invisible_columns || column == DELAY_COLUMN && gains_columns;
+        let pays_off =
+            |column: &str| column == DELAY_COLUMN || server.short_inserts && column != PADDING_COLUMN;
+        let is_wanted = |column: &str| server.invisible_columns || gains_columns && pays_off(column);
         let is_done = |column: &&str| !is_wanted(column) || shape.others.contains_key(*column);
         present.extend(own.iter().copied().filter(is_done).map(str::to_owned));
         let mut wanted = own.iter().chain(&["idx_pending"]);
@@ -351,27 +341,24 @@ impl Tables {
             if indexes.iter().all(|index| !index.name.eq_ignore_ascii_case(called)) {
                 continue;
             }
-            // Another index has this name, and the application may need it. MySQL claims name their index.
-            match dialect {
-                Dialect::MySql | Dialect::Postgres => {
-                    present.insert(format!("{name}_taken"));
-                }
-                Dialect::Sqlite => {
-                    let next = Identifier::column(&format!("{called}_next"));
-                    names.insert(name, next.map_err(|error| StoreError::Schema(error.to_string()))?);
-                }
+            // Another index has this name, and the application may need it.
+            if server.global_index_names {
+                let next = Identifier::column(&format!("{called}_next"));
+                names.insert(name, next.map_err(|error| StoreError::Schema(error.to_string()))?);
+            } else {
+                present.insert(format!("{name}_taken"));
             }
         }
-        Ok(steps::separate(dialect, render(dialect, EXTEND_OUTBOX_EVENT, &names, &present)))
+        Ok(vec![render(dialect, EXTEND_OUTBOX_EVENT, &names, &present)])
     }
 }
 
-/// Derives index names from the table name on SQLite, where index names must be unique within the file.
-fn with_index_names(dialect: Dialect, mapping: &OutboxMapping) -> Names {
+/// Derives index names from the table name, where index names must be unique within the database.
+fn with_index_names(server: Features, mapping: &OutboxMapping) -> Names {
     let mut names = mapping.names().clone();
     let table = mapping.table().local().replace(['.', '-'], "_");
     for (index, suffix) in [("idx_pending", "pending"), ("idx_aggregate", "aggregate")] {
-        if dialect == Dialect::Sqlite
+        if server.global_index_names
             && mapping.table().local() != OutboxMapping::TABLE
             && let Ok(name) = Identifier::column(&format!("{table}_{suffix}"))
         {
@@ -401,6 +388,9 @@ async fn missing_comparison(
 ) -> Result<Vec<String>, UnitError> {
     let shape = catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await?;
     let dialect = session.dialect();
+    let others = shape.iter().flat_map(|shape| shape.others.values());
+    let wanted: Vec<_> = columns.iter().map(|column| &column.name).collect();
+    catalog::check_names(dialect, mapping.table(), &wanted, others)?;
     let exists = |name: &str| {
         shape.as_ref().is_some_and(|shape| shape.others.contains_key(&name.to_ascii_lowercase()))
     };
@@ -427,10 +417,9 @@ async fn record_table(
         return Ok(None);
     }
     let extension = render(dialect, extend, &Names::new(), &present);
-    if dialect == Dialect::MySql || present.contains("id") || !added.contains(&"id") {
+    if !session.features().await?.copies_tables || present.contains("id") || !added.contains(&"id") {
         return Ok(Some(extension));
     }
-    // SQLite cannot add an auto-increment key to an existing table, so the rows are copied into a new one.
     let next = Identifier::table(&format!("{table}_next")).expect("the constant is a valid table name");
     Ok(Some(format!("{};\n{extension}", create_as(&Names::from([(table, next)])))))
 }

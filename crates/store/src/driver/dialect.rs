@@ -85,7 +85,16 @@ pub(crate) struct Definition {
     pub(super) is_unfit_value: fn(&dyn DatabaseError) -> bool,
     pub(crate) scanning: Scanning,
     // Tables and migrations.
-    // (capabilities of schema, table and findings go here)
+    /// Whether the names of tables and columns are case-sensitive.
+    pub(crate) exact_names: bool,
+    /// The length above which the database rejects or truncates a name.
+    pub(crate) name_bytes_max: usize,
+    /// Whether every index implicitly ends with the columns of the index named `PRIMARY`.
+    pub(crate) indexes_end_with_primary_key: bool,
+    /// Whether an auto-increment column is unique without an index.
+    pub(crate) numbered_is_unique: bool,
+    /// Whether tables can be partitioned. Every unique key must then contain the partitioning columns.
+    pub(crate) partitioned_tables: bool,
 }
 
 impl Dialect {

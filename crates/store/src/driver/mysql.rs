@@ -15,6 +15,7 @@ pub(crate) mod each;
 pub(crate) mod failure;
 pub(crate) mod findings;
 pub(crate) mod introspection;
+mod migration;
 pub(crate) mod privileges;
 pub(crate) mod value;
 
@@ -58,6 +59,11 @@ pub(super) static DEFINITION: Definition = Definition {
     scanning: walk::SCANNING,
 
     // Tables and migrations.
+    exact_names: false,
+    name_bytes_max: 64,
+    indexes_end_with_primary_key: true,
+    numbered_is_unique: false,
+    partitioned_tables: true,
 };
 
 /// An inbox on MySQL.

@@ -15,6 +15,7 @@ mod failure;
 mod findings;
 mod handlers;
 mod introspection;
+mod migration;
 mod listen;
 mod options;
 mod parameters;
@@ -63,6 +64,11 @@ pub(super) static DEFINITION: Definition = Definition {
     scanning: walk::SCANNING,
 
     // Tables and migrations.
+    exact_names: true,
+    name_bytes_max: 63,
+    indexes_end_with_primary_key: false,
+    numbered_is_unique: false,
+    partitioned_tables: true,
 };
 
 /// An inbox on PostgreSQL.

@@ -18,6 +18,7 @@ pub(crate) mod execute;
 pub(crate) mod failure;
 pub(crate) mod findings;
 pub(crate) mod introspection;
+mod migration;
 pub mod place;
 pub(crate) mod value;
 
@@ -59,6 +60,11 @@ pub(super) static DEFINITION: Definition = Definition {
     scanning: walk::SCANNING,
 
     // Tables and migrations.
+    exact_names: false,
+    name_bytes_max: 64,
+    indexes_end_with_primary_key: false,
+    numbered_is_unique: true,
+    partitioned_tables: false,
 };
 
 /// An inbox in a SQLite file.

@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 
 use consign_core::finding::Finding;
 
-use crate::driver::dialect::Dialect;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::findings::{ids, sampled, subject};
+use crate::findings::{fix_sql, ids, sampled, subject};
 use crate::operators::status::{UNTAKEN_MAX, UntakenRows};
 use crate::outbox::duplicate_ids::NAMED_MAX;
-use crate::sql::REPEATED_IDS;
+use crate::sql::SAMPLE_DUPLICATE_IDS;
 use crate::statement::text::Text;
 use crate::table::introspection::{TableShape, catalog};
 use crate::table::mapping::OutboxMapping;
@@ -28,7 +27,7 @@ pub(super) async fn key(
     }
     let repeated = repeated(session, mapping, shape, true).await?;
     let (dialect, table) = (session.dialect(), mapping.table());
-    let (quoted, id) = (table.quoted(dialect.quote), mapping.names()["event_id"].quoted(dialect.quote));
+    let add = fix_sql(dialect, mapping, &[], &format!("@add_id_key({}_outbox-key)", table.local()));
     let mut text =
         "the column has no unique key of its own, so duplicate ids are possible: relays do not publish \
          unsent rows that share an id"
@@ -37,22 +36,15 @@ pub(super) async fn key(
         text = format!("{text}; duplicate ids found: {}", listed(&repeated));
     }
     let subject = subject(table, &shape.columns["event_id"]);
-    Ok(Some(match dialect {
-        // Every unique key of a partitioned table must contain the partitioning columns.
-        Dialect::MySql | Dialect::Postgres => Finding::warning(
+    Ok(Some(if dialect.partitioned_tables {
+        Finding::warning(
             "outbox-key",
             subject,
             text,
-            format!(
-                "unless the table is partitioned by another column: ALTER TABLE {quoted} ADD UNIQUE KEY ({id})"
-            ),
-        ),
-        Dialect::Sqlite => Finding::error(
-            "outbox-key",
-            subject,
-            text,
-            format!("CREATE UNIQUE INDEX \"{}_outbox-key\" ON {quoted} ({id})", table.local()),
-        ),
+            format!("unless the table is partitioned by another column: {add}"),
+        )
+    } else {
+        Finding::error("outbox-key", subject, text, add)
     }))
 }
 
@@ -90,8 +82,9 @@ async fn repeated(
 ) -> Result<Vec<String>, UnitError> {
     let Some(ids) = ids::readable(mapping, shape) else { return Ok(Vec::new()) };
     let words = [("any_status", any_status)];
-    let select = query(&Text::with_words(session.dialect(), REPEATED_IDS, mapping.names(), shape, words));
-    let rows = sampled(session, select.bind(SAMPLE)).await?;
+    let select =
+        query(&Text::with_words(session.dialect(), SAMPLE_DUPLICATE_IDS, mapping.names(), shape, words));
+    let rows = sampled(session, select.set("limit", SAMPLE)).await?;
     Ok(rows.iter().filter_map(|row| ids.find(row, "event_id").transpose()).collect::<Result<_, _>>()?)
 }
 

@@ -22,7 +22,7 @@ pub(super) async fn unreadable(
         return Ok(None);
     };
     let select = query(&Text::new(session.dialect(), WAITING_HEADERS, mapping.names(), shape));
-    let rows = sampled(session, select.bind(UNTAKEN_MAX)).await?;
+    let rows = sampled(session, select.set("limit", UNTAKEN_MAX)).await?;
     let mut unreadable = Vec::new();
     for row in &rows {
         if let Some(Err(reason)) = row.get::<Option<Vec<u8>>>("headers")?.map(|text| headers::read(&text)) {

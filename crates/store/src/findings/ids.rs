@@ -6,12 +6,13 @@ use uuid::Uuid;
 use crate::driver::dialect::Dialect;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::findings::subject;
-use crate::sql::REPLAY_PAGE;
+use crate::findings::{fix_sql, subject};
+use crate::inbox::demand::Typing;
+use crate::sql::SAMPLE_IDS;
 use crate::statement::text::Text;
 use crate::table::ids::{IdKind, IdSettings, Ids};
 use crate::table::introspection::{Column, ColumnKind, TableShape};
-use crate::table::mapping::{Identifier, OutboxMapping};
+use crate::table::mapping::OutboxMapping;
 
 /// Returns the id format of the table with an optional warning, or an error finding if the ids are unusable.
 pub(crate) fn read(
@@ -63,7 +64,7 @@ pub(crate) async fn misread(
     let order = mapping.ids().bytes;
     let Some(kind @ IdKind::Bytes(_)) = IdKind::of(column, order) else { return Ok(None) };
     let ids = Ids::new(kind, &IdSettings::default());
-    let sample = Text::new(session.dialect(), REPLAY_PAGE, mapping.names(), shape);
+    let sample = Text::new(session.dialect(), SAMPLE_IDS, mapping.names(), shape);
     let rows = query(&sample).set("limit", SAMPLE).once().fetch_all(session).await?;
     let sample = rows.iter().map(|row| Ok(ids.read(row, "event_id")?.parse().ok()));
     let sample: Vec<Uuid> = sample.collect::<Result<Option<_>, sqlx::Error>>()?.unwrap_or_default();
@@ -84,19 +85,10 @@ pub(crate) async fn misread(
 
 /// Returns the fix for an unusable id column: a generated text copy, which needs no change to producers.
 fn with_text(dialect: Dialect, mapping: &OutboxMapping, column: &Column) -> String {
-    if dialect == Dialect::Sqlite {
+    if dialect.typing == Typing::Affinity {
         return "copy the rows into a table whose id column is TEXT, BLOB or INTEGER".into();
     }
-    let quoted = |name: &Identifier| name.quoted(dialect.quote);
-    let names = mapping.names();
-    let (status, due) = (quoted(&names["status"]), quoted(&names["available_at"]));
-    let id = quoted(&names["event_id"]);
-    let text =
-        if column.kind == ColumnKind::Bytes { format!("HEX({id})") } else { format!("CAST({id} AS CHAR)") };
-    format!(
-        "ALTER TABLE {} ADD COLUMN `event_name` VARCHAR(255) CHARACTER SET ascii COLLATE ascii_bin AS ({text}) VIRTUAL, \
-         ADD UNIQUE KEY (`event_name`), ADD KEY ({status}, {due}, `event_name`); then write \
-         columns = {{ event_id = \"event_name\" }} under [[outbox]]",
-        quoted(mapping.table())
-    )
+    let flags = if column.kind == ColumnKind::Bytes { &["binary"][..] } else { &[] };
+    let add = fix_sql(dialect, mapping, flags, "@add_text_id");
+    format!("{add}; then write columns = {{ event_id = \"event_name\" }} under [[outbox]]")
 }

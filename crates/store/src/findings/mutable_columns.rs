@@ -1,13 +1,13 @@
 //! Finds columns that relays expect to stay constant, but that the table definition changes on UPDATE.
 //!
-//! Relays suppress `ON UPDATE` in their own statements (`claim_mark.sql`), but not triggers or generated
+//! Relays suppress `ON UPDATE` in their own statements (`outbox_macros.sql`), but not triggers or generated
 //! columns.
 
 use consign_core::finding::Finding;
 
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
-use crate::findings::{status_column, subject};
+use crate::findings::subject;
 use crate::sql::INTROSPECT_UPDATE_TRIGGERS;
 use crate::table::introspection::{TableShape, catalog};
 use crate::table::mapping::OutboxMapping;
@@ -99,7 +99,7 @@ async fn changing<'s>(
                 "the column has ON UPDATE, so it changes whenever a program other than consign updates the \
                  row"
                 .into();
-            add(false, cause, status_column::redeclared(table, column));
+            add(false, cause, session.without_on_update(table, column));
         }
         let expression = automatic.generated.iter().find(|(generated, _)| *generated == name);
         let source = |(_, sql): &(String, String)| tokens(sql).into_iter().find(|word| moving.contains(word));

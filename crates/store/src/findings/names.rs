@@ -19,7 +19,7 @@ pub(crate) async fn dotted(
             "table-name-dotted",
             table.as_str(),
             format!(
-                "is read as the table {local} in the database {schema}, so consign does not use the \
+                "is read as the table {local} in the schema or database {schema}, so consign does not use the \
                  existing table {literal}"
             ),
             format!("to use the existing table, write table = \"{literal}\" in the config"),

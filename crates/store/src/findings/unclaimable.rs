@@ -2,13 +2,13 @@
 
 use consign_core::finding::Finding;
 
-use crate::driver::dialect::Dialect;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::findings::{duplicate_ids, status_column, subject};
+use crate::findings::{duplicate_ids, fix_sql, status_column, subject};
+use crate::inbox::demand::Typing;
 use crate::operators::status::{UNTAKEN_MAX, UntakenRows};
 use crate::outbox::settling::count;
-use crate::sql::{File, UNTAKEN_ROWS, UNTAKEN_WORD};
+use crate::sql::{self, File};
 use crate::statement::text::Text;
 use crate::table::ids::IdKind;
 use crate::table::introspection::TableShape;
@@ -16,10 +16,6 @@ use crate::table::mapping::OutboxMapping;
 
 /// Maximum number of distinct status values that are examined.
 const STATUS_VALUES_MAX: usize = 32;
-
-/// The fix for producers that write timestamps in a format or time zone that SQLite does not expect.
-const TIMESTAMP_FIX: &str =
-    "make producers write UTC timestamps in the format of strftime('%Y-%m-%d %H:%M:%f000', 'now')";
 
 pub(crate) const CODES: [&str; 8] = [
     "outbox-status-unknown",
@@ -38,7 +34,8 @@ pub(crate) async fn find(
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<Vec<UntakenRows>, UnitError> {
-    let mut search = Search { session, mapping, shape, found: Vec::new() };
+    let any_type = session.dialect().typing == Typing::Affinity;
+    let mut search = Search { session, mapping, shape, any_type, found: Vec::new() };
     for word in search.unknown_statuses().await? {
         search.unknown(&word).await?;
     }
@@ -53,13 +50,15 @@ struct Search<'l, 's> {
     session: &'l mut Session<'s>,
     mapping: &'l OutboxMapping,
     shape: &'l TableShape,
+    /// Whether a column accepts values of any type. Timestamps are then text in UTC.
+    any_type: bool,
     found: Vec<UntakenRows>,
 }
 
 struct Counted {
     rows: u64,
     example: Option<String>,
-    /// How many minutes in the future the rows were created; 0 unless the query has the flag `ahead`.
+    /// How many minutes in the future the rows were created; 0 unless the query measures that.
     minutes: i64,
 }
 
@@ -78,7 +77,7 @@ impl Counted {
 }
 
 impl Search<'_, '_> {
-    /// Returns the values of the status column that map to no status. Servers cannot range-scan an ENUM, so
+    /// Returns the values of the status column that map to no status. An inline ENUM has no range scans, so
     /// its declared values are used, plus the empty string that non-strict mode stores for an invalid value.
     async fn unknown_statuses(&mut self) -> Result<Vec<String>, UnitError> {
         let statuses = self.mapping.statuses();
@@ -89,12 +88,9 @@ impl Search<'_, '_> {
         }
         let (mut unknown, mut last) = (Vec::new(), None::<String>);
         for _ in 0..STATUS_VALUES_MAX {
-            let text = self.text(UNTAKEN_WORD, &["after"][..usize::from(last.is_some())]);
-            let mut select = query(&text);
-            if let Some(last) = &last {
-                select = select.bind(last);
-            }
-            let Some(row) = select.fetch_optional(self.session).await? else { break };
+            let select =
+                query(&self.text(sql::UNTAKEN_WORD, ("after", last.is_some()))).set("after", last.as_deref());
+            let Some(row) = select.once().fetch_optional(self.session).await? else { break };
             let word = String::from_utf8_lossy(&row.get::<Vec<u8>>("word")?).into_owned();
             if last.as_ref() == Some(&word) {
                 break;
@@ -108,7 +104,7 @@ impl Search<'_, '_> {
     }
 
     async fn unknown(&mut self, word: &str) -> Result<(), UnitError> {
-        let Some(counted) = self.count(&["word"], Some(word)).await? else { return Ok(()) };
+        let Some(counted) = self.count(sql::UNTAKEN_STATUS, Some(word)).await? else { return Ok(()) };
         let column = &self.shape.columns["status"];
         let sentence = format!("no relay claims {{}} with the status {word:?}, which consign does not know");
         // An unknown status may be deliberate, unless it is a misspelled status or the column's default.
@@ -133,64 +129,43 @@ impl Search<'_, '_> {
 
     /// Reports waiting rows that lack a status, a due time or a usable id.
     async fn incomplete(&mut self) -> Result<(), UnitError> {
-        let new = self.mapping.statuses().word("NEW");
-        let [status, available_at, event_id] =
-            ["status", "available_at", "event_id"].map(|column| self.quoted(column));
-        let table = self.mapping.table().quoted(self.session.dialect().quote);
-        let sqlite = self.session.dialect() == Dialect::Sqlite;
-        // The fix also sets a column default, so that future rows can be claimed.
-        let default = |column: &str, value: &str| {
-            if sqlite {
-                String::new()
-            } else {
-                format!("; ALTER TABLE {table} ALTER {column} SET DEFAULT {value}")
-            }
-        };
         if self.nullable("status")
-            && let Some(counted) = self.count(&["wordless"], None).await?
+            && let Some(counted) = self.count(sql::UNTAKEN_NULL_STATUS, None).await?
         {
             let text = counted.describe("no relay claims {} whose status is NULL");
-            let default = default(&status, &format!("'{new}'"));
-            let fix = format!(
-                "if these rows should be sent: UPDATE {table} SET {status} = '{new}' WHERE {status} IS \
-                 NULL{default}"
-            );
+            let fix =
+                self.update(r#""status" = 'NEW' WHERE "status" IS NULL@and_set_default("status", 'NEW')"#);
+            let fix = format!("if these rows should be sent: {fix}");
             self.add(counted, Finding::error("outbox-status-null", self.subject("status"), text, fix));
         }
         if self.nullable("available_at")
-            && let Some(counted) = self.count(&["dateless"], None).await?
+            && let Some(counted) = self.count(sql::UNTAKEN_NULL_DUE, None).await?
         {
             let text = counted.describe("no relay claims {} with status NEW whose due time is NULL");
-            let now = if sqlite { "strftime('%Y-%m-%d %H:%M:%f000', 'now')" } else { "NOW(6)" };
-            let default = default(&available_at, "(NOW(6))");
-            let fix = format!(
-                "UPDATE {table} SET {available_at} = {now} WHERE {status} = '{new}' AND {available_at} IS NULL{default}"
-            );
+            let fix = self.update(concat!(
+                r#""available_at" = @now WHERE "status" = 'NEW' AND "available_at" IS NULL"#,
+                r#"@and_set_default("available_at", (@now))"#
+            ));
             self.add(counted, Finding::error("outbox-date-null", self.subject("available_at"), text, fix));
         }
-        if (sqlite || self.nullable("event_id"))
-            && let Some(counted) = self.count(&["nameless", "ordered"], None).await?
+        if (self.any_type || self.nullable("event_id"))
+            && let Some(counted) = self.count(sql::UNTAKEN_ID, None).await?
         {
-            let (text, fix) = if sqlite {
-                let column = &self.shape.columns["event_id"];
-                let kind = IdKind::of(column, self.mapping.ids().bytes).unwrap_or(IdKind::Text);
-                let meaning = kind.meaning();
-                let fix = if kind == IdKind::Text {
-                    format!(
-                        "UPDATE {table} SET {event_id} = CAST({event_id} AS TEXT) WHERE typeof({event_id}) <> 'text'"
-                    )
-                } else {
-                    format!("store each id as {meaning}")
-                };
-                (
-                    counted
-                        .describe(&format!("no relay claims {{}} with status NEW whose id is not {meaning}")),
-                    fix,
-                )
-            } else {
-                let fix = format!("UPDATE {table} SET {event_id} = UUID() WHERE {event_id} IS NULL");
-                (counted.describe("no relay claims {} with status NEW whose id is NULL"), fix)
+            let kind =
+                IdKind::of(&self.shape.columns["event_id"], self.mapping.ids().bytes).unwrap_or(IdKind::Text);
+            let (wrong, fix) = match (self.any_type, kind) {
+                (false, _) => {
+                    ("NULL".into(), self.update(r#""event_id" = @random_uuid WHERE "event_id" IS NULL"#))
+                }
+                (true, IdKind::Text) => (
+                    format!("not {}", kind.meaning()),
+                    self.update(r#""event_id" = @text("event_id") WHERE NOT (@usable_id("event_id"))"#),
+                ),
+                (true, _) => {
+                    (format!("not {}", kind.meaning()), format!("store each id as {}", kind.meaning()))
+                }
             };
+            let text = counted.describe(&format!("no relay claims {{}} with status NEW whose id is {wrong}"));
             self.add(counted, Finding::error("outbox-key-type", self.subject("event_id"), text, fix));
         }
         Ok(())
@@ -198,37 +173,30 @@ impl Search<'_, '_> {
 
     /// Reports rows with malformed timestamps, or with a due time or lease expiry far in the future.
     async fn late(&mut self) -> Result<(), UnitError> {
-        let sqlite = self.session.dialect() == Dialect::Sqlite;
-        let [status, due, created] =
-            ["status", "available_at", "created_at"].map(|column| self.quoted(column));
-        let table = self.mapping.table().quoted(self.session.dialect().quote);
-        let waiting = format!("{status} = '{}'", self.mapping.statuses().word("NEW"));
-        let (now, tomorrow) = if sqlite {
-            ("strftime('%Y-%m-%d %H:%M:%f000', 'now')", "strftime('%Y-%m-%d %H:%M:%f000', 'now', '+1 day')")
-        } else {
-            ("NOW(6)", "NOW(6) + INTERVAL 1 DAY")
+        let (dialect, mapping) = (self.session.dialect(), self.mapping);
+        let and_producers = |update: String| {
+            let now = fix_sql(dialect, mapping, &[], "@now");
+            format!("make producers write UTC timestamps in the format of {now}, and: {update}")
         };
-        if sqlite && let Some(counted) = self.count(&["misdated"], None).await? {
+        if self.any_type
+            && let Some(counted) = self.count(sql::UNTAKEN_MISDATED, None).await?
+        {
             let text = counted.describe(
                 "found {} with status NEW whose timestamps are not in the format YYYY-MM-DD HH:MM:SS",
             );
-            let read = format!("COALESCE(strftime('%Y-%m-%d %H:%M:%f000', {due}, 'auto'), {now})");
-            let other = format!("{due} NOT GLOB '[0-9][0-9][0-9][0-9]-[0-9][0-9]-[0-9][0-9] [0-9][0-9]:*'");
-            let fix = format!(
-                "{TIMESTAMP_FIX}, and: UPDATE {table} SET {due} = {read} WHERE {waiting} AND {other}"
-            );
+            let fix = and_producers(self.update("@repair_due_times"));
             self.add(counted, Finding::error("outbox-date-form", self.subject("available_at"), text, fix));
         }
-        if let Some(counted) = self.count(&["ahead", "ordered"], None).await? {
+        if let Some(counted) = self.count(sql::UNTAKEN_AHEAD, None).await? {
             let (hours, minutes) = (counted.minutes / 60, counted.minutes % 60);
             let text = counted.describe(&format!(
                 "found {{}} with status NEW created in the future, up to {hours} h {minutes} min from now: \
                  producers write timestamps in another time zone, so their events are published late"
             ));
-            let fix = if sqlite {
-                format!(
-                    "{TIMESTAMP_FIX}, and: UPDATE {table} SET {created} = {now}, {due} = {now} WHERE {waiting} AND {created} > {now}"
-                )
+            let fix = if self.any_type {
+                and_producers(self.update(
+                    r#""created_at" = @now, "available_at" = @now WHERE "status" = 'NEW' AND "created_at" > @now"#,
+                ))
             } else {
                 "set store.time_zone to the time zone in which producers write timestamps, such as \
                  \"+00:00\" for UTC"
@@ -236,55 +204,52 @@ impl Search<'_, '_> {
             };
             self.add(counted, Finding::error("outbox-time-zone", self.subject("created_at"), text, fix));
         }
-        if let Some(counted) = self.count(&["far"], None).await? {
+        if let Some(counted) = self.count(sql::UNTAKEN_FAR, None).await? {
             let text = counted.describe("found {} with status NEW due more than a day from now");
-            let fix = format!(
-                "if the delay is not intended: UPDATE {table} SET {due} = {now} WHERE {waiting} AND {due} > \
-                 {tomorrow}"
-            );
+            let fix =
+                self.update(r#""available_at" = @now WHERE "status" = 'NEW' AND "available_at" > @tomorrow"#);
+            let fix = format!("if the delay is not intended: {fix}");
             self.add(counted, Finding::warning("outbox-due-far", self.subject("available_at"), text, fix));
         }
-        if let Some(counted) = self.count(&["leased"], None).await? {
+        if let Some(counted) = self.count(sql::UNTAKEN_LEASED, None).await? {
             let text = counted.describe(
                 "found {} with status SENDING leased for more than a day: no relay retries an event \
                      until its lease expires",
             );
-            let locked_until = self.quoted("locked_until");
-            let sending = self.mapping.statuses().word("SENDING");
-            let fix = format!(
-                "unless another program is processing these rows: UPDATE {table} SET {locked_until} = NULL \
-                 WHERE {status} = '{sending}'"
-            );
+            let fix = self.update(r#""locked_until" = NULL WHERE "status" = 'SENDING'"#);
+            let fix = format!("unless another program is processing these rows: {fix}");
             self.add(counted, Finding::warning("outbox-lease-far", self.subject("locked_until"), text, fix));
         }
         Ok(())
     }
 
-    /// Counts the rows that the template flags `words` select; `None` if there are none.
-    async fn count(&mut self, words: &[&str], status: Option<&str>) -> Result<Option<Counted>, UnitError> {
-        let text = self.text(UNTAKEN_ROWS, words);
-        let mut select = query(&text);
-        if let Some(status) = status {
-            select = select.bind(status);
-        }
-        let row = select.bind(UNTAKEN_MAX).fetch_one(self.session).await?;
+    /// Counts the rows that `file` finds; `None` if there are none.
+    async fn count(&mut self, file: File, status: Option<&str>) -> Result<Option<Counted>, UnitError> {
+        let select = query(&self.text(file, ("any_type", self.any_type))).set("status", status);
+        let row = select.set("limit", UNTAKEN_MAX).once().fetch_one(self.session).await?;
+        let ahead: Option<i64> = if row.has("ahead_micros") { row.get("ahead_micros")? } else { None };
         let counted = Counted {
             rows: count(row.get("found")?),
             example: row
                 .get::<Option<Vec<u8>>>("example")?
                 .map(|id| String::from_utf8_lossy(&id).into_owned()),
-            minutes: if words.contains(&"ahead") {
-                row.get::<Option<i64>>("minutes")?.unwrap_or(0)
-            } else {
-                0
-            },
+            minutes: ahead.unwrap_or(0) / 60_000_000,
         };
         Ok((counted.rows > 0).then_some(counted))
     }
 
-    fn text(&self, file: File, words: &[&str]) -> Text {
-        let words = words.iter().map(|word| (*word, true));
-        Text::with_words(self.session.dialect(), file, self.mapping.names(), self.shape, words)
+    fn text(&self, file: File, flag: (&str, bool)) -> Text {
+        Text::with_words(self.session.dialect(), file, self.mapping.names(), self.shape, [flag])
+    }
+
+    /// Renders an UPDATE of the outbox from the part that follows SET.
+    fn update(&self, template: &str) -> String {
+        fix_sql(
+            self.session.dialect(),
+            self.mapping,
+            &[],
+            &format!(r#"UPDATE "outbox_event" SET {template}"#),
+        )
     }
 
     fn add(&mut self, counted: Counted, finding: Finding) {
@@ -298,9 +263,5 @@ impl Search<'_, '_> {
 
     fn subject(&self, column: &str) -> String {
         subject(self.mapping.table(), &self.shape.columns[column])
-    }
-
-    fn quoted(&self, column: &str) -> String {
-        self.mapping.names()[column].quoted(self.session.dialect().quote)
     }
 }

@@ -7,7 +7,6 @@ use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::effect::tables::Layout;
 use crate::findings::{ids, names, remedy, status_column};
-use crate::inbox::demand::Typing;
 use crate::operators::retention::{Keeping, OnSent};
 use crate::outbox::attempts::AttemptTexts;
 use crate::outbox::duplicate_ids::RepeatedIds;
@@ -94,9 +93,7 @@ impl Prepared {
         if let Some(Finding { subject, text, fix, .. }) = warning {
             tracing::warn!(subject, fix, "{text}");
         }
-        if !matches!(dialect.typing, Typing::Affinity)
-            && let Some(reason) = status_column::misread(mapping, &shape)
-        {
+        if let Some(reason) = session.misread_status(mapping, &shape).await? {
             return Err(StoreError::Schema(reason).into());
         }
         let log = AttemptTexts::read(session, names, &shape, &ids, keeping, relay).await?;

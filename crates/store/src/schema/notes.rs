@@ -1,6 +1,6 @@
 //! Warns about a migration's effects on the application's statements, and about a misconfigured table name.
 
-use super::steps::Server;
+use super::steps::Features;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::findings::names;
@@ -10,7 +10,7 @@ use crate::table::mapping::Identifier;
 /// Returns the notes for one of the application's tables. `mapped` means that the config customizes it.
 pub(super) async fn about(
     session: &mut Session<'_>,
-    server: Server,
+    server: Features,
     table: &Identifier,
     mapped: bool,
     statements: &[String],
@@ -32,9 +32,14 @@ pub(super) async fn about(
     // Count only quoted columns. consign's own are unquoted, and are never the only visible ones added.
     let adding = || own.clone().flat_map(|sql| sql.split("ADD COLUMN ")).filter(|sql| sql.starts_with(quote));
     if adding().any(|column| !server.invisible_columns || !column.contains("INVISIBLE")) {
+        let insert = if server.short_inserts {
+            String::new()
+        } else {
+            format!("INSERT INTO {table} VALUES (...) and ")
+        };
         notes.push(format!(
             "{table} gains visible columns. These statements fail afterwards unless they list their columns: \
-             INSERT INTO {table} VALUES (...) and INSERT INTO ... SELECT * FROM {table}"
+             {insert}INSERT INTO ... SELECT * FROM {table}"
         ));
     } else if adding().next().is_some() {
         notes.push(format!(

@@ -61,11 +61,16 @@ impl Doctor {
         if fix.contains("run `consign migrate") {
             self.migrate().await;
         }
-        let verbs = ["ALTER TABLE", "ANALYZE", "CREATE ", "UPDATE ", "DROP INDEX"];
-        if let Some(start) = verbs.iter().filter_map(|verb| fix.find(verb)).min() {
-            self.site.run(&fix[start..]).await;
+        if let Some(statement) = statement(fix) {
+            self.site.run(statement).await;
         }
     }
+}
+
+/// Returns the SQL at the end of a fix.
+pub fn statement(fix: &str) -> Option<&str> {
+    let verbs = ["ALTER ", "ANALYZE", "CREATE ", "GRANT ", "UPDATE ", "DROP INDEX", "SELECT pg_"];
+    verbs.iter().filter_map(|verb| fix.find(verb)).min().map(|start| &fix[start..])
 }
 
 /// SQL that breaks the database, the expected finding code, and the SQL to run if the fix is only prose.
@@ -107,7 +112,46 @@ fn for_all(place: Place) -> Vec<Case> {
             ("DROP INDEX idx_aggregate", "outbox-order-index"),
             ("CREATE UNIQUE INDEX event ON consumed_operation (event_id)", "marker-key"),
         ],
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
+        Place::Postgres => vec![
+            ("ALTER TABLE consign_dead_delivery DROP attempts", "inbox-table-outdated"),
+            ("DROP TABLE consign_partition", "outbox-order-table-missing"),
+            (
+                "ALTER TABLE outbox_event DROP available_at, ADD available_at TIMESTAMPTZ DEFAULT now()",
+                "outbox-claim-plan",
+            ),
+            ("DROP INDEX outbox_event_aggregate_id_status_sequence_aggregate_type_idx", "outbox-order-index"),
+            ("ALTER TABLE outbox_event DROP CONSTRAINT outbox_event_pkey", "outbox-key"),
+            ("ALTER TABLE outbox_event ALTER attempts TYPE REAL", "outbox-attempts-type"),
+            ("ALTER TABLE outbox_event ALTER payload TYPE JSONB USING '{}'", "outbox-payload-json"),
+            ("ALTER TABLE outbox_event ALTER payload TYPE VARCHAR(2000)", "outbox-payload-small"),
+            ("ALTER TABLE outbox_event ALTER sent_at TYPE TIMESTAMPTZ(0)", "outbox-date-precision"),
+            ("ALTER TABLE outbox_event ALTER lease_token TYPE VARCHAR(16)", "outbox-column-short"),
+            ("ALTER TABLE outbox_event ALTER status TYPE VARCHAR(7)", "outbox-column-short"),
+            ("ALTER TABLE outbox_event ADD CHECK (status IN ('NEW', 'SENT'))", "outbox-status-words"),
+            ("ALTER TABLE outbox_event SET UNLOGGED", "table-unlogged"),
+            (
+                "CREATE INDEX failed ON outbox_event (sent_at);
+                 UPDATE pg_index SET indisvalid = FALSE WHERE indexrelid = 'failed'::regclass",
+                "table-index-invalid",
+            ),
+            ("ALTER TABLE consumed_operation DROP CONSTRAINT consumed_operation_pkey", "marker-key"),
+            (
+                "ALTER TABLE consumed_operation ADD UNIQUE (business_key, consumer_name) DEFERRABLE",
+                "marker-key",
+            ),
+            ("CREATE UNIQUE INDEX ON consumed_operation (event_id)", "marker-key"),
+            ("ALTER TABLE consumed_operation ADD price REAL", "marker-comparison-float"),
+            (
+                "CREATE COLLATION loose (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+                 ALTER TABLE consumed_operation ALTER business_key TYPE TEXT COLLATE loose",
+                "marker-key-collation",
+            ),
+            (
+                "CREATE EXTENSION citext; ALTER TABLE outbox_event ALTER event_id TYPE CITEXT",
+                "outbox-key-collation",
+            ),
+            ("ALTER TABLE outbox_event ALTER aggregate_id TYPE CITEXT", "outbox-order-collation"),
+        ],
     });
     if place == Place::MYSQL {
         cases.push(("ALTER TABLE outbox_event MODIFY payload JSON", "outbox-payload-json"));

@@ -43,7 +43,17 @@ async fn a_definition_that_reorders_events_is_an_error_until_it_is_removed(place
                 "ALTER TABLE outbox_event DROP created_at, ADD created_at DATETIME(6)",
             ),
         ],
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
+        Place::Postgres => vec![
+            (
+                "CREATE FUNCTION touch() RETURNS TRIGGER LANGUAGE plpgsql AS 'BEGIN NEW.created_at := now(); RETURN NEW; END';
+                 CREATE TRIGGER touch BEFORE UPDATE ON outbox_event FOR EACH ROW EXECUTE FUNCTION touch()",
+                "DROP TRIGGER touch ON outbox_event",
+            ),
+            (
+                "ALTER TABLE outbox_event DROP created_at, ADD created_at TIMESTAMP GENERATED ALWAYS AS (available_at) STORED",
+                "ALTER TABLE outbox_event ALTER created_at DROP EXPRESSION",
+            ),
+        ],
     };
     for (definition, removal) in cases {
         site.run(definition).await;

@@ -21,9 +21,13 @@ fn steps(place: Place) -> usize {
 
 /// Returns the names of all tables: once per column on a server, and together with the indexes on SQLite.
 async fn table_names(site: &Site) -> Vec<String> {
-    let columns =
-        "SELECT table_name FROM information_schema.columns WHERE table_schema = DATABASE() ORDER BY 1";
-    site.lines(if let Site::File(_) = site { "SELECT name FROM sqlite_schema" } else { columns }).await
+    let columns = "SELECT table_name FROM information_schema.columns WHERE table_schema =";
+    site.lines(&match site {
+        Site::Server(_) => format!("{columns} DATABASE() ORDER BY 1"),
+        Site::Postgres(_) => format!("{columns} 'public' ORDER BY 1"),
+        Site::File(_) => "SELECT name FROM sqlite_schema".into(),
+    })
+    .await
 }
 
 async fn a_plan_changes_nothing_and_an_applied_one_leaves_nothing_to_do(place: Place) {
@@ -85,6 +89,6 @@ async fn comparison_columns_are_added_once(place: Place) {
     assert_eq!(applied.len(), steps(place) + 5, "every table and five columns: {applied:#?}");
     assert_eq!(schema.plan().await, Ok(vec![]));
     let columns = "consumer_name, business_key, user_id, price, gift";
-    site.run(&format!("INSERT INTO consumed_operation ({columns}) VALUES ('c', 'k', 1, '1.10', 1)")).await;
+    site.run(&format!("INSERT INTO consumed_operation ({columns}) VALUES ('c', 'k', 1, '1.10', TRUE)")).await;
     assert_eq!(site.number("SELECT COUNT(*) FROM consumed_operation WHERE price = '1.10'").await, 1);
 }

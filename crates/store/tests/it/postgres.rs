@@ -1,7 +1,9 @@
 //! Behaviour that only PostgreSQL has. `CONSIGN_TEST_POSTGRES_URL` must name a superuser.
 
 mod aborted_transactions;
+mod findings;
 mod inbox;
 mod operators;
 mod outbox;
+mod schema;
 pub mod server;

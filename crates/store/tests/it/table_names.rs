@@ -19,11 +19,12 @@ async fn a_name_with_a_dot_is_reported_until_it_is_quoted(place: Place) {
     let name = match &site {
         Site::Server(bench) => format!("{}.published", bench.name),
         Site::File(_) => "cap.published".into(),
-        _ => unreachable!("TRANSITIONAL: PostgreSQL"),
+        Site::Postgres(_) => "public.published".into(),
     };
+    let quoted = if place == Place::Postgres { format!("\"{name}\"") } else { format!("`{name}`") };
     site.run(&format!(
-        "CREATE TABLE `{name}` (event_id VARCHAR(64) PRIMARY KEY, event_type VARCHAR(64), payload TEXT, status VARCHAR(16));
-         INSERT INTO `{name}` VALUES ('e-1', 'T', '{{}}', 'NEW')"
+        "CREATE TABLE {quoted} (event_id VARCHAR(64) PRIMARY KEY, event_type VARCHAR(64), payload TEXT, status VARCHAR(16));
+         INSERT INTO {quoted} VALUES ('e-1', 'T', '{{}}', 'NEW')"
     ))
     .await;
     let database = site.database().await;

@@ -6,20 +6,21 @@ use futures_util::FutureExt;
 use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, MySqlConnection, Row, query, raw_sql};
 
+use super::DIALECT;
 use super::statements::Link;
-use crate::driver::unit::Pending;
-use crate::findings::Checks;
-use crate::driver::dialect::Dialect;
-use crate::findings::{ANOTHER_COLUMN, status_column, subject};
-use crate::table::introspection::{Column, ColumnKind, Index, TableShape, Unit};
-use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
 use crate::driver::mysql::connection::Database;
 use crate::driver::mysql::introspection;
 use crate::driver::mysql::privileges::Privileges;
+use crate::driver::unit::Pending;
+use crate::driver::unit::UnitError;
+use crate::findings::Checks;
+use crate::findings::{ANOTHER_COLUMN, subject};
 use crate::sql::CLAIM_SELECT;
 use crate::statement::text::Text;
-use crate::driver::unit::UnitError;
+use crate::table::introspection::{Column, ColumnKind, Index, TableShape, Unit};
+use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
 
+mod columns;
 mod keys;
 mod server;
 
@@ -27,12 +28,34 @@ const SESSION_FACTS: &str = include_str!("sql/session_facts.sql");
 const SESSION_CIPHER: &str = include_str!("sql/session_cipher.sql");
 
 impl Checks for Link<'_> {
-    fn outbox<'a>(&'a mut self, mapping: &'a OutboxMapping, shape: &'a TableShape, indexed: bool) -> Pending<'a, Vec<Finding>> {
+    fn outbox<'a>(
+        &'a mut self,
+        mapping: &'a OutboxMapping,
+        shape: &'a TableShape,
+        indexed: bool,
+    ) -> Pending<'a, Vec<Finding>> {
         outbox(self.0, mapping, shape, indexed).boxed()
     }
 
-    fn markers<'a>(&'a mut self, mapping: &'a MarkerMapping, shape: &'a TableShape, indexes: &'a [Index]) -> Pending<'a, Vec<Finding>> {
+    fn markers<'a>(
+        &'a mut self,
+        mapping: &'a MarkerMapping,
+        shape: &'a TableShape,
+        indexes: &'a [Index],
+    ) -> Pending<'a, Vec<Finding>> {
         markers(self.0, mapping, shape, indexes).boxed()
+    }
+
+    fn misread_status<'a>(
+        &'a mut self,
+        mapping: &'a OutboxMapping,
+        shape: &'a TableShape,
+    ) -> Pending<'a, Option<String>> {
+        async { Ok(columns::misread(mapping, shape)) }.boxed()
+    }
+
+    fn without_on_update(&self, table: &Identifier, column: &Column) -> String {
+        columns::redeclared(table, column)
     }
 
     fn aggregate_column(&self, table: &Identifier, column: &Column) -> Option<Finding> {
@@ -94,7 +117,7 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
         findings.extend(shape.column(name).and_then(|column| date(table, column)));
     }
     findings.extend(shape.column("lease_token").and_then(|column| short(table, column)));
-    findings.extend(status_column::lacking(mapping, shape));
+    findings.extend(columns::lacking(mapping, shape));
     if let Some(column) = shape.column("event_id") {
         findings.extend(key_column("outbox-key-collation", table, column, Finding::warning));
     }
@@ -108,7 +131,7 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
                 "the column's type is {}, which cannot count a large number of attempts",
                 column.declared
             ),
-            status_column::modified(table, column, "INT"),
+            columns::modified(table, column, "INT"),
         ));
     }
     findings.extend(shape.column("payload").and_then(|column| payload(table, column)));
@@ -127,7 +150,7 @@ fn character_set(table: &Identifier, column: &Column) -> Option<Finding> {
             "the column has the character set {set}, so the database rejects a payload with other \
              characters, such as an emoji"
         ),
-        status_column::modified(table, &converted, "LONGTEXT CHARACTER SET utf8mb4"),
+        columns::modified(table, &converted, "LONGTEXT CHARACTER SET utf8mb4"),
     ))
 }
 
@@ -141,7 +164,7 @@ fn payload(table: &Identifier, column: &Column) -> Option<Finding> {
              numbers beyond the precision of a double; rows that were already rounded cannot be detected",
             format!(
                 "if consumers verify signatures, or payloads contain numbers above 2^53: {}",
-                status_column::modified(table, column, "LONGBLOB")
+                columns::modified(table, column, "LONGBLOB")
             ),
         ));
     }
@@ -153,7 +176,7 @@ fn payload(table: &Identifier, column: &Column) -> Option<Finding> {
             "outbox-payload-small",
             subject(table, column),
             format!("the column's type is {}, which limits payloads to less than 1 MiB", column.declared),
-            status_column::modified(table, column, large),
+            columns::modified(table, column, large),
         ));
     }
     None
@@ -179,7 +202,7 @@ fn date(table: &Identifier, column: &Column) -> Option<Finding> {
         "outbox-date-precision",
         subject(table, column),
         format!("the type {} stores only {lost}, so delays and leases are imprecise", column.declared),
-        status_column::redeclared(table, column),
+        columns::redeclared(table, column),
     ))
 }
 
@@ -194,7 +217,7 @@ fn short(table: &Identifier, column: &Column) -> Option<Finding> {
                 "the type {} is too short for a lease token, which has {LEAST} characters",
                 column.declared
             ),
-            status_column::modified(table, column, "VARCHAR(64)"),
+            columns::modified(table, column, "VARCHAR(64)"),
         )
     })
 }
@@ -206,7 +229,7 @@ async fn claim_plan(
     indexed: bool,
 ) -> Result<Finding, UnitError> {
     const LIMIT: u32 = 100;
-    let claim = Text::new(Dialect::MySql, CLAIM_SELECT, mapping.names(), shape);
+    let claim = Text::new(DIALECT, CLAIM_SELECT, mapping.names(), shape);
     let explain = AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {}", claim.sql().replace(":limit", "?")));
     let row = query(explain).bind(LIMIT).persistent(false).fetch_one(connection).await?;
     let cell = |name: &str| row.try_get_unchecked::<Option<String>, _>(name).map(Option::unwrap_or_default);
@@ -228,10 +251,7 @@ async fn claim_plan(
                 "the claim query does not read an index in order (access {access}, index {key:?}, \
                  {extra:?}), so it locks more rows than it claims"
             ),
-            format!(
-                "run `consign migrate`, then ANALYZE TABLE {}",
-                mapping.table().quoted(Dialect::MySql.quote)
-            ),
+            format!("run `consign migrate`, then ANALYZE TABLE {}", mapping.table().quoted(DIALECT.quote)),
         ));
     }
     Ok(Finding::fine("outbox-claim-plan", table, format!("the claim query reads index {key} in order")))
@@ -271,7 +291,7 @@ async fn engine(connection: &mut MySqlConnection, table: &Identifier) -> Result<
         "table-engine",
         table.as_str(),
         format!("the table uses the engine {engine:?}, which does not support transactions"),
-        format!("ALTER TABLE {} ENGINE = InnoDB", table.quoted(Dialect::MySql.quote)),
+        format!("ALTER TABLE {} ENGINE = InnoDB", table.quoted(DIALECT.quote)),
     )])
 }
 

@@ -5,13 +5,14 @@ use sqlx::mysql::MySqlRow;
 use sqlx::{MySqlConnection, Row, query};
 
 use super::statements::Link;
+use crate::driver::mysql::privileges::Privileges;
+use crate::driver::session::Session;
 use crate::driver::unit::Pending;
-use crate::table::introspection::catalog::{Catalog, TableKind};
+use crate::sql::INTROSPECT_TABLE;
+use crate::table::introspection::catalog::{Catalog, TableKind, about};
 use crate::table::introspection::{Column, ColumnKind, Index, IndexPart, Unit};
 use crate::table::mapping::Identifier;
-use crate::driver::mysql::privileges::Privileges;
 
-const INTROSPECT_TABLE: &str = include_str!("sql/introspect_table.sql");
 const INTROSPECT_COLUMNS: &str = include_str!("sql/introspect_columns.sql");
 const INTROSPECT_INDEXES: &str = include_str!("sql/introspect_indexes.sql");
 const INTROSPECT_TRIGGERS: &str = include_str!("sql/introspect_triggers.sql");
@@ -19,25 +20,17 @@ const PACKET_LIMIT: &str = include_str!("sql/packet_limit.sql");
 
 impl Catalog for Link<'_> {
     fn columns<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Column>> {
-        async move {  Ok(columns(self.0, table).await?) }.boxed()
+        async move { Ok(columns(self.0, table).await?) }.boxed()
     }
 
     fn kind<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Option<TableKind>> {
         // Only a view has no engine.
-let kind = |engine: String| if engine.is_empty() { TableKind::View } else { TableKind::Table };
-async move { Ok(engine(self.0, table).await?.map(kind)) }.boxed()
+        let kind = |engine: String| if engine.is_empty() { TableKind::View } else { TableKind::Table };
+        async move { Ok(engine(self.0, table).await?.map(kind)) }.boxed()
     }
 
     fn indexes<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Index>> {
         indexes(self.0, table).err_into().boxed()
-    }
-
-    fn lock_schema(&mut self) -> Pending<'_, ()> {
-        super::connection::lock_schema(self.0).boxed()
-    }
-
-    fn unlock_schema(&mut self) -> Pending<'_, ()> {
-        super::connection::unlock_schema(self.0).err_into().boxed()
     }
 
     fn packet_bytes_max(&mut self) -> Pending<'_, Option<usize>> {
@@ -50,9 +43,8 @@ pub(crate) async fn engine(
     connection: &mut MySqlConnection,
     table: &Identifier,
 ) -> Result<Option<String>, sqlx::Error> {
-    let row =
-        query(INTROSPECT_TABLE).bind(table.schema()).bind(table.local()).fetch_optional(connection).await?;
-    row.map(|row| Ok(text(&row, 0)?.unwrap_or_default())).transpose()
+    let row = about(&mut Session::new(Link(connection)), INTROSPECT_TABLE, table).await?.pop();
+    row.map(|row| row.get::<Option<String>>("engine").map(Option::unwrap_or_default)).transpose()
 }
 
 /// Returns the columns of `table`, or none if the table does not exist.

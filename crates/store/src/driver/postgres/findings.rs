@@ -1,31 +1,185 @@
-//! The `doctor` checks for a PostgreSQL server and its tables.
+//! The `doctor` checks for a PostgreSQL server and its tables. Most of them are in `sql/check_*.sql`.
 
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, Severity};
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use super::Database;
 use super::statements::Link;
-use crate::driver::unit::Pending;
-use crate::findings::Checks;
-use crate::table::introspection::{Index, TableShape};
-use crate::table::mapping::{MarkerMapping, OutboxMapping};
+use super::{DIALECT, Database};
+use crate::driver::session::{Query, Row, Session, query};
+use crate::driver::unit::{Pending, UnitError};
+use crate::findings::{ANOTHER_COLUMN, Checks, MIGRATE, clock, has_error, status_column, subject};
+use crate::sql::{CHECK_MARKERS, CHECK_OUTBOX, CHECK_SERVER, CHECK_STATUS, CHECK_TABLE, File, SESSION_FACTS};
+use crate::statement::text::Text;
+use crate::table::introspection::{Column, Index, TableShape};
+use crate::table::mapping::{Identifier, MarkerMapping, Names, OutboxMapping};
+
+/// The codes that the SQL files return.
+const CODES: [&str; 23] = [
+    "account-rights",
+    "marker-comparison-float",
+    "marker-key",
+    "outbox-attempts-type",
+    "outbox-column-short",
+    "outbox-date-precision",
+    "outbox-date-type",
+    "outbox-index",
+    "outbox-payload-json",
+    "outbox-payload-small",
+    "outbox-status-words",
+    "server-durability",
+    "server-encoding",
+    "server-old-snapshot",
+    "server-read-only",
+    "server-version",
+    "session-schema",
+    "session-summer-time",
+    "session-time-zone",
+    "table-index-invalid",
+    "table-rights",
+    "table-row-security",
+    "table-unlogged",
+];
 
 impl Database {
     /// Checks the server and consign's session settings. See [`crate::Database::findings`].
-    pub async fn findings(&self, _process_micros: i64) -> Result<Vec<Finding>, StoreError> {
-        // TRANSITIONAL: no checks yet.
-        self.reach().await?;
-        Ok(vec![self.transport().finding(false)])
+    pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
+        let (server, database) = (self.clone(), crate::Database::from(self.clone()));
+        let reading = database.read(move |session| {
+            async move {
+                let facts = query(&session.own(SESSION_FACTS)).once().fetch_one(session).await?;
+                let mut findings = run(session, query(&session.own(CHECK_SERVER))).await?;
+                findings.push(clock(facts.get("now_micros")?, process_micros));
+                findings.push(server.transport().finding(facts.get("encrypted")?));
+                Ok(findings)
+            }
+            .boxed()
+        });
+        reading.await
     }
 }
 
 impl Checks for Link<'_> {
-    fn outbox<'a>(&'a mut self, _: &'a OutboxMapping, _: &'a TableShape, _: bool) -> Pending<'a, Vec<Finding>> {
-        async { Ok(Vec::new()) }.boxed()
+    fn outbox<'a>(
+        &'a mut self,
+        mapping: &'a OutboxMapping,
+        shape: &'a TableShape,
+        indexed: bool,
+    ) -> Pending<'a, Vec<Finding>> {
+        async move {
+            let (table, mut findings) = (mapping.table(), Vec::new());
+            for file in [CHECK_TABLE, CHECK_OUTBOX, CHECK_STATUS] {
+                findings.extend(
+                    run(&mut self.session(), check(file, table, mapping.names()).set("indexed", indexed))
+                        .await?,
+                );
+            }
+            findings.extend(inexact(
+                "outbox-key-collation",
+                Severity::Warning,
+                table,
+                &shape.columns["event_id"],
+            ));
+            // A missing privilege, a wrong type or row security would distort the plan.
+            if !has_error(&findings) {
+                let (code, table) = ("outbox-claim-plan", table.as_str());
+                findings.push(match self.slow_claim_step(mapping).await? {
+                    None => Finding::fine(code, table, "the claim query reads an index in order"),
+                    Some(step) => {
+                        let text =
+                            format!("the claim query does not read the due rows in index order: {step}");
+                        Finding::error(code, table, text, MIGRATE)
+                    }
+                });
+            }
+            Ok(findings)
+        }
+        .boxed()
     }
 
-    fn markers<'a>(&'a mut self, _: &'a MarkerMapping, _: &'a TableShape, _: &'a [Index]) -> Pending<'a, Vec<Finding>> {
-        async { Ok(Vec::new()) }.boxed()
+    fn markers<'a>(
+        &'a mut self,
+        mapping: &'a MarkerMapping,
+        shape: &'a TableShape,
+        _: &'a [Index],
+    ) -> Pending<'a, Vec<Finding>> {
+        async move {
+            let (table, mut findings) = (mapping.table(), Vec::new());
+            for file in [CHECK_TABLE, CHECK_MARKERS] {
+                findings.extend(run(&mut self.session(), check(file, table, mapping.names())).await?);
+            }
+            let keys = ["consumer_name", "business_key"].into_iter().filter_map(|name| shape.column(name));
+            findings
+                .extend(keys.filter_map(|key| inexact("marker-key-collation", Severity::Error, table, key)));
+            Ok(findings)
+        }
+        .boxed()
     }
+
+    fn misread_status<'a>(
+        &'a mut self,
+        mapping: &'a OutboxMapping,
+        _: &'a TableShape,
+    ) -> Pending<'a, Option<String>> {
+        async move {
+            let found =
+                run(&mut self.session(), check(CHECK_STATUS, mapping.table(), mapping.names())).await?;
+            Ok(found.first().map(|Finding { subject, text, fix, .. }| format!("{subject}: {text}: {fix}")))
+        }
+        .boxed()
+    }
+
+    fn aggregate_column(&self, table: &Identifier, column: &Column) -> Option<Finding> {
+        inexact("outbox-order-collation", Severity::Warning, table, column)
+    }
+}
+
+/// Binds the parameters that the checks of a table share.
+fn check(file: File, table: &Identifier, names: &Names) -> Query {
+    let flags = [("outbox", names.get(OutboxMapping::TABLE).is_some())];
+    // Validated names need no escapes in JSON.
+    let columns =
+        names.iter().filter(|(standard, _)| ![OutboxMapping::TABLE, MarkerMapping::TABLE].contains(standard));
+    let columns: Vec<String> =
+        columns.map(|(standard, actual)| format!(r#""{standard}": "{actual}""#)).collect();
+    query(&Text::with_words(DIALECT, file, names, &TableShape::default(), flags))
+        .set("table", table.quoted(DIALECT.quote))
+        .set("subject", table.as_str())
+        .set("names", format!("{{{}}}", columns.join(", ")))
+        .set("another_column", ANOTHER_COLUMN)
+        .set("numbers", status_column::numbers())
+}
+
+async fn run(session: &mut Session<'_>, checks: Query) -> Result<Vec<Finding>, UnitError> {
+    let finding = |row: &Row| {
+        let code: String = row.get("code")?;
+        let code =
+            CODES.into_iter().find(|known| *known == code).expect("CODES lists the code of every check");
+        let severity = match row.get::<String>("severity")?.as_str() {
+            "fine" => Severity::Fine,
+            "warning" => Severity::Warning,
+            _ => Severity::Error,
+        };
+        Ok(Finding {
+            code,
+            severity,
+            subject: row.get("subject")?,
+            text: row.get("text")?,
+            fix: row.get("fix")?,
+        })
+    };
+    checks.once().fetch_all(session).await?.iter().map(finding).collect()
+}
+
+/// Reports a key column that treats different values as equal.
+fn inexact(code: &'static str, severity: Severity, table: &Identifier, column: &Column) -> Option<Finding> {
+    let collation = column.collation.as_deref().filter(|name| name.ends_with("(nondeterministic)"));
+    let cause = collation.or(column.declared.ends_with("citext").then_some("citext"))?;
+    let text = format!("the column uses {cause}, which can treat Order:42 and order:42 as the same key");
+    let fix = format!(
+        r#"ALTER TABLE {} ALTER "{}" TYPE TEXT COLLATE "C""#,
+        table.quoted(DIALECT.quote),
+        column.name
+    );
+    Some(Finding { code, severity, subject: subject(table, column), text, fix })
 }

@@ -1,14 +1,23 @@
 //! Reads table definitions from PostgreSQL's catalog.
 
+use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
+use super::DIALECT;
 use super::statements::Link;
+use crate::driver::Statements;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::{Pending, UnitError};
-use crate::sql::{File, INTROSPECT_COLUMNS, INTROSPECT_INDEXES, INTROSPECT_TABLE};
-use crate::table::introspection::catalog::{Catalog, TableKind};
-use crate::table::introspection::{Column, ColumnKind, Index, IndexPart, Unit};
-use crate::table::mapping::Identifier;
+use crate::sql::{
+    EXPLAIN_CLAIM, INTROSPECT_COLUMNS, INTROSPECT_INDEXES, INTROSPECT_SPELLING, INTROSPECT_TABLE,
+};
+use crate::statement::text::Text;
+use crate::table::introspection::catalog::{Catalog, TableKind, about};
+use crate::table::introspection::{Column, ColumnKind, Index, IndexPart, TableShape, Unit};
+use crate::table::mapping::{Identifier, OutboxMapping};
+
+/// Makes the planner use an ordered index if one applies, however small the table is.
+const PREFER_ORDER: &str = "SET LOCAL enable_seqscan = off; SET LOCAL enable_sort = off; SET LOCAL enable_incremental_sort = off; SET LOCAL jit = off";
 
 impl Link<'_> {
     /// Returns a session on this connection, for running statements from SQL files.
@@ -16,21 +25,42 @@ impl Link<'_> {
         Session::new(Link { connection: self.connection, ..*self })
     }
 
-    /// Runs a catalog query for `table`.
-    pub(super) async fn about(&mut self, file: File, table: &Identifier) -> Result<Vec<Row>, UnitError> {
-        let session = &mut self.session();
-        Ok(query(&session.own(file)).set("table", table.quoted('"')).fetch_all(session).await?)
+    /// Returns the step of a claim's plan that sorts or scans the table, if there is one.
+    pub(super) async fn slow_claim_step(
+        &mut self,
+        mapping: &OutboxMapping,
+    ) -> Result<Option<String>, UnitError> {
+        self.script(PREFER_ORDER).await?;
+        let explain = Text::new(DIALECT, EXPLAIN_CLAIM, mapping.names(), &TableShape::default());
+        let plan = query(&explain).once().fetch_all(&mut self.session()).await?;
+        let plan = plan.iter().map(|row| row.get(0)).collect::<Result<Vec<String>, _>>()?;
+        let slow = plan.iter().find(|step| step.ends_with("Sort") || step.contains("Seq Scan on"));
+        Ok(slow.map(|step| step.trim_start_matches([' ', '-', '>']).to_owned()))
     }
 }
 
 impl Catalog for Link<'_> {
     fn columns<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Column>> {
-        async move { self.about(INTROSPECT_COLUMNS, table).await?.iter().map(column).collect() }.boxed()
+        async move {
+            let session = &mut self.session();
+            let rows = about(session, INTROSPECT_COLUMNS, table).await?;
+            if rows.is_empty() && let Some(similar) = about(session, INTROSPECT_SPELLING, table).await?.pop() {
+                let name: String = similar.get("name")?;
+                return Err(StoreError::Schema(format!(
+                    "table {table} does not exist, but {name} does, and names are case-sensitive: write table = {name:?} in the config"
+                ))
+                .into());
+            }
+            rows.iter().map(column).collect()
+        }
+        .boxed()
     }
 
     fn kind<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Option<TableKind>> {
         async move {
-            let Some(row) = self.about(INTROSPECT_TABLE, table).await?.pop() else { return Ok(None) };
+            let Some(row) = about(&mut self.session(), INTROSPECT_TABLE, table).await?.pop() else {
+                return Ok(None);
+            };
             Ok(Some(if row.get("is_view")? { TableKind::View } else { TableKind::Table }))
         }
         .boxed()
@@ -39,16 +69,17 @@ impl Catalog for Link<'_> {
     fn indexes<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Index>> {
         async move {
             let mut indexes: Vec<Index> = Vec::new();
-            for row in self.about(INTROSPECT_INDEXES, table).await? {
+            for row in about(&mut self.session(), INTROSPECT_INDEXES, table).await? {
                 let name: String = row.get("name")?;
-                let column = row.get::<Option<String>>("column_name")?.unwrap_or_default().to_ascii_lowercase();
+                let column =
+                    row.get::<Option<String>>("column_name")?.unwrap_or_default().to_ascii_lowercase();
                 let part = IndexPart { column, ..IndexPart::default() };
                 match indexes.last_mut().filter(|index| index.name == name) {
                     Some(index) => index.parts.push(part),
                     None => indexes.push(Index {
                         name,
                         unique: row.get("is_unique")?,
-                        partial: row.get::<Option<String>>("predicate")?.is_some(),
+                        partial: row.get("is_partial")?,
                         fulltext: false,
                         parts: vec![part],
                     }),
@@ -59,17 +90,16 @@ impl Catalog for Link<'_> {
         .boxed()
     }
 
-    fn lock_schema(&mut self) -> Pending<'_, ()> {
+    fn has_partial_pending_index<'a>(&'a mut self, mapping: &'a OutboxMapping) -> Pending<'a, bool> {
         async move {
-            // TRANSITIONAL: takes no lock yet.
-            let settings = self.sessions.settings.iter().fold(String::new(), |all, one| all + "SET " + one + ";");
-            Ok(self.session().run(settings).await?)
+            let order =
+                ["available_at", "event_id"].map(|name| mapping.names()[name].as_str().to_ascii_lowercase());
+            let fits = |index: &Index| index.partial && index.columns().windows(2).any(|pair| pair == order);
+            // EXPLAIN fails if a privilege or a status is missing, which has a finding of its own.
+            Ok(self.indexes(mapping.table()).await?.iter().any(fits)
+                && matches!(self.slow_claim_step(mapping).await, Ok(None)))
         }
         .boxed()
-    }
-
-    fn unlock_schema(&mut self) -> Pending<'_, ()> {
-        async { Ok(()) }.boxed()
     }
 }
 
@@ -93,10 +123,14 @@ fn column(row: &Row) -> Result<Column, UnitError> {
         length: u64::try_from(modifier - 4).ok().filter(|_| kind == ColumnKind::Text),
         unit: if kind == ColumnKind::Bytes { Unit::Bytes } else { Unit::Characters },
         character_set: None,
-        collation: row.get("collation")?,
+        collation: row.get("collation_name")?,
         fraction: (kind == ColumnKind::DateTime).then(|| u32::try_from(modifier).unwrap_or(6)),
         nullable: row.get("nullable")?,
         numbered: row.get("numbered")?,
-        default: row.get("default_value")?,
+        // A constant is printed as `'NEW'::text`.
+        default: row.get::<Option<String>>("default_value")?.map(|default| {
+            let constant = default.strip_prefix('\'').and_then(|rest| rest.rsplit_once("'::"));
+            constant.map_or_else(|| default.clone(), |(text, _)| text.replace("''", "'"))
+        }),
     })
 }

@@ -5,36 +5,44 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 use sqlx::{AssertSqlSafe, Row, SqliteConnection, query, raw_sql};
 
+use super::DIALECT;
 use super::statements::Link;
-use crate::driver::unit::Pending;
-use crate::findings::Checks;
-use crate::driver::dialect::Dialect;
-use crate::findings::{ANOTHER_COLUMN, subject};
-use crate::table::introspection::{ColumnKind, Index, TableShape};
-use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
-use crate::sql::CLAIM_SELECT;
 use crate::driver::sqlite::connection::Database;
 use crate::driver::sqlite::{introspection, place};
-use crate::statement::text::Text;
+use crate::driver::unit::Pending;
 use crate::driver::unit::UnitError;
+use crate::findings::Checks;
+use crate::findings::{ANOTHER_COLUMN, SKEW_MICROS_MAX, subject};
+use crate::sql::CLAIM_SELECT;
+use crate::statement::text::Text;
+use crate::table::introspection::{ColumnKind, Index, TableShape};
+use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
 
 const SESSION_ISOLATION: &str = include_str!("sql/session_isolation.sql");
 const SESSION_FACTS: &str = include_str!("sql/session_facts.sql");
 
 impl Checks for Link<'_> {
-    fn outbox<'a>(&'a mut self, mapping: &'a OutboxMapping, shape: &'a TableShape, _: bool) -> Pending<'a, Vec<Finding>> {
+    fn outbox<'a>(
+        &'a mut self,
+        mapping: &'a OutboxMapping,
+        shape: &'a TableShape,
+        _: bool,
+    ) -> Pending<'a, Vec<Finding>> {
         outbox(self.0, mapping, shape).boxed()
     }
 
-    fn markers<'a>(&'a mut self, mapping: &'a MarkerMapping, shape: &'a TableShape, indexes: &'a [Index]) -> Pending<'a, Vec<Finding>> {
+    fn markers<'a>(
+        &'a mut self,
+        mapping: &'a MarkerMapping,
+        shape: &'a TableShape,
+        indexes: &'a [Index],
+    ) -> Pending<'a, Vec<Finding>> {
         async { Ok(markers(mapping, shape, indexes)) }.boxed()
     }
 }
 
 /// `PRAGMA synchronous` of a session that makes each COMMIT durable.
 const FULL: i64 = 2;
-/// Maximum difference between the process's clock and SQLite's clock before a warning.
-const SKEW_MICROS_MAX: i64 = 2_000_000;
 
 impl Database {
     /// Checks the file and consign's session settings. See [`crate::Database::findings`].
@@ -42,10 +50,7 @@ impl Database {
         let file = self.path().display().to_string();
         let database: crate::Database = self.clone().into();
         let reading = database.read(move |session| {
-            async move {
-                file_findings(session.sqlx(), &file, process_micros).await
-            }
-            .boxed()
+            async move { file_findings(session.sqlx(), &file, process_micros).await }.boxed()
         });
         let mut findings = reading.await?;
         findings.extend(place::finding(self.path()));
@@ -196,7 +201,7 @@ async fn claim_plan(
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<Finding, UnitError> {
-    let claim = Text::new(Dialect::Sqlite, CLAIM_SELECT, mapping.names(), shape);
+    let claim = Text::new(DIALECT, CLAIM_SELECT, mapping.names(), shape);
     let explain = AssertSqlSafe(format!("EXPLAIN QUERY PLAN {}", claim.sql().replace(":limit", "?")));
     let rows = query(explain).bind(100_u32).persistent(false).fetch_all(connection).await?;
     let steps = rows.iter().map(|row| row.try_get::<String, _>("detail")).collect::<Result<Vec<_>, _>>()?;
@@ -269,7 +274,7 @@ fn unique_key(indexes: &[Index], table: &Identifier, code: &'static str, columns
             format!("the table has no unique key on exactly {list}: duplicates would be processed twice"),
             format!(
                 "CREATE UNIQUE INDEX \"{table}_{code}\" ON {} ({})",
-                table.quoted(Dialect::Sqlite.quote),
+                table.quoted(DIALECT.quote),
                 columns.iter().map(|column| format!("\"{column}\"")).collect::<Vec<_>>().join(", ")
             ),
         ),

@@ -1,7 +1,7 @@
 //! Reads table definitions from SQLite's catalog.
 
-use futures_util::{FutureExt, TryFutureExt};
 use consign_core::ports::StoreError;
+use futures_util::{FutureExt, TryFutureExt};
 use sqlx::sqlite::SqliteRow;
 use sqlx::{Row, SqliteConnection, query};
 
@@ -17,24 +17,20 @@ const INTROSPECT_INDEXES: &str = include_str!("sql/introspect_indexes.sql");
 
 impl Catalog for Link<'_> {
     fn columns<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Column>> {
-        async move { reject_attached(table)?; Ok(columns(self.0, table).await?) }.boxed()
+        async move {
+            reject_attached(table)?;
+            Ok(columns(self.0, table).await?)
+        }
+        .boxed()
     }
 
     fn kind<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Option<TableKind>> {
         let named = |name: String| if name == "view" { TableKind::View } else { TableKind::Table };
-async move { Ok(kind(self.0, table).await?.map(named)) }.boxed()
+        async move { Ok(kind(self.0, table).await?.map(named)) }.boxed()
     }
 
     fn indexes<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Index>> {
         indexes(self.0, table).err_into().boxed()
-    }
-
-    fn lock_schema(&mut self) -> Pending<'_, ()> {
-        super::connection::lock_schema(self.0).boxed()
-    }
-
-    fn unlock_schema(&mut self) -> Pending<'_, ()> {
-        super::connection::unlock_schema(self.0).err_into().boxed()
     }
 }
 

@@ -1,10 +1,12 @@
 //! Reads table definitions from the database's catalog, for any dialect.
 
+use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::dialect::Dialect;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::{Pending, UnitError};
+use crate::schema::PENDING_INDEX;
 use crate::sql::{File, INTROSPECT_AUTOMATIC, INTROSPECT_TABLE};
 use crate::table::introspection::{Column, Index, TableShape};
 use crate::table::mapping::{Identifier, Names, OutboxMapping, own_names};
@@ -15,7 +17,7 @@ pub(crate) enum TableKind {
     View,
 }
 
-/// What a driver provides for reading and changing table definitions.
+/// What a driver provides for reading table definitions.
 pub(crate) trait Catalog {
     /// Returns the columns of `table`, or none if the table does not exist.
     fn columns<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Column>>;
@@ -26,11 +28,10 @@ pub(crate) trait Catalog {
     /// Returns every usable index of `table`, including primary and unique keys.
     fn indexes<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Index>>;
 
-    /// Takes the migration lock and lifts the session's time limits.
-    fn lock_schema(&mut self) -> Pending<'_, ()>;
-
-    /// Ends a migration.
-    fn unlock_schema(&mut self) -> Pending<'_, ()>;
+    /// Returns whether a claim can read its rows in order from one of the outbox's partial indexes.
+    fn has_partial_pending_index<'a>(&'a mut self, _: &'a OutboxMapping) -> Pending<'a, bool> {
+        async { Ok(false) }.boxed()
+    }
 
     /// Returns the size in bytes above which the server closes the connection instead of reading a statement.
     fn packet_bytes_max(&mut self) -> Pending<'_, Option<usize>> {
@@ -46,14 +47,17 @@ pub(crate) async fn shape(
 ) -> Result<Option<TableShape>, UnitError> {
     let table = &names[standard_table];
     let columns = session.columns(table).await?;
+    let wanted = || names.iter().filter(|(standard, _)| *standard != standard_table);
+    let dialect = session.dialect();
+    check_names(dialect, table, &wanted().map(|(_, actual)| actual).collect::<Vec<_>>(), &columns)?;
     if columns.is_empty() {
         return Ok(None);
     }
     let mut shape = TableShape::default();
     for column in columns {
-        // Column names are case-insensitive (for ASCII) in every supported database.
-        let standard = names.iter().find(|(standard, actual)| {
-            *standard != standard_table && actual.as_str().eq_ignore_ascii_case(&column.name)
+        let standard = wanted().find(|(_, actual)| {
+            actual.as_str() == column.name
+                || !dialect.exact_names && actual.as_str().eq_ignore_ascii_case(&column.name)
         });
         match standard {
             Some((standard, _)) => shape.columns.insert(standard.into(), column),
@@ -61,6 +65,36 @@ pub(crate) async fn shape(
         };
     }
     Ok(Some(shape))
+}
+
+/// Rejects configured names that the database would truncate, or that miss a column only by their case. A
+/// migration would otherwise add a second column next to the one that was meant.
+pub(crate) fn check_names<'c>(
+    dialect: Dialect,
+    table: &Identifier,
+    wanted: &[&Identifier],
+    columns: impl IntoIterator<Item = &'c Column>,
+) -> Result<(), StoreError> {
+    let limit = dialect.name_bytes_max;
+    if let Some(name) = wanted.iter().chain([&table]).map(|name| name.local()).find(|name| name.len() > limit)
+    {
+        return Err(StoreError::Schema(format!(
+            "the name {name} is too long for this database: use at most {limit} bytes"
+        )));
+    }
+    let columns: Vec<&str> = columns.into_iter().map(|column| column.name.as_str()).collect();
+    let wanted: Vec<&str> = wanted.iter().map(|name| name.as_str()).collect();
+    for name in wanted.iter().filter(|name| dialect.exact_names && !columns.contains(name)) {
+        if let Some(found) =
+            columns.iter().find(|found| found.eq_ignore_ascii_case(name) && !wanted.contains(found))
+        {
+            return Err(StoreError::Schema(format!(
+                "{table} has the column {found:?}, but consign looks for {name:?}, and names are case-sensitive: \
+                 write {found:?} in the config, or map {name} to a new name if that column is unrelated"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Returns which of `columns` exist in one of consign's own tables; `None` if the table does not exist. The
@@ -89,8 +123,17 @@ pub(crate) async fn is_view(session: &mut Session<'_>, table: &Identifier) -> Re
     Ok(session.kind(table).await? == Some(TableKind::View))
 }
 
-/// Returns the name of an outbox index that begins with these standard columns. InnoDB appends the primary
-/// key to every index, so a trailing `event_id` is optional if it is the primary key.
+/// Returns whether an index lets a claim read the due rows in order.
+pub(crate) async fn has_pending_index(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+) -> Result<bool, UnitError> {
+    Ok(index_on(session, mapping, &PENDING_INDEX).await?.is_some()
+        || session.has_partial_pending_index(mapping).await?)
+}
+
+/// Returns the name of a complete outbox index that begins with these standard columns. A trailing `event_id`
+/// is optional if the database appends it as the primary key.
 pub(crate) async fn index_on(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
@@ -100,7 +143,7 @@ pub(crate) async fn index_on(
         columns.iter().map(|column| mapping.names()[column].as_str().to_ascii_lowercase()).collect();
     let indexes = session.indexes(mapping.table()).await?;
     let is_primary = |id: &String| {
-        session.dialect() == Dialect::MySql
+        session.dialect().indexes_end_with_primary_key
             && indexes.iter().any(|index| index.name == "PRIMARY" && index.columns() == [id.as_str()])
     };
     let least = match (columns.last(), wanted.split_last()) {
@@ -122,8 +165,7 @@ pub(crate) async fn has_unique_id(
     shape: &TableShape,
 ) -> Result<bool, UnitError> {
     let id = &shape.columns["event_id"];
-    // SQLite's rowid is unique without an index.
-    if session.dialect() == Dialect::Sqlite && id.numbered {
+    if session.dialect().numbered_is_unique && id.numbered {
         return Ok(true);
     }
     let only_id = [id.name.to_ascii_lowercase()];
@@ -131,21 +173,17 @@ pub(crate) async fn has_unique_id(
     Ok(indexes.iter().any(|index| index.unique && !index.partial && index.columns() == only_id))
 }
 
-/// Runs an introspection query for `table`.
+/// Runs an introspection query, which gets the table as `:schema` and `:name`, and quoted as `:table`.
 pub(crate) async fn about(
     session: &mut Session<'_>,
     file: File,
     table: &Identifier,
 ) -> Result<Vec<Row>, sqlx::Error> {
-    let text = session.own(file);
-    // TRANSITIONAL: only some drivers' catalog queries have named parameters.
-    if text.sql().contains(":table") {
-        return query(&text).set("table", table.quoted('"')).fetch_all(session).await;
-    }
-    query(&text).bind(table.schema()).bind(table.local()).fetch_all(session).await
+    let select = query(&session.own(file)).set("schema", table.schema()).set("name", table.local());
+    select.set("table", table.quoted(session.dialect().quote)).fetch_all(session).await
 }
 
-/// Returns a table's name as MySQL spells it, with the schema only if that is not the session's database.
+/// Returns a table's name as the server spells it, with the schema only if that is not the session's own.
 pub(crate) async fn server_name(
     session: &mut Session<'_>,
     table: &Identifier,
@@ -166,12 +204,8 @@ pub(crate) struct Automatic {
     pub(crate) unstored: Vec<String>,
 }
 
-/// Empty for SQLite, which has no `ON UPDATE` and whose generated columns cannot be mapped.
 pub(crate) async fn automatic(session: &mut Session<'_>, table: &Identifier) -> Result<Automatic, UnitError> {
     let mut automatic = Automatic::default();
-    if session.dialect() != Dialect::MySql {
-        return Ok(automatic);
-    }
     for row in about(session, INTROSPECT_AUTOMATIC, table).await? {
         let (name, extra, expression): (String, String, String) =
             (row.get("name")?, row.get("extra")?, row.get("expression")?);

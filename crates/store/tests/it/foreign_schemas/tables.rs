@@ -79,6 +79,9 @@ async fn unclaimable_rows_are_reported_and_the_fix_works(place: Place) {
              MODIFY available_at DATETIME(6) NULL, ALGORITHM = COPY",
         )
         .await;
+    } else if place == Place::Postgres {
+        site.run("ALTER TABLE outbox_event DROP CONSTRAINT outbox_event_pkey, ADD UNIQUE (event_id); ALTER TABLE outbox_event
+            ALTER event_id DROP NOT NULL, ALTER status DROP NOT NULL, ALTER available_at DROP NOT NULL").await;
     }
     let outbox = site.outbox().await;
     let far = site.at(2 * 86_400_000);
@@ -98,8 +101,7 @@ async fn unclaimable_rows_are_reported_and_the_fix_works(place: Place) {
         // consign's SQLite table rejects NULL, and servers reject values of the wrong type.
         let refused = match place {
             Place::File => broken.ends_with("NULL"),
-            Place::Server(_) => broken.contains("strftime") || broken.contains("BLOB"),
-            _ => unreachable!("TRANSITIONAL: PostgreSQL"),
+            Place::Server(_) | Place::Postgres => broken.contains("strftime") || broken.contains("BLOB"),
         };
         if refused {
             continue;
@@ -144,7 +146,15 @@ async fn operator_commands_work_with_mapped_statuses(place: Place) {
             (Place::Server(_), _) => {
                 site.run("ALTER TABLE outbox_event MODIFY status TINYINT NOT NULL").await;
             }
-            _ => unreachable!("TRANSITIONAL: PostgreSQL"),
+            (Place::Postgres, _) => {
+                let all = outbox.mapping().statuses().words().join("', '");
+                let to = if kind == "ENUM" { "state" } else { "SMALLINT" };
+                site.run(&format!(
+                    "CREATE TYPE state AS ENUM ('{all}');
+                     ALTER TABLE outbox_event ALTER status DROP DEFAULT, ALTER status TYPE {to} USING NULL"
+                ))
+                .await;
+            }
         }
         for (id, status) in [("dead", "DEAD"), ("dead-too", "DEAD"), ("sent", "SENT"), ("new", "NEW")] {
             let (due, status) = (site.ago(Duration::from_hours(48)), word(status));

@@ -1,12 +1,9 @@
 //! Tables, views and indexes that other projects created on MySQL or MariaDB.
 
-use std::collections::BTreeSet;
-
 use consign_core::finding::Finding;
 use consign_core::ports::{OutboxStore, StoreError};
-use consign_store::mapping::{Identifier, OutboxMapping, Statuses};
+use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping, Statuses};
 use consign_store::mysql::{Outbox, PayloadColumn, Schema};
-use consign_store::statement::Rendering;
 use consign_store::status::UNTAKEN_MAX;
 use sqlx::AssertSqlSafe;
 
@@ -227,9 +224,6 @@ async fn tables_of_public_projects_work_after_the_suggested_fixes(server: Server
     }
 }
 
-const ROWS_FILE: &str = include_str!("../../../src/driver/mysql/sql/untaken_rows.sql");
-const WORD_FILE: &str = include_str!("../../../src/driver/mysql/sql/untaken_word.sql");
-
 async fn finding_unclaimable_rows_does_not_scan_a_large_table(server: Server) {
     const ROWS: i64 = 40_000;
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
@@ -246,33 +240,21 @@ async fn finding_unclaimable_rows_does_not_scan_a_large_table(server: Server) {
     bench.run("ANALYZE TABLE outbox_event").await;
     assert_eq!(bench.number("SELECT COUNT(*) FROM outbox_event").await, ROWS);
     let mut session = bench.another_session().await;
-    let mut reads = async |file: &str, words: &[&str], values: &[&str]| {
-        let present = words.iter().map(|word| (*word).to_owned()).collect::<BTreeSet<_>>();
-        let text = Rendering::new('`').present(&present).render(file);
-        let mut select = sqlx::query(AssertSqlSafe(text));
-        for value in values {
-            select = select.bind(*value);
-        }
-        if file == ROWS_FILE {
-            select = select.bind(UNTAKEN_MAX);
-        }
-        counted(&mut session, select).await.1
-    };
+    let statements = bench.outbox().statements(&MarkerMapping::default(), &["after"]).await.unwrap();
+    let searches: Vec<_> = statements.iter().filter(|(name, _)| name.starts_with("untaken_")).collect();
+    assert_eq!(searches.len(), 8);
 
-    for after in [None, Some("DEAD"), Some("NEW"), Some("archived"), Some("zzz")] {
-        let read = reads(WORD_FILE, if after.is_some() { &["after"] } else { &[] }, after.as_slice()).await;
-        assert!(read < 10, "{read} entries were read to find the status after {after:?}");
-    }
-    for words in [
-        &["far"][..],
-        &["word"],
-        &["wordless"],
-        &["dateless"],
-        &["nameless", "ordered"],
-        &["ahead", "ordered"],
-        &["leased"],
-    ] {
-        let read = reads(ROWS_FILE, words, if words == ["word"] { &["pending"] } else { &[] }).await;
-        assert!(read < 3 * i64::from(UNTAKEN_MAX), "{read} entries of {ROWS} rows were read for {words:?}");
+    for (name, statement) in searches {
+        for status in ["DEAD", "NEW", "archived", "pending", "zzz"] {
+            let select = statement.parameters.iter().fold(
+                sqlx::query(AssertSqlSafe(statement.sql.as_str())),
+                |select, name| {
+                    if name == "limit" { select.bind(UNTAKEN_MAX) } else { select.bind(status) }
+                },
+            );
+            let read = counted(&mut session, select).await.1;
+            let limit = if *name == "untaken_word" { 10 } else { 3 * i64::from(UNTAKEN_MAX) };
+            assert!(read < limit, "{name} read {read} entries of {ROWS} rows for {status}");
+        }
     }
 }

@@ -183,7 +183,7 @@ async fn a_query_that_times_out_succeeds_with_the_index_that_migrate_adds(server
         ))
         .await;
     let slow = |statement: &str| {
-        let looks = statement.contains("AS looked_at");
+        let looks = statement.contains(") AS found");
         looks.then(|| statement.replacen("COUNT(*)", "sorted() + COUNT(*)", 1))
     };
     let outbox = outbox_on(rewriting_proxy::database(&bench, slow).await);

@@ -3,7 +3,7 @@
 
 use consign_core::finding::Finding;
 
-use crate::driver::dialect::Dialect;
+use crate::driver::mysql::DIALECT;
 use crate::table::introspection::{ColumnKind, TableShape};
 use crate::table::introspection::{Index, IndexPart};
 use crate::table::mapping::MarkerMapping;
@@ -22,7 +22,7 @@ pub(super) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[In
         index.parts.iter().filter_map(column).any(|column| column.numbered)
     };
     let table = mapping.table();
-    let alter = |changes: String| format!("ALTER TABLE {} {changes}", table.quoted(Dialect::MySql.quote));
+    let alter = |changes: String| format!("ALTER TABLE {} {changes}", table.quoted(DIALECT.quote));
     let unique = || indexes.iter().filter(|index| index.unique);
 
     let mut findings = Vec::new();

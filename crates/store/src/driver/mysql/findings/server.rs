@@ -4,9 +4,8 @@ use consign_core::finding::Finding;
 use sqlx::mysql::MySqlRow;
 
 use crate::driver::mysql::findings::cell;
+use crate::findings::clock;
 
-/// Maximum difference between the process's clock and the database's clock before a warning.
-const SKEW_MICROS_MAX: i64 = 2_000_000;
 /// Minimum `max_allowed_packet`. A lower limit rejects payloads that brokers accept.
 const PACKET_BYTES_MIN: u64 = 16 << 20;
 /// Minimum `wait_timeout` that is accepted without a warning.
@@ -22,7 +21,7 @@ pub(super) fn findings(
         Finding::fine("server-version", "server", cell(facts, "version")?),
         isolation(&cell(facts, "isolation")?),
         zone(&cell(facts, "session_time_zone")?, &cell(facts, "global_time_zone")?, time_zone),
-        clock(&cell(facts, "now_micros")?, process_micros),
+        clock(cell(facts, "now_micros")?.parse().unwrap_or(i64::MAX), process_micros),
     ];
     findings.extend(daylight_saving(&cell(facts, "summer_minutes")?));
     let mode = cell(facts, "global_sql_mode")?;
@@ -116,19 +115,4 @@ fn daylight_saving(minutes: &str) -> Option<Finding> {
         ),
         "switch the server to UTC with default_time_zone = '+00:00'; see docs/operations/production.md",
     ))
-}
-
-fn clock(now_micros: &str, process_micros: i64) -> Finding {
-    let skew = now_micros.parse::<i64>().map_or(i64::MAX, |now| now.saturating_sub(process_micros));
-    let seconds = skew / 1_000_000;
-    if skew.abs() <= SKEW_MICROS_MAX {
-        return Finding::fine("clock-skew", "server", "the server's clock agrees with this machine's");
-    }
-    Finding::warning(
-        "clock-skew",
-        "server",
-        format!("the server's clock is {seconds} s ahead of this machine's (negative: behind)"),
-        "synchronise both clocks; leases use only the server's clock, but log times will not match database \
-         timestamps",
-    )
 }

@@ -1,6 +1,6 @@
 -- Purpose: adds the missing columns, and then the missing indexes, to an outbox table. The columns are nullable and invisible,
 --   so that existing producers keep working, even with an INSERT that has no column list.
--- Locks: a brief metadata lock. `schema/steps.rs` replaces ALGORITHM = DEFAULT with the online form. Columns and indexes are
+-- Locks: a brief metadata lock. `migration.rs` replaces ALGORITHM = DEFAULT with the online form. Columns and indexes are
 --   separate statements, because one statement with both rebuilds the table.
 -- Why: `sequence` is not added, because existing rows would be numbered by primary key rather than by age. Existing rows get no
 --   status, since it is unknown whether they were published; new rows default to NEW. An unrelated index that has one of

@@ -1,6 +1,6 @@
 -- Purpose: adds the missing optional columns to a marker table, all nullable.
--- Locks: the write lock, held by the migration.
--- ? !fingerprint: ALTER TABLE "consumed_operation" ADD COLUMN "fingerprint" CHAR(64) NULL;
--- ? !applied_at: ALTER TABLE "consumed_operation" ADD COLUMN "applied_at" TIMESTAMPTZ NULL;
--- ? !aggregate_version: ALTER TABLE "consumed_operation" ADD COLUMN "aggregate_version" BIGINT NULL;
--- ? !comparison_version: ALTER TABLE "consumed_operation" ADD COLUMN "comparison_version" INT NULL;
+-- Locks: a brief exclusive lock on the table.
+-- ? !fingerprint: ALTER TABLE "consumed_operation" ADD COLUMN "fingerprint" VARCHAR(64) COLLATE "C";
+-- ? !applied_at: ALTER TABLE "consumed_operation" ADD COLUMN "applied_at" TIMESTAMPTZ;
+-- ? !aggregate_version: ALTER TABLE "consumed_operation" ADD COLUMN "aggregate_version" BIGINT;
+-- ? !comparison_version: ALTER TABLE "consumed_operation" ADD COLUMN "comparison_version" INT;

@@ -1,4 +1,5 @@
 -- Purpose: finds a table or view by its quoted name.
+-- Locks: none.
 SELECT c.relkind IN ('v', 'm') AS is_view,
     c.relname AS name,
     NULLIF(n.nspname, current_schema()) AS other_schema

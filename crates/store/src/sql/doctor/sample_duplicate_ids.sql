@@ -1,7 +1,7 @@
--- Purpose: finds duplicate event ids in a table without a unique key on the id. Only unfinished rows count, unless `any_status`
---   is set. With `listed` it checks the given ids, otherwise the first LIMIT rows.
+-- Purpose: finds duplicate ids among the first LIMIT rows of a table without a unique key on the id. Only unfinished rows
+--   count, unless `any_status` is set.
 -- Locks: none.
--- Index: an index that starts with the id, or else `idx_pending`.
+-- Index: an index that starts with the id, or else the index on pending rows.
 -- Why: a window function instead of GROUP BY returns every spelling of ids that are equal only by collation.
 SELECT counted.event_id AS event_id
 FROM (
@@ -11,8 +11,7 @@ FROM (
         FROM "outbox_event"
         WHERE "event_id" IS NOT NULL
             AND "status" IN ('NEW', 'SENDING') -- ? !any_status
--- ? listed: AND "event_id" IN (?)
-        LIMIT ? -- ? !listed
+        LIMIT :limit
     ) AS sample
 ) AS counted
 WHERE counted.copies > 1;

@@ -1,0 +1,122 @@
+//! Checks that the status column can store every status value, and builds the statements that change a column.
+
+use std::ops::RangeInclusive;
+
+use consign_core::finding::Finding;
+
+use crate::findings::status_column::{declared, numbers};
+use crate::findings::subject;
+use crate::schema::STATUS_LENGTH;
+use crate::table::introspection::{Column, ColumnKind, TableShape};
+use crate::table::mapping::{Identifier, OutboxMapping};
+
+const QUOTE: char = '`';
+
+/// Reports the status values that the column cannot store.
+pub(super) fn lacking(mapping: &OutboxMapping, shape: &TableShape) -> Option<Finding> {
+    let column = shape.column("status")?;
+    let words = mapping.statuses().words();
+    let lacking: Vec<&str> = words.into_iter().filter(|word| !holds(column, word)).collect();
+    if lacking.is_empty() {
+        return None;
+    }
+    let list = lacking.join(", ");
+    let alter = |to: &str| modified(mapping.table(), column, to);
+    let longest = mapping.statuses().longest();
+    let (code, text, fix) = if declared(column).is_some() {
+        let all = column.declared.strip_suffix(')').unwrap_or(&column.declared);
+        let text = format!("the type {} lacks {list}, so relays cannot write every status", column.declared);
+        ("outbox-status-words", text, alter(&format!("{all},'{}')", lacking.join("','"))))
+    } else if matches!(column.kind, ColumnKind::Text | ColumnKind::Bytes) {
+        let text =
+            format!("the type {} is too short for {list}: it needs {longest} characters", column.declared);
+        ("outbox-column-short", text, alter(&format!("VARCHAR({})", longest.max(STATUS_LENGTH))))
+    } else if column.kind == ColumnKind::Integer && words.iter().all(|word| word.parse::<i64>().is_ok()) {
+        ("outbox-status-words", format!("the type {} cannot store {list}", column.declared), alter("BIGINT"))
+    } else {
+        let text = format!("the column's type is {}, which cannot store {list}", column.declared);
+        ("outbox-status-words", text, numbers())
+    };
+    Some(Finding::error(code, subject(mapping.table(), column), text, fix))
+}
+
+/// Returns an error text if the status column is numeric but some status values are not. MySQL compares such
+/// a value equal to 0, so every statement would match the rows with status 0.
+pub(super) fn misread(mapping: &OutboxMapping, shape: &TableShape) -> Option<String> {
+    let column = shape.column("status")?;
+    let numeric = matches!(column.kind, ColumnKind::Integer | ColumnKind::Decimal | ColumnKind::Float);
+    let is_number = |word: &str| word.parse::<i64>().is_ok();
+    (numeric && !mapping.statuses().words().into_iter().all(is_number))
+        .then(|| format!("{} has type {}: {}", subject(mapping.table(), column), column.declared, numbers()))
+}
+
+fn holds(column: &Column, word: &str) -> bool {
+    if let Some(words) = declared(column) {
+        // Most collations ignore case, and an ENUM cannot have two values that differ only in case.
+        return words.iter().any(|declared| declared.to_lowercase() == word.to_lowercase());
+    }
+    match column.kind {
+        ColumnKind::Text | ColumnKind::Bytes => column.excess(word).is_none(),
+        ColumnKind::Integer => {
+            word.parse::<i128>().is_ok_and(|number| numbers_of(&column.declared).contains(&number))
+        }
+        ColumnKind::Decimal => word.parse::<i64>().is_ok(),
+        ColumnKind::Float | ColumnKind::Json | ColumnKind::DateTime | ColumnKind::Other => false,
+    }
+}
+
+/// Returns the range of a MySQL integer type.
+fn numbers_of(declared: &str) -> RangeInclusive<i128> {
+    let declared = declared.to_ascii_lowercase();
+    let bits = [("tinyint", 8), ("smallint", 16), ("mediumint", 24), ("bigint", 64)];
+    let bits = bits.iter().find(|(kind, _)| declared.starts_with(kind)).map_or(32, |(_, bits)| *bits);
+    if declared.contains("unsigned") {
+        0..=(1 << bits) - 1
+    } else {
+        -(1 << (bits - 1))..=(1 << (bits - 1)) - 1
+    }
+}
+
+/// Returns the statement that redeclares a timestamp column with microseconds and without ON UPDATE.
+pub(super) fn redeclared(table: &Identifier, column: &Column) -> String {
+    modified(
+        table,
+        column,
+        if column.declared.starts_with("timestamp") { "TIMESTAMP(6)" } else { "DATETIME(6)" },
+    )
+}
+
+/// Returns the statement that changes only a column's type. A `CURRENT_TIMESTAMP` default gains microseconds.
+pub(super) fn modified(table: &Identifier, column: &Column, to: &str) -> String {
+    let collation = column.collation.as_ref().map(|name| format!(" COLLATE {name}")).unwrap_or_default();
+    let nullable = if column.nullable { " NULL" } else { " NOT NULL" };
+    let default = column.default.as_ref().map(|text| {
+        if text.to_ascii_lowercase().starts_with("current_timestamp") {
+            return " DEFAULT CURRENT_TIMESTAMP(6)".into();
+        }
+        format!(" DEFAULT '{}'", text.replace('\'', "''"))
+    });
+    let name = column.name.replace(QUOTE, "``");
+    format!(
+        "ALTER TABLE {} MODIFY `{name}` {to}{collation}{nullable}{}",
+        table.quoted(QUOTE),
+        default.unwrap_or_default()
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn integer_ranges_match_the_declared_type() {
+        for (declared, least, most) in [
+            ("tinyint(1)", -128, 127),
+            ("TINYINT(3) UNSIGNED", 0, 255),
+            ("int", -2_147_483_648, 2_147_483_647),
+            ("bigint(20) unsigned", 0, 18_446_744_073_709_551_615),
+        ] {
+            assert_eq!(numbers_of(declared), least..=most, "{declared}");
+        }
+    }
+}

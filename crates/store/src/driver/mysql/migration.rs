@@ -1,0 +1,182 @@
+//! Runs the statements of a migration online where possible.
+//!
+//! The MySQL files say `ALGORITHM = DEFAULT`, which lets the server silently copy the table. This module
+//! substitutes the online algorithm, which the server rejects if it cannot comply. The rules come from the
+//! manuals of MySQL (Online DDL Operations) and MariaDB (Instant ADD COLUMN for InnoDB).
+
+use consign_core::ports::StoreError;
+use futures_util::{FutureExt, TryFutureExt};
+
+use super::statements::Link;
+use super::{Database, connection};
+use crate::driver::session::{Row, Session, query};
+use crate::driver::unit::{Pending, UnitError};
+use crate::schema::steps::{Features, Migrations, rebuild_not_allowed};
+use crate::schema::{PayloadColumn, Rebuilds, Schema, Step};
+use crate::sql::{INTROSPECT_SERVER, INTROSPECT_TABLE};
+use crate::table::introspection::catalog;
+use crate::table::mapping::{Identifier, OutboxMapping};
+
+const DEFAULT: &str = "ALGORITHM = DEFAULT";
+const INSTANT: &str = "ALGORITHM = INSTANT";
+const ONLINE: &str = "ALGORITHM = INPLACE, LOCK = NONE";
+
+impl Schema<Database> {
+    /// Adds the outbox table and the attempt log.
+    #[must_use]
+    pub fn with_outbox(self, mapping: OutboxMapping, payload: PayloadColumn) -> Self {
+        self.with_events(mapping, payload)
+    }
+}
+
+impl Migrations for Link<'_> {
+    fn lock_schema(&mut self) -> Pending<'_, ()> {
+        connection::lock_schema(self.0).boxed()
+    }
+
+    fn unlock_schema(&mut self) -> Pending<'_, ()> {
+        connection::unlock_schema(self.0).err_into().boxed()
+    }
+
+    fn features(&mut self) -> Pending<'_, Features> {
+        async move {
+            let session = &mut Session::new(Link(self.0));
+            let server = query(&session.own(INTROSPECT_SERVER)).fetch_one(session).await?;
+            Ok(Features {
+                invisible_columns: server.get("invisible_columns")?,
+                skips_invisible_clocks: !server.get::<bool>("mariadb")?,
+                ..Features::default()
+            })
+        }
+        .boxed()
+    }
+
+    fn steps(&mut self, scripts: Vec<String>) -> Pending<'_, Vec<Step>> {
+        async move {
+            let (session, mut steps) = (&mut Session::new(Link(self.0)), Vec::new());
+            let server = query(&session.own(INTROSPECT_SERVER)).fetch_one(session).await?;
+            for statement in scripts.join(";\n").split(";\n").map(str::trim) {
+                // An ALTER that ends with its algorithm has no changes.
+                if !statement.is_empty() && !statement.ends_with(DEFAULT) {
+                    steps.push(plan(session, &server, statement.to_owned()).await?);
+                }
+            }
+            Ok(steps)
+        }
+        .boxed()
+    }
+
+    fn run_step(&mut self, statement: String, rebuilds: Rebuilds) -> Pending<'_, String> {
+        async move { run(&mut Session::new(Link(self.0)), statement, rebuilds).await }.boxed()
+    }
+}
+
+/// Rewrites a statement to its online form, or records why it needs a rebuild.
+async fn plan(session: &mut Session<'_>, server: &Row, statement: String) -> Result<Step, UnitError> {
+    let Some((table, changes)) = altered(&statement) else { return Ok(Step { statement, rebuild: None }) };
+    let (columns, keys) = (changes.contains("ADD COLUMN"), changes.contains(" KEY "));
+    let redefines = ["AUTO_INCREMENT", "MODIFY ", "PRIMARY KEY"].iter().any(|word| changes.contains(word));
+    let obstacle = if redefines || columns && keys {
+        Some((true, "its keys or the types of its columns change".into()))
+    } else {
+        obstacle(session, server, &table, columns).await?
+    };
+    Ok(match obstacle {
+        None => Step {
+            statement: statement.replacen(DEFAULT, if columns { INSTANT } else { ONLINE }, 1),
+            rebuild: None,
+        },
+        Some((blocks, why)) => {
+            let writes = if blocks { "are blocked" } else { "continue" };
+            Step {
+                statement,
+                rebuild: Some(format!(
+                    "{table} is rebuilt because {why}, and writes to it {writes} meanwhile"
+                )),
+            }
+        }
+    })
+}
+
+/// Returns the table and the changes of an `ALTER TABLE` with `ALGORITHM = DEFAULT`.
+fn altered(statement: &str) -> Option<(Identifier, &str)> {
+    let (table, changes) = statement.strip_prefix("ALTER TABLE ")?.split_once(DEFAULT)?;
+    Some((Identifier::table(table.trim()).ok()?, changes))
+}
+
+/// If adding `columns` (or else an index) needs a rebuild, returns whether it blocks writes, and the reason.
+async fn obstacle(
+    session: &mut Session<'_>,
+    server: &Row,
+    table: &Identifier,
+    columns: bool,
+) -> Result<Option<(bool, String)>, UnitError> {
+    let cell = |row: &Row, name| row.get::<Option<String>>(name).map(Option::unwrap_or_default);
+    // A table that this migration creates is not in the catalog yet, and has no obstacles.
+    let (engine, row_format) = match catalog::about(session, INTROSPECT_TABLE, table).await?.pop() {
+        Some(row) => (cell(&row, "engine")?, cell(&row, "row_format")?),
+        None => Default::default(),
+    };
+    if !engine.is_empty() && !engine.eq_ignore_ascii_case("innodb") {
+        return Ok(Some((true, format!("its engine is {engine}"))));
+    }
+    if !columns {
+        return Ok(None);
+    }
+    let (indexes, automatic) = (session.indexes(table).await?, catalog::automatic(session, table).await?);
+    let mut parts = indexes.iter().flat_map(|index| &index.parts);
+    let obstacles = [
+        (indexes.iter().any(|index| index.fulltext), true, "it has a FULLTEXT index"),
+        (
+            server.get("mariadb")? && parts.any(|part| automatic.unstored.contains(&part.column)),
+            true,
+            "it has an index on a virtual column",
+        ),
+        (row_format.eq_ignore_ascii_case("compressed"), false, "its row format is COMPRESSED"),
+        (!server.get::<bool>("instant_columns")?, false, "MySQL before 8.0.12 cannot add columns instantly"),
+    ];
+    Ok(obstacles.into_iter().find(|(found, ..)| *found).map(|(_, blocks, why)| (blocks, why.into())))
+}
+
+async fn run(
+    session: &mut Session<'_>,
+    mut statement: String,
+    rebuilds: Rebuilds,
+) -> Result<String, UnitError> {
+    let plain = statement.replacen(INSTANT, DEFAULT, 1).replacen(ONLINE, DEFAULT, 1);
+    let table = altered(&plain).map(|(table, _)| table.to_string()).unwrap_or_default();
+    // The SQL is safe: it is rendered from this crate's files with validated names.
+    let mut result = session.run(statement.as_str()).await;
+    // An ordinary account cannot detect some obstacles, such as a dropped FULLTEXT index or too many
+    // instant changes. The resulting errors have several codes, but all suggest another algorithm or
+    // lock.
+    let suggests =
+        |answer: &String| ["ALGORITHM=", "LOCK=", "INPLACE"].iter().any(|word| answer.contains(word));
+    if let Some(answer) = answer(&result).filter(|answer| plain != statement && suggests(answer)) {
+        let rebuild = format!(
+            "{table} is rebuilt because the server cannot change it online ({answer}), and writes to it may be blocked \
+                 meanwhile"
+        );
+        if rebuilds == Rebuilds::Refused {
+            return Err(rebuild_not_allowed(&rebuild));
+        }
+        tracing::warn!("{rebuild}");
+        statement = plain;
+        result = session.run(statement.as_str()).await;
+    }
+    if answer(&result).is_some_and(|answer| answer.starts_with("Row size too large")) {
+        return Err(StoreError::Schema(format!(
+                "cannot add columns to {table}, because a row would exceed the server's size limit (error 1118). VARCHAR \
+                 columns count with their full length, up to 4 bytes per character, against 65,535 bytes: change the \
+                 longest ones to TEXT, then run `consign migrate` again"
+            ))
+            .into());
+    }
+    result?;
+    Ok(statement)
+}
+
+/// Returns the server's error message, which is in English in consign's sessions.
+fn answer(result: &Result<(), sqlx::Error>) -> Option<String> {
+    Some(result.as_ref().err()?.as_database_error()?.message().to_owned())
+}

@@ -1,0 +1,154 @@
+//! Runs a migration online, as short transactions and concurrent index builds.
+//!
+//! No lock or setting outlives a transaction, so a migration also works through a pooler. Each step contains
+//! its own settings, so the printed plan does the same in psql.
+
+use std::time::Duration;
+
+use consign_core::ports::StoreError;
+use futures_util::{FutureExt, TryFutureExt};
+use sqlx::error::DatabaseError;
+use sqlx::{AssertSqlSafe, Row, raw_sql};
+
+use super::statements::Link;
+use super::{DIALECT, Database};
+use crate::driver::Statements;
+use crate::driver::session::query;
+use crate::driver::unit::{Pending, UnitError};
+use crate::schema::steps::{Features, Migrations};
+use crate::schema::{PayloadColumn, Rebuilds, Schema, Step};
+use crate::sql::{INTROSPECT_INVALID_INDEXES, INTROSPECT_SCHEMA, INTROSPECT_STORAGE, MIGRATE_LOCK};
+use crate::statement::text::Text;
+use crate::table::introspection::catalog::about;
+use crate::table::mapping::{Identifier, OutboxMapping};
+
+/// A migration waits up to 30 seconds for another one.
+const LOCK_TRIES: u32 = 300;
+const LOCK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Every query on a table queues behind an ALTER that waits for its lock, so that wait must be short. It is
+/// longer than the default `deadlock_timeout`, after which autovacuum gives way.
+const BEGIN: &str = "BEGIN; SET LOCAL lock_timeout = '2s'; SET LOCAL statement_timeout = 0;";
+
+const CREATE_INDEX: &str = "CREATE INDEX ON ";
+
+impl Schema<Database> {
+    /// Adds the outbox table and the attempt log.
+    #[must_use]
+    pub fn with_outbox(self, mapping: OutboxMapping, payload: PayloadColumn) -> Self {
+        self.with_events(mapping, payload)
+    }
+}
+
+impl Migrations for Link<'_> {
+    fn lock_schema(&mut self) -> Pending<'_, ()> {
+        async move {
+            for _ in 0..LOCK_TRIES {
+                let lock = raw_sql(AssertSqlSafe(Text::own(DIALECT, MIGRATE_LOCK).sql()));
+                if lock.fetch_one(&mut *self.connection).await?.try_get(0)? {
+                    return Ok(());
+                }
+                self.unlock_schema().await?;
+                tokio::time::sleep(LOCK_INTERVAL).await;
+            }
+            Err(StoreError::Contended("another migration is running".into()).into())
+        }
+        .boxed()
+    }
+
+    fn unlock_schema(&mut self) -> Pending<'_, ()> {
+        self.script("ROLLBACK").err_into().boxed()
+    }
+
+    fn features(&mut self) -> Pending<'_, Features> {
+        async { Ok(Features { short_inserts: true, separate_lock: true, ..Features::default() }) }.boxed()
+    }
+
+    fn steps(&mut self, scripts: Vec<String>) -> Pending<'_, Vec<Step>> {
+        async move {
+            let mut steps = Vec::new();
+            if let Some(schema) = self.sessions.options.schema.as_deref().filter(|_| !scripts.is_empty()) {
+                let exists = query(&Text::own(DIALECT, INTROSPECT_SCHEMA)).set("schema", schema);
+                if exists.fetch_optional(&mut self.session()).await?.is_none() {
+                    steps.push(online(format!("CREATE SCHEMA {}", quoted(schema))));
+                }
+            }
+            for script in scripts {
+                // A new table gets its indexes in the same transaction.
+                let is_alone = |statement: &&str| {
+                    statement.starts_with(CREATE_INDEX) && !script.starts_with("CREATE TABLE")
+                };
+                let (indexes, others): (Vec<_>, Vec<_>) =
+                    script.split(";\n").map(str::trim).partition(is_alone);
+                if !others.is_empty() {
+                    steps.push(online(self.in_transaction(&others.join(";\n"))));
+                }
+                for index in indexes {
+                    steps.extend(self.build_index(index).await?);
+                }
+            }
+            Ok(steps)
+        }
+        .boxed()
+    }
+
+    fn run_step(&mut self, statement: String, _: Rebuilds) -> Pending<'_, String> {
+        async move {
+            let Err(error) = self.script(&statement).await else { return Ok(statement) };
+            let advice = match error.as_database_error().and_then(DatabaseError::code).as_deref() {
+                Some("55P03") => "another transaction is using the table. Run `consign migrate` again when it has ended",
+                Some("57014") => "if the role's statement_timeout is too short, print the plan and run it in psql without a timeout",
+                _ => return Err(error.into()),
+            };
+            Err(StoreError::Contended(format!("the migration stopped ({error}): {advice}")).into())
+        }
+        .boxed()
+    }
+}
+
+impl Link<'_> {
+    fn in_transaction(&self, statements: &str) -> String {
+        let begin =
+            self.sessions.settings.iter().fold(BEGIN.to_owned(), |all, one| all + " SET LOCAL " + one + ";");
+        format!("{begin}\n{statements};\nCOMMIT")
+    }
+
+    /// Returns the steps for a CREATE INDEX on an existing table.
+    async fn build_index(&mut self, statement: &str) -> Result<Vec<Step>, UnitError> {
+        let (name, columns) = statement[CREATE_INDEX.len()..].split_once(' ').unwrap_or_default();
+        let table = Identifier::table(name).map_err(|error| StoreError::Schema(error.to_string()))?;
+        let storage = about(&mut self.session(), INTROSPECT_STORAGE, &table)
+            .await?
+            .pop()
+            .ok_or(sqlx::Error::RowNotFound)?;
+        let has_rows: bool = storage.get("has_rows")?;
+        if !has_rows || storage.get("is_partitioned")? {
+            let rebuild = format!(
+                "{table} is partitioned, so its index cannot be built concurrently, and writes to it are blocked meanwhile"
+            );
+            return Ok(vec![Step {
+                statement: self.in_transaction(statement),
+                rebuild: has_rows.then_some(rebuild),
+            }]);
+        }
+        let mut steps = Vec::new();
+        for invalid in about(&mut self.session(), INTROSPECT_INVALID_INDEXES, &table).await? {
+            if columns == format!("({})", invalid.get::<String>("columns")?) {
+                steps.push(online(format!("DROP INDEX CONCURRENTLY {}", invalid.get::<String>("name")?)));
+            }
+        }
+        // The statement cannot run in a transaction, so the configured search_path does not apply.
+        let schema = self.sessions.options.schema.as_deref().filter(|_| table.schema().is_none());
+        let schema = schema.map(|schema| quoted(schema) + ".").unwrap_or_default();
+        steps.push(online(format!("CREATE INDEX CONCURRENTLY ON {schema}{name} {columns}")));
+        Ok(steps)
+    }
+}
+
+const fn online(statement: String) -> Step {
+    Step { statement, rebuild: None }
+}
+
+fn quoted(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}

@@ -1,0 +1,3 @@
+-- Purpose: adds the columns that an attempt log lacks.
+-- Locks: a brief exclusive lock on the table.
+-- ? !started_at: ALTER TABLE "consign_attempt" ADD COLUMN "started_at" TIMESTAMPTZ;

@@ -1,0 +1,29 @@
+-- Purpose: adds the missing columns, and then the missing indexes, to an outbox table. The columns are nullable, so that
+--   existing producers keep working.
+-- Locks: a brief exclusive lock for the columns. No default is volatile, so the table is not rewritten. `migration.rs` runs each
+--   CREATE INDEX by itself, and CONCURRENTLY where that is possible.
+-- Why: "sequence" is not added, because existing rows would be numbered by position rather than by age. Existing rows get no
+--   status, since it is unknown whether they were published; new rows default to NEW.
+-- ? !aggregate_id: ALTER TABLE "outbox_event" ADD COLUMN "aggregate_id" VARCHAR(128) COLLATE "C";
+-- ? !status: ALTER TABLE "outbox_event" ADD COLUMN "status" VARCHAR(64) COLLATE "C";
+-- ? !status: ALTER TABLE "outbox_event" ALTER COLUMN "status" SET DEFAULT 'NEW';
+-- ? !attempts: ALTER TABLE "outbox_event" ADD COLUMN "attempts" INT DEFAULT 0;
+-- ? !available_at: ALTER TABLE "outbox_event" ADD COLUMN "available_at" TIMESTAMPTZ DEFAULT @now;
+-- ? !lease_token: ALTER TABLE "outbox_event" ADD COLUMN "lease_token" VARCHAR(64) COLLATE "C";
+-- ? !locked_until: ALTER TABLE "outbox_event" ADD COLUMN "locked_until" TIMESTAMPTZ;
+-- ? !created_at: ALTER TABLE "outbox_event" ADD COLUMN "created_at" TIMESTAMPTZ DEFAULT @now;
+-- ? !aggregate_type: ALTER TABLE "outbox_event" ADD COLUMN "aggregate_type" VARCHAR(64) COLLATE "C";
+-- ? !aggregate_version: ALTER TABLE "outbox_event" ADD COLUMN "aggregate_version" BIGINT;
+-- ? !business_key: ALTER TABLE "outbox_event" ADD COLUMN "business_key" VARCHAR(128) COLLATE "C";
+-- ? !headers: ALTER TABLE "outbox_event" ADD COLUMN "headers" JSON;
+-- ? !destination: ALTER TABLE "outbox_event" ADD COLUMN "destination" VARCHAR(64) COLLATE "C";
+-- ? !route_key: ALTER TABLE "outbox_event" ADD COLUMN "route_key" VARCHAR(255) COLLATE "C";
+-- ? !last_outcome: ALTER TABLE "outbox_event" ADD COLUMN "last_outcome" VARCHAR(16) COLLATE "C";
+-- ? !last_error: ALTER TABLE "outbox_event" ADD COLUMN "last_error" VARCHAR(1024) COLLATE "C";
+-- ? !sent_at: ALTER TABLE "outbox_event" ADD COLUMN "sent_at" TIMESTAMPTZ;
+-- ? !consign_delay: ALTER TABLE "outbox_event" ADD COLUMN consign_delay BIGINT;
+-- ? !consign_sent_by: ALTER TABLE "outbox_event" ADD COLUMN consign_sent_by VARCHAR(128);
+-- ? !consign_claimed_at: ALTER TABLE "outbox_event" ADD COLUMN consign_claimed_at TIMESTAMPTZ;
+-- ? !idx_pending: CREATE INDEX ON "outbox_event" ("status", "available_at", "event_id");
+-- ? order_by_sequence: CREATE INDEX ON "outbox_event" ("aggregate_id", "status", "sequence", "aggregate_type");
+-- ? order_by_date: CREATE INDEX ON "outbox_event" ("aggregate_id", "status", "created_at", "event_id", "aggregate_type");

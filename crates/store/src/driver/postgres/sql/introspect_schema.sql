@@ -1,0 +1,3 @@
+-- Purpose: returns a row if a schema exists.
+-- Locks: none.
+SELECT 1 FROM pg_namespace WHERE nspname = :schema;

@@ -1,0 +1,50 @@
+//! Runs a migration in one transaction, which holds the file's write lock.
+
+use futures_util::{FutureExt, TryFutureExt};
+
+use super::statements::Link;
+use super::{Database, connection};
+use crate::driver::Statements;
+use crate::driver::unit::Pending;
+use crate::schema::steps::{Features, Migrations};
+use crate::schema::{PayloadColumn, Rebuilds, Schema, Step};
+use crate::table::mapping::OutboxMapping;
+
+impl Schema<Database> {
+    /// Adds the outbox table and the attempt log.
+    #[must_use]
+    pub fn with_outbox(self, mapping: OutboxMapping) -> Self {
+        self.with_events(mapping, PayloadColumn::default())
+    }
+}
+
+impl Migrations for Link<'_> {
+    fn lock_schema(&mut self) -> Pending<'_, ()> {
+        connection::lock_schema(self.0).boxed()
+    }
+
+    fn unlock_schema(&mut self) -> Pending<'_, ()> {
+        connection::unlock_schema(self.0).err_into().boxed()
+    }
+
+    fn features(&mut self) -> Pending<'_, Features> {
+        async { Ok(Features { global_index_names: true, copies_tables: true, ..Features::default() }) }
+            .boxed()
+    }
+
+    fn steps(&mut self, scripts: Vec<String>) -> Pending<'_, Vec<Step>> {
+        async { Ok(scripts.into_iter().map(step).collect()) }.boxed()
+    }
+
+    fn run_step(&mut self, statement: String, _: Rebuilds) -> Pending<'_, String> {
+        async move { Ok(self.script(&statement).await.map(|()| statement)?) }.boxed()
+    }
+}
+
+fn step(statement: String) -> Step {
+    let creates = statement.starts_with("CREATE TABLE");
+    let reads_rows = statement.contains("INSERT INTO")
+        || !creates && (statement.contains("CREATE INDEX") || statement.contains("UPDATE "));
+    let rebuild = "a statement indexes or rewrites all rows of a table, and SQLite blocks all writes to the file meanwhile";
+    Step { statement, rebuild: reads_rows.then(|| rebuild.into()) }
+}
