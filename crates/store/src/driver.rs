@@ -1,6 +1,6 @@
 //! The interface between the store's rules and a database.
 //!
-//! A driver is one folder here and one line in the list below. Each folder has the same files:
+//! A driver is one module here and one line in the list below. Each has the same files:
 //!
 //! | File | Provides |
 //! |---|---|
@@ -41,18 +41,22 @@ pub(crate) mod dialect;
 mod encryption;
 pub(crate) mod failure;
 mod fast_pool;
+#[cfg(feature = "mysql")]
+pub mod mysql;
 mod plain;
+#[cfg(feature = "postgres")]
+pub mod postgres;
 mod query;
 mod row;
 mod server;
 pub(crate) mod session;
+#[cfg(feature = "sqlite")]
+pub mod sqlite;
 pub(crate) mod unit;
 mod value;
 
 macro_rules! drivers {
     ($($(#[$doc:meta])* $variant:ident = $module:ident if $feature:literal;)*) => {
-        $(#[cfg(feature = $feature)] pub mod $module;)*
-
         /// A database of any supported kind. Clones share the same connections.
         #[derive(Clone, Debug)]
         #[non_exhaustive]

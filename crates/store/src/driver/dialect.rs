@@ -1,5 +1,6 @@
 //! The syntax and capabilities of a database.
 
+use std::fmt;
 use std::ops::Deref;
 use std::sync::OnceLock;
 
@@ -15,25 +16,26 @@ use crate::statement::Rendering;
 use crate::statement::macros::Macros;
 use crate::table::introspection::Column;
 
-/// TRANSITIONAL: this becomes an opaque reference to a [`Definition`], which cannot be compared.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Dialect {
-    MySql,
-    Postgres,
-    Sqlite,
-}
+/// A database's [`Definition`]. Dialects cannot be compared, so a rule has to ask for a capability.
+#[derive(Clone, Copy)]
+pub(crate) struct Dialect(pub(super) &'static Definition);
 
 impl Deref for Dialect {
     type Target = Definition;
 
     fn deref(&self) -> &Definition {
-        self.definition()
+        self.0
+    }
+}
+
+impl fmt::Debug for Dialect {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("Dialect")
     }
 }
 
 /// What a driver declares about its database.
 #[expect(clippy::struct_excessive_bools, reason = "independent capabilities, not states")]
-#[derive(Debug)]
 pub(crate) struct Definition {
     // Running statements.
     /// The character that quotes identifiers.
@@ -98,14 +100,6 @@ pub(crate) struct Definition {
 }
 
 impl Dialect {
-    fn definition(self) -> &'static Definition {
-        match self {
-            Self::MySql => &super::mysql::DEFINITION,
-            Self::Postgres => &super::postgres::DEFINITION,
-            Self::Sqlite => &super::sqlite::DEFINITION,
-        }
-    }
-
     /// Returns the driver's own text of a statement, or else the portable one; empty if neither exists.
     pub(crate) fn template(self, file: File) -> &'static str {
         file.find(self.files).or_else(|| file.find(PORTABLE)).unwrap_or_default()
@@ -113,7 +107,7 @@ impl Dialect {
 
     /// Returns a renderer that renames no table or column.
     pub(crate) fn rendering<'a>(self) -> Rendering<'a> {
-        let Definition { macros, files, quote, .. } = self.definition();
+        let Definition { macros, files, quote, .. } = self.0;
         // Files whose names end with that of `macros.sql` hold the definitions.
         let definitions = PORTABLE.iter().chain(*files).filter(|(name, _)| name.ends_with(MACROS.0));
         Rendering::new(*quote).macros(macros.get_or_init(|| Macros::parse(definitions.map(|file| file.1))))

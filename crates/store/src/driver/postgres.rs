@@ -29,9 +29,9 @@ pub use options::Options;
 pub use crate::driver::encryption::Encryption;
 pub use crate::schema::PayloadColumn;
 
-pub(super) const DIALECT: Dialect = Dialect::Postgres;
+pub(super) const DIALECT: Dialect = Dialect(&DEFINITION);
 
-pub(super) static DEFINITION: Definition = Definition {
+static DEFINITION: Definition = Definition {
     // Running statements.
     quote: '"',
     files: include!(concat!(env!("OUT_DIR"), "/postgres.rs")),

@@ -11,8 +11,7 @@ pub(crate) use crate::driver::row::{ColumnKey, Row};
 pub(crate) use crate::driver::value::Bind;
 use crate::driver::{Connection, SqlxBackend};
 use crate::sql::File;
-use crate::statement::bucket;
-use crate::statement::text::{Text, taken};
+use crate::statement::text::Text;
 
 /// A borrowed connection.
 pub(crate) struct Session<'c>(Box<dyn Connection + 'c>);
@@ -35,26 +34,6 @@ impl<'c> Session<'c> {
     /// Like [`Self::own`], with template flags.
     pub(crate) fn own_where<'w>(&self, file: File, words: impl IntoIterator<Item = (&'w str, bool)>) -> Text {
         Text::own_where(self.dialect(), file, words)
-    }
-
-    /// TRANSITIONAL. Like [`Self::own`], for a list of `length` items.
-    pub(crate) fn own_list(&self, file: File, length: usize) -> Text {
-        self.own_list_where(file, length, [])
-    }
-
-    /// TRANSITIONAL. Like [`Self::own`], for `length` list items or rows and with template flags.
-    pub(crate) fn own_list_where<'w>(
-        &self,
-        file: File,
-        length: usize,
-        words: impl IntoIterator<Item = (&'w str, bool)>,
-    ) -> Text {
-        let (present, size) = (taken(words).collect(), bucket(length));
-        Text::rendered(
-            self.dialect(),
-            &self.dialect().rendering().present(&present).placeholders(size).rows(size),
-            file,
-        )
     }
 
     /// Runs one or more statements that have no bound values.

@@ -24,9 +24,9 @@ pub(crate) mod value;
 
 pub use connection::{Creation, Database, Options};
 
-pub(super) const DIALECT: Dialect = Dialect::Sqlite;
+pub(super) const DIALECT: Dialect = Dialect(&DEFINITION);
 
-pub(super) static DEFINITION: Definition = Definition {
+static DEFINITION: Definition = Definition {
     // Running statements.
     quote: '"',
     files: include!(concat!(env!("OUT_DIR"), "/sqlite.rs")),

@@ -21,10 +21,6 @@ pub(crate) enum Bind<'v> {
     Digits(Cow<'v, str>),
     /// A timestamp in UTC, as `YYYY-MM-DD HH:MM:SS.ffffff`.
     Utc(String),
-    /// TRANSITIONAL. An offset into the future, in microseconds.
-    After(i64),
-    /// TRANSITIONAL. An offset into the past, in microseconds.
-    Before(i64),
 }
 
 impl<'v> Bind<'v> {
@@ -46,8 +42,6 @@ impl<'v> Bind<'v> {
             Self::Float(number) => Bind::Float(number),
             Self::Digits(digits) => Bind::Digits(digits.into_owned().into()),
             Self::Utc(time) => Bind::Utc(time),
-            Self::After(micros) => Bind::After(micros),
-            Self::Before(micros) => Bind::Before(micros),
         }
     }
 
@@ -57,7 +51,7 @@ impl<'v> Bind<'v> {
             Self::Text(text) | Self::Lossy(text) | Self::Digits(text) => text.len(),
             Self::Utc(time) => time.len(),
             Self::Bytes(bytes) => bytes.len(),
-            Self::Null | Self::Integer(_) | Self::Float(_) | Self::After(_) | Self::Before(_) => 8,
+            Self::Null | Self::Integer(_) | Self::Float(_) => 8,
         }
     }
 }

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use crate::driver::dialect::Dialect;
 use crate::sql::File;
-use crate::statement::packet::ROWS_MAX;
-use crate::statement::{Draft, LIST_MAX, Part, Rendering, bucket};
+use crate::statement::{Draft, Part, Rendering};
 use crate::table::introspection::TableShape;
 use crate::table::mapping::Names;
 
@@ -47,12 +46,7 @@ impl Text {
     }
 
     pub(crate) fn rendered(dialect: Dialect, rendering: &Rendering<'_>, file: File) -> Self {
-        // TRANSITIONAL: templates with positional parameters are sized here.
-        let template = dialect.template(file);
-        if rendering.render(template).contains('?') {
-            return Self::written(dialect, rendering.render(template));
-        }
-        Self { dialect, draft: Arc::new(rendering.draft(template)) }
+        Self { dialect, draft: Arc::new(rendering.draft(dialect.template(file))) }
     }
 
     /// Wraps SQL built from this crate's templates and validated identifiers, or taken from a config or
@@ -75,62 +69,7 @@ impl Text {
     }
 }
 
-/// TRANSITIONAL. A statement with an `IN` list, rendered once per padded size, because servers limit prepared statements.
-#[derive(Clone, Debug)]
-pub(crate) struct ListText(Vec<Text>);
-
-impl ListText {
-    /// Renders `file` for every padded size up to [`LIST_MAX`].
-    pub(crate) fn new(dialect: Dialect, file: File, names: &Names, shape: &TableShape) -> Self {
-        Self::with_words(dialect, file, names, shape, [])
-    }
-
-    pub(crate) fn with_words<'w>(
-        dialect: Dialect,
-        file: File,
-        names: &Names,
-        shape: &TableShape,
-        words: impl IntoIterator<Item = (&'w str, bool)>,
-    ) -> Self {
-        let mut present = shape.present();
-        present.extend(taken(words));
-        Self::rendered(dialect, &dialect.rendering().names(names).present(&present), file)
-    }
-
-    pub(crate) fn rendered(dialect: Dialect, rendering: &Rendering<'_>, file: File) -> Self {
-        let draft = rendering.draft(dialect.template(file));
-        let text = |size| Text::written(dialect, draft.sized(size, size));
-        Self(powers(LIST_MAX).map(text).collect())
-    }
-
-    /// Returns the statement for a list of `length` items, at most [`LIST_MAX`].
-    pub(crate) fn sized(&self, length: usize) -> &Text {
-        &self.0[bucket(length).ilog2() as usize]
-    }
-}
-
-/// TRANSITIONAL. A multi-row INSERT, rendered once for each row count that `packet::rows` can return.
-#[derive(Clone, Debug)]
-pub(crate) struct RowsText(Vec<Text>);
-
-impl RowsText {
-    pub(crate) fn rendered(dialect: Dialect, rendering: &Rendering<'_>, file: File) -> Self {
-        let draft = rendering.draft(dialect.template(file));
-        let text = |size| Text::written(dialect, draft.sized(size, 1));
-        Self(powers(ROWS_MAX).map(text).collect())
-    }
-
-    /// Returns the statement for `rows` rows, which must be a power of two up to [`ROWS_MAX`].
-    pub(crate) fn sized(&self, rows: usize) -> &Text {
-        &self.0[rows.ilog2() as usize]
-    }
-}
-
 /// Returns the names of the template flags that are set.
 pub(crate) fn taken<'w>(words: impl IntoIterator<Item = (&'w str, bool)>) -> impl Iterator<Item = String> {
     words.into_iter().filter(|(_, taken)| *taken).map(|(word, _)| word.to_owned())
-}
-
-fn powers(max: usize) -> impl Iterator<Item = usize> {
-    (0..=max.ilog2()).map(|power| 1_usize << power)
 }

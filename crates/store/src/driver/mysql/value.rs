@@ -38,7 +38,6 @@ Bind::Utc(time) => arguments.add(time),
         },
         Bind::Float(number) => arguments.add(number),
         Bind::Digits(digits) => arguments.add(Digits(digits)),
-        Bind::After(micros) | Bind::Before(micros) => arguments.add(micros),
     };
     added.expect("encoding numbers, bytes and text cannot fail");
 }

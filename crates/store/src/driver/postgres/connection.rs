@@ -25,15 +25,16 @@ use crate::driver::unit::Work;
 use crate::driver::{Driver, SqlxBackend};
 
 /// The timeouts bound work on the server even if the client is gone. There is no READ WRITE, because
-/// operators fence an old primary with `default_transaction_read_only`.
-const BEGIN: &str =
-    "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '2s'; SET LOCAL statement_timeout = '10s'";
+/// operators fence an old primary with `default_transaction_read_only`. Every statement is short, so JIT
+/// compilation would cost more than it saves.
+const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '2s'; \
+    SET LOCAL statement_timeout = '10s'; SET LOCAL jit = off";
 
 /// Keeps claims and settles on their indexes. An outbox is often empty when it is analyzed, and a plan for an
 /// empty table would scan the next backlog. For the same reason no plan is kept: in an empty table, a search by
-/// id may use any index that contains the id. The penalty for a disabled plan would turn on JIT compilation.
+/// id may use any index that contains the id.
 const INDEXES_ONLY: &str = "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; \
-    SET LOCAL plan_cache_mode = force_custom_plan; SET LOCAL jit = off";
+    SET LOCAL plan_cache_mode = force_custom_plan";
 
 /// CREATE SCHEMA IF NOT EXISTS would need the privilege to create schemas even if this one exists.
 const CREATE_SCHEMA: &str = "DO $$ BEGIN IF current_schema() IS NULL THEN \

@@ -10,6 +10,7 @@ use futures_util::{FutureExt, TryFutureExt};
 use sqlx::error::DatabaseError;
 use sqlx::{AssertSqlSafe, Row, raw_sql};
 
+use super::options::quoted;
 use super::statements::Link;
 use super::{DIALECT, Database};
 use crate::driver::Statements;
@@ -67,7 +68,7 @@ impl Migrations for Link<'_> {
     fn steps(&mut self, scripts: Vec<String>) -> Pending<'_, Vec<Step>> {
         async move {
             let mut steps = Vec::new();
-            if let Some(schema) = self.sessions.options.schema.as_deref().filter(|_| !scripts.is_empty()) {
+            if let Some(schema) = self.sessions.options.first_schema().filter(|_| !scripts.is_empty()) {
                 let exists = query(&Text::own(DIALECT, INTROSPECT_SCHEMA)).set("schema", schema);
                 if exists.fetch_optional(&mut self.session()).await?.is_none() {
                     steps.push(online(format!("CREATE SCHEMA {}", quoted(schema))));
@@ -138,7 +139,7 @@ impl Link<'_> {
             }
         }
         // The statement cannot run in a transaction, so the configured search_path does not apply.
-        let schema = self.sessions.options.schema.as_deref().filter(|_| table.schema().is_none());
+        let schema = self.sessions.options.first_schema().filter(|_| table.schema().is_none());
         let schema = schema.map(|schema| quoted(schema) + ".").unwrap_or_default();
         steps.push(online(format!("CREATE INDEX CONCURRENTLY ON {schema}{name} {columns}")));
         Ok(steps)
@@ -147,8 +148,4 @@ impl Link<'_> {
 
 const fn online(statement: String) -> Step {
     Step { statement, rebuild: None }
-}
-
-fn quoted(name: &str) -> String {
-    format!("\"{}\"", name.replace('"', "\"\""))
 }

@@ -144,6 +144,11 @@ impl Options {
         })
     }
 
+    /// Returns the configured schema in which tables are created.
+    pub(super) fn first_schema(&self) -> Option<&str> {
+        self.schema.as_deref()?.split(',').next().map(str::trim)
+    }
+
     /// Returns the settings of every transaction, each in the form that follows `SET`.
     pub(super) fn settings(&self) -> Result<Vec<String>, StoreError> {
         crate::driver::server::check_time_zone(self.time_zone.as_deref())?;

@@ -111,7 +111,6 @@ pub(super) fn raw<'v>(value: &'v Bind<'_>, name: &str) -> Option<Cow<'v, [u8]>> 
         Bind::Float(number) => owned(number.to_string()),
         Bind::Utc(time) if name == "timestamp with time zone" => owned(format!("{time}+00")),
         Bind::Utc(time) => time.as_bytes().into(),
-        Bind::After(micros) | Bind::Before(micros) => owned(micros.to_string()),
     })
 }
 

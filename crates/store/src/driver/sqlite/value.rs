@@ -28,16 +28,8 @@ Bind::Utc(time) => arguments.add(time),
             Err(_) => arguments.add(number.to_string()),
         },
         Bind::Float(number) => arguments.add(number),
-        Bind::After(micros) => arguments.add(modifier('+', *micros)),
-        Bind::Before(micros) => arguments.add(modifier('-', *micros)),
     };
     added.expect("encoding numbers, bytes and text cannot fail");
-}
-
-/// Formats a SQLite date modifier, rounded up to milliseconds so that nothing is due or expires early.
-fn modifier(sign: char, micros: i64) -> String {
-    let millis = micros.max(0).unsigned_abs().div_ceil(1000);
-    format!("{sign}{}.{:03} seconds", millis / 1000, millis % 1000)
 }
 
 /// Binds a value for a handler's statement. SQLite has no decimal type, so a short decimal is bound as a
@@ -121,13 +113,6 @@ fn significant(digits: &str) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn durations_are_rounded_up_to_milliseconds() {
-        assert_eq!(modifier('+', 0), "+0.000 seconds");
-        assert_eq!(modifier('+', 1), "+0.001 seconds");
-        assert_eq!(modifier('-', 1_234_567), "-1.235 seconds");
-    }
 
     #[test]
     fn significant_digits_leave_out_sign_point_and_leading_zeros() {
