@@ -82,10 +82,12 @@ pub(crate) struct Definition {
     pub(super) is_lock_wait: fn(&dyn DatabaseError) -> bool,
     /// Whether a connection can still roll back after a statement's future was dropped.
     pub(crate) survives_cancellation: bool,
+
     // Operator commands.
     /// Returns whether an error shows that a value is not valid for the type that it is compared with.
     pub(super) is_unfit_value: fn(&dyn DatabaseError) -> bool,
     pub(crate) scanning: Scanning,
+
     // Tables and migrations.
     /// Whether the names of tables and columns are case-sensitive.
     pub(crate) exact_names: bool,

@@ -8,16 +8,16 @@ use crate::driver::dialect::{Definition, Dialect};
 use crate::inbox::demand::Typing;
 
 pub(crate) mod connection;
-mod handlers;
-mod statements;
-mod walk;
 pub(crate) mod each;
 pub(crate) mod failure;
 pub(crate) mod findings;
+mod handlers;
 pub(crate) mod introspection;
 mod migration;
 pub(crate) mod privileges;
+mod statements;
 pub(crate) mod value;
+mod walk;
 
 pub use connection::{Database, Options};
 

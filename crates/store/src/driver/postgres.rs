@@ -15,13 +15,13 @@ mod failure;
 mod findings;
 mod handlers;
 mod introspection;
-mod migration;
 mod listen;
+mod migration;
 mod options;
 mod parameters;
 mod statements;
-mod walk;
 mod value;
+mod walk;
 
 pub use connection::Database;
 pub use options::Options;

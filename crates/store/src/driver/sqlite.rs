@@ -11,16 +11,16 @@ use crate::driver::dialect::{Definition, Dialect};
 use crate::inbox::demand::Typing;
 
 pub(crate) mod connection;
-mod handlers;
-mod statements;
-mod walk;
 pub(crate) mod execute;
 pub(crate) mod failure;
 pub(crate) mod findings;
+mod handlers;
 pub(crate) mod introspection;
 mod migration;
 pub mod place;
+mod statements;
 pub(crate) mod value;
+mod walk;
 
 pub use connection::{Creation, Database, Options};
 

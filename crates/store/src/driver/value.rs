@@ -23,7 +23,7 @@ pub(crate) enum Bind<'v> {
     Utc(String),
 }
 
-impl<'v> Bind<'v> {
+impl Bind<'_> {
     /// Converts text to [`Bind::Lossy`], and leaves NULL and other values as they are.
     pub(crate) fn lossy(value: impl Into<Self>) -> Self {
         match value.into() {

@@ -68,7 +68,8 @@ impl Options {
     }
 
     pub(in crate::driver) fn connect_options(&self) -> Result<MySqlConnectOptions, StoreError> {
-        let malformed = || StoreError::Data("url is not of the form mysql://user:password@host:port/database".into());
+        let malformed =
+            || StoreError::Data("url is not of the form mysql://user:password@host:port/database".into());
         // Without `//`, sqlx would treat the rest of the URL, including the password, as the database name.
         if !["mysql://", "mariadb://"].iter().any(|scheme| self.url.starts_with(scheme)) {
             return Err(malformed());
@@ -87,7 +88,7 @@ impl Options {
         // Remove the brackets around an IPv6 address, which DNS and certificate checks do not accept.
         let host = options.get_host().trim_matches(['[', ']']).to_owned();
         options = options.host(&host);
-options = match self.encryption {
+        options = match self.encryption {
             Encryption::AsUrl => options,
             Encryption::Off => options.ssl_mode(MySqlSslMode::Disabled),
             Encryption::Required => options.ssl_mode(MySqlSslMode::Required),
@@ -150,7 +151,7 @@ impl Database {
 
     /// Opens and closes one connection. Fails if the server is unreachable or does not allow READ COMMITTED.
     pub async fn reach(&self) -> Result<(), StoreError> {
-self.dedicated().await?.close().await;
+        self.dedicated().await?.close().await;
         Ok(())
     }
 
@@ -216,7 +217,11 @@ impl Server for Sessions {
         Session::new(Link(connection))
     }
 
-    fn prepare<'c>(&'c self, connection: &'c mut MySqlConnection, fast: bool) -> BoxFuture<'c, sqlx::Result<()>> {
+    fn prepare<'c>(
+        &'c self,
+        connection: &'c mut MySqlConnection,
+        fast: bool,
+    ) -> BoxFuture<'c, sqlx::Result<()>> {
         async move {
             prepare_session(connection).await?;
             let set = match self.wait_timeout {
@@ -261,7 +266,10 @@ impl SqlxBackend for Database {
         Session::new(Link(connection))
     }
 
-    fn commit(mut live: sqlx::Transaction<'static, MySql>, watched: bool) -> BoxFuture<'static, sqlx::Result<()>> {
+    fn commit(
+        mut live: sqlx::Transaction<'static, MySql>,
+        watched: bool,
+    ) -> BoxFuture<'static, sqlx::Result<()>> {
         if !watched {
             return live.commit().boxed();
         }

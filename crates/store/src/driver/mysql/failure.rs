@@ -4,7 +4,6 @@ use consign_core::ports::StoreError;
 use sqlx::error::DatabaseError;
 use sqlx::mysql::MySqlDatabaseError;
 
-
 const MESSAGE_BYTES_MAX: usize = 300;
 
 /// Errors that affect the whole server: read-only mode; a lost or killed session; exhausted connections,
@@ -18,7 +17,8 @@ const OUTAGES: [u16; 31] = [
 /// Returns whether a failed COMMIT proves that nothing was committed.
 pub(crate) fn is_rolled_back(error: &sqlx::Error) -> bool {
     // Deadlock and lock wait (certification in clusters), rejection by group replication, read-only mode.
-    server_error(error).is_some_and(|server| matches!(server.number(), 1213 | 1205 | 3101 | 1290 | 1792 | 1836))
+    server_error(error)
+        .is_some_and(|server| matches!(server.number(), 1213 | 1205 | 3101 | 1290 | 1792 | 1836))
 }
 
 /// A trigger can raise the same codes, so this checks the text. consign's sessions get errors in English.

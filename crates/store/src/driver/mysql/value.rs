@@ -7,8 +7,8 @@ use sqlx::mysql::{MySqlArguments, MySqlTypeInfo};
 use sqlx::types::BigDecimal;
 use sqlx::{Arguments, MySql, Type};
 
-use crate::table::introspection::{Column, ColumnKind};
 use crate::driver::session::Bind;
+use crate::table::introspection::{Column, ColumnKind};
 
 /// A number bound as DECIMAL. If it were bound as text, the server would compute with it in floating point.
 struct Digits<'d>(&'d str);
@@ -29,7 +29,7 @@ pub(crate) fn add(arguments: &mut MySqlArguments, value: &Bind<'_>) {
     let added = match value {
         Bind::Null => arguments.add(None::<&str>),
         Bind::Text(text) | Bind::Lossy(text) => arguments.add(&**text),
-Bind::Utc(time) => arguments.add(time),
+        Bind::Utc(time) => arguments.add(time),
         Bind::Bytes(bytes) => arguments.add(&**bytes),
         Bind::Integer(number) => match (i64::try_from(*number), u64::try_from(*number)) {
             (Ok(signed), _) => arguments.add(signed),

@@ -9,7 +9,7 @@ use consign_core::ports::{CommitError, StoreError};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
-use sqlx::{PgConnection, PgPool, Postgres, raw_sql, AssertSqlSafe};
+use sqlx::{AssertSqlSafe, PgConnection, PgPool, Postgres, raw_sql};
 
 use super::options::quoted;
 use super::parameters::Signatures;
@@ -99,7 +99,9 @@ impl Database {
         let server = Self::with(address.clone().database("postgres"), options.clone(), Vec::new());
         // A role that may not connect there can still use a database that exists.
         if let Ok(mut connection) = server.pools.dedicated().await {
-            let created = raw_sql(AssertSqlSafe(format!("CREATE DATABASE {}", quoted(name)))).execute(&mut connection).await;
+            let created = raw_sql(AssertSqlSafe(format!("CREATE DATABASE {}", quoted(name))))
+                .execute(&mut connection)
+                .await;
             // The statement also fails if the database exists, whatever the role's privileges.
             if let Err(error) = created
                 && self.reach().await.is_err()
@@ -139,7 +141,9 @@ impl Database {
             settings,
             signatures: Arc::default(),
         };
-        Self { pools: Arc::new(Pools::new(sessions, address, connections_max, connect_timeout, unit_timeout)) }
+        Self {
+            pools: Arc::new(Pools::new(sessions, address, connections_max, connect_timeout, unit_timeout)),
+        }
     }
 
     /// Returns the pool for inbox transactions. Producers that have no pool of their own can use it too.
@@ -161,14 +165,18 @@ impl Database {
             PgSslMode::VerifyCa => Encryption::VerifyCertificate,
             PgSslMode::VerifyFull => Encryption::VerifyIdentity,
         };
-        let host = Some(address.get_host()).filter(|host| address.get_socket().is_none() && !host.starts_with('/'));
+        let host =
+            Some(address.get_host()).filter(|host| address.get_socket().is_none() && !host.starts_with('/'));
         Transport { host, mode, accepted: self.pools.server().options.encryption == Encryption::Off }
     }
 }
 
 /// Returns the setting that ends a transaction whose client is silent, which releases its locks.
 fn idle_limit(limit: Duration) -> String {
-    format!("SET LOCAL idle_in_transaction_session_timeout = {}", limit.as_millis().clamp(1000, i32::MAX as u128))
+    format!(
+        "SET LOCAL idle_in_transaction_session_timeout = {}",
+        limit.as_millis().clamp(1000, i32::MAX as u128)
+    )
 }
 
 impl Server for Sessions {
@@ -213,7 +221,10 @@ impl SqlxBackend for Database {
         self.pools.server().session(connection, false)
     }
 
-    fn commit(mut live: sqlx::Transaction<'static, Postgres>, watched: bool) -> BoxFuture<'static, sqlx::Result<()>> {
+    fn commit(
+        mut live: sqlx::Transaction<'static, Postgres>,
+        watched: bool,
+    ) -> BoxFuture<'static, sqlx::Result<()>> {
         // Both checks fail if the transaction is aborted or has ended. Dropping `live` then rolls back.
         let check = if watched { "RELEASE SAVEPOINT consign_unit" } else { "SAVEPOINT consign_open" };
         async move {

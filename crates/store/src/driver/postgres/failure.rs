@@ -52,7 +52,9 @@ pub(super) fn is_lock_wait(answer: &dyn DatabaseError) -> bool {
 }
 
 pub(super) fn is_savepoint_gone(answer: &dyn DatabaseError) -> bool {
-    answer.try_downcast_ref::<PgDatabaseError>().is_some_and(|server| matches!(server.code(), "25P01" | "3B001"))
+    answer
+        .try_downcast_ref::<PgDatabaseError>()
+        .is_some_and(|server| matches!(server.code(), "25P01" | "3B001"))
 }
 
 /// A malformed or out-of-range value or date, or a character that the database cannot store.

@@ -77,7 +77,8 @@ impl Options {
     /// Returns sqlx's options, and a copy of these options that includes the URL's parameters.
     pub(super) fn resolve(&self) -> Result<(PgConnectOptions, Self), StoreError> {
         // The parsers' own messages may quote parts of the URL.
-        let malformed = || invalid("is not of the form postgres://user:password@host:port/database, with one host");
+        let malformed =
+            || invalid("is not of the form postgres://user:password@host:port/database, with one host");
         let url = Url::parse(&self.url).ok().filter(|url| matches!(url.scheme(), "postgres" | "postgresql"));
         let mut url = url.ok_or_else(malformed)?;
         let mut given: BTreeMap<String, String> = url.query_pairs().into_owned().collect();
@@ -86,7 +87,10 @@ impl Options {
         resolved.schema = resolved.schema.or(take(&["currentSchema", "schema"]));
         resolved.pooled |= take(&["pgbouncer"]).is_some_and(|value| value == "true");
         if let Some(seconds) = take(&["connect_timeout"]) {
-            match seconds.parse().map_err(|_| invalid("has a connect_timeout that is not a number of seconds"))? {
+            match seconds
+                .parse()
+                .map_err(|_| invalid("has a connect_timeout that is not a number of seconds"))?
+            {
                 // To libpq, 0 means no limit. Here, every wait has one.
                 0_u16 => {}
                 seconds => resolved.connect_timeout = Duration::from_secs(seconds.into()),
@@ -99,7 +103,8 @@ impl Options {
             ));
         }
         let authority = take(&["sslrootcert"]);
-        let mode = self.ssl_mode(take(&["sslmode"]).as_deref(), take(&["ssl"]).as_deref(), authority.as_deref())?;
+        let mode =
+            self.ssl_mode(take(&["sslmode"]).as_deref(), take(&["ssl"]).as_deref(), authority.as_deref())?;
         // If the URL has no password, sqlx reads ~/.pgpass and logs its malformed lines.
         let fallback = || url.password().is_none().then(|| env::var("PGPASSWORD").unwrap_or_default());
         let password = self.password.clone().or(take(&["password"])).or_else(fallback);
@@ -127,13 +132,19 @@ impl Options {
     ) -> Result<Option<PgSslMode>, StoreError> {
         // libpq lets `sslrootcert` raise the mode. JDBC and node-postgres verify the server if `ssl` is true.
         let of_url = match (mode, ssl, authority) {
-            (Some("verify-full"), ..) | (None, Some("true" | "1" | ""), _) | (.., Some("system")) => Some(PgSslMode::VerifyFull),
+            (Some("verify-full"), ..) | (None, Some("true" | "1" | ""), _) | (.., Some("system")) => {
+                Some(PgSslMode::VerifyFull)
+            }
             (Some("verify-ca"), ..) | (Some("require"), _, Some(_)) => Some(PgSslMode::VerifyCa),
             (Some("require" | "no-verify"), ..) => Some(PgSslMode::Require),
             (Some("prefer" | "allow"), ..) => Some(PgSslMode::Prefer),
             (Some("disable"), ..) | (None, Some("false" | "0"), _) => Some(PgSslMode::Disable),
             (None, None, _) => None,
-            _ => return Err(invalid("has an unknown TLS mode: set sslmode to disable, prefer, require, verify-ca or verify-full")),
+            _ => {
+                return Err(invalid(
+                    "has an unknown TLS mode: set sslmode to disable, prefer, require, verify-ca or verify-full",
+                ));
+            }
         };
         Ok(match self.encryption {
             Encryption::AsUrl => of_url,
@@ -157,7 +168,8 @@ impl Options {
             let interval = if zone.starts_with(['+', '-']) { "INTERVAL " } else { "" };
             format!("TIME ZONE {interval}'{zone}'")
         });
-        let path = |names: &str| names.split(',').map(|name| quoted(name.trim())).collect::<Vec<_>>().join(", ");
+        let path =
+            |names: &str| names.split(',').map(|name| quoted(name.trim())).collect::<Vec<_>>().join(", ");
         let schema = self.schema.iter().map(|names| format!("search_path = {}", path(names)));
         Ok(zone.chain(schema).collect())
     }

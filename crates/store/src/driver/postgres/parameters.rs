@@ -48,7 +48,8 @@ impl Signatures {
             return Ok(Arc::clone(known));
         }
         // The comment keeps sqlx from answering with types that it cached before an ALTER TABLE.
-        let probe = format!("/* {} */ {}", uuid::Uuid::new_v4(), numbered(sql, |number| format!("${number}")));
+        let probe =
+            format!("/* {} */ {}", uuid::Uuid::new_v4(), numbered(sql, |number| format!("${number}")));
         let prepared = connection.prepare(AssertSqlSafe(probe).into_sql_str()).await?;
         let inferred = prepared.parameters().and_then(Either::left).unwrap_or_default();
         let oids: Vec<i64> = inferred.iter().map(|info| info.oid().map_or(0, |oid| oid.0.into())).collect();
@@ -85,9 +86,8 @@ impl Signature {
             let added = match (*value, name.as_str()) {
                 (Argument::Value(value), "bytea") => arguments.add(raw(value).as_deref()),
                 (Argument::Value(value), _) => arguments.add(raw(value).map(RawText)),
-                (Argument::Array(values), "bytea[]") => {
-                    arguments.add(values.iter().map(|value| raw(value).map(Cow::into_owned)).collect::<Vec<_>>())
-                }
+                (Argument::Array(values), "bytea[]") => arguments
+                    .add(values.iter().map(|value| raw(value).map(Cow::into_owned)).collect::<Vec<_>>()),
                 (Argument::Array(values), _) => {
                     arguments.add(values.iter().map(|value| raw(value).map(RawText)).collect::<Vec<_>>())
                 }
@@ -141,7 +141,8 @@ pub(super) fn numbered(sql: &str, placeholder: impl Fn(usize) -> String) -> Stri
     let in_name = |next: char| next.is_alphanumeric() || next == '_';
     let (mut out, mut rest, mut count) = (String::with_capacity(sql.len()), sql, 0);
     while let Some(next) = rest.chars().next() {
-        let through = |from: usize, end: &str| rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len());
+        let through =
+            |from: usize, end: &str| rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len());
         let length = match next {
             '?' => {
                 count += 1;

@@ -8,7 +8,9 @@ use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, TryStreamExt};
 use sqlx::postgres::{PgArguments, PgRow};
 use sqlx::query::Query;
-use sqlx::{AssertSqlSafe, Column, PgConnection, Postgres, Row as _, TypeInfo, ValueRef, query_with, raw_sql};
+use sqlx::{
+    AssertSqlSafe, Column, PgConnection, Postgres, Row as _, TypeInfo, ValueRef, query_with, raw_sql,
+};
 
 use super::DIALECT;
 use super::connection::Sessions;
@@ -28,7 +30,8 @@ pub(super) struct Link<'c> {
 impl Link<'_> {
     async fn query(&mut self, bound: &Bound<'_>) -> sqlx::Result<Query<'static, Postgres, PgArguments>> {
         let signature = self.sessions.signatures.of(self.connection, &bound.sql).await?;
-        let query = query_with(AssertSqlSafe(Arc::clone(&signature.sql)), signature.encode(&bound.arguments)?);
+        let query =
+            query_with(AssertSqlSafe(Arc::clone(&signature.sql)), signature.encode(&bound.arguments)?);
         Ok(query.persistent(bound.persistent && !self.sessions.options.pooled))
     }
 
@@ -112,7 +115,9 @@ fn decode(row: &PgRow, column: usize) -> sqlx::Result<Option<Decoded<'_>>> {
         // The first byte is the version of the format.
         "JSONB" => Decoded::Bytes(bytes.get(1..).unwrap_or_default()),
         // char(n) is padded with spaces.
-        "CHAR" => Decoded::Bytes(&bytes[..bytes.iter().rposition(|&byte| byte != b' ').map_or(0, |last| last + 1)]),
+        "CHAR" => {
+            Decoded::Bytes(&bytes[..bytes.iter().rposition(|&byte| byte != b' ').map_or(0, |last| last + 1)])
+        }
         "TEXT" | "VARCHAR" | "\"CHAR\"" | "NAME" | "JSON" | "BYTEA" | "XML" | "citext" => {
             Decoded::Bytes(bytes)
         }

@@ -3,8 +3,8 @@
 use crate::operators::walk::{Form, Scanning};
 use crate::table::introspection::ColumnKind;
 
-pub(super) const SCANNING: Scanning = Scanning {
-form, is_ordered: |_| true, row_id: None, seeks_by_row: true, has_storage_classes: false };
+pub(super) const SCANNING: Scanning =
+    Scanning { form, is_ordered: |_| true, row_id: None, seeks_by_row: true, has_storage_classes: false };
 
 fn form(kind: ColumnKind, declared: &str) -> Form {
     match (kind, declared) {

@@ -11,14 +11,14 @@ use futures_util::future::BoxFuture;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection, SqlitePool, SqlitePoolOptions};
 use sqlx::{ConnectOptions, Connection, Sqlite, raw_sql};
 
-use crate::driver::failure::store_error;
 use super::statements::Link;
 use crate::driver::database::Purpose;
 use crate::driver::dialect::Dialect;
-use crate::driver::{Driver, SqlxBackend};
+use crate::driver::failure::store_error;
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::sqlite::failure;
 use crate::driver::unit::{UnitError, Work, shielded};
+use crate::driver::{Driver, SqlxBackend};
 
 const SESSION: &str = include_str!("sql/session.sql");
 const SESSION_UNLIMITED: &str = include_str!("sql/session_unlimited.sql");
@@ -197,7 +197,6 @@ impl Database {
         };
         retry_while_locked(self.shared.busy_timeout, attempt).await
     }
-
 }
 
 #[expect(private_interfaces, reason = "the trait is sealed")]
@@ -208,7 +207,10 @@ impl SqlxBackend for Database {
         Session::new(Link(connection))
     }
 
-    fn commit(mut live: sqlx::Transaction<'static, Sqlite>, watched: bool) -> BoxFuture<'static, sqlx::Result<()>> {
+    fn commit(
+        mut live: sqlx::Transaction<'static, Sqlite>,
+        watched: bool,
+    ) -> BoxFuture<'static, sqlx::Result<()>> {
         async move {
             if watched {
                 raw_sql("RELEASE consign_unit").execute(&mut *live).await?;
@@ -228,7 +230,7 @@ impl Driver for Database {
         async move {
             let mut tx = self.begin_here(BEGIN).await?;
             let result = work(&mut self.session(&mut tx)).await;
-match result {
+            match result {
                 Ok(()) => match tx.commit().await.map_err(|error| failure::commit_error(&error)) {
                     Ok(()) => Ok(()),
                     Err(CommitError::RolledBack(error) | CommitError::Unknown(error)) => Err(error),

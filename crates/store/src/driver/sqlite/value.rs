@@ -5,8 +5,8 @@ use sqlx::query::Query;
 use sqlx::sqlite::SqliteArguments;
 use sqlx::{Arguments, Sqlite};
 
-use crate::table::introspection::{Column, ColumnKind};
 use crate::driver::session::Bind;
+use crate::table::introspection::{Column, ColumnKind};
 
 /// Number of decimal digits that a float preserves.
 const FLOAT_DIGITS_MAX: usize = 15;
@@ -21,7 +21,7 @@ pub(crate) fn add(arguments: &mut SqliteArguments, value: &Bind<'_>) {
     let added = match value {
         Bind::Null => arguments.add(None::<&str>),
         Bind::Text(text) | Bind::Lossy(text) | Bind::Digits(text) => arguments.add(&**text),
-Bind::Utc(time) => arguments.add(time),
+        Bind::Utc(time) => arguments.add(time),
         Bind::Bytes(bytes) => arguments.add(&**bytes),
         Bind::Integer(number) => match i64::try_from(*number) {
             Ok(number) => arguments.add(number),
