@@ -14,6 +14,7 @@ pub mod replay;
 pub mod run;
 #[cfg(feature = "tools")]
 pub mod sim;
+pub mod sql;
 pub mod status;
 #[cfg(feature = "tools")]
 pub mod stub;

@@ -70,6 +70,8 @@ enum Command {
     Effects(command::effects::Arguments),
     /// Follow one event from the outbox through the broker to each consumer.
     Trace(command::trace::Arguments),
+    /// Print the SQL statements that consign runs on your tables.
+    Sql(command::sql::Arguments),
     /// Find and repair differences between business rows, events and consumers.
     Reconcile(command::reconcile::Arguments),
     /// Serve only the web dashboard.
@@ -140,6 +142,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Dead(arguments) => command::dead::run(arguments).await,
         Command::Effects(arguments) => command::effects::run(arguments).await,
         Command::Trace(arguments) => command::trace::run(arguments).await,
+        Command::Sql(arguments) => command::sql::run(arguments).await,
         Command::Reconcile(arguments) => Box::pin(command::reconcile::run(arguments)).await,
         Command::Dashboard(arguments) => command::dashboard::run(arguments).await,
         Command::Replay(arguments) => command::replay::run(arguments).await,

@@ -29,7 +29,7 @@ pub use providers::Providers;
 pub use queues::{AnyQueueCounter, QueueNumbers};
 pub use store::{
     Reach, Store, inbox_to_look, missing_schema, of_half, open_store, open_store_to, open_to_look,
-    outbox_to_look,
+    outbox_as_relayed, outbox_to_look,
 };
 
 /// The clients for all configured destinations.

@@ -1,4 +1,4 @@
-//! The warnings and errors of `consign migrate`.
+//! The warnings and errors of `consign migrate`, and the output of `consign sql`.
 
 use crate::harness::{Broker, World, url};
 use crate::post::{catch_all, run, write};
@@ -30,4 +30,17 @@ async fn a_row_size_error_is_not_reported_as_a_missing_setup() {
 
     failed.assert_stderr(1, &["ones to TEXT"]);
     assert!(!failed.stderr.contains("not set up"), "{}", failed.stderr);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_printed_statement_has_its_header_and_can_be_prepared() {
+    let world = World::unmigrated().await;
+    let config = write(&world, "plain.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));
+
+    let printed = run(&["sql", "claim_mark"], &config).stdout;
+
+    assert!(printed.starts_with("-- Name: claim_mark\n-- Purpose: "), "{printed}");
+    assert!(printed.contains("\n-- Parameters: 1 "), "{printed}");
+    world.run(&format!("PREPARE claim FROM '{}'", printed.trim_end().replace('\'', "''"))).await;
+    run(&["sql", "claim"], &config).assert_stderr(1, &["no statement \"claim\""]);
 }

@@ -48,6 +48,16 @@ pub async fn inbox_to_look(config: &Config) -> anyhow::Result<Inbox> {
     Ok(Inbox::new(database, marker_mapping(&config.inbox)?))
 }
 
+/// Opens one outbox read-only, with the settings of its relay. Also returns the names of the marker table.
+pub async fn outbox_as_relayed(
+    config: &Config,
+    outbox: &OutboxConfig,
+) -> anyhow::Result<(Outbox, MarkerMapping)> {
+    let database = open_to_look(&config.store, Some(outbox)).await?;
+    let outbox = Outbox::with_keeping(database, outbox_mapping(outbox)?, OPERATOR, keeping(config, outbox));
+    Ok((outbox, marker_mapping(&config.inbox)?))
+}
+
 impl Store {
     /// Returns the records of RocketMQ transactional messages.
     pub fn transaction_markers(&self, transaction: &TransactionConfig) -> TransactionMarkers {

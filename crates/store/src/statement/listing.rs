@@ -7,7 +7,7 @@ use futures_util::FutureExt;
 use serde::Serialize;
 
 use crate::driver::dialect::Dialect;
-use crate::statement::{Draft, Part};
+use crate::statement::{Draft, Part, Rendering};
 use crate::table::introspection::catalog;
 use crate::table::mapping::{MarkerMapping, OutboxMapping, own_names};
 use crate::{Backend, Outbox, sql};
@@ -28,7 +28,7 @@ pub struct Statement {
 
 impl<D: Backend> Outbox<D> {
     /// Returns the queries and changes that consign may run in this outbox's database, by name, with `options`
-    /// turned on. Leaves out DDL, and statements on tables that do not exist. Names and texts are not stable.
+    /// turned on. Leaves out DDL, and statements that need a missing table. Names and texts are not stable.
     pub async fn statements(
         &self,
         markers: &MarkerMapping,
@@ -53,12 +53,20 @@ impl<D: Backend> Outbox<D> {
         let (tables, dialect) = (tables.await?, self.dialect());
         let prepared =
             if tables[OutboxMapping::TABLE].is_some() { Some(self.prepared().await?) } else { None };
+        let exists = |name: &str| {
+            tables.get(name).is_some_and(Option::is_some)
+                || prepared.as_ref().is_some_and(|prepared| prepared.shape.others.contains_key(name))
+        };
         let statement = |file| {
             let template = dialect.template(file);
             let plain = dialect.rendering().render(template);
             let words = plain.split(|next: char| !next.is_alphanumeric() && next != '_');
             let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
             words.first().filter(|verb| ["SELECT", "INSERT", "UPDATE", "DELETE", "WITH"].contains(verb))?;
+            let needed = template.lines().find_map(|line| line.strip_prefix("-- Needs: "));
+            if words.contains(&"DROP") || needed.is_some_and(|name| !exists(name)) {
+                return None;
+            }
             let mut present: BTreeSet<String> = options.iter().map(|&option| option.into()).collect();
             let mut rendering = dialect.rendering();
             for (&table, found) in tables.iter().filter(|(table, _)| words.contains(table)) {
@@ -71,26 +79,35 @@ impl<D: Backend> Outbox<D> {
                     rendering = rendering.names(names);
                 }
             }
-            Some(Statement::new(dialect, template, &rendering.present(&present).draft(template), &present))
+            Some(Statement::new(dialect, template, &rendering.present(&present)))
         };
-        let files = sql::ALL.iter().filter(|file| !file.0.ends_with(sql::MACROS.0));
+        // The walk over an application's table is only a pattern, which `reconcile` completes.
+        let files =
+            sql::ALL.iter().filter(|&&file| !file.0.ends_with(sql::MACROS.0) && file != sql::ROW_WALK);
         Ok(files.filter_map(|&file| Some((file.0, statement(file)?))).collect())
     }
 }
 
 impl Statement {
-    fn new(dialect: Dialect, template: &str, draft: &Draft, present: &BTreeSet<String>) -> Self {
-        let is_comment = |line: &&str| line.starts_with("--") && !line.starts_with("-- ? ");
-        let conditions = template.lines().filter_map(|line| line.split_once("-- ? ")?.1.split(':').next());
-        let options =
-            conditions.flat_map(str::split_whitespace).map(|word| word.trim_start_matches('!').into());
-        let mut statement = Self {
-            comment: template.split_inclusive('\n').take_while(is_comment).collect(),
-            options: options.filter(|option| !present.contains(option)).collect(),
-            ..Self::default()
-        };
-        statement.append(dialect, draft);
+    fn new(dialect: Dialect, template: &str, rendering: &Rendering<'_>) -> Self {
+        let comment = template.split_inclusive('\n').take_while(|line| is_comment(line)).collect();
+        let mut statement = Self { comment, ..Self::default() };
+        statement.append(dialect, &rendering.draft(template));
+        statement.find_options(template, rendering);
         statement
+    }
+
+    fn find_options(&mut self, template: &str, rendering: &Rendering<'_>) {
+        for line in template.lines().filter(|line| !is_comment(line)) {
+            let condition = line.split_once("-- ? ").and_then(|(_, rest)| rest.split(':').next());
+            let options = condition.unwrap_or_default().split([' ', '!']);
+            self.options.extend(options.filter(|option| !rendering.holds(option)).map(str::to_owned));
+            for (body, _) in
+                line.match_indices('@').filter_map(|(at, _)| rendering.macros?.expand(&line[at + 1..]))
+            {
+                self.find_options(&body, rendering);
+            }
+        }
     }
 
     fn append(&mut self, dialect: Dialect, draft: &Draft) {
@@ -109,4 +126,8 @@ impl Statement {
             }
         }
     }
+}
+
+fn is_comment(line: &str) -> bool {
+    line.starts_with("--") && !["-- ? ", "-- * ", "-- @row"].iter().any(|mark| line.starts_with(mark))
 }

@@ -1,4 +1,5 @@
 -- Purpose: returns the successful attempt that is recorded in an event's own row.
+-- Needs: consign_sent_by
 -- Locks: none.
 -- Index: the key on `event_id`.
 SELECT "event_id" AS event_id,

@@ -1,4 +1,5 @@
 -- Purpose: before a replay, copies the successful attempt that is recorded in the outbox row to the attempt log.
+-- Needs: consign_sent_by
 -- Locks: the new rows; the events are already locked.
 -- Index: the key on the outbox's id.
 -- Why: see attempt_settle.sql. The token is empty because a sent row no longer has one.

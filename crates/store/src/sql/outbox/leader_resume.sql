@@ -1,4 +1,5 @@
 -- Purpose: like leader_select.sql, but resumes where the leader's last read ended. See claim_resume.sql.
+-- Needs: consign_partition
 -- Locks: none.
 -- Index: only the pending index.
 SELECT @index_hint(due, "idx_pending") due."event_id" AS event_id

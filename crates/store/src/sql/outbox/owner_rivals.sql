@@ -1,4 +1,5 @@
 -- Purpose: returns the tokens of live claims, so that the leader can detect relays that ignore its lease.
+-- Needs: consign_partition
 -- Locks: none.
 -- Index: the SENDING range of the pending index.
 SELECT DISTINCT @text(@token) AS token
