@@ -72,6 +72,7 @@ mod rejected_rows;
 mod site;
 mod sql_injection;
 mod sqlite;
+mod statements;
 mod suites;
 mod table_names;
 mod transaction_markers;

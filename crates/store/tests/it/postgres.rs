@@ -5,5 +5,6 @@ mod findings;
 mod inbox;
 mod operators;
 mod outbox;
+mod plans;
 mod schema;
 pub mod server;
