@@ -2,7 +2,7 @@
 //!
 //! | Action or guard | Production code |
 //! |---|---|
-//! | `Plan` | `ordered_page.sql` and `ordered_chain.sql`, then `plan` (`store/src/order/plan.rs`) |
+//! | `Plan` | `ordered_page.sql` and `ordered_chain.sql`, then `plan` (`store/src/outbox/order/plan.rs`) |
 //! | `HeldAggregate` | `held` in both files: a SENDING row blocks its aggregate |
 //! | `DeadBlocks` | `dead` in both files, with `on_dead = "block"` |
 //! | `HeadFirst` | `head` is the earliest NEW row, even if it is not due; the chain ends at a row that is not due |
@@ -16,7 +16,7 @@
 //! | `FailureCuts`, `DeathCuts` | Retry, Release, and Dead with `block` release the later events of the chain |
 //! | `Settle`, `SettleToken` | `settle_*.sql`, one row at a time; `Settled::Fenced` cuts the chain |
 //! | `Sweep` | `sweep_return.sql` and `sweep_dead.sql`, one row at a time |
-//! | `Take`, `Give`, `PartitionLease` | `partition_lock.sql`, `partition_take.sql`, `partition_give.sql` (`store/src/order/share.rs`) |
+//! | `Take`, `Give`, `PartitionLease` | `partition_lock.sql`, `partition_take.sql`, `partition_give.sql` (`store/src/outbox/order/share.rs`) |
 //! | `PartitionFence` | `partition_held.sql` and the token comparison in `Fence::held` |
 //! | `PartitionLock` | `LOCK IN SHARE MODE` in `partition_held.sql`: no partition changes owner during a claim |
 //! | `SettleSlowly`, `ReceiveReply` | the relay claims again while the reply to a settle is in transit |
