@@ -98,7 +98,8 @@ async fn keys_that_would_reject_deliveries_are_errors_and_the_fix_works(place: P
             (alter("ADD UNIQUE KEY short (business_key(20), consumer_name)"), "short"),
         ],
         Place::Postgres | Place::File => {
-            vec![(r#"CREATE UNIQUE INDEX "odd""name" ON consumed_operation (event_id)"#.into(), "event_id")]
+            let named = if place == Place::File { "event_id" } else { "odd\"name" };
+            vec![(r#"CREATE UNIQUE INDEX "odd""name" ON consumed_operation (event_id)"#.into(), named)]
         }
     };
     for (key, named) in keys {

@@ -103,7 +103,7 @@ impl Tables {
             }
             // Create the internal tables, but leave the minimal marker table unchanged.
             for statement in schema.plan().await.expect("a plan") {
-                if statement.starts_with("CREATE") {
+                if statement.contains("CREATE TABLE") {
                     site.run(&statement).await;
                 }
             }

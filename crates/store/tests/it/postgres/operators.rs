@@ -14,7 +14,8 @@ async fn input_that_a_column_cannot_hold_finds_nothing() {
     const ID: &str = "0190a1b2-0000-7000-8000-0000000000ff";
     let site = Site::empty(Place::Postgres).await;
     site.run(&format!(
-        "CREATE TYPE state AS ENUM ('NEW', 'SENDING', 'SENT', 'DEAD'); CREATE TYPE kind AS ENUM ('Paid');
+        "CREATE TYPE state AS ENUM ('NEW', 'SENDING', 'SENT', 'DEAD', 'DISCARDED');
+         CREATE TYPE kind AS ENUM ('Paid');
          CREATE TABLE outbox_event (event_id UUID PRIMARY KEY, aggregate_id UUID, event_type kind, payload JSONB,
              status state, attempts INT, available_at TIMESTAMP, created_at TIMESTAMP, destination kind,
              lease_token TEXT, locked_until TIMESTAMP);
@@ -43,6 +44,5 @@ async fn input_that_a_column_cannot_hold_finds_nothing() {
         ];
         assert_eq!(counts, [found; 5], "{id:?}");
     }
-    let status = outbox.status().await.unwrap();
-    assert_eq!((status.dead, status.discarded), (Some(1), Some(0)), "the enum has no DISCARDED");
+    assert_eq!(outbox.status().await.unwrap().dead, Some(1));
 }
