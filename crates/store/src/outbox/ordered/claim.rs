@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::ports::{Claimed, StoreError};
+use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
 use super::partition::Fence;
@@ -71,6 +72,8 @@ impl Claiming {
         let mut rows = self.lock(session, &plan.rows, &mut delays).await?;
         let taken = unbroken(&plan.rows, |id| rows.contains_key(id) && !skipped.contains(id));
         let ids: Vec<String> = taken.iter().map(|row| row.id.clone()).collect();
+        let pass = |point| (!ids.is_empty()).then(|| failpoint::pass(point));
+        pass("claim.after_select");
         mark(session, &self.prepared, request, &ids, None).await?;
         for (delay, ids) in &plan.deferred {
             deferred += self.defer(session, *delay, ids).await?;
@@ -85,6 +88,7 @@ impl Claiming {
             claim.delayed(delay)
         };
         claimed.claims = claimed.claims.into_iter().map(delayed).collect();
+        pass("claim.before_commit");
         Ok(Claimed { deferred, ..claimed })
     }
 
