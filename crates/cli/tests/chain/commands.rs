@@ -184,7 +184,7 @@ async fn migrate_may_be_repeated_and_keeps_rows() {
 }
 
 /// Returns the indented block after `START TRANSACTION;` in a README, without its indentation.
-fn statements_of(readme: &str) -> String {
+pub fn statements_of(readme: &str) -> String {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let text = std::fs::read_to_string(folder.join(readme)).unwrap();
     let lines = text.lines().map(str::trim).skip_while(|line| *line != "START TRANSACTION;");

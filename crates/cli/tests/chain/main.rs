@@ -8,6 +8,7 @@
 //! - Existing systems and data: `interop`, `upgrade`, `migrate`, `languages`
 //! - Operator tools: `commands`, `operations`, `replaying`, `browser`, `metrics`, `telemetry`, `security`,
 //!   `lab`
+//! - PostgreSQL: `postgres` (poolers, TLS and notifications)
 //! - Brokers: `brokers` (the fixes of topology findings), `rocketmq`
 //! - Documentation: `manual` (the README and the tutorial)
 //! - Fixtures: `harness`, `post` (queue access and configs), `web` (an HTTP client)
@@ -36,6 +37,7 @@ mod migrate;
 mod operations;
 mod ordered;
 mod post;
+mod postgres;
 mod recovery;
 mod reloading;
 mod replaying;

@@ -7,7 +7,7 @@ mod effects;
 mod other_databases;
 mod purge;
 mod readiness;
-mod reconcile;
+pub mod reconcile;
 mod reconcile_values;
 mod replay;
 pub mod site;
@@ -34,4 +34,16 @@ macro_rules! on_both {
     };
 }
 
-pub(crate) use on_both;
+/// Also runs each test on PostgreSQL with the embedded queue.
+macro_rules! on_postgres {
+    ($($name:ident)*) => {
+        mod on_postgres_and_embedded {
+            $(#[tokio::test(flavor = "multi_thread")]
+            async fn $name() {
+                super::$name(crate::operations::site::Site::on_postgres_and_embedded().await).await;
+            })*
+        }
+    };
+}
+
+pub(crate) use {on_both, on_postgres};

@@ -10,7 +10,7 @@ use consign_testkit::servers::environment;
 use consign_testkit::sql::Sql;
 use serde::Deserialize;
 use sqlx::sqlite::SqlitePool;
-use sqlx::{Executor, MySql, MySqlPool, Sqlite, Transaction};
+use sqlx::{Executor, MySql, MySqlPool, Postgres, Sqlite, Transaction};
 
 use crate::world::PATIENCE;
 use crate::world::{pool, within};
@@ -186,4 +186,28 @@ async fn an_ordered_service_on_mysql_and_rabbitmq_creates_its_tables_and_topolog
 
     let drained = within(service.drain()).await;
     assert_eq!((drained.relay.sent, drained.consumers[&name].totals.applied), (1, 1));
+}
+
+#[tokio::test]
+async fn a_service_takes_a_postgres_pool() {
+    async fn award(tx: &mut Transaction<'_, Postgres>, paid: &Paid) -> Result<(), HandlerError> {
+        sqlx::query("INSERT INTO award VALUES ($1)").bind(paid.amount).execute(&mut **tx).await?;
+        Ok(())
+    }
+    let (database, folder) =
+        (consign_testkit::postgres::TestDatabase::new().await, tempfile::tempdir().unwrap());
+    database.run("CREATE TABLE award (amount bigint)").await;
+    let consign = Consign::new(&database.pool).create_tables().embedded(folder.path().join("queue.db"));
+    let service = consign.consumer("points", "OrderPaid", Paid::key, award).start().await.unwrap();
+
+    let mut tx = database.pool.begin().await.unwrap();
+    service
+        .outbox()
+        .append(&mut tx, NewEvent::new("OrderPaid", 7, r#"{"order":7,"amount":100}"#))
+        .await
+        .unwrap();
+    tx.commit().await.unwrap();
+
+    database.until(PATIENCE, "SELECT amount FROM award", 100).await;
+    assert_eq!(within(service.drain()).await.relay.sent, 1);
 }

@@ -1,4 +1,4 @@
-//! Wake-up datagrams from producers to a relay.
+//! Wake-ups from producers to a relay.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
@@ -6,10 +6,15 @@ use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::time::Duration;
 
+use consign::postgres::{Database, Options};
 use consign::shutdown::{ShutdownTrigger, shutdown};
-use consign::wakeup::{Address, ListenError, Notifier, Wakeup, listen};
+use consign::wakeup::{Address, ListenError, Notifier, Wakeup, listen, listen_postgres};
+use consign_testkit::proxy::{Direction, Flow};
+use consign_testkit::servers::{environment, proxied};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
+
+use crate::world::within;
 
 struct Relay {
     first: Wakeup,
@@ -169,4 +174,25 @@ async fn a_flood_of_packets_ends_in_a_wake_up() {
 
     woken(&relay.first).await;
     relay.stop().await;
+}
+
+#[tokio::test]
+async fn a_silent_postgres_connection_is_replaced_and_the_relay_is_woken() {
+    let (proxy, url) = proxied(&environment("CONSIGN_TEST_POSTGRES_URL")).await;
+    let database = Database::open(&Options::new(url + "?connect_timeout=1&sslmode=disable")).unwrap();
+    let (wakeup, (_trigger, shutdown)) = (Wakeup::default(), shutdown());
+    tokio::spawn(listen_postgres(database, "unused".into(), wakeup.clone(), shutdown));
+    within(wakeup.woken()).await;
+
+    let before = proxy.connections();
+    proxy.set(Direction::ToClient, Flow::Swallow);
+    within(async {
+        while proxy.connections() == before {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    })
+    .await;
+    proxy.heal();
+
+    within(wakeup.woken()).await;
 }

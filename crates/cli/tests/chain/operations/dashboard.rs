@@ -16,6 +16,7 @@ on_both! {
     dead_deliveries_are_tried_and_then_requeued_in_steps
     pagination_skips_no_events_with_equal_timestamps
 }
+super::on_postgres! { dead_deliveries_are_tried_and_then_requeued_in_steps }
 
 const PAGES: [&str; 13] = [
     "/",

@@ -23,6 +23,7 @@ on_both! {
     requeuing_beyond_the_replay_horizon_needs_force
     operators_are_warned_that_an_event_may_have_been_sent
 }
+super::on_postgres! { a_dead_delivery_is_requeued_and_applied_once_its_account_exists }
 
 fn list(site: &Site, arguments: &[&str]) -> Vec<Value> {
     let listed = site.json(&[&["dead", "list"], arguments].concat());

@@ -21,6 +21,7 @@ on_both! {
     no_kill_around_a_request_charges_twice
     a_reused_id_is_dead_lettered_and_sent_on_request
 }
+super::on_postgres! { a_call_executed_twice_is_detected_and_reported }
 
 const UNFINISHED: &str = "SELECT COUNT(*) FROM outbox_event WHERE status IN ('NEW', 'SENDING')";
 const FOLLOW_UPS: &str = "SELECT COUNT(*) FROM outbox_event WHERE event_type = 'Done'";

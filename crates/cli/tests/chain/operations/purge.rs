@@ -16,6 +16,7 @@ on_both! {
     a_relay_purges_sent_rows_and_attempts_beyond_their_retention
     an_outbox_without_retention_deletes_sent_rows
 }
+super::on_postgres! { markers_are_purged_only_beyond_the_horizon }
 
 async fn old_markers(site: &Site, count: u32) {
     site.run(&format!(

@@ -14,6 +14,7 @@ on_both! {
     an_unmigrated_table_selects_events_by_creation_time
     replay_requires_a_valid_selection
 }
+super::on_postgres! { a_confirmed_replay_republishes_events_under_their_ids }
 
 /// Inserts SENT events `e-000`, `e-001` and so on, each with its own aggregate.
 async fn sent(site: &Site, count: u32, event_type: &str, sent_at: &str) {

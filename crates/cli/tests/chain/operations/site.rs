@@ -1,9 +1,11 @@
-//! A fixture with one consumer that awards points, on MySQL with RabbitMQ or on SQLite with the embedded queue.
+//! A fixture with one consumer that awards points, on MySQL with RabbitMQ, or on SQLite or PostgreSQL with the
+//! embedded queue.
 
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
+use consign_testkit::postgres::TestDatabase;
 use consign_testkit::sql::Sql;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -23,7 +25,7 @@ pub struct Site {
     pub config: PathBuf,
     sql: Sql,
     /// Own the database and the folder, which are deleted when dropped.
-    _resources: (Option<World>, Option<TempDir>),
+    _resources: (Option<World>, Option<TestDatabase>, Option<TempDir>),
 }
 
 impl Site {
@@ -54,6 +56,15 @@ impl Site {
         site
     }
 
+    pub async fn on_postgres_and_embedded() -> Self {
+        let (database, folder) = (TestDatabase::new().await, tempfile::tempdir().unwrap());
+        let (config, sql) = (folder.path().join("consign.toml"), Sql::Postgres(database.pool.clone()));
+        std::fs::write(&config, embedded(&database.url())).unwrap();
+        sql.run(BUSINESS_TABLES).await;
+        set_up(&config);
+        Self { config, sql, _resources: (None, Some(database), Some(folder)) }
+    }
+
     /// Loads SQL dumps of the tables and the embedded queue of an earlier release, without migrating them.
     pub async fn of_earlier_data_on_mysql(tables: &str, queue: &str) -> Self {
         let world = World::unmigrated().await;
@@ -72,7 +83,7 @@ impl Site {
     fn on_mysql(world: World, config: &str) -> Self {
         let (config, sql) =
             (crate::post::write(&world, "consign.toml", config), Sql::MySql(world.pool.clone()));
-        Self { config, sql, _resources: (Some(world), None) }
+        Self { config, sql, _resources: (Some(world), None, None) }
     }
 
     async fn on_sqlite(tables: &str) -> Self {
@@ -81,7 +92,7 @@ impl Site {
         std::fs::write(&config, embedded("sqlite:points.db")).unwrap();
         let sql = Sql::Sqlite(file(&folder.path().join("points.db")));
         sql.run(tables).await;
-        Self { config, sql, _resources: (None, Some(folder)) }
+        Self { config, sql, _resources: (None, None, Some(folder)) }
     }
 
     async fn with_queue(self, dump: &str) -> Self {
@@ -212,6 +223,8 @@ impl Site {
             Sql::Postgres(_) => "(now() - INTERVAL '90 days')",
             Sql::Sqlite(_) => "strftime('%Y-%m-%d %H:%M:%f000', 'now', '-90 days')",
         };
+        let object = if matches!(self.sql, Sql::Postgres(_)) { "json_build_object(" } else { "JSON_OBJECT(" };
+        let statements = statements.replace("JSON_OBJECT(", object);
         self.sql.run(&statements.replace("{now}", self.now()).replace("{long_ago}", long_ago)).await;
     }
 

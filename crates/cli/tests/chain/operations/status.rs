@@ -16,6 +16,7 @@ on_both! {
     one_relay_serves_two_outboxes_with_separate_counts
     watch_continues_after_a_table_was_missing
 }
+super::on_postgres! { one_relay_serves_two_outboxes_with_separate_counts }
 
 async fn one_relay_serves_two_outboxes_with_separate_counts(site: Site) {
     let config = site.config_with("two.toml", |text| {

@@ -20,6 +20,7 @@ on_both! {
     purged_or_undated_evidence_is_unknown_with_a_reason
     ids_match_exactly_and_aggregates_show_their_newest_events
 }
+super::on_postgres! { an_event_is_followed_from_its_row_to_its_effect }
 
 /// Makes the relay log successful attempts too, so that they outlive their outbox rows.
 const LOGGING_ALL: &[(&str, &str)] = &[("CONSIGN__RELAY__ATTEMPT_LOG", "all")];

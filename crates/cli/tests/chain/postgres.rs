@@ -1,0 +1,120 @@
+//! What only PostgreSQL has: poolers, schemas, its URLs and notifications.
+
+use std::time::Duration;
+
+use consign_testkit::postgres::{KILL_SESSIONS, TestDatabase};
+use consign_testkit::servers::with_database;
+
+use crate::commands::statements_of;
+use crate::harness::{Broker, Child, World, environment, url};
+use crate::operations::reconcile::counts;
+use crate::operations::site::{Site, drain};
+use crate::post::{SOON, document, run, write};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_example_runs_through_a_pooler_in_its_own_schema_and_reconciles_with_mysql() {
+    let (database, world) = (TestDatabase::new().await, World::unmigrated().await);
+    let (name, folder) = (&world.name, concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/points"));
+    let mut text = std::fs::read_to_string(format!("{folder}/consign.postgres.toml")).unwrap();
+    // Tests share the broker, so the exchange and the queues get the names that `World` deletes.
+    for (old, own) in [("points-award", "-points"), ("sms", "-sms"), ("points-dead", "-dead"), ("points", "")]
+    {
+        for key in ["name", "queue", "_exchange"] {
+            text = text.replace(&format!("{key} = \"{old}\""), &format!("{key} = \"{name}{own}\""));
+        }
+    }
+    let side = r#"table = "points_account", key = "{user_id}", value = "points""#;
+    let text = text
+        .replace(
+            "postgres://postgres@127.0.0.1:23032/points?",
+            &format!("{}?pgbouncer=true&schema=Shop&", database.pooled_url()),
+        )
+        .replace("amqp://guest:guest@127.0.0.1:23072/%2f", &url(Broker::RabbitMq))
+        .replace("schema = \"", &format!("schema = \"{folder}/"))
+        .replace("sql_file = \"", &format!("sql_file = \"{folder}/"))
+        .replace(":9185", ":0");
+    let check = format!(
+        "[database.erp]\nurl = \"{}\"\n[reconcile]\nwork_folder = \"work\"\n\
+         check = [{{ name = \"balances\", left = {{ {side} }}, right = {{ database = \"erp\", {side} }} }}]",
+        world.store_url()
+    );
+    let config = write(&world, "consign.toml", &(text + &check));
+    let mut program = Child::start("run", &config, &[]);
+    program.ready().await;
+
+    let order = statements_of("examples/points/README.md");
+    database.run(&format!("SET search_path = \"Shop\"; {order}")).await;
+
+    database.until(SOON, "SELECT points FROM \"Shop\".points_account WHERE user_id = 7", 100).await;
+    drain(program).await;
+    assert_eq!(database.number("SELECT COUNT(*) FROM pg_tables WHERE schemaname = 'public'").await, 0);
+    let reconciled = document(&["reconcile", "--check", "balances"], &config, 3);
+    assert_eq!(counts(&reconciled["checks"][0]), [3, 3, 0, 0, 1, 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_server_is_verified_and_the_password_is_checked_but_never_shown() {
+    const PASSWORD: &str = "s3cr3t @/?#%+&é";
+    let (database, folder) = (TestDatabase::new().await, tempfile::tempdir().unwrap());
+    let (role, config) = (&database.name, folder.path().join("consign.toml"));
+    database.run(&format!("CREATE ROLE {role} LOGIN SUPERUSER PASSWORD '{PASSWORD}'")).await;
+    let url = with_database(&environment("CONSIGN_TEST_POSTGRES_TLS_URL"), role).replacen(
+        "postgres@",
+        &format!("{role}@"),
+        1,
+    );
+    let plan = |password: &str, query: &str, keys: &str| {
+        std::fs::write(folder.path().join("password"), password).unwrap();
+        std::fs::write(
+            &config,
+            format!("[store]\nurl = '{url}?{query}'\npassword_file = 'password'\n{keys}"),
+        )
+        .unwrap();
+        run(&["migrate", "--print"], &config)
+    };
+    let authority = format!("tls_ca_file = '{}'", environment("CONSIGN_TEST_POSTGRES_TLS_CA"));
+
+    let ended = [
+        (plan(PASSWORD, "sslmode=disable&token=s3cr3t", &authority), 0, ""),
+        (plan("s3cr3t", "", &authority), 1, "password authentication failed"),
+        (plan(PASSWORD, "sslrootcert=system", ""), 1, "invalid peer certificate"),
+    ];
+
+    database.run(&format!("DROP ROLE {role}")).await;
+    for (ended, code, message) in ended {
+        ended.assert_stderr(code, &[message]);
+        assert!(!(ended.stdout + &ended.stderr).contains("s3cr3t"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_notification_publishes_before_the_next_poll_also_after_the_listener_was_killed() {
+    const POLLING: &str =
+        "poll_min_milliseconds = 30000\npoll_max_milliseconds = 30000\nlisten_channel = 'consign'";
+    let site = Site::on_postgres_and_embedded().await;
+    site.run(
+        "CREATE FUNCTION consign_notify() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NOTIFY consign; RETURN NULL; END $$;
+         CREATE TRIGGER consign_notify AFTER INSERT ON outbox_event FOR EACH STATEMENT EXECUTE FUNCTION consign_notify()",
+    )
+    .await;
+    let config = site.config_with("listen.toml", |text| text.replace("poll_max_milliseconds = 50", POLLING));
+    let relay = Child::start("relay", &config, &[]);
+
+    // The claim that follows each connect could find the first event of a pair, but not the second.
+    for (event, connects) in [(1, 1), (2, 1), (3, 2), (4, 2)] {
+        if event == 3 {
+            assert!(
+                site.number(&format!(
+                    "{KILL_SESSIONS} AND application_name = 'consign' AND query ~ '^(LISTEN|SELECT 1$)'"
+                ))
+                .await
+                    > 0
+            );
+        }
+        relay.until_lines(SOON, &["listening for notifications"], connects).await;
+        site.event(&format!("e-{event}"), "OrderCreated", "{}").await;
+        let sent = site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", event);
+        tokio::time::timeout(Duration::from_secs(20), sent).await.expect("the relay waited for its poll");
+    }
+    drain(relay).await;
+}
