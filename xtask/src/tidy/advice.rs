@@ -5,7 +5,7 @@ use std::path::Path;
 const PAGE: &str = "docs/internals/proof/advice.md";
 
 /// Hyphenated strings that look like finding codes but are not.
-const OTHERS: [&str; 10] = [
+const OTHERS: [&str; 11] = [
     "at-most-once",
     "drop-head",
     "exchange-as-configured",
@@ -16,6 +16,7 @@ const OTHERS: [&str; 10] = [
     "ssl-mode",
     "statement-cache-capacity",
     "time-zone",
+    "verify-full",
 ];
 
 /// Checks one source file. Any function can pass a code, so every string that looks like a code counts.
