@@ -158,7 +158,9 @@ impl SimTransaction {
         let [points, user, conditions @ ..] = values else { return Err(unknown_statement(sql)) };
         let holds = match (&sql[AWARD.len()..], conditions) {
             ("", []) => true,
-            (" AND ? = ? AND ? IS NULL", [left, right, null]) => left == right && *null == Value::Null,
+            (" AND ? = ? AND COALESCE(?, 'none') = 'none'", [left, right, null]) => {
+                left == right && *null == Value::Null
+            }
             _ => return Err(unknown_statement(sql)),
         };
         let (points, user) = (number(points)?, number(user)?);
