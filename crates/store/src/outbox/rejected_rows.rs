@@ -58,7 +58,7 @@ pub(crate) trait Change: Sync {
 }
 
 impl RejectedRows {
-    /// Runs a transaction, and retries it without any rows that the database rejects.
+    /// Runs a transaction, and retries it after a deadlock, or without any rows that the database rejects.
     pub(crate) async fn around<T, F>(&self, unit: impl Fn(Skipped) -> F) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, StoreError>>,
@@ -67,7 +67,8 @@ impl RejectedRows {
         for _ in 1..TRIES {
             let result = unit(Arc::clone(&before.0)).await;
             let after = self.snapshot();
-            if !result.as_ref().is_err_and(may_concern_rows) || after == before {
+            let may_succeed = |error| is_deadlock(error) || may_concern_rows(error) && after != before;
+            if !result.as_ref().is_err_and(may_succeed) {
                 return result;
             }
             before = after;
@@ -188,6 +189,12 @@ pub(crate) fn check_count(update: &str, changed: u64, wanted: usize) -> Result<(
         return Ok(());
     }
     Err(StoreError::Mismatch(format!("{update} changed {changed} rows instead of {wanted}")).into())
+}
+
+/// MariaDB (seen with 10.11) checks for a deadlock before SKIP LOCKED skips a row. So it can roll back a claim
+/// that would never have waited.
+fn is_deadlock(error: &StoreError) -> bool {
+    matches!(error, StoreError::Contended(text) if text.to_ascii_lowercase().contains("deadlock"))
 }
 
 fn may_concern_rows(error: &StoreError) -> bool {
