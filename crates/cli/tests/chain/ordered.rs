@@ -73,7 +73,9 @@ async fn order_survives_killed_relays() {
     const AGGREGATES: u32 = 40;
     const STEPS: u32 = 50;
     let world = World::migrated().await;
-    let short = ordered(&world).lease(5, 3);
+    // Rows that two kills hit are suspected poison messages, which are claimed one at a time. Small batches
+    // limit their number.
+    let short = ordered(&world).lease(5, 3).set("relay.batch_rows", "50").set("relay.held_rows", "100");
     let config = indexed(&world, short);
     insert_steps(&world, AGGREGATES, STEPS).await;
     let mut relays = start(&config, 2);
