@@ -30,6 +30,11 @@ pub(crate) trait Handlers: Statements + Send {
         async { Ok(self.script("SAVEPOINT consign_unit").await?) }.boxed()
     }
 
+    /// Makes the rest of the transaction use indexes, whatever the statistics say. No handler may run after it.
+    fn prefer_indexes(&mut self) -> Pending<'_, ()> {
+        async { Ok(()) }.boxed()
+    }
+
     /// Sets a savepoint in the caller's transaction. Fails if the session would silently alter values.
     fn begin_operation<'a>(&'a mut self, savepoint: &'a str) -> Pending<'a, ()> {
         async { Ok(self.script(savepoint).await?) }.boxed()

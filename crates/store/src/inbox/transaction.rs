@@ -155,7 +155,14 @@ impl Open {
     /// on column prefixes is also called PRIMARY.
     async fn taken(&mut self, operations: &[&Operation], key_error: StoreError) -> Result<Mark, StoreError> {
         let reading = self.prepared.reading(operations)?;
-        let found = self.step(move |session| async move { reading.run(session).await }.boxed()).await;
+        let step = self.step(move |session| {
+            async move {
+                session.prefer_indexes().await?;
+                reading.run(session).await
+            }
+            .boxed()
+        });
+        let found = step.await;
         let found = found.map_err(|error| self.classify(&error)).map_err(|error| self.fail(error))?;
         let is_taken = if self.database().dialect().errors_abort {
             // The other markers were inserted, so one is missing only if a collation merged two of these keys,

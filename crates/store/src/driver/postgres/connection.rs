@@ -30,11 +30,12 @@ use crate::driver::{Driver, SqlxBackend};
 const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL lock_timeout = '2s'; \
     SET LOCAL statement_timeout = '10s'; SET LOCAL jit = off";
 
-/// Keeps claims and settles on their indexes. An outbox is often empty when it is analyzed, and a plan for an
-/// empty table would scan the next backlog. For the same reason no plan is kept: in an empty table, a search by
-/// id may use any index that contains the id.
-const INDEXES_ONLY: &str = "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; \
-    SET LOCAL plan_cache_mode = force_custom_plan";
+/// Keeps consign's own statements on their indexes. Its tables are often new or empty when they are analyzed,
+/// and the planner would then scan a whole backlog or all markers. The statements of handlers are not affected.
+pub(super) const NO_SCANS: &str = "SET LOCAL enable_seqscan = off";
+
+/// Claims and settles keep no plan: in an empty table, a search by id may use any index that contains the id.
+const RELAY_PLANS: &str = "SET LOCAL enable_bitmapscan = off; SET LOCAL plan_cache_mode = force_custom_plan";
 
 /// CREATE SCHEMA IF NOT EXISTS would need the privilege to create schemas even if this one exists.
 const CREATE_SCHEMA: &str = "DO $$ BEGIN IF current_schema() IS NULL THEN \
@@ -132,9 +133,9 @@ impl Database {
         }
         let Options { connections_max, connect_timeout, unit_timeout, .. } = options;
         let base = settings.iter().fold(BEGIN.to_owned(), |begin, setting| begin + "; SET LOCAL " + setting);
-        let begin = format!("{base}; {}", idle_limit(unit_timeout));
+        let begin = format!("{base}; {NO_SCANS}; {}", idle_limit(unit_timeout));
         let sessions = Sessions {
-            begin_relay: format!("{begin}; {INDEXES_ONLY}"),
+            begin_relay: format!("{begin}; {RELAY_PLANS}"),
             begin_handler: base,
             begin,
             options,

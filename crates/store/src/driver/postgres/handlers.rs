@@ -4,6 +4,7 @@ use consign_core::value::Value;
 use futures_util::FutureExt;
 
 use super::statements::Link;
+use crate::driver::Statements;
 use crate::driver::session::query;
 use crate::driver::unit::Pending;
 use crate::inbox::handlers::{Handlers, Plans};
@@ -12,6 +13,10 @@ use crate::statement::text::Text;
 impl Handlers for Link<'_> {
     fn placeholders<'a>(&'a mut self, sql: &'a str) -> Pending<'a, usize> {
         async move { Ok(self.sessions.signatures.of(self.connection, sql).await?.types.len()) }.boxed()
+    }
+
+    fn prefer_indexes(&mut self) -> Pending<'_, ()> {
+        async { Ok(self.script(super::connection::NO_SCANS).await?) }.boxed()
     }
 
     fn handle<'a>(&'a mut self, _: &'a Plans, sql: &'a str, values: &'a [Value]) -> Pending<'a, u64> {
