@@ -111,7 +111,8 @@ pub async fn a_failure_after_a_success_starts_a_new_outage<F: StoreFixture>(kind
     let new = only(&store, &[failed(Some(LONG))]).await;
 
     assert!(!over.is_open() && over.paused.is_none(), "{over:?}");
-    assert!(new.paused.is_some() && new.since <= over.since, "{new:?}");
+    // Both ages come from one query, so the comparison does not depend on how long the calls took.
+    assert!(new.paused.is_some() && new.succeeded.is_some_and(|ago| new.since <= ago), "{new:?}");
 }
 
 pub async fn a_late_failure_report_does_not_reopen_the_circuit<F: StoreFixture>(kind: F::Kind) {
