@@ -21,6 +21,10 @@ const BODY_BYTES_MAX: usize = 1 << 20;
 
 /// Characters that the CloudEvents 1.0 HTTP binding percent-encodes in headers (section 3.1.3.2).
 const ATTRIBUTE_ESCAPES: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'%');
+/// Also escapes `+`, which form decoders such as Java's `URLDecoder` read as a space.
+const TYPE_ESCAPES: &AsciiSet = &ATTRIBUTE_ESCAPES.add(b'+');
+/// A longer encoded type is not sent, because servers reject large headers. Any 255 characters fit.
+const TYPE_BYTES_MAX: usize = 4096;
 
 pub(super) type Request = hyper::Request<Bytes>;
 
@@ -57,6 +61,11 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
     *request.method_mut() = Method::POST;
     media.map_or(Ok(()), |media| set(&mut request, CONTENT_TYPE.as_str(), media))?;
     request.headers_mut().insert(CONTENT_LENGTH, bytes.into());
+    // `seal` replaces this header if the destination configures one of the same name.
+    let event_type = utf8_percent_encode(&event.event_type, TYPE_ESCAPES).to_string();
+    if event_type.len() <= TYPE_BYTES_MAX {
+        set(&mut request, "consign-event-type", &event_type)?;
+    }
     for (name, value) in event.trace_context() {
         set(&mut request, name, value.trim())?;
     }

@@ -162,6 +162,7 @@ fn event_fields_are_escaped_in_the_url_and_headers() {
     assert_eq!(format!("{:?}", options.url), "https://pay.example");
     for url in [
         "https://{aggregate_id}.example/",
+        "https://pay.example{event_type}",
         "https://a:b@pay.example",
         "https://pay.example:99999",
         "https://a/{b}",
@@ -170,6 +171,31 @@ fn event_fields_are_escaped_in_the_url_and_headers() {
     ] {
         assert!(url.parse::<Url>().is_err(), "{url}");
     }
+}
+
+#[test]
+fn the_event_type_cannot_break_its_header_or_change_the_target() {
+    let mut options = options("https://pay.example/on/{event_type}?t={event_type}");
+    let of_type = |text: &str| Event { event_type: text.into(), ..event("1", "{}") };
+    for (text, header, segment) in [
+        ("order.paid", "order.paid", "order.paid"),
+        ("../a?b#c&d", "../a?b#c&d", "..%2Fa%3Fb%23c%26d"),
+        (" é+%2e\r\n\0\x7f", "%20%C3%A9%2B%252e%0D%0A%00%7F", "%20%C3%A9%2B%252e%0D%0A%00%7F"),
+    ] {
+        let request = sealed(&options, &of_type(text)).unwrap();
+        assert_eq!(request.headers()["consign-event-type"], header);
+        assert_eq!(request.uri().to_string(), format!("/on/{segment}?t={segment}"));
+    }
+    for text in ["", ".", ".."] {
+        assert!(sealed(&options, &of_type(text)).unwrap_err().contains("event_type"), "{text}");
+    }
+    assert!(!options.url.has_placeholder(), "a lookup by type would find other calls");
+    assert!(
+        !sealed(&options, &of_type(&"x".repeat(4097))).unwrap().headers().contains_key("consign-event-type")
+    );
+    options.credentials.headers.insert("consign-event-type", HeaderValue::from_static("own"));
+    let request = sealed(&options, &of_type("a")).unwrap();
+    assert_eq!(Vec::from_iter(request.headers().get_all("consign-event-type")), ["own"]);
 }
 
 #[test]

@@ -11,10 +11,10 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
-const PLACEHOLDERS: [&str; 4] = ["event_id", "aggregate_id", "business_key", "key"];
+const PLACEHOLDERS: [&str; 5] = ["event_id", "event_type", "aggregate_id", "business_key", "key"];
 
-/// A URL whose path and query may contain `{event_id}`, `{aggregate_id}`, `{business_key}` and `{key}`.
-/// `Debug` and `Display` omit the path and the query, where webhook URLs carry their secret.
+/// A URL whose path and query may contain `{event_id}`, `{event_type}`, `{aggregate_id}`, `{business_key}` and
+/// `{key}`. `Debug` and `Display` omit the path and the query, where webhook URLs carry their secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Url {
     pub(super) encrypted: bool,
@@ -67,9 +67,9 @@ impl Url {
         self.encrypted
     }
 
-    /// Whether the URL depends on the event.
+    /// Whether the URL has a placeholder that can identify an event, which `{event_type}` cannot.
     pub fn has_placeholder(&self) -> bool {
-        self.parts.len() > 1
+        self.parts.iter().skip(1).step_by(2).any(|name| name != "event_type")
     }
 
     pub(super) fn address(&self) -> (&str, u16) {
@@ -87,6 +87,7 @@ impl Url {
         for pair in self.parts[1..].chunks(2) {
             let value = match pair[0].as_str() {
                 "event_id" => event.id.as_str(),
+                "event_type" => &event.event_type,
                 "aggregate_id" => event.aggregate.id.as_deref().unwrap_or_default(),
                 "business_key" => event.business_key.as_deref().unwrap_or_default(),
                 _ => key,
