@@ -6,6 +6,7 @@ pub mod dashboard;
 pub mod dead;
 pub mod doctor;
 pub mod effects;
+pub mod generate;
 pub mod health;
 pub mod migrate;
 pub mod purge;

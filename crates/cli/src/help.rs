@@ -5,11 +5,12 @@ use std::fmt::Write;
 use clap::Command;
 
 /// The subcommands under each heading. Those that are missing from this build are skipped.
-const GROUPS: [(&str, &[&str]); 4] = [
+const GROUPS: [(&str, &[&str]); 5] = [
     ("Run", &["run", "relay", "consume", "dashboard", "migrate", "topology", "purge"]),
     ("Inspect", &["status", "doctor", "health", "trace", "sql"]),
     ("Repair", &["dead", "conflicts", "effects", "reconcile", "replay"]),
     ("Test and measure", &["demo", "bench", "lab", "sim", "stub"]),
+    ("Shell and editor", &["completions", "schema"]),
 ];
 
 /// Replaces the flat list of subcommands with groups. A subcommand without a group is listed under "Other".
@@ -48,12 +49,15 @@ mod tests {
     use crate::Cli;
 
     #[test]
-    fn every_visible_command_is_listed_once_in_one_of_the_four_groups() {
+    fn every_visible_command_is_listed_once_in_one_of_the_groups() {
         let help = grouped(Cli::command()).render_long_help().to_string();
 
         assert!(help.starts_with("Transactional outbox and idempotent consumer"), "{help}");
         let headings: Vec<&str> = help.lines().filter_map(|line| line.strip_suffix(':')).collect();
-        assert_eq!(headings, ["Run", "Inspect", "Repair", "Test and measure", "Options", "Examples"]);
+        assert_eq!(
+            headings,
+            ["Run", "Inspect", "Repair", "Test and measure", "Shell and editor", "Options", "Examples"]
+        );
         for command in Cli::command().get_subcommands() {
             let listed = help.matches(&format!("\n  {} ", command.get_name())).count();
             assert_eq!(listed, usize::from(!command.is_hide_set()), "{}: {help}", command.get_name());

@@ -80,6 +80,11 @@ enum Command {
     Replay(command::replay::Arguments),
     /// Delete old sent events and deduplication records in small batches.
     Purge(command::purge::Arguments),
+    /// Print a completion script for a shell.
+    Completions(command::generate::Completions),
+    /// Write the man pages to a directory.
+    #[command(hide = true)]
+    Man(command::generate::Man),
     /// Measure throughput and latency on the configured database and broker.
     #[cfg(feature = "tools")]
     Bench(consign_bench::Arguments),
@@ -147,6 +152,8 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Dashboard(arguments) => command::dashboard::run(arguments).await,
         Command::Replay(arguments) => command::replay::run(arguments).await,
         Command::Purge(arguments) => command::purge::run(arguments).await,
+        Command::Completions(arguments) => command::generate::completions(&arguments),
+        Command::Man(arguments) => command::generate::man(&arguments),
         #[cfg(feature = "tools")]
         Command::Bench(arguments) => consign_bench::run(arguments).await,
         #[cfg(feature = "tools")]
