@@ -122,7 +122,7 @@ fn advisories() -> Result<Advisories> {
 }
 
 /// Returns the metadata of the crates for this platform, which cargo has already downloaded.
-fn metadata() -> Result<Value> {
+pub fn metadata() -> Result<Value> {
     let version = Command::new("rustc").arg("-vV").output().context("cannot run rustc")?;
     let version = String::from_utf8_lossy(&version.stdout).into_owned();
     let host = version

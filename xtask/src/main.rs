@@ -1,12 +1,14 @@
-//! The task runner of this repository: `cargo xtask services|test|tidy|model|explore|mutants|fuzz|torture`.
+//! The task runner of this repository: `cargo xtask services|test|tidy|model|explore|mutants|fuzz|torture|dist`.
 //!
 //! - [`services`] runs real servers for the tests, from privately unpacked Debian packages.
 //! - [`test`] runs every CI check, including [`tidy`] (layout and style) and [`dependencies`] (`deny.toml`).
 //! - [`model`], [`simulate`], [`fuzz`] and [`torture`] start the model checker, the simulator, the fuzz
 //!   targets and the crash test.
+//! - [`dist`] builds and checks the packages.
 //! - [`workspace`] locates the repository and cargo.
 
 mod dependencies;
+mod dist;
 mod fuzz;
 mod model;
 mod services;
@@ -53,6 +55,10 @@ usage: cargo xtask <command>
   torture [--database mysql|postgres] [--short] [--rounds N] [--events N] [--only FAULT]... [--seed N] [--json]
         kill relays, consumers and servers under load, then audit the data (100000 events per round)
   torture --list [--json]      list the known faults and the tests that cover each
+
+  dist [--binary FILE]
+        build the binary, or take FILE; write a tarball and a .deb to dist/, lint them, and run their demo
+  dist --crates                run `cargo package` on every crate that can be published
 ";
 
 fn main() -> ExitCode {
@@ -69,6 +75,7 @@ fn main() -> ExitCode {
         ["mutants", rest @ ..] => simulate::mutants(rest),
         ["fuzz", rest @ ..] => fuzz::run(rest),
         ["torture", rest @ ..] => torture::run(rest),
+        ["dist", rest @ ..] => dist::run(rest),
         [] | ["help" | "--help" | "-h"] => {
             print!("{USAGE}");
             return ExitCode::SUCCESS;

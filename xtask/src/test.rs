@@ -345,7 +345,7 @@ fn torture(build: Build, site: &Site) -> Result<()> {
     )
 }
 
-fn succeeds(command: &mut Command) -> Result<()> {
+pub fn succeeds(command: &mut Command) -> Result<()> {
     let status = command.status().with_context(|| format!("cannot run {command:?}"))?;
     if !status.success() {
         bail!("{status}");

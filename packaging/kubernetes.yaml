@@ -1,0 +1,129 @@
+# Runs two relays for one outbox. Set both `image` lines to the image that you built and pushed, and edit the
+# config. Then create the secret and apply this file:
+#
+#   kubectl create secret generic consign \
+#     --from-literal=database-url='postgres://consign:PASSWORD@db.example.com/shop?sslmode=verify-full' \
+#     --from-literal=amqp-url='amqps://consign:PASSWORD@mq.example.com/%2f' \
+#     --from-literal=dashboard-token="$(openssl rand -hex 32)"
+#   kubectl apply --filename kubernetes.yaml
+
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: consign
+data:
+  consign.toml: |
+    [store]
+    url = "${DATABASE_URL}"
+
+    [destination.bus]
+    type = "rabbitmq"
+    url = "${AMQP_URL}"
+    exchange = { name = "shop-events", type = "topic" }
+    queue = [{ name = "shop-billing", bindings = ["#"], delivery_limit = -1 }]
+
+    [[route]]
+    event_type = "*"
+    destination = "bus"
+    key = "{event_type}"
+
+    # The probes need no token.
+    [dashboard]
+    listen = "0.0.0.0:9185"
+    token = [{ name = "operator", role = "operator", file = "/run/secrets/consign/dashboard-token" }]
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: consign
+  labels: &labels
+    app.kubernetes.io/name: consign
+spec:
+  replicas: 2
+  selector:
+    matchLabels: *labels
+  template:
+    metadata:
+      labels: *labels
+    spec:
+      automountServiceAccountToken: false
+      # The variables of a service named consign, such as CONSIGN_PORT, are not settings.
+      enableServiceLinks: false
+      # Longer than [relay] drain_seconds.
+      terminationGracePeriodSeconds: 30
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        seccompProfile: { type: RuntimeDefault }
+
+      # Both steps are safe to repeat. --online fails instead of blocking the producers' writes.
+      initContainers:
+        - name: migrate
+          image: consign:0.1.0
+          command: [sh, -c, consign migrate --online && consign topology apply]
+          env: &env
+            - name: DATABASE_URL
+              valueFrom:
+                secretKeyRef: { name: consign, key: database-url }
+            - name: AMQP_URL
+              valueFrom:
+                secretKeyRef: { name: consign, key: amqp-url }
+            - name: CONSIGN_LOG_FORMAT
+              value: json
+          volumeMounts: &mounts
+            - { name: config, mountPath: /etc/consign, readOnly: true }
+            - { name: token, mountPath: /run/secrets/consign, readOnly: true }
+            - { name: temporary, mountPath: /tmp }
+          resources: &resources
+            requests: { cpu: 100m, memory: 128Mi }
+            limits: { memory: 512Mi }
+          securityContext: &restricted
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+
+      containers:
+        - name: consign
+          image: consign:0.1.0
+          args: [run]
+          env: *env
+          volumeMounts: *mounts
+          resources: *resources
+          securityContext: *restricted
+          ports:
+            - { name: http, containerPort: 9185 }
+          startupProbe:
+            httpGet: { path: /healthz, port: http }
+            periodSeconds: 2
+            failureThreshold: 30
+          livenessProbe:
+            httpGet: { path: /healthz, port: http }
+            timeoutSeconds: 5
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            timeoutSeconds: 5
+
+      volumes:
+        - name: config
+          configMap: { name: consign }
+        - name: token
+          secret:
+            secretName: consign
+            defaultMode: 288 # 0440
+            items: [{ key: dashboard-token, path: dashboard-token }]
+        - name: temporary
+          emptyDir: { sizeLimit: 1Gi }
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: consign
+spec:
+  # The dashboard and the metrics are needed most while consign is not ready.
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: consign
+  ports:
+    - { name: http, port: 9185, targetPort: http }
