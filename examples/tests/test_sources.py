@@ -1,0 +1,42 @@
+"""Builds and lints the shops, and compares the guides with them. These tests need no server."""
+
+import re
+import textwrap
+
+import pytest
+
+from languages import LANGUAGES, ROOT, Language
+
+BLOCK = re.compile(
+    r"^(?:<!-- (?P<quote>file|excerpt): (?P<path>\S+) -->\n+)?```(?P<syntax>\w*)\n(?P<code>.*?)^```$",
+    re.MULTILINE | re.DOTALL,
+)
+UNQUOTED = ("sh", "console", "text")
+
+each_language = pytest.mark.parametrize("language", LANGUAGES, ids=lambda language: language.name)
+
+
+@each_language
+def test_example_builds_and_passes_its_linters(language: Language) -> None:
+    language.prepare()
+    assert language.lint
+    for command in language.lint:
+        language.run(command)
+
+
+@each_language
+def test_guide_quotes_the_example(language: Language) -> None:
+    blocks = list(BLOCK.finditer((ROOT / f"docs/guides/{language.name}.md").read_text()))
+
+    assert any(str(block["path"]).startswith(f"examples/{language.name}/") for block in blocks)
+    for block in blocks:
+        if not block["quote"]:
+            assert block["syntax"] in UNQUOTED, f"name the file that this block quotes:\n{block['code']}"
+        elif block["quote"] == "file":
+            assert block["code"] == (ROOT / block["path"]).read_text(), block["path"]
+        else:
+            lines = (ROOT / block["path"]).read_text().splitlines(keepends=True)
+            length = block["code"].count("\n")
+            excerpts = (textwrap.dedent("".join(lines[i : i + length])) for i in range(len(lines)))
+            is_quoted = length > 0 and textwrap.dedent(block["code"]) in excerpts
+            assert is_quoted, f"{block['path']} does not contain:\n{block['code']}"
