@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::declared::DeclaredConsumer;
+use consign_core::declared::{DeclaredConsumer, Handling};
 use consign_core::route::{DestinationName, Route};
 
 use super::checker::Checker;
 use super::destination::DestinationConfig;
+use super::outbox::OutboxConfig;
 use super::raw::{RawConsumer, RawDeadLetter};
 use super::store::InboxConfig;
 use crate::schema::{PayloadSchema, Validated};
@@ -16,6 +17,7 @@ use crate::text;
 
 mod declared;
 mod guard;
+mod handling;
 mod sharing;
 mod source;
 
@@ -61,6 +63,26 @@ pub struct ConsumerConfig {
 }
 
 impl ConsumerConfig {
+    /// Returns whether the user's service reads the queue. consign then only knows the consumer's markers.
+    pub fn is_external(&self) -> bool {
+        *self.consumer.handling() == Handling::External
+    }
+
+    /// Fails for an external consumer: a marker from consign would make its service skip the message.
+    pub fn require_own(&self) -> anyhow::Result<()> {
+        let name = self.consumer.name();
+        anyhow::ensure!(
+            !self.is_external(),
+            "consumer {name:?} has external = true, so only your service handles its messages"
+        );
+        Ok(())
+    }
+
+    /// Returns the HTTP destination in `push_to`.
+    pub fn push_to(&self) -> Option<&DestinationName> {
+        if let Handling::Push(destination) = self.consumer.handling() { Some(destination) } else { None }
+    }
+
     /// Returns the interpreter that validates and decodes this consumer's messages.
     pub fn interpreter(&self) -> Validated {
         Validated {
@@ -89,6 +111,7 @@ pub struct Context<'a> {
     /// The names of all destinations, including invalid ones.
     pub names: &'a [&'a str],
     pub inbox: &'a InboxConfig,
+    pub outboxes: &'a [OutboxConfig],
 }
 
 /// Validates every `[[consumer]]`. Invalid consumers are reported and omitted.
@@ -115,6 +138,7 @@ fn consumer(
     context: &Context<'_>,
 ) -> Option<ConsumerConfig> {
     let name = checker.required_name(&format!("{key}.name"), raw.name.take(), "points-award");
+    let handling = handling::handling(checker, key, &mut raw, context);
     let events = std::mem::take(&mut raw.events);
     let source = source::source(checker, key, &mut raw, context);
     let dead_letter = raw.dead_letter.take().and_then(|raw| dead_letter(checker, key, raw, context));
@@ -161,14 +185,16 @@ fn consumer(
     };
     if let Some(group) = group {
         let load = source::Load { prefetch, workers, batch, linger: batch_linger, attempts_max };
-        source::check_group(checker, key, group, &load);
+        if handling != Handling::External {
+            source::check_group(checker, key, group, &load);
+        }
         source::check_tags(checker, key, group, &events);
     }
     if let Some(letter) = &dead_letter {
         source::check_dead_letter(checker, key, group.map(|group| (&source, group)), letter, context);
     }
     Some(ConsumerConfig {
-        consumer: Arc::new(declared?),
+        consumer: Arc::new(declared?.with_handling(handling)),
         schema,
         source,
         queue,

@@ -134,9 +134,25 @@ pub struct Config {
 }
 
 impl Config {
-    /// Returns whether the config needs an outbox. A consumer-only config does not.
+    /// Returns whether the config needs an outbox. A consumer-only config does not, unless it pushes.
     pub fn produces(&self) -> bool {
+        self.publishes() || self.push_outbox().is_some()
+    }
+
+    /// Returns whether the outboxes hold the service's own events, and not only pushed messages.
+    pub fn publishes(&self) -> bool {
         !self.routes.is_empty() || self.consumers.is_empty()
+    }
+
+    /// Returns the outbox that stores pushed messages, if a consumer has `push_to`.
+    pub fn push_outbox(&self) -> Option<&OutboxConfig> {
+        self.consumers.iter().find_map(ConsumerConfig::push_to)?;
+        self.outboxes.iter().find(|outbox| outbox.database.is_none())
+    }
+
+    /// Returns the consumers that consign runs, which excludes the external ones.
+    pub fn own_consumers(&self) -> impl Iterator<Item = &ConsumerConfig> {
+        self.consumers.iter().filter(|consumer| !consumer.is_external())
     }
 
     /// Returns the HTTP destinations.
@@ -257,7 +273,12 @@ impl Config {
         let policies = route::Policies { relay: retry, destinations: of_destinations };
         let routes = route::routes(checker, raw.route, &names, &policies);
         let routes = destination::http::check_routes(checker, &destinations, &targets, &routes);
-        let context = consumer::Context { destinations: &destinations, names: &names, inbox: &inbox };
+        let context = consumer::Context {
+            destinations: &destinations,
+            names: &names,
+            inbox: &inbox,
+            outboxes: &outboxes,
+        };
         let consumers = consumer::consumers(checker, raw.consumer, &context);
         let of_rules =
             routes.rules().iter().filter_map(|rule| Some((&rule.destination, rule.retry.as_ref()?)));

@@ -97,6 +97,7 @@ impl Broker {
 
     /// Opens the queue or group that `consumer` reads.
     pub async fn source(&self, config: &Config, consumer: &ConsumerConfig) -> anyhow::Result<AnySource> {
+        consumer.require_own()?;
         let place = format!("consumer {:?}", consumer.consumer.name());
         match config.destinations.get(&consumer.source) {
             Some(DestinationConfig::RabbitMq(broker)) => {

@@ -8,7 +8,7 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use consign::consumer::Interpret;
-use consign_core::declared::{DeclaredChange, DeclaredConsumer};
+use consign_core::declared::{DeclaredChange, DeclaredConsumer, PUSHED_HEADER};
 use consign_core::delivery::Message;
 use consign_core::json::{Json, unmarked};
 use consign_core::operation::Operation;
@@ -108,6 +108,13 @@ fn collect_names(schema: &Value, names: &mut BTreeSet<String>) {
 impl Validated {
     /// Checks a message's size and schema, then decodes it. An error is permanent, so retrying cannot help.
     pub fn operation(&self, message: &Message) -> Result<(Operation, DeclaredChange), String> {
+        if message.headers.iter().any(|(name, _)| name == PUSHED_HEADER) {
+            return Err(
+                "this is the copy of a message that push_to stored for an HTTP destination, and a relay \
+                 published it to the broker: give all relays of that outbox the same columns and destinations"
+                    .into(),
+            );
+        }
         let bytes = message.body.len();
         if let Some(bytes_max) = self.bytes_max.filter(|bytes_max| bytes > *bytes_max) {
             return Err(format!(

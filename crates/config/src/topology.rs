@@ -27,13 +27,19 @@ pub async fn check_destination(config: &Config, name: &DestinationName) -> anyho
     match config.destinations.get(name) {
         Some(DestinationConfig::RabbitMq(broker)) => {
             let connect = parts::connect_options(&broker.url, &broker.tls)?;
-            let consumers = config.consumers.iter().filter(|consumer| consumer.source == *name);
+            let consumers = config.own_consumers().filter(|consumer| consumer.source == *name);
             let topology = consumers.fold(broker.topology.clone(), |topology, consumer| {
                 topology.consumed(&consumer.queue, consumer.attempts_max)
             });
             findings.extend(rabbitmq::timeout_in_milliseconds(name, &connect));
             findings.extend(order::findings(config, name, broker));
             findings.extend(topology.check_for(&connect, broker.message_bytes_max).await);
+            for finding in rabbitmq::external_queues(config, name, &topology) {
+                // Both findings ask for a dead-letter exchange.
+                findings
+                    .retain(|other| other.code != "delivery-limit-loses" || other.subject != finding.subject);
+                findings.push(finding);
+            }
         }
         Some(DestinationConfig::RocketMq(cluster)) => {
             findings.extend(parts::rocketmq::order_lost(config, name, cluster));

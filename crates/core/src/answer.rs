@@ -166,7 +166,7 @@ pub fn key_of(id: &EventId) -> String {
 }
 
 /// The first half of the text's SHA-256, as a UUID of version 8 (RFC 9562).
-fn uuid_of(text: &str) -> String {
+pub(crate) fn uuid_of(text: &str) -> String {
     let mut bytes = [0; 16];
     bytes.copy_from_slice(&Sha256::digest(text)[..16]);
     bytes[6] = bytes[6] & 0x0f | 0x80;

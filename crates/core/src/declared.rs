@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::delivery::Message;
-use crate::event::{EventId, InvalidEvent};
+use crate::event::{EventId, InvalidEvent, NewEvent};
 use crate::inbox::{EachFailed, Handler, HandlerError, Work};
 use crate::operation::{Comparison, EarlierComparison, Operation};
 use crate::ports::{EachError, InboxTransaction, StoreError};
@@ -22,6 +22,7 @@ use crate::value::{Value, ValueType};
 mod binding;
 mod comparison;
 mod guard;
+mod handling;
 mod key;
 
 pub use binding::{BUILT_IN_NAMES, Binding, BindingSource, Bindings, FieldRefusal, Fields, InvalidBinding};
@@ -29,6 +30,7 @@ pub use comparison::{
     ComparedBinding, DeclaredComparison, EarlierDeclared, InvalidComparison, InvalidHistory, check_history,
 };
 pub use guard::{DeclaredGuard, DeclaredRule, GuardRefusal, InvalidGuard, VersionSource};
+pub use handling::{Handling, PUSHED_HEADER};
 pub use key::{InvalidKey, KeyRefusal, KeyTemplate};
 
 pub use crate::spelling::nearest_name;
@@ -89,6 +91,7 @@ pub struct DeclaredConsumer {
     guard: Option<DeclaredGuard>,
     statements: Arc<[Statement]>,
     skipped: BTreeMap<String, Vec<String>>,
+    handling: Handling,
 }
 
 /// The business change for one message: the consumer's statements with their bound values.
@@ -98,6 +101,7 @@ pub struct DeclaredChange {
     statements: Arc<[Statement]>,
     values: Vec<Vec<Value>>,
     skipped: bool,
+    pushed: Option<Box<NewEvent>>,
 }
 
 impl DeclaredConsumer {
@@ -123,6 +127,7 @@ impl DeclaredConsumer {
                 guard: None,
                 statements: statements.into(),
                 skipped: BTreeMap::new(),
+                handling: Handling::Statements,
             })
         } else {
             Err(problems)
@@ -150,6 +155,17 @@ impl DeclaredConsumer {
     #[must_use]
     pub fn skipping(self, skipped: BTreeMap<String, Vec<String>>) -> Self {
         Self { skipped, ..self }
+    }
+
+    /// Sets what happens to new messages.
+    #[must_use]
+    pub fn with_handling(self, handling: Handling) -> Self {
+        Self { handling, ..self }
+    }
+
+    /// Returns what happens to new messages.
+    pub fn handling(&self) -> &Handling {
+        &self.handling
     }
 
     /// Returns the consumer's name.
@@ -249,7 +265,14 @@ impl DeclaredConsumer {
         };
         let statements = if skipped { Arc::default() } else { Arc::clone(&self.statements) };
         let values = statements.iter().map(|statement| statement.values(&fields)).collect();
-        Ok((operation, DeclaredChange { consumer: Arc::clone(&self.name), statements, values, skipped }))
+        let pushed = match &self.handling {
+            Handling::Push(to) => (!skipped).then(|| Box::new(handling::pushed(to, &operation, message))),
+            Handling::Statements | Handling::External => None,
+        };
+        Ok((
+            operation,
+            DeclaredChange { consumer: Arc::clone(&self.name), statements, values, skipped, pushed },
+        ))
     }
 
     fn skips(&self, message: &Message) -> Result<bool, Refusal> {
@@ -271,13 +294,18 @@ impl<Tx: InboxTransaction> Handler<Tx> for DeclaredChange {
             let rows = rows.map_err(|error| self.explain(index, error))?;
             self.expect(index, rows)?;
         }
+        if let Some(event) = self.pushed() {
+            tx.push(event.clone()).await?;
+        }
         Ok(())
     }
 
     /// If all operations run the same single statement, the store may execute it once for the whole batch.
     async fn apply_each<'a>(tx: &'a mut Tx, work: &'a [Work<'a, Self>]) -> Result<(), EachFailed> {
         let statements = work.first().map(|work| Arc::clone(&work.handler.statements)).unwrap_or_default();
-        let shared = work.iter().all(|work| Arc::ptr_eq(&work.handler.statements, &statements));
+        let shared = work
+            .iter()
+            .all(|work| Arc::ptr_eq(&work.handler.statements, &statements) && work.handler.pushed.is_none());
         let (true, [statement]) = (shared, &*statements) else {
             for (at, work) in work.iter().enumerate() {
                 let applied = work.handler.apply(tx, work.operation, work.message).await;
@@ -305,6 +333,11 @@ impl DeclaredChange {
     /// Returns true if the consumer skips this message: it writes a marker and runs no statement.
     pub const fn is_skipped(&self) -> bool {
         self.skipped
+    }
+
+    /// Returns the event that pushes this message to an HTTP destination.
+    pub fn pushed(&self) -> Option<&NewEvent> {
+        self.pushed.as_deref()
     }
 
     /// Returns the statements in order, each with this message's values.

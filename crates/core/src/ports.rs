@@ -5,6 +5,7 @@ use std::future::Future;
 use std::time::Duration;
 
 use crate::delivery::{Message, Receipt};
+use crate::event::NewEvent;
 use crate::guard::Progress;
 use crate::lease::{Claim, ClaimRequest, Publish};
 use crate::operation::{Operation, StoredMarker};
@@ -267,6 +268,12 @@ pub trait InboxTransaction: Send + Sized {
     ) -> impl Future<Output = Result<Option<Duration>, StoreError>> + Send {
         let _ = consumer;
         async { Ok(None) }
+    }
+
+    /// Appends the event of a pushed message to the outbox. Does nothing if the outbox already has the event.
+    fn push(&mut self, event: NewEvent) -> impl Future<Output = Result<(), StoreError>> + Send {
+        drop(event);
+        async { Err(StoreError::Schema("this inbox has no outbox for pushed messages".into())) }
     }
 
     /// Commits the transaction.

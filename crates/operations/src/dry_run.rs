@@ -49,6 +49,7 @@ pub async fn try_message<'a>(
     message: &Message,
     inbox: impl Future<Output = anyhow::Result<Inbox>>,
 ) -> anyhow::Result<Report<'a>> {
+    consumer.require_own()?;
     let read =
         type_mismatch(consumer, message).map_or_else(|| consumer.interpreter().operation(message), Err);
     let report = match read {
@@ -126,6 +127,11 @@ async fn steps<Tx: InboxTransaction>(
                 format!("statement {} matched {}, expected {expected}", index + 1, counted(rows, "row"));
             return Ok(Some(Outcome::Refused(text)));
         }
+    }
+    if let Some(event) = change.pushed()
+        && let Err(error) = tx.push(event.clone()).await
+    {
+        return refused(error).map(Some);
     }
     Ok(Some(if change.is_skipped() { Outcome::Skipped } else { Outcome::Applied }))
 }

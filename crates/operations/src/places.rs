@@ -151,6 +151,13 @@ impl Receiver {
         (message, operation)
     }
 
+    /// Returns the id of the event that pushes this message, if the consumer has `push_to`.
+    pub fn pushed_id(&self, message: &Message) -> Option<String> {
+        let prefix = self.config.push_outbox()?.ids.prefix.as_deref().unwrap_or_default();
+        let (_, change) = self.consumer.interpreter().operation(message).ok()?;
+        Some(format!("{prefix}{}", change.pushed()?.id.as_ref()?))
+    }
+
     /// Looks up a message in the consumer's tables.
     pub async fn delivery(&self, message: &Message, operation: Option<&Operation>) -> Answer<TracedDelivery> {
         query(self.inbox.clone()?.trace(self.consumer.consumer.name(), message, operation)).await

@@ -96,7 +96,7 @@ pub fn checks(config: &Config) -> Vec<String> {
             Err(_) => names.push(places::name(Some(name), "*")),
         }
     }
-    if services.iter().any(|(_, config)| config.produces()) {
+    if services.iter().any(|(_, config)| config.publishes()) {
         for (neighbour, config) in services {
             names.extend(
                 config.consumers.iter().map(|consumer| places::name(neighbour, consumer.consumer.name())),

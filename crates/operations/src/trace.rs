@@ -25,7 +25,7 @@ mod provider;
 pub mod report;
 mod search;
 
-use judge::{Addressee, Copies, Journey};
+use judge::{Addressee, ConsumerState, Copies, Journey};
 use report::{Evidence, Handoff, Lines, Reason, Report};
 
 /// Maximum number of recent attempts reported per event.
@@ -133,8 +133,12 @@ impl Tracer<'_> {
             }
         }
         self.unread(&mut lines);
+        let (effects, pushed): (Vec<_>, Vec<_>) = effects.into_iter().unzip();
         for effect in effects {
             report.add(effect);
+        }
+        for id in pushed.iter().flatten() {
+            search::pushed(self, report, id).await;
         }
     }
 
@@ -162,14 +166,19 @@ impl Tracer<'_> {
     }
 }
 
-/// Traces an event at one consumer.
-async fn effect(receiver: &Receiver, reach: Reach, event: &Event, journey: Journey<'_>) -> Report {
+/// Traces an event at one consumer. Also returns the id of the event that pushes it, if there is one.
+async fn effect(
+    receiver: &Receiver,
+    reach: Reach,
+    event: &Event,
+    journey: Journey<'_>,
+) -> (Report, Option<String>) {
     let (message, operation) = receiver.read(event);
     let to = Addressee {
         name: &receiver.name,
         queue: &receiver.consumer.queue,
         reach,
-        dead_letters_leave: receiver.consumer.dead_letter.is_some(),
+        dead_letters_leave: receiver.consumer.dead_letter.is_some() || receiver.consumer.is_external(),
         operation: &operation,
     };
     let answer = receiver.delivery(&message, operation.as_ref().ok()).await;
@@ -179,7 +188,15 @@ async fn effect(receiver: &Receiver, reach: Reach, event: &Event, journey: Journ
     if judge::should_query_queue(journey, to, &answer) {
         judge::whereabouts(&mut lines, to, &receiver.queue(journey.event_id, TIMEOUT).await);
     }
-    report
+    let state =
+        answer.as_ref().map(|found| judge::state_of(found, operation.as_ref().ok(), journey.event_id));
+    let is_applied = matches!(state, Ok(ConsumerState::Applied | ConsumerState::Duplicate(_)));
+    let pushed = receiver.pushed_id(&message).filter(|_| is_applied);
+    if let (Some(id), Some(destination)) = (&pushed, receiver.consumer.push_to()) {
+        let text = format!("stored as event {id}, which a relay pushes to {destination}");
+        lines.fact((Handoff::Effect, &receiver.name), Evidence::Recorded, None, text);
+    }
+    (report, pushed)
 }
 
 /// Returns the age from which markers may have been purged.

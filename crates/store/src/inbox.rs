@@ -15,7 +15,7 @@ use crate::inbox::cutoff::Cutoffs;
 use crate::inbox::marker::Prepared;
 use crate::operators::record::draft::{ConflictDraft, DeadDraft};
 use crate::operators::status::{InboxStatus, OpenDeliveries};
-use crate::outbox::systemic_failures;
+use crate::outbox::{Outbox, systemic_failures};
 use crate::table::cache::Cached;
 use crate::table::mapping::{MarkerMapping, OutboxMapping};
 
@@ -50,6 +50,7 @@ pub(crate) struct Shared {
     database: Database,
     mapping: MarkerMapping,
     outbox: Option<OutboxMapping>,
+    pushes: Option<Outbox>,
     prepared: Cached<Prepared>,
     cutoffs: Cutoffs,
 }
@@ -57,21 +58,33 @@ pub(crate) struct Shared {
 impl<D: Backend> Inbox<D> {
     /// Creates an inbox for the marker table that `mapping` describes.
     pub fn new(database: D, mapping: MarkerMapping) -> Self {
-        Self::build(database, mapping, None)
+        Self::build(database, mapping, None, None)
     }
 
     /// Names an outbox in the same database, so that conflict records can include the applied payload.
     #[must_use]
     pub fn with_outbox(self, outbox: OutboxMapping) -> Self {
         let mapping = self.mapping().clone();
-        Self::build(self.backend, mapping, Some(outbox))
+        Self::build(self.backend, mapping, Some(outbox), self.shared.pushes.clone())
     }
 
-    fn build(backend: D, mapping: MarkerMapping, outbox: Option<OutboxMapping>) -> Self {
+    /// Names the outbox that stores pushed messages. It must be in the same database.
+    #[must_use]
+    pub fn with_pushes(self, outbox: Outbox) -> Self {
+        Self::build(self.backend, self.shared.mapping.clone(), self.shared.outbox.clone(), Some(outbox))
+    }
+
+    fn build(
+        backend: D,
+        mapping: MarkerMapping,
+        outbox: Option<OutboxMapping>,
+        pushes: Option<Outbox>,
+    ) -> Self {
         let shared = Shared {
             database: backend.clone().into(),
             mapping,
             outbox,
+            pushes,
             prepared: Cached::default(),
             cutoffs: Cutoffs::default(),
         };
@@ -117,6 +130,11 @@ impl<D: Backend> InboxStore for Inbox<D> {
     type Transaction = Transaction<D>;
 
     async fn begin(&self) -> Result<Transaction<D>, StoreError> {
+        if let Some(outbox) = &self.shared.pushes {
+            // Reading the table's definition takes a second connection, which the pool may not have once the
+            // transactions are open. An error is reported by the push itself.
+            let _ = outbox.prepared().await;
+        }
         Transaction::begin(self.prepared().await?, Arc::clone(&self.shared)).await
     }
 

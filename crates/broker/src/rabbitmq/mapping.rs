@@ -84,11 +84,19 @@ pub(super) fn message(
         Ok(properties) => (properties, None),
         Err(error) => (Properties::default(), Some(error.to_string())),
     };
+    let mut headers = text_headers(&properties.headers);
+    // JSON is recognized without a header; see `envelope::content_type`.
+    if let Some(content_type) =
+        properties.content_type.filter(|text| text != envelope::JSON && envelope::is_content_type(text))
+        && !headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("content-type"))
+    {
+        headers.push(("content-type".to_owned(), content_type));
+    }
     Message {
         id: properties.message_id.filter(|id| !id.is_empty()),
         message_type: properties.kind.filter(|kind| !kind.is_empty()),
         delivery_count: delivery_count(&properties.headers),
-        headers: text_headers(&properties.headers),
+        headers,
         body,
         redelivered,
         source: queue.to_owned(),

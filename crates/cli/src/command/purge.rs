@@ -29,7 +29,7 @@ const DAY: u64 = 86_400;
      2.\n\n--markers deletes the deduplication records that keep a late duplicate from being applied again. \
      An age below the configured horizon (publishing, consuming and replay together) is rejected with exit \
      code 2. After the purge, a message whose event is older than the cut-off is not applied, and appears \
-     in `consign dead list`."
+     in `consign dead list`. An external consumer has no such protection, and applies the message again."
 )]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub struct Arguments {
@@ -83,6 +83,15 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             return Ok(Exit::Usage);
         }
     };
+    for consumer in config.consumers.iter().filter(|consumer| consumer.is_external()) {
+        eprintln!(
+            "warning: consign cannot hold back old messages for the external consumer {:?}: after the purge, your \
+             service applies a message again if it first applied it more than {} ago; never replay such events, \
+             and empty the queue's dead letters first",
+            consumer.consumer.name(),
+            age::shown(retention)
+        );
+    }
     let purge = PurgeMarkers { retention, page: arguments.batch, limit: None };
     if arguments.yes {
         self::purge(&config, &purge, arguments.json).await

@@ -133,6 +133,20 @@ fn check_role(config: &Config, role: Role) -> anyhow::Result<()> {
     if role == Role::Consumers && config.consumers.is_empty() {
         bail!("the config declares no consumer: add a [[consumer]], or run consign relay");
     }
+    let only_consumes = role == Role::Consumers || role == Role::Both && !config.produces();
+    if only_consumes && config.own_consumers().next().is_none() {
+        bail!(
+            "there is nothing to consume: every consumer has external = true, so your service reads its queue; to \
+             publish events, add a [[route]] and run consign relay"
+        );
+    }
+    if let (Role::Consumers, Some(outbox)) = (role, config.push_outbox()) {
+        tracing::warn!(
+            table = outbox.table,
+            "`consign consume` only stores the messages of push_to in the outbox; to send them, also run `consign \
+             relay` with this config, or use `consign run`"
+        );
+    }
     if role == Role::Relay && config.destinations.is_empty() {
         bail!("the config has no destination: add [destination.NAME] and a [[route]]");
     }

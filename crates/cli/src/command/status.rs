@@ -4,7 +4,7 @@ use consign_core::transaction::marker::MarkerStore;
 use std::time::Duration;
 
 use consign_config::parts::{self, Store};
-use consign_config::{Config, ConfigArguments, DestinationConfig, OutboxConfig};
+use consign_config::{Config, ConfigArguments, ConsumerConfig, DestinationConfig, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_operations::effects::Open;
 use consign_operations::output::{self, Exit, Table};
@@ -144,6 +144,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         }
     }
     Ok(json!({
+        "consumers": config.consumers.iter().map(consumer_document).collect::<Vec<_>>(),
         "outbox": outboxes,
         "order": orders,
         "waiting_events": waiting_events,
@@ -159,6 +160,10 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         "queues": queues,
         "notes": notes,
     }))
+}
+
+fn consumer_document(ConsumerConfig { consumer, queue, .. }: &ConsumerConfig) -> Value {
+    json!({ "consumer": consumer.name(), "queue": queue, "handling": consumer.handling().to_string() })
 }
 
 fn route_document(outbox: &str, stuck: &Stuck) -> Value {
@@ -294,6 +299,7 @@ fn print(document: &Value) -> anyhow::Result<()> {
     print_rows(&inbox, &json!([document["inbox"]]))?;
     print_rows(&["consumer", "count", "oldest_seconds", "example", "error"], &document["waiting_messages"])?;
     print_rows(&["store", "unconfirmed", "oldest_unconfirmed_seconds"], &document["transactions"])?;
+    print_rows(&["consumer", "queue", "handling"], &document["consumers"])?;
     print_rows(&["destination", "queue", "ready", "delayed", "leased"], &document["queues"])?;
     for note in document["notes"].as_array().into_iter().flatten().filter_map(Value::as_str) {
         output::print(format!("note: {}\n", output::printable(note)))?;

@@ -63,6 +63,17 @@ fn check_pair(checker: &mut Checker<'_>, key: &str, consumer: &RawConsumer, earl
     let name = |consumer: &RawConsumer| consumer.name.clone().unwrap_or_default();
     let (this, other) = (name(consumer), name(earlier));
     let queue = consumer.queue.as_deref().unwrap_or_default();
+    if consumer.external != earlier.external {
+        let text = format!(
+            "consumers {other:?} and {this:?} both read queue {queue:?}, so consign would take messages from the \
+             external one: give each its own queue"
+        );
+        checker.reject(&format!("{key}.queue"), text);
+    }
+    if consumer.external || earlier.external {
+        // One service may pass each message to several handlers, each with its own markers.
+        return;
+    }
     if consumer.source != earlier.source {
         let text = format!(
             "consumer {other:?} reads the same queue {queue:?} through [destination.{}]: use the same \

@@ -64,7 +64,7 @@ pub fn source(
     if let DestinationConfig::RabbitMq(broker) = destination {
         let stream =
             broker.topology.queues.iter().any(|known| known.name == name && known.kind == QueueKind::Stream);
-        if stream {
+        if stream && !raw.external {
             let text = format!(
                 "{name:?} is a stream, which does not track acknowledgements: consume from a quorum \
                      queue"

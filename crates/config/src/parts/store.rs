@@ -75,11 +75,29 @@ impl Store {
     /// Returns the inbox. To show conflicts, it looks up payloads in the first outbox of the same database,
     /// although the consumed events may come from elsewhere.
     pub fn inbox(&self, config: &Config) -> anyhow::Result<Inbox> {
-        let inbox = Inbox::new(self.home.clone(), marker_mapping(&config.inbox)?);
+        let mut inbox = Inbox::new(self.home.clone(), marker_mapping(&config.inbox)?);
+        if let Some(outbox) = config.push_outbox() {
+            inbox = inbox.with_pushes(self.outbox(outbox)?);
+        }
         match config.outboxes.iter().find(|outbox| outbox.database.is_none()) {
             Some(outbox) => Ok(inbox.with_outbox(outbox_mapping(outbox)?)),
             None => Ok(inbox),
         }
+    }
+
+    /// Fails if a consumer has `push_to` and the outbox cannot store pushed messages.
+    pub async fn check_pushes(&self, config: &Config) -> anyhow::Result<()> {
+        let Some(outbox) = config.push_outbox() else { return Ok(()) };
+        let shape = self.outbox(outbox)?.shape().await.context("push_to needs an outbox")?;
+        let missing = shape
+            .missing(&["destination", "route_key", "headers", "business_key", "aggregate_type"])
+            .join(", ");
+        anyhow::ensure!(
+            missing.is_empty(),
+            "push_to needs the columns {missing} in {}: run `consign migrate`",
+            outbox.table
+        );
+        Ok(())
     }
 
     /// Opens every outbox for the relay and queries each once, so that a wrong schema fails at startup.

@@ -17,6 +17,8 @@ sections! {
         pub queue: Option<String>,
         pub group: Option<String>,
         pub events: Vec<String>,
+        pub external: bool,
+        pub push_to: Option<String>,
         pub prefetch: u64 = Subscription::PREFETCH.get().into(),
         pub held_bytes: u64 = whole(Subscription::HELD_BYTES),
         pub message_bytes_max: Option<u64>,

@@ -65,3 +65,28 @@ fn a_queue_name_too_long_for_parking_unhandled_messages_is_rejected() {
         "{found:?}"
     );
 }
+
+#[test]
+fn external_and_push_to_reject_what_cannot_work() {
+    let http = "[destination.api]\ntype = 'http'\nurl = 'https://api.example'\nsecond_copy = 'harmless'";
+    for (keys, expected) in [
+        ("external = true", "consumer[1].queue: consumers \"points-award\" and \"own\" both read queue"),
+        ("external = true\nworkers = 2", "consumer[1].workers: has no effect with external = true"),
+        ("external = true\npush_to = 'api'", "consumer[1].push_to: has no effect with external = true"),
+        ("push_to = 'api'\nstatement = [{ sql = 'SELECT 1' }]", "statement: has no effect with push_to"),
+        ("push_to = 'api'\nmessage_bytes_max = 2000000", "use 1 to 1048576"),
+        ("push_to = 'points'", "\"points\" is a broker"),
+        ("push_to = 'apj'", "did you mean \"api\"?"),
+        (
+            "push_to = 'api'\n[[outbox]]\nurl = 'sqlite:other.db'",
+            "needs an outbox in the database of [store]",
+        ),
+    ] {
+        let first = changed("queue = \"points-award\"\n", "queue = \"points-award\"\nevents = ['A']\n");
+        let own = "[[consumer]]\nname = 'own'\nsource = 'points'\nqueue = 'points-award'\nevents = ['B']";
+
+        let found = error_messages(&format!("{first}{http}\n{own}\n{keys}"));
+
+        assert!(found.iter().any(|message| message.contains(expected)), "{keys}: {found:?}");
+    }
+}

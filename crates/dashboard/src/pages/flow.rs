@@ -51,6 +51,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         [
             text(name),
             text(consumer.queue.as_str()),
+            text(consumer.consumer.handling().to_string().as_str()),
             number(QUEUE_MESSAGES, &[name]),
             number(QUEUE_CONSUMERS, &[name]),
             number(INBOX_OPEN, &[name, "parked"]),
@@ -63,7 +64,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             (Level::Warning.notice(html! { (visit.say("Cannot list other processes: ", "无法得知其他进程：")) (prose(why.as_str())) }))
         }
         (table(visit.say(["Destination", "State"], ["目的地", "状态"]), destinations))
-        (table(visit.say(["Consumer", "Queue", "Messages", "Connected consumers", "Waiting for retry"], ["消费者", "队列", "消息数", "连接数", "暂存"]), queues))
+        (table(visit.say(["Consumer", "Queue", "Handling", "Messages", "Connected consumers", "Waiting for retry"], ["消费者", "队列", "处理方式", "消息数", "连接数", "暂存"]), queues))
         @for order in orders { (order) }
         (command(visit, &["status"]))
     };

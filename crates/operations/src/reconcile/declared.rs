@@ -120,6 +120,10 @@ async fn segments(
     for (number, sender) in senders(run, side) {
         let side = side.clone();
         let entry = move |OutboxRow { walked: WalkedEvent { event, age, .. }, garbled, .. }| {
+            // A pushed message repeats the type and payload of its original.
+            if event.headers.iter().any(|(name, _)| name == consign_core::declared::PUSHED_HEADER) {
+                return None;
+            }
             let id = event.id.as_str();
             let not_utf8 = |column| format!("{column} of the event {id} is not UTF-8");
             // An event whose type cannot be read may belong to this side.

@@ -33,7 +33,7 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
         || run.config.transaction.is_some()
         || run.places.neighbours.values().any(Result::is_err);
     let senders: Vec<_> =
-        run.places.senders.iter().enumerate().filter(|(_, sender)| sender.config.produces()).collect();
+        run.places.senders.iter().enumerate().filter(|(_, sender)| sender.config.publishes()).collect();
     let (grace, kept) =
         (run.options.grace, if is_fed { Some(Duration::ZERO) } else { events_kept(&senders) });
     let markers = [markers(receiver, Window { grace, kept }).await?];

@@ -222,6 +222,7 @@ pub fn effect(
     let key = operation.map(|operation| operation.key.as_str()).unwrap_or_default();
     let content = operation.map(|operation| operation.comparison.text()).unwrap_or_default();
     let content = journey.contents.of(&content);
+    let shown = if content.is_empty() { String::new() } else { format!(": {content}") };
     let at = found.applied_at.as_ref();
     if found.marker.is_some() && !found.dated {
         let why = "the marker table has no column applied_at";
@@ -229,12 +230,11 @@ pub fn effect(
     }
     match state_of(found, operation, journey.event_id) {
         ConsumerState::Applied => {
-            lines.fact(here, Evidence::Proved, at, format!("{key} was applied by this event: {content}"));
+            lines.fact(here, Evidence::Proved, at, format!("{key} was applied by this event{shown}"));
         }
         ConsumerState::Duplicate(first) => {
             let first = first.unwrap_or("an unknown event");
-            let text =
-                format!("a duplicate of {first}, which applied {key} with the same content: {content}");
+            let text = format!("a duplicate of {first}, which applied {key} with the same content{shown}");
             lines.fact(here, Evidence::Proved, at, text);
         }
         ConsumerState::Conflict(record) => {

@@ -67,8 +67,22 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
     }
 }
 
+/// Traces the event that pushes a message.
+pub async fn pushed(tracer: Tracer<'_>, report: &mut Report, id: &str) {
+    let (reason, why) = match Box::pin(by_id(tracer, report, id)).await {
+        Ok(true) => return,
+        Ok(false) => (Reason::RowGone, "the row was deleted, or the table gave it a number as its id".into()),
+        Err(failure) => (failure.reason, failure.text),
+    };
+    Lines::of(id, report).unknown((Handoff::Intent, "outbox"), reason, &why);
+}
+
 /// Traces the event with this id. Returns `false` if no outbox has it, or the error of an outbox that failed.
 async fn by_id(tracer: Tracer<'_>, report: &mut Report, text: &str) -> Answer<bool> {
+    // A search can find a pushed event both directly and through its original.
+    if report.facts.iter().any(|fact| fact.event == text && fact.evidence == Evidence::Recorded) {
+        return Ok(true);
+    }
     let id = &EventId::stored(text);
     let queries = tracer.places.senders.iter().map(|sender| async move {
         let store = sender.store.as_ref().map_err(Clone::clone)?;

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use consign_core::declared::Statement;
+use consign_core::event::NewEvent;
 use consign_core::guard::Progress;
 use consign_core::operation::Operation;
 use consign_core::ports::{Advance, CommitError, EachError, InboxTransaction, Mark, StoreError};
@@ -427,6 +428,19 @@ impl<D: Backend> InboxTransaction for Transaction<D> {
 
     async fn purge_cutoff(&mut self, consumer: &str) -> Result<Option<Duration>, StoreError> {
         self.open.purge_cutoff(consumer).await
+    }
+
+    async fn push(&mut self, event: NewEvent) -> Result<(), StoreError> {
+        let missing = || StoreError::Schema("this inbox has no outbox for pushed messages".into());
+        let outbox = self.open.shared.pushes.clone().ok_or_else(missing)?;
+        match self
+            .open
+            .step(move |session| async move { Ok(outbox.push_in(session, event).await?) }.boxed())
+            .await
+        {
+            Ok(()) => Ok(()),
+            Err(error) => Err(self.open.classify_statement(&error).await),
+        }
     }
 
     async fn commit(self) -> Result<(), CommitError> {

@@ -67,7 +67,7 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, finding
         findings.push(Finding::fine(
             "delivery-limit",
             queue.subject(),
-            "the topology sets no delivery limit, so only consign decides how often a message is attempted; \
+            "the topology sets no delivery limit, so only the consumer decides how often a message is attempted; \
              a limit set by a policy is not visible over AMQP",
         ));
         return;
@@ -149,17 +149,34 @@ fn counted(server: &Server) -> &'static str {
     }
 }
 
+fn holds_dead_letters(queue: &Queue, topology: &Topology) -> bool {
+    topology.queues.iter().any(|other| match other.dead_letter_exchange.as_deref() {
+        Some("") => other.dead_letter_key.as_ref() == Some(&queue.name),
+        // An exchange that also feeds `other` carries ordinary messages as well.
+        Some(exchange) => {
+            [queue, other].map(|it| it.bound_exchanges().any(|bound| bound == exchange)) == [true, false]
+        }
+        None => false,
+    })
+}
+
 fn over_limit(queue: &Queue, topology: &Topology, server: &Server) -> OverLimit {
     let Some(exchange) = &queue.dead_letter_exchange else {
+        let unlimited =
+            if server.is_at_least(4, 0) { "set delivery_limit = -1" } else { "remove delivery_limit" };
+        let change = if queue.attempts_max.is_some() {
+            format!("{unlimited} and let consign count the attempts")
+        } else if holds_dead_letters(queue, topology) {
+            format!("{unlimited}, because this queue is the last place for dead letters")
+        } else {
+            // Without a limit, another program's consumer would receive a poison message forever.
+            "set dead_letter_exchange, and bind a queue for the dead letters to that exchange".to_owned()
+        };
         return OverLimit::Dropped {
             because: "no dead-letter exchange is declared".to_owned(),
             fix: format!(
                 "{}, or configure that in a policy and set external = true",
-                with_redeclare(if server.is_at_least(4, 0) {
-                    "set delivery_limit = -1 and let consign count the attempts"
-                } else {
-                    "remove delivery_limit and let consign count the attempts"
-                })
+                with_redeclare(&change)
             ),
         };
     };

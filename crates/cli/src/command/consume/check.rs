@@ -40,7 +40,9 @@ pub async fn run(config: &Config, json: bool) -> anyhow::Result<Exit> {
         // `consume` would create these objects at startup, so create them before checking.
         setup::set_up(config).await?;
     }
-    let lines = lines(config, &parts::open_store(config).await?.inbox(config)?).await?;
+    let store = parts::open_store(config).await?;
+    store.check_pushes(config).await?;
+    let lines = lines(config, &store.inbox(config)?).await?;
     print(&lines, json)?;
     let errors = lines.iter().flat_map(|line| &line.findings).any(is_error);
     Ok(if errors { Exit::Findings } else { Exit::Fine })
@@ -95,11 +97,16 @@ async fn consumer_line(
     findings.extend(inbox.consumer_findings(&demand).await?);
     findings.extend(missing_history(declared));
     let guard = if declared.guard().is_some() { ", guarded" } else { "" };
+    let handling = match consumer.push_to() {
+        Some(destination) => format!(", and a relay pushes each message to {destination}"),
+        None if consumer.is_external() => ", in your own service".to_owned(),
+        None => String::new(),
+    };
     Ok(Line {
         subject: declared.name().to_owned(),
         consumer: Some(declared.name().to_owned()),
         statement: None,
-        fine: format!("reads queue {:?} on {}{guard}", consumer.queue, consumer.source),
+        fine: format!("reads queue {:?} on {}{guard}{handling}", consumer.queue, consumer.source),
         findings,
     })
 }

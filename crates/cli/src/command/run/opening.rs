@@ -44,6 +44,9 @@ async fn prepare(config: &Config, role: Role) -> anyhow::Result<Opened> {
     let reach = if only_relays && config.outboxes.len() > 1 { Reach::Nothing } else { Reach::Home };
     let store = parts::open_store_to(config, reach).await?;
     let outboxes = if role.relays() { store.outboxes(config).await? } else { Vec::new() };
+    if role.consumes() {
+        store.check_pushes(config).await?;
+    }
     let inbox = if role.consumes() { Some(store.inbox(config)?) } else { None };
     Ok(Opened { store, outboxes, inbox })
 }

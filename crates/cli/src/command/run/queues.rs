@@ -23,7 +23,7 @@ pub async fn open<'a>(
 ) -> anyhow::Result<Vec<(&'a ConsumerConfig, AnySource)>> {
     let mut sources = Vec::new();
     let mut shared: BTreeMap<_, Vec<&ConsumerConfig>> = BTreeMap::new();
-    for consumer in &config.consumers {
+    for consumer in config.own_consumers() {
         if consumer.events.is_empty() {
             sources.push((consumer, broker.source(config, consumer).await?));
         } else {

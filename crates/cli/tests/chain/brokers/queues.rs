@@ -69,6 +69,9 @@ async fn fixes_resolve_differences_between_config_and_broker() {
 /// Each unsafe object already exists on the broker when the finding is first reported.
 #[tokio::test(flavor = "multi_thread")]
 async fn fixes_replace_objects_that_lose_messages() {
+    let external = "[[consumer]]\nname = 'own'\nsource = 'main'\nqueue = 'NAME-tasks'\nexternal = true";
+    let to_dead = format!("delivery_limit = 20, dead_letter_exchange = 'NAME-dead', {RELIABLE}");
+    let protected = queues(&[("NAME-tasks", &to_dead), DEAD_QUEUE]) + DEAD;
     let bound = |durable| exchange("") + &classic(&format!("durable = {durable}, bindings = ['#']"));
     follow_all(&[
         advice("exchange-not-durable", ALL, exchange("durable = false"))
@@ -82,13 +85,23 @@ async fn fixes_replace_objects_that_lose_messages() {
             "use a quorum queue if messages must not be lost",
             queues(&[("NAME-other", "type = 'quorum', delivery_limit = -1")]),
         ),
-        advice("delivery-limit-loses", FROM_4, tasks(""))
-            .fix_and_recreate("set delivery_limit = -1 and let consign count the attempts", unlimited("")),
+        advice("delivery-limit-loses", FROM_4, tasks("") + "CONSUMER").fix_and_recreate(
+            "set delivery_limit = -1 and let consign count the attempts",
+            unlimited("") + "CONSUMER",
+        ),
+        advice("delivery-limit-loses", &[V4], tasks(""))
+            .fix_and_recreate("bind a queue for the dead letters to that exchange", protected.clone()),
+        advice("delivery-limit-loses", &[V4], protected.replace("delivery_limit = -1,", ""))
+            .fix("set delivery_limit = -1, because this queue is the last place", protected.clone()),
+        advice("external-queue-unprotected", &[V3, V4], unlimited("") + external)
+            .fix_and_recreate("dead letters) and delivery_limit = 20", protected + external),
         advice("delivery-limit-loses", FROM_4, tasks(""))
             .existing(&[])
             .fix("or configure that in a policy and set external = true", tasks("external = true")),
-        advice("delivery-limit-loses", &[V3], tasks("delivery_limit = 5"))
-            .fix_and_recreate("remove delivery_limit and let consign count the attempts", tasks("")),
+        advice("delivery-limit-loses", &[V3], tasks("delivery_limit = 50") + "CONSUMER").fix_and_recreate(
+            "remove delivery_limit and let consign count the attempts",
+            tasks("") + "CONSUMER",
+        ),
         advice("classic-version-ignored", &[V4], classic("arguments = { x-queue-version = 1 }"))
             .fix_and_recreate("remove x-queue-version", classic("")),
     ])

@@ -1,0 +1,60 @@
+//! `external` and `push_to`: consumers whose business change is made by the user's own service.
+
+use consign_core::declared::Handling;
+use consign_core::route::DestinationName;
+
+use super::Context;
+use crate::checker::Checker;
+use crate::raw::{RawCompare, RawConsumer};
+
+/// The largest request body of an HTTP destination.
+const PUSH_BYTES_MAX: u64 = 1 << 20;
+
+/// The keys that have no effect with `external = true`.
+const NOT_EXTERNAL: &str = "push_to statement statements prefetch held_bytes message_bytes_max workers batch \
+     batch_linger_milliseconds schema guard attempts_max retry_delay_seconds on_conflict dead_letter";
+
+/// Validates `external` and `push_to`, and fills in the keys that they make optional.
+pub fn handling(
+    checker: &mut Checker<'_>,
+    key: &str,
+    raw: &mut RawConsumer,
+    context: &Context<'_>,
+) -> Handling {
+    let (handling, unused, why) = if raw.external {
+        (Handling::External, NOT_EXTERNAL, "external = true, because your service reads the queue")
+    } else if let Some(name) = raw.push_to.take() {
+        check_push(checker, &format!("{key}.push_to"), &name, context);
+        let bytes = raw.message_bytes_max.unwrap_or(PUSH_BYTES_MAX);
+        raw.message_bytes_max =
+            Some(checker.within(&format!("{key}.message_bytes_max"), bytes, 1..=PUSH_BYTES_MAX));
+        (
+            Handling::Push(DestinationName::new(name)),
+            "statement statements",
+            "push_to, because your service makes the change",
+        )
+    } else {
+        return Handling::Statements;
+    };
+    for unused in unused.split(' ').map(|name| format!("{key}.{name}")) {
+        if checker.has(&unused) {
+            checker.reject(&unused, format!("has no effect with {why}: remove it"));
+        }
+    }
+    (raw.statement, raw.statements) = (Vec::new(), Some("none".into()));
+    raw.key.get_or_insert_with(|| "{event_id}".into());
+    if raw.fingerprint.is_none() {
+        raw.compare.get_or_insert(RawCompare::Names(Vec::new()));
+    }
+    handling
+}
+
+fn check_push(checker: &mut Checker<'_>, key: &str, name: &str, context: &Context<'_>) {
+    checker.known(key, name, context.names, &format!("add [destination.{name}] with type = \"http\""));
+    if context.destinations.get(&DestinationName::new(name)).is_some_and(|it| it.provider().is_none()) {
+        checker.reject(key, format!("{name:?} is a broker: name a destination with type = \"http\""));
+    }
+    if context.outboxes.iter().all(|outbox| outbox.database.is_some()) {
+        checker.reject(key, "needs an outbox in the database of [store]: add an [[outbox]] without url");
+    }
+}

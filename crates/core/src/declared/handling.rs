@@ -1,0 +1,74 @@
+//! What happens to a declared consumer's new messages, and the outbox event that pushes one.
+
+use std::fmt;
+use std::time::Duration;
+
+use crate::answer::uuid_of;
+use crate::declared::binding::header;
+use crate::delivery::Message;
+use crate::event::{Aggregate, EventId, NewEvent};
+use crate::operation::Operation;
+use crate::route::DestinationName;
+
+/// The header that marks the outbox event of a pushed message. Its value is the consumer's name.
+pub const PUSHED_HEADER: &str = "consign-pushed-by";
+
+/// The headers of a pushed event, each with the message headers that it is copied from.
+const COPIED: [(&str, &[&str]); 3] = [
+    ("content-type", &["content-type", "CE_datacontenttype"]),
+    ("traceparent", &["traceparent"]),
+    ("tracestate", &["tracestate"]),
+];
+
+/// What happens to a consumer's new messages.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Handling {
+    /// consign runs the consumer's SQL statements.
+    Statements,
+    /// Another program reads the queue and writes the markers. consign must never read that queue.
+    External,
+    /// consign appends an event for this HTTP destination to the outbox, in the marker's transaction.
+    Push(DestinationName),
+}
+
+impl fmt::Display for Handling {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Statements => formatter.write_str("SQL"),
+            Self::External => formatter.write_str("external"),
+            Self::Push(destination) => write!(formatter, "push to {destination}"),
+        }
+    }
+}
+
+/// Builds the event that carries `message` to `destination`.
+pub(super) fn pushed(destination: &DestinationName, operation: &Operation, message: &Message) -> NewEvent {
+    let Operation { consumer, key, comparison, .. } = operation;
+    // The id is the idempotency key, so this input must never change. It includes the compared values because
+    // an operator may apply a conflicting message as a second operation under the same business key.
+    let id = uuid_of(&format!("push {consumer} {} {key} {}", key.len(), comparison.text()));
+    let copied = COPIED.iter().filter_map(|(name, sources)| {
+        let is_source = |found: &str| sources.iter().any(|source| source.eq_ignore_ascii_case(found));
+        let (_, value) = message.headers.iter().find(|(found, _)| is_source(found))?;
+        Some(((*name).to_owned(), value.clone()))
+    });
+    NewEvent {
+        id: Some(EventId::stored(id)),
+        // With its own aggregate type, a failing push does not block the original aggregate in ordered mode.
+        aggregate: Aggregate {
+            kind: Some(consumer.clone()),
+            id: header(message, "consign-aggregate-id").map(str::to_owned),
+            version: None,
+        },
+        event_type: message.message_type.clone().unwrap_or_default(),
+        payload: Some(message.body.clone()).filter(|body| !body.is_empty()),
+        business_key: Some(key.clone()),
+        headers: copied.chain([(PUSHED_HEADER.to_owned(), consumer.clone())]).collect(),
+        // A row that names its destination bypasses all routes. The key keeps the event away from the
+        // original's queues even in a relay that has a broker of the same name.
+        destination: Some(destination.to_string()),
+        route_key: Some(format!("consign-push.{consumer}")),
+        delay: Duration::ZERO,
+    }
+}
