@@ -8,7 +8,7 @@ CREATE TABLE IF NOT EXISTS outbox_event (
     event_id     VARCHAR(64)  NOT NULL,
     aggregate_id BIGINT       NOT NULL,
     event_type   VARCHAR(64)  NOT NULL,
-    payload      JSON         NOT NULL,
+    payload      LONGTEXT     NOT NULL, -- the JSON type would reorder keys and round large numbers
     status       VARCHAR(16)  NOT NULL,
     attempts     INT          NOT NULL DEFAULT 0,
     available_at DATETIME(6)  NOT NULL,

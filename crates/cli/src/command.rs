@@ -8,6 +8,7 @@ pub mod doctor;
 pub mod effects;
 pub mod generate;
 pub mod health;
+pub mod init;
 pub mod migrate;
 pub mod purge;
 pub mod reconcile;

@@ -6,7 +6,7 @@ use clap::Command;
 
 /// The subcommands under each heading. Those that are missing from this build are skipped.
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Run", &["run", "relay", "consume", "dashboard", "migrate", "topology", "purge"]),
+    ("Run", &["run", "relay", "consume", "dashboard", "init", "migrate", "topology", "purge"]),
     ("Inspect", &["status", "doctor", "health", "trace", "sql"]),
     ("Repair", &["dead", "conflicts", "effects", "reconcile", "replay"]),
     ("Test and measure", &["demo", "bench", "lab", "sim", "stub"]),

@@ -52,6 +52,8 @@ enum Command {
     Relay(command::run::Arguments),
     /// Run only the consumers, check their setup, or dry-run one message.
     Consume(command::consume::Arguments),
+    /// Inspect a database and a broker, and write a config for them.
+    Init(command::init::Arguments),
     /// Create missing tables, columns and indexes.
     Migrate(command::migrate::Arguments),
     /// Show event counts, the backlog, and stuck events with their last error.
@@ -138,6 +140,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Run(arguments) => command::run::run(arguments, Role::Both).await,
         Command::Relay(arguments) => command::run::run(arguments, Role::Relay).await,
         Command::Consume(arguments) => command::consume::run(arguments).await,
+        Command::Init(arguments) => Box::pin(command::init::run(arguments)).await,
         Command::Migrate(arguments) => command::migrate::run(arguments).await,
         Command::Status(arguments) => command::status::run(arguments).await,
         Command::Health(arguments) => command::health::run(arguments).await,

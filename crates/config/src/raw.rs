@@ -103,6 +103,7 @@ sections! {
         pub id_prefix: Option<String>,
         pub id_bytes: String = "in-order".into(),
         pub on_sent: String = "keep".into(),
+        pub payload_type: String = "json".into(),
         pub payload_bytes_max: Option<u64>,
         pub retention_days: Option<u64>,
     }

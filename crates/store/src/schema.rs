@@ -79,6 +79,7 @@ struct Tables {
     markers: Option<MarkerMapping>,
     comparison: Vec<ComparisonColumn>,
     payload: PayloadColumn,
+    text_payload: bool,
     transactions: bool,
     operations: bool,
     effects: bool,
@@ -102,6 +103,13 @@ impl<D: Backend> Schema<D> {
     pub(crate) fn with_events(mut self, mapping: OutboxMapping, payload: PayloadColumn) -> Self {
         self.tables.outbox = Some(mapping);
         self.tables.payload = payload;
+        self
+    }
+
+    /// Gives a new outbox a text column for payloads instead of a JSON column, which MySQL would normalize.
+    #[must_use]
+    pub fn with_text_payload(mut self) -> Self {
+        self.tables.text_payload = true;
         self
     }
 
@@ -290,6 +298,7 @@ impl Tables {
         let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
             let words = [
                 ("longblob", self.payload == PayloadColumn::LongBlob),
+                ("text_payload", self.text_payload),
                 ("ordered", self.ordered),
                 ("long_words", mapping.statuses().longest() > STATUS_LENGTH),
                 ("all_visible", !server.invisible_columns),

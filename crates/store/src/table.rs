@@ -7,3 +7,4 @@ pub mod headers;
 pub mod ids;
 pub mod introspection;
 pub mod mapping;
+mod survey;

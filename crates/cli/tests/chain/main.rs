@@ -5,7 +5,7 @@
 //! - Faults: `crash`, `consumer_kills`, `lost_confirms`, `recovery`, `row_locks`, `constraints`, `clock`,
 //!   `signals`
 //! - Systemic failures: `route_circuit`, `consumer_circuit`
-//! - Existing systems and data: `interop`, `upgrade`, `migrate`, `languages`
+//! - Existing systems and data: `init`, `interop`, `upgrade`, `migrate`, `languages`
 //! - Operator tools: `commands`, `operations`, `replaying`, `browser`, `metrics`, `telemetry`, `security`,
 //!   `lab`
 //! - PostgreSQL: `postgres` (poolers, TLS and notifications)
@@ -26,6 +26,7 @@ mod crash;
 mod deployment;
 mod exclusive;
 mod harness;
+mod init;
 mod interop;
 mod lab;
 mod languages;

@@ -10,7 +10,7 @@ use crate::findings::{fix_sql, subject};
 use crate::inbox::demand::Typing;
 use crate::sql::SAMPLE_IDS;
 use crate::statement::text::Text;
-use crate::table::ids::{IdKind, IdSettings, Ids};
+use crate::table::ids::{IdKind, IdSettings, Ids, UuidBytes};
 use crate::table::introspection::{Column, ColumnKind, TableShape};
 use crate::table::mapping::OutboxMapping;
 
@@ -53,12 +53,12 @@ pub(super) fn readable(mapping: &OutboxMapping, shape: &TableShape) -> Option<Id
     IdKind::of(&shape.columns["event_id"], mapping.ids().bytes).map(|kind| Ids::new(kind, mapping.ids()))
 }
 
-/// Reports 16-byte UUIDs that the config reads in a different byte order than the application writes.
-pub(crate) async fn misread(
+/// Returns the byte order in which the application writes 16-byte UUIDs, if it is not the configured one.
+pub(crate) async fn other_order(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
-) -> Result<Option<Finding>, UnitError> {
+) -> Result<Option<UuidBytes>, UnitError> {
     const SAMPLE: u32 = 20;
     let column = &shape.columns["event_id"];
     let order = mapping.ids().bytes;
@@ -68,7 +68,17 @@ pub(crate) async fn misread(
     let rows = query(&sample).set("limit", SAMPLE).once().fetch_all(session).await?;
     let sample = rows.iter().map(|row| Ok(ids.read(row, "event_id")?.parse().ok()));
     let sample: Vec<Uuid> = sample.collect::<Result<Option<_>, sqlx::Error>>()?.unwrap_or_default();
-    Ok(order.corrected(&sample).map(|right| {
+    Ok(order.corrected(&sample))
+}
+
+/// Reports 16-byte UUIDs that the config reads in a different byte order than the application writes.
+pub(crate) async fn misread(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+    shape: &TableShape,
+) -> Result<Option<Finding>, UnitError> {
+    let (column, order) = (&shape.columns["event_id"], mapping.ids().bytes);
+    Ok(other_order(session, mapping, shape).await?.map(|right| {
         Finding::warning(
             "outbox-id-bytes",
             subject(mapping.table(), column),

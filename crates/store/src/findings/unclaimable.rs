@@ -15,7 +15,7 @@ use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
 
 /// Maximum number of distinct status values that are examined.
-const STATUS_VALUES_MAX: usize = 32;
+pub(crate) const STATUS_VALUES_MAX: usize = 32;
 
 pub(crate) const CODES: [&str; 8] = [
     "outbox-status-unknown",

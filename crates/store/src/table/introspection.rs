@@ -117,6 +117,11 @@ impl TableShape {
             && is_date("available_at")
     }
 
+    /// Returns whether an outbox has all required columns, so that its statements can be prepared.
+    pub(crate) fn is_complete(&self) -> bool {
+        self.missing(&crate::table::mapping::OUTBOX_REQUIRED).is_empty()
+    }
+
     /// Returns the columns in `wanted` that do not exist.
     pub fn missing<'a>(&self, wanted: &[&'a str]) -> Vec<&'a str> {
         wanted.iter().copied().filter(|column| !self.has(column)).collect()

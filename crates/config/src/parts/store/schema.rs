@@ -55,9 +55,12 @@ impl Store {
     fn schemas(&self, config: &Config) -> anyhow::Result<Vec<(DatabaseName, Schema)>> {
         let mut schemas = Vec::new();
         if config.produces() {
-            for outbox in &config.outboxes {
+            for (index, outbox) in config.outboxes.iter().enumerate() {
                 let schema = Schema::new(self.holding(outbox));
                 let schema = schema.with_outbox(outbox_mapping(outbox)?, PayloadColumn::default());
+                let payload = config.written.text(&format!("outbox[{index}].payload_type"));
+                let schema =
+                    if payload.as_deref() == Some("text") { schema.with_text_payload() } else { schema };
                 let schema = if order_settings(config).is_some() { schema.with_order() } else { schema };
                 let schema = if config.has_effects() { schema.with_effects() } else { schema };
                 schemas.push((outbox.database.as_ref().map(|_| outbox.name.clone()), schema));

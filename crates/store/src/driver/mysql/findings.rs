@@ -93,7 +93,9 @@ pub(crate) async fn outbox(
     let table = mapping.table();
     let mut findings = engine(connection, table).await?;
     findings.extend(outbox_columns(mapping, shape));
-    findings.push(claim_plan(connection, mapping, shape, indexed).await?);
+    if shape.is_complete() {
+        findings.push(claim_plan(connection, mapping, shape, indexed).await?);
+    }
     Ok(findings)
 }
 

@@ -81,7 +81,7 @@ impl Checks for Link<'_> {
                 &shape.columns["event_id"],
             ));
             // A missing privilege, a wrong type or row security would distort the plan.
-            if !has_error(&findings) {
+            if shape.is_complete() && !has_error(&findings) {
                 let (code, table) = ("outbox-claim-plan", table.as_str());
                 findings.push(match self.slow_claim_step(mapping).await? {
                     None => Finding::fine(code, table, "the claim query reads an index in order"),

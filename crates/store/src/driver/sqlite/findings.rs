@@ -136,7 +136,9 @@ pub(crate) async fn outbox(
             recreate_table("the column is INTEGER PRIMARY KEY AUTOINCREMENT"),
         ));
     }
-    findings.push(claim_plan(connection, mapping, shape).await?);
+    if shape.is_complete() {
+        findings.push(claim_plan(connection, mapping, shape).await?);
+    }
     Ok(findings)
 }
 

@@ -18,7 +18,8 @@ CREATE TABLE `outbox_event` (
     `aggregate_version` BIGINT NULL,
     `event_type` VARCHAR(64) NOT NULL,
     `business_key` VARCHAR(128) NULL,
-    `payload` JSON NULL, -- ? !longblob
+    `payload` JSON NULL, -- ? !longblob !text_payload
+-- ? !longblob text_payload: `payload` LONGTEXT NULL,
 -- ? longblob: `payload` LONGBLOB NULL,
     `headers` JSON NULL,
     `destination` VARCHAR(64) NULL,

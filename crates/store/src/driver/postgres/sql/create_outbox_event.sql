@@ -14,7 +14,8 @@ CREATE TABLE "outbox_event" (
     "aggregate_version" BIGINT NULL,
     "event_type" VARCHAR(64) COLLATE "C" NOT NULL,
     "business_key" VARCHAR(128) COLLATE "C" NULL,
-    "payload" JSON NULL, -- ? !longblob
+    "payload" JSON NULL, -- ? !longblob !text_payload
+-- ? !longblob text_payload: "payload" TEXT NULL,
 -- ? longblob: "payload" BYTEA NULL,
     "headers" JSON NULL,
     "destination" VARCHAR(64) COLLATE "C" NULL,

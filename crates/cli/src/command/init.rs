@@ -1,0 +1,175 @@
+//! `consign init`: inspects a database and a broker, and writes a config for them.
+//!
+//! `draft` collects the text and asks questions. `table` and `statuses` map an outbox. `broker` writes the
+//! destination.
+
+mod broker;
+mod draft;
+mod statuses;
+mod table;
+
+use std::fs::Permissions;
+use std::io::Write;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use anyhow::{Context, anyhow, ensure};
+use consign_config::{ConfigArguments, Database, parts};
+use consign_operations::output::{self, Exit};
+use serde_json::json;
+
+use crate::command::doctor;
+use draft::{Draft, Usage};
+
+#[derive(Debug, clap::Args)]
+#[command(after_help = "Examples:\n  consign init\n  \
+    consign init --database mysql://app@db/shop --broker amqp://app@mq/%2f --yes\n  \
+    consign init --database sqlite:shop.db --broker embedded:queues.db --yes\n  \
+    consign init --table outbox --column payload=body --status NEW=pending --status SENT=done\n\n\
+    Writes only the config file, and no password into it. Exits with 2 if it needs an answer, and with 3 if it \
+    wrote the config but the outbox table needs a change.")]
+pub struct Arguments {
+    #[command(flatten)]
+    config: ConfigArguments,
+    /// The database: postgres://…, mysql://… or sqlite:FILE.
+    #[arg(long, env = "DATABASE_URL", hide_env_values = true, value_name = "URL")]
+    database: Option<String>,
+    /// Where events go: amqp://…, rocketmq://…, https://… or embedded:FILE.
+    #[arg(long, env = "AMQP_URL", hide_env_values = true, value_name = "URL")]
+    broker: Option<String>,
+    /// The name of the exchange or topic, and of the first queue [default: DATABASE-events].
+    #[arg(long)]
+    name: Option<String>,
+    /// The outbox table. If it does not exist, `consign migrate` creates it.
+    #[arg(long)]
+    table: Option<String>,
+    /// Your name for a standard column, such as payload=body. Can be repeated.
+    #[arg(long, value_name = "STANDARD=YOURS", value_parser = pair)]
+    column: Vec<(String, String)>,
+    /// The meaning of a status value: NEW, SENDING, SENT, DEAD, DISCARDED or ignore. Can be repeated.
+    #[arg(long, value_name = "MEANING=VALUE", value_parser = pair)]
+    status: Vec<(String, String)>,
+    /// The prefix that makes numeric event ids unique among all services.
+    #[arg(long, value_name = "PREFIX")]
+    id_prefix: Option<String>,
+    /// A name server of RocketMQ.
+    #[arg(long, value_name = "HOST:PORT")]
+    name_server: Option<String>,
+    /// The network of an HTTP endpoint that is private or unencrypted, such as 10.1.0.0/16.
+    #[arg(long, value_name = "CIDR")]
+    allow_network: Option<String>,
+    /// How an HTTP endpoint treats a duplicate request [default: harmful].
+    #[arg(long, value_parser = broker::SECOND_COPIES)]
+    second_copy: Option<String>,
+    /// Accept the default answers, and fail at a question that has no safe default.
+    #[arg(long)]
+    yes: bool,
+    /// Replace an existing config file.
+    #[arg(long)]
+    force: bool,
+    /// Print one JSON document.
+    #[arg(long)]
+    json: bool,
+}
+
+fn pair(text: &str) -> Result<(String, String), &'static str> {
+    text.split_once('=').map(|(key, value)| (key.into(), value.into())).ok_or("write NAME=VALUE")
+}
+
+pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
+    init(&arguments).await.or_else(|error| {
+        output::print_error(error.downcast::<Usage>()?);
+        Ok(Exit::Usage)
+    })
+}
+
+async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
+    let file = &arguments.config.config;
+    ensure!(
+        arguments.force || file.symlink_metadata().is_err(),
+        Usage(format!("{} exists: pass --force to replace it, or --config for another file", file.display()))
+    );
+    let mut draft = Draft::new(file, arguments.yes);
+    let question = "What is the database's URL (postgres://…, mysql://… or sqlite:FILE)?";
+    let url = draft.ask(arguments.database.as_deref(), question, "--database URL", None)?;
+    let url = draft.url(&url, "DATABASE")?;
+    draft.add("[store]");
+    draft.set("url", url);
+    let store = draft.config()?.store;
+    let (name, database) = match &store.database {
+        // Opening a SQLite file must not create it.
+        Database::Sqlite { path } if !path.exists() => {
+            ensure!(folder(path).is_dir(), "the directory of {} does not exist: create it", path.display());
+            (stem(path), None)
+        }
+        Database::Sqlite { path } => (stem(path), Some(parts::open_to_look(&store, None).await?)),
+        Database::MySql { url, .. } => {
+            let opened = parts::open_to_look(&store, None).await.map_err(|error| {
+                anyhow!(
+                    "{url}: {error:#}\nCheck the address, user and password, and that the database exists."
+                )
+            })?;
+            (url.path.clone().unwrap_or_default(), Some(opened))
+        }
+    };
+    let name: String =
+        name.chars().filter(|it| it.is_ascii_alphanumeric() || "_-".contains(*it)).take(48).collect();
+    let name = if name.is_empty() { "app" } else { &name };
+    let outbox = table::section(&mut draft, arguments, &store.database, database.as_ref(), name).await;
+    if let Some(database) = database {
+        database.close().await;
+    }
+    let errors = outbox?;
+    broker::section(&mut draft, arguments, name).await?;
+    let table = draft.config()?.outboxes.remove(0).table;
+    write(file, &draft.text, arguments.force).with_context(|| format!("cannot write {}", file.display()))?;
+
+    let exit = if errors.is_empty() { Exit::Fine } else { Exit::Findings };
+    if arguments.json {
+        let errors = errors
+            .iter()
+            .map(|it| json!({ "code": it.code, "subject": it.subject, "text": it.text, "fix": it.fix }));
+        output::print_json(&json!({
+            "file": file.display().to_string(), "table": table, "variables": draft.unset, "notes": draft.notes,
+            "errors": errors.collect::<Vec<_>>(),
+        }))?;
+        return Ok(exit);
+    }
+    let mut lines = vec![format!("Wrote {} for the outbox table {table}.", file.display())];
+    lines.extend(draft.notes.iter().map(|note| format!("Note: {note}")));
+    lines.extend(
+        draft.unset.iter().map(|(name, value)| {
+            format!("Set the variable {name} to {value}. The file does not contain it.")
+        }),
+    );
+    output::print(lines.iter().map(|line| output::printable(line) + "\n").collect::<String>())?;
+    if !errors.is_empty() {
+        output::print(format!(
+            "Change the table first:\n{}",
+            errors.iter().map(doctor::lines).collect::<String>()
+        ))?;
+    }
+    let config = if file == Path::new("consign.toml") { "" } else { ", with the same --config" };
+    output::print(format!(
+        "Next{config}: consign migrate && consign topology apply && consign doctor && consign run\n"
+    ))?;
+    Ok(exit)
+}
+
+fn folder(file: &Path) -> &Path {
+    file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+fn stem(file: &Path) -> String {
+    file.file_stem().unwrap_or_default().to_string_lossy().into_owned()
+}
+
+/// Renames a complete file into place, so that a crash leaves either the old config or the new one.
+fn write(file: &Path, text: &str, replace: bool) -> std::io::Result<()> {
+    let mut new =
+        tempfile::Builder::new().permissions(Permissions::from_mode(0o666)).tempfile_in(folder(file))?;
+    new.write_all(text.as_bytes())?;
+    new.as_file().sync_all()?;
+    if replace { new.persist(file) } else { new.persist_noclobber(file) }?;
+    Ok(())
+}

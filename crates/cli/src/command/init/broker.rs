@@ -1,0 +1,155 @@
+//! Writes the destination and the route, so that every event arrives somewhere, and checks the destination.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
+use consign_config::{ConnectionUrl, DestinationConfig, topology};
+use consign_core::finding::Severity;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use super::Arguments;
+use super::draft::{Draft, usage};
+use crate::command::doctor;
+
+pub const SECOND_COPIES: [&str; 2] = ["harmful", "harmless"];
+
+const KINDS: &str = "amqp://…, rocketmq://…, https://… or embedded:FILE";
+
+/// `database` is the database's name, from which the default names are made.
+pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -> anyhow::Result<()> {
+    let given = draft.ask(
+        arguments.broker.as_deref(),
+        &format!("Where do events go ({KINDS})?"),
+        "--broker URL",
+        None,
+    )?;
+    let url = draft.resolved(&given).to_owned();
+    let ask_name = |draft: &Draft, what: &str| {
+        let (question, default) = (format!("What is the name of the {what}?"), format!("{database}-events"));
+        draft.ask(arguments.name.as_deref(), &question, "--name NAME", Some(&default))
+    };
+    let quoted = |text: &str| toml::Value::from(text).to_string();
+    let mut topic = None;
+    draft.add("\n[destination.main]");
+    match url.split_once(':').unwrap_or_default() {
+        ("amqp" | "amqps", _) => {
+            let name = ask_name(draft, "exchange and its first queue")?;
+            let (name, dead) = (quoted(&name), quoted(&format!("{name}-dead")));
+            server(draft, "rabbitmq", &given)?;
+            draft.add(&format!(
+                "exchange = {{ name = {name}, type = \"topic\" }}\n\n\
+                 # Keeps every event until a consumer takes it. Give each consuming service a queue like this one.\n\
+                 [[destination.main.queue]]\nname = {name}\nbindings = [\"#\"]    # or event types, such as \"OrderPaid\"\n\
+                 # After 20 redeliveries, RabbitMQ moves a message to the queue below, without losing it.\n\
+                 delivery_limit = 20\ndead_letter_exchange = \"\"\ndead_letter_key = {dead}\n\
+                 dead_letter_strategy = \"at-least-once\"\noverflow = \"reject-publish\"\n\n\
+                 [[destination.main.queue]]\nname = {dead}\ndelivery_limit = -1"
+            ));
+        }
+        ("rocketmq" | "rocketmqs", _) => {
+            let name = ask_name(draft, "topic and its first consumer group")?;
+            server(draft, "rocketmq", &given)?;
+            let question = "What is the address of a name server? `consign topology apply` needs one.";
+            let address =
+                draft.ask(arguments.name_server.as_deref(), question, "--name-server HOST:PORT", None)?;
+            draft.set("name_servers", vec![address]);
+            if url.starts_with("rocketmqs") {
+                draft.set("remoting_tls", "verified");
+            }
+            draft.add(&format!(
+                "topic = [{{ name = {0} }}]\ngroup = [{{ name = {0}, topic = {0} }}]",
+                quoted(&name)
+            ));
+            topic = Some(name);
+        }
+        ("http" | "https", _) => http(draft, arguments, &given, &url)?,
+        ("embedded", path) => {
+            let name = quoted(&ask_name(draft, "first queue")?);
+            draft.set("type", "embedded");
+            draft.set("path", path);
+            draft.add(&format!("queue = [{{ name = {name}, bindings = [\"*\"] }}]    # keeps every event until a consumer takes it"));
+        }
+        _ => return Err(usage(format!("--broker has an unknown scheme: write {KINDS}"))),
+    }
+    draft.add("\n[[route]]\nevent_type = \"*\"\ndestination = \"main\"");
+    if let Some(topic) = topic {
+        draft.set("key", topic);
+    }
+    check(draft).await
+}
+
+fn server(draft: &mut Draft, kind: &str, url: &str) -> anyhow::Result<()> {
+    let url = draft.url(url, "BROKER")?;
+    draft.set("type", kind);
+    draft.set("url", url);
+    Ok(())
+}
+
+fn http(draft: &mut Draft, arguments: &Arguments, given: &str, url: &str) -> anyhow::Result<()> {
+    server(draft, "http", given)?;
+    let origin: Vec<&str> = url.split(['/', '?']).take(3).collect();
+    let host =
+        ConnectionUrl::parse(&origin.join("/"), |_| None).map(|origin| origin.host).unwrap_or_default();
+    let networks = match &arguments.allow_network {
+        Some(network) => vec![network.clone()],
+        None if host == "localhost" => vec!["127.0.0.0/8".into(), "::1".into()],
+        None if host.parse::<IpAddr>().is_ok() => vec![host],
+        None if url.starts_with("https:") => Vec::new(),
+        None => vec![draft.ask(
+            None,
+            "The URL is not encrypted. In which network is its host?",
+            "--allow-network CIDR",
+            None,
+        )?],
+    };
+    if !networks.is_empty() {
+        draft.set("allow_networks", networks);
+    }
+    let question = "If the endpoint gets a request twice, is that harmful or harmless?";
+    let answer = draft.ask(
+        arguments.second_copy.as_deref(),
+        question,
+        "--second-copy harmless",
+        Some(SECOND_COPIES[0]),
+    )?;
+    draft.add("# After a timeout, \"harmless\" repeats the request, and \"harmful\" leaves it to `consign effects list`.");
+    draft.set("second_copy", answer);
+    Ok(())
+}
+
+/// Fails if a broker is unreachable, or has objects that conflict with the config.
+async fn check(draft: &mut Draft) -> anyhow::Result<()> {
+    const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+    let config = draft.config()?;
+    let (name, destination) = config.destinations.first_key_value().expect("the section was just written");
+    let mut errors = match destination {
+        DestinationConfig::RabbitMq(_) => topology::check(&config).await?,
+        DestinationConfig::RocketMq(cluster) => {
+            // The topology's check reaches only the name server and the brokers.
+            let proxy = timeout(CONNECT_TIMEOUT, TcpStream::connect(cluster.proxies[0].to_string()));
+            async { anyhow::Ok(proxy.await??) }
+                .await
+                .context("cannot connect to the proxy: correct --broker")?;
+            topology::errors_if_applied(&config)
+                .await
+                .context("correct --name-server, or the credentials in --broker")?
+        }
+        DestinationConfig::Http(_) | DestinationConfig::Embedded(_) => {
+            // The user may not have written the receiving service yet.
+            let reason = topology::unreachable(&config, name).await;
+            draft
+                .notes
+                .extend(reason.map(|why| format!("events wait until the endpoint is reachable: {why}")));
+            Vec::new()
+        }
+    };
+    errors.retain(|finding| finding.severity == Severity::Error && !finding.code.ends_with("-missing"));
+    let lines: String = errors.iter().map(doctor::lines).collect();
+    ensure!(
+        errors.is_empty(),
+        "cannot use the broker, so nothing was written\n{lines}Check --broker and --name."
+    );
+    Ok(())
+}

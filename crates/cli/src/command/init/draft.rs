@@ -1,0 +1,179 @@
+//! The config while it is being written, and the questions whose answers go into it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::io::{BufRead, IsTerminal, Read, stderr, stdin};
+use std::path::PathBuf;
+
+use anyhow::{bail, ensure};
+use consign_config::{Config, ConnectionUrl, Environment, Secret, writes_password};
+use consign_core::finding::Severity;
+use consign_operations::output::printable;
+
+/// Maximum length of an answer, in bytes.
+const ANSWER_MAX: usize = 4096;
+
+/// A missing or invalid argument or answer.
+#[derive(Debug)]
+pub struct Usage(pub String);
+
+impl fmt::Display for Usage {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.0)
+    }
+}
+
+pub fn usage(text: impl fmt::Display) -> anyhow::Error {
+    anyhow::Error::msg(Usage(text.to_string()))
+}
+
+pub struct Draft {
+    pub text: String,
+    /// What the user should know or do afterwards.
+    pub notes: Vec<String>,
+    /// The variables that the user has to set, each with a description of its value.
+    pub unset: BTreeMap<String, String>,
+    /// The process's variables, and those of `unset`.
+    environment: Environment,
+    file: PathBuf,
+    yes: bool,
+}
+
+impl Draft {
+    pub fn new(file: impl Into<PathBuf>, yes: bool) -> Self {
+        let mut environment = Environment::of_process();
+        // An override would make the command inspect something other than its arguments.
+        environment.variables.retain(|name, _| !name.starts_with("CONSIGN__"));
+        let text = "# Written by `consign init`. Paths are relative to this file. docs/reference/config.md lists all keys.\n\n";
+        Self {
+            text: text.into(),
+            notes: Vec::new(),
+            unset: BTreeMap::new(),
+            environment,
+            file: file.into(),
+            yes,
+        }
+    }
+
+    /// Appends fixed text. Text from users or servers must go through [`Self::set`] or [`Self::comment`].
+    pub fn add(&mut self, lines: &str) {
+        self.text.extend([lines, "\n"]);
+    }
+
+    pub fn set(&mut self, key: &str, value: impl Into<toml::Value>) {
+        self.add(&format!("{key} = {}", value.into()));
+    }
+
+    pub fn comment(&mut self, text: &str) {
+        self.add(&format!("# {}", printable(text)));
+    }
+
+    /// Validates the text so far.
+    pub fn config(&self) -> anyhow::Result<Config> {
+        let config = Config::read("the new config", &self.text, super::folder(&self.file), &self.environment);
+        let config = config.map_err(|error| {
+            let problems = error.problems.iter().map(|problem| format!("{}: {}", problem.key, problem.text));
+            usage(problems.collect::<Vec<_>>().join("\n"))
+        })?;
+        match config.findings.iter().find(|finding| finding.severity == Severity::Error) {
+            Some(error) => Err(usage(format!("{}: {}", error.text, error.fix))),
+            None => Ok(config),
+        }
+    }
+
+    /// Returns the value of a flag if it was `given`. Otherwise asks, or takes the default with `--yes`.
+    pub fn ask(
+        &self,
+        given: Option<&str>,
+        question: &str,
+        flag: &str,
+        default: Option<&str>,
+    ) -> anyhow::Result<String> {
+        if let Some(answer) = given.or(default.filter(|_| self.yes)) {
+            return Ok(answer.into());
+        }
+        if self.yes || !stdin().is_terminal() || !stderr().is_terminal() {
+            let or = default.map(|default| format!(", or --yes to accept {default:?}")).unwrap_or_default();
+            bail!(Usage(format!(
+                "an answer is needed, and nothing was written. {question}\nPass {flag}{or}."
+            )));
+        }
+        loop {
+            let shown = default.map(|default| format!(" [{default}]")).unwrap_or_default();
+            eprint!("{} ", printable(&format!("{question}{shown}")));
+            let mut line = String::new();
+            stdin().lock().take(ANSWER_MAX as u64).read_line(&mut line)?;
+            ensure!(
+                line.len() < ANSWER_MAX,
+                Usage(format!("an answer must be shorter than {ANSWER_MAX} bytes"))
+            );
+            ensure!(!line.is_empty(), "the input ended, and nothing was written");
+            if let Some(answer) = Some(line.trim()).filter(|answer| !answer.is_empty()).or(default) {
+                return Ok(answer.into());
+            }
+        }
+    }
+
+    /// Returns the value of the variable if `text` is `${NAME}`, and otherwise `text`.
+    pub fn resolved<'t>(&'t self, text: &'t str) -> &'t str {
+        let name = text.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
+        name.and_then(|name| self.environment.variables.get(name)).map_or(text, String::as_str)
+    }
+
+    /// Returns a URL as the config should have it: with a variable in place of any secret. `owner` is
+    /// `DATABASE` or `BROKER`.
+    pub fn url(&mut self, text: &str, owner: &str) -> anyhow::Result<String> {
+        let flag = format!("--{}", owner.to_lowercase());
+        if let Some(variable) = self.variable(&["DATABASE_URL", "AMQP_URL", "URL", "URI", "DSN"], text) {
+            return Ok(variable);
+        }
+        if text.starts_with("http") && text.contains('?') {
+            // The query of a webhook URL often holds a token.
+            return Ok(self.new_variable(format!("CONSIGN_{owner}_URL"), text, format!("the URL of {flag}")));
+        }
+        let is_file = text.split(':').take(2).any(|scheme| scheme.starts_with("sqlite"));
+        if is_file || text.starts_with("http") || text.contains("${") && !writes_password(text) {
+            return Ok(text.into());
+        }
+        let url = ConnectionUrl::parse(text, |name| self.environment.variables.get(name).cloned());
+        let mut url = url.map_err(|problem| usage(format!("{flag} {problem}")))?;
+        let Some(password) = url.password.take().filter(|it| !it.expose().is_empty()) else {
+            return Ok(url.expose());
+        };
+        if url.scheme.starts_with("amqp")
+            && url.user.as_deref() == Some("guest")
+            && password.expose() == "guest"
+        {
+            // RabbitMQ's well-known account is also consign's default.
+            url.user = None;
+            return Ok(url.expose());
+        }
+        let variable = self.variable(&["PASS", "SECRET", "_PWD"], password.expose()).unwrap_or_else(|| {
+            let meaning = format!("the password in {flag}, without percent-encoding");
+            self.new_variable(format!("CONSIGN_{owner}_PASSWORD"), password.expose(), meaning)
+        });
+        url.password = Some(Secret::new(""));
+        Ok(url.expose().replacen(":@", &format!(":{variable}@"), 1))
+    }
+
+    /// Returns `${NAME}` for a variable that already has this value, and one of `words` in its name.
+    fn variable(&self, words: &[&str], value: &str) -> Option<String> {
+        let is_usable = |name: &str| {
+            name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+                && !self.unset.contains_key(name)
+        };
+        words.iter().find_map(|word| {
+            let mut variables = self.environment.variables.iter();
+            let (name, _) =
+                variables.find(|(name, held)| *held == value && name.contains(word) && is_usable(name))?;
+            Some(format!("${{{name}}}"))
+        })
+    }
+
+    fn new_variable(&mut self, name: String, value: &str, meaning: String) -> String {
+        let placeholder = format!("${{{name}}}");
+        self.environment.variables.insert(name.clone(), value.into());
+        self.unset.insert(name, meaning);
+        placeholder
+    }
+}

@@ -1,0 +1,135 @@
+//! Maps the values of an existing status column. A wrong mapping would resend or skip events, so only a standard
+//! name, or a default such as `pending`, is mapped without asking.
+
+use std::collections::BTreeMap;
+
+use anyhow::ensure;
+use consign_core::ports::StoreError;
+use consign_store::Database;
+use consign_store::introspection::{Column, ColumnKind};
+use consign_store::mapping::{OutboxMapping, STATUSES, Statuses};
+
+use super::Arguments;
+use super::draft::{Draft, Usage, usage};
+
+/// The column defaults that certainly mean NEW.
+const WAITING: [&str; 7] = ["pending", "waiting", "ready", "created", "unsent", "unpublished", "unprocessed"];
+
+const MEANINGS: &str = "NEW, SENDING, SENT, DEAD, DISCARDED or ignore";
+
+/// The answers so far.
+#[derive(Default)]
+struct Meanings {
+    mapped: BTreeMap<&'static str, String>,
+    ignored: Vec<String>,
+}
+
+impl Meanings {
+    fn add(&mut self, meaning: &str, value: &str) -> anyhow::Result<()> {
+        if meaning.eq_ignore_ascii_case("ignore") {
+            self.ignored.push(value.into());
+            return Ok(());
+        }
+        let status =
+            standard(meaning).ok_or_else(|| usage(format!("{meaning:?} is not one of {MEANINGS}")))?;
+        let other = self.mapped.insert(status, value.into()).unwrap_or_else(|| value.into());
+        ensure!(
+            other == value,
+            Usage(format!("{status} cannot be both {other:?} and {value:?}: ignore one of them"))
+        );
+        Ok(())
+    }
+
+    fn has(&self, value: &str) -> bool {
+        self.mapped.values().chain(&self.ignored).any(|known| known == value)
+    }
+}
+
+fn standard(word: &str) -> Option<&'static str> {
+    STATUSES.into_iter().find(|status| status.eq_ignore_ascii_case(word))
+}
+
+/// Writes `statuses`. `is_own` means that the table was made for consign.
+pub async fn map(
+    draft: &mut Draft,
+    arguments: &Arguments,
+    database: &Database,
+    mapping: &OutboxMapping,
+    column: Option<&Column>,
+    is_own: bool,
+) -> anyhow::Result<Statuses> {
+    let subject = format!("{}.{}", mapping.table(), mapping.names()["status"]);
+    let Some(column) = column else {
+        ensure!(
+            arguments.status.is_empty(),
+            Usage("--status needs a status column: pass --column status=NAME".into())
+        );
+        draft.notes.push(format!(
+            "`consign migrate` adds {subject}. Existing rows get no status and are not published: set it to 'NEW' in \
+             the rows to publish, and to 'SENT' in the others."
+        ));
+        return Ok(Statuses::default());
+    };
+    let (mut values, was_read) = match database.status_values(mapping.clone()).await {
+        // A large table without an index on its status takes too long to read.
+        Err(StoreError::Contended(_) | StoreError::Unavailable(_)) => (Vec::new(), false),
+        values => (values?, true),
+    };
+    values.extend(column.default.clone().filter(|default| !values.contains(default)));
+    let mut meanings = Meanings::default();
+    for (meaning, value) in &arguments.status {
+        meanings.add(meaning, value)?;
+    }
+    for value in &values {
+        let waits =
+            column.default.as_ref() == Some(value) && WAITING.contains(&value.to_lowercase().as_str());
+        let known = standard(value).or(waits.then_some("NEW"));
+        if let Some(status) =
+            known.filter(|status| !meanings.has(value) && !meanings.mapped.contains_key(status))
+        {
+            meanings.add(status, value)?;
+        }
+    }
+    values.retain(|value| !meanings.has(value));
+    for value in &values {
+        let question = format!("What does {value:?} in {subject} mean: {MEANINGS}?");
+        let flag = format!(
+            "--status MEANING=VALUE for each of {values:?}; rows with an ignored value are never published"
+        );
+        meanings.add(&draft.ask(None, &question, &flag, None)?, value)?;
+    }
+    let is_number = column.kind == ColumnKind::Integer;
+    for (status, what, needed) in
+        [("NEW", "new", !is_own || is_number), ("SENT", "published", is_number || !was_read)]
+    {
+        if needed && !meanings.mapped.contains_key(status) {
+            let question = format!("Which value of {subject} marks a {what} event?");
+            meanings.add(status, &draft.ask(None, &question, &format!("--status {status}=VALUE"), None)?)?;
+        }
+    }
+    if is_number {
+        // The application may use small numbers that no row has now. These still fit a TINYINT.
+        let free: Vec<String> =
+            (101..).map(|number: u32| number.to_string()).filter(|it| !meanings.has(it)).take(5).collect();
+        for (status, number) in STATUSES.into_iter().zip(free) {
+            meanings.mapped.entry(status).or_insert(number);
+        }
+    }
+    let statuses = Statuses::new(meanings.mapped.iter().map(|(status, value)| (*status, value.as_str())))
+        .map_err(usage)?;
+    for value in &meanings.ignored {
+        ensure!(
+            statuses.status(value).is_none(),
+            Usage(format!(
+                "{value:?} is the value of a status: map that status to another value, or do not ignore it"
+            ))
+        );
+        draft.comment(&format!("The relay ignores rows with the status {value:?}."));
+    }
+    for (status, value) in
+        STATUSES.into_iter().zip(statuses.words()).filter(|(status, value)| status != value)
+    {
+        draft.set(&format!("statuses.{status}"), value);
+    }
+    Ok(statuses)
+}

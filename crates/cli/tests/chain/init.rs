@@ -1,0 +1,97 @@
+//! `consign init` on empty databases, existing tables and bad input. The cases are in `init.toml`.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use consign_testkit::mysql::{self, Server};
+use consign_testkit::postgres;
+use consign_testkit::servers::closed_port;
+use consign_testkit::sql::Sql;
+
+use crate::harness::{Broker, Child, World, assert_contains, url};
+use crate::post::{Post, SOON, document, set_up};
+
+/// Runs a shell script in `folder`. Returns its exit code, and its output followed by the config.
+fn shell(script: &str, folder: &Path, database: &str) -> (i64, String) {
+    let script = format!("exec 2>&1; consign() {{ '{}' \"$@\"; }}; {script}", env!("CARGO_BIN_EXE_consign"));
+    let (broker, closed) = (url(Broker::RabbitMq), closed_port().to_string());
+    let variables = [("DATABASE", database), ("BROKER", &broker), ("CLOSED", &closed)];
+    let mut command = Command::new("sh");
+    command.args(["-c", &script]).env_clear().envs(variables).current_dir(folder).stdin(Stdio::null());
+    let output = command.output().unwrap();
+    let config = std::fs::read_to_string(folder.join("consign.toml")).unwrap_or_else(|_| "no config".into());
+    (output.status.code().unwrap().into(), String::from_utf8(output.stdout).unwrap() + &config)
+}
+
+/// Returns the codes of `doctor`'s errors and warnings after the setup, except those about the test servers.
+fn complaints(config: &Path) -> Vec<String> {
+    set_up(config);
+    let findings = document(&["doctor"], config, 0)["findings"].as_array().unwrap().clone();
+    let loud = findings.iter().filter(|it| it["severity"] != "fine").map(|it| it["code"].as_str().unwrap());
+    loud.filter(|code| !["account-rights", "server-durability"].contains(code)).map(str::to_owned).collect()
+}
+
+async fn check(name: &str, case: &toml::Value, sql: &Sql, database: &str, folder: &Path) {
+    let text = |key: &str| case.get(key).and_then(toml::Value::as_str);
+    let list = |key: &str| -> Option<Vec<String>> { Some(case.get(key)?.clone().try_into().unwrap()) };
+    if let Some(statements) = text("sql") {
+        sql.run(statements).await;
+    }
+    let usual = format!(
+        "consign init --database $DATABASE --broker embedded:q.db --yes {}",
+        text("flags").unwrap_or("")
+    );
+
+    let (code, output) = shell(text("script").unwrap_or(&usual), folder, database);
+
+    assert_eq!(Some(code), case["exit"].as_integer(), "{name}: {output}");
+    assert_contains(&output, &list("shows").unwrap().iter().map(String::as_str).collect::<Vec<_>>());
+    assert!(!output.contains("s3cr3t"), "{name}: {output}");
+    if let Some(expected) = list("warnings") {
+        assert_eq!(complaints(&folder.join("consign.toml")), expected, "{name}: {output}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_case_gets_a_working_config_or_an_error_that_says_what_to_do() {
+    for (name, case) in &include_str!("init.toml").parse::<toml::Table>().unwrap() {
+        let folder = tempfile::tempdir().unwrap();
+        match case["on"].as_str().unwrap() {
+            "postgres" => {
+                let database = postgres::TestDatabase::new().await;
+                check(name, case, &database, &database.url(), folder.path()).await;
+            }
+            "sqlite" => {
+                let file = format!("sqlite:{}/shop.db?mode=rwc", folder.path().display());
+                let sql = Sql::Sqlite(sqlx::SqlitePool::connect_lazy(&file).unwrap());
+                check(name, case, &sql, "sqlite:shop.db", folder.path()).await;
+            }
+            server => {
+                let server = if server == "mariadb" { Server::MariaDb } else { Server::MySql };
+                let database = mysql::TestDatabase::with_exact_collation(server).await;
+                check(name, case, &database, &database.url(), folder.path()).await;
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_first_event_of_a_new_outbox_reaches_a_queue_and_doctor_has_no_warning() {
+    let world = World::unmigrated().await.on(Broker::RabbitMq4);
+    world.run("DROP TABLE outbox_event").await;
+    let (folder, name) = (world.folder.path(), &world.name);
+    let script =
+        format!("consign init --database $DATABASE --broker {} --name {name} --yes", url(world.broker));
+
+    let (code, output) = shell(&script, folder, &world.store_url());
+
+    assert!(code == 0 && !output.contains("guest"), "{output}");
+    assert_eq!(complaints(&folder.join("consign.toml")), [""; 0]);
+    world.insert("first", "OrderPaid", r#"{"z":1,"a":2}"#).await;
+    let _relay = Child::start("relay", &folder.join("consign.toml"), &[]);
+    world.until_sent(SOON, 1).await;
+    let post = Post::open(world.broker).await;
+    let taken = post.take(name).await;
+    post.delete(std::slice::from_ref(name), &[]).await;
+    assert_eq!(taken.unwrap().body, br#"{"z":1,"a":2}"#);
+}

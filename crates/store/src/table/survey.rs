@@ -1,0 +1,99 @@
+//! Reads what `consign init` needs to map an outbox table that has not been migrated. Nothing here writes.
+
+use consign_core::finding::{Finding, Severity};
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use crate::driver::database::Database;
+use crate::driver::session::{Session, query};
+use crate::driver::unit::UnitError;
+use crate::findings::unclaimable::STATUS_VALUES_MAX;
+use crate::findings::{ids, remedy, status_column};
+use crate::sql::{INTROSPECT_NAMES, UNTAKEN_WORD};
+use crate::statement::text::Text;
+use crate::table::ids::UuidBytes;
+use crate::table::introspection::{Column, TableShape, catalog};
+use crate::table::mapping::{Identifier, OUTBOX_REQUIRED, OutboxMapping};
+
+impl Database {
+    /// Returns the names of all tables and views as a config spells them. [`Identifier::table`] may reject some.
+    pub async fn table_names(&self) -> Result<Vec<String>, StoreError> {
+        let listing = self.list(query(&Text::own(self.dialect(), INTROSPECT_NAMES)), |row| {
+            let schema: Option<String> = row.get("other_schema")?;
+            Ok(Identifier::joined(schema.as_deref(), &row.get::<String>("name")?).to_string())
+        });
+        listing.await
+    }
+
+    /// Returns the columns of a table, each with whether its values are unique; none if the table does not exist.
+    pub async fn table_columns(&self, table: Identifier) -> Result<Vec<(Column, bool)>, StoreError> {
+        let reading = self.read(move |session| {
+            async move {
+                let mut keys = session.indexes(&table).await?;
+                keys.retain(|index| index.unique && !index.partial);
+                let described = session.columns(&table).await?.into_iter().map(|column| {
+                    let name = [column.name.to_ascii_lowercase()];
+                    let unique = column.numbered || keys.iter().any(|key| key.columns() == name);
+                    (column, unique)
+                });
+                Ok(described.collect())
+            }
+            .boxed()
+        });
+        reading.await
+    }
+
+    /// Returns the declared values of an outbox's status column, or else up to 32 of the stored ones.
+    pub async fn status_values(&self, mapping: OutboxMapping) -> Result<Vec<String>, StoreError> {
+        self.read(move |session| async move { status_values(session, &mapping).await }.boxed()).await
+    }
+
+    /// Returns the errors in an outbox's definition that a migration does not fix, and the byte order of its
+    /// UUIDs if that is not the configured one.
+    pub async fn review_outbox(
+        &self,
+        mapping: OutboxMapping,
+    ) -> Result<(Vec<Finding>, Option<UuidBytes>), StoreError> {
+        self.read(move |session| async move { review(session, &mapping).await }.boxed()).await
+    }
+}
+
+async fn shape(session: &mut Session<'_>, mapping: &OutboxMapping) -> Result<TableShape, UnitError> {
+    let shape = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await?;
+    let missing =
+        || StoreError::Schema(format!("{} or its id column does not exist", mapping.table())).into();
+    shape.filter(|shape| shape.has("event_id")).ok_or_else(missing)
+}
+
+async fn status_values(session: &mut Session<'_>, mapping: &OutboxMapping) -> Result<Vec<String>, UnitError> {
+    let shape = shape(session, mapping).await?;
+    if let Some(declared) = shape.column("status").and_then(status_column::declared) {
+        return Ok(declared);
+    }
+    let mut values: Vec<String> = Vec::new();
+    for _ in 0..STATUS_VALUES_MAX {
+        let flags = [("after", !values.is_empty()), ("unmapped", true)];
+        let text = Text::with_words(session.dialect(), UNTAKEN_WORD, mapping.names(), &shape, flags);
+        let select = query(&text).set("after", values.last().map(String::as_str));
+        let Some(row) = select.once().fetch_optional(session).await? else { break };
+        values.push(String::from_utf8_lossy(&row.get::<Vec<u8>>("word")?).into_owned());
+    }
+    values.dedup();
+    Ok(values)
+}
+
+async fn review(
+    session: &mut Session<'_>,
+    mapping: &OutboxMapping,
+) -> Result<(Vec<Finding>, Option<UuidBytes>), UnitError> {
+    let (shape, table) = (shape(session, mapping).await?, mapping.table());
+    let mut findings = session.outbox(mapping, &shape, false).await?;
+    findings.retain(|finding| finding.severity == Severity::Error && finding.code != "outbox-claim-plan");
+    findings.extend(ids::read(session.dialect(), mapping, &shape).err());
+    if !shape.is_complete() && catalog::is_view(session, table).await? {
+        let lacking = shape.missing(&OUTBOX_REQUIRED);
+        let text = format!("the view lacks required columns: {}", lacking.join(", "));
+        findings.push(Finding::error("outbox-column-missing", table.as_str(), text, remedy(&lacking, true)));
+    }
+    Ok((findings, ids::other_order(session, mapping, &shape).await?))
+}
