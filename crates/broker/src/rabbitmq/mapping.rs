@@ -179,6 +179,18 @@ mod tests {
         assert_eq!(&publication.body[..], b"{\"amount\": 5}");
     }
 
+    #[test]
+    fn a_content_type_other_than_json_becomes_a_header() {
+        for (content_type, headers) in [("text/xml", 1), (envelope::JSON, 0), ("xml", 0)] {
+            let properties = Properties { content_type: Some(content_type.into()), ..Properties::default() };
+            assert_eq!(
+                message(Ok(properties), "".into(), false, "q").headers.len(),
+                headers,
+                "{content_type}"
+            );
+        }
+    }
+
     /// Streams do not accept nested values (rabbitmq/rabbitmq-server#3565).
     #[test]
     fn every_header_is_plain_text() {

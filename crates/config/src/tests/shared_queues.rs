@@ -78,7 +78,7 @@ fn external_and_push_to_reject_what_cannot_work() {
         ("push_to = 'points'", "\"points\" is a broker"),
         ("push_to = 'apj'", "did you mean \"api\"?"),
         (
-            "push_to = 'api'\n[[outbox]]\nurl = 'sqlite:other.db'",
+            "push_to = 'api'\n[[outbox]]\nurl = 'mysql://app@shard.example/points'",
             "needs an outbox in the database of [store]",
         ),
     ] {
@@ -89,4 +89,11 @@ fn external_and_push_to_reject_what_cannot_work() {
 
         assert!(found.iter().any(|message| message.contains(expected)), "{keys}: {found:?}");
     }
+}
+
+#[test]
+fn a_pushed_event_that_reaches_a_queue_is_rejected() {
+    let message = Message { headers: vec![("consign-pushed-by".into(), "own".into())], ..Message::default() };
+    let error = read(WHOLE).unwrap().consumers[0].interpreter().operation(&message).unwrap_err();
+    assert!(error.contains("a relay published it to the broker"), "{error}");
 }
