@@ -17,6 +17,7 @@ use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::retention::{Keeping, OnSent};
 use consign_store::{Outbox, PayloadColumn, Schema};
 use consign_testkit::random::random_bytes;
+use consign_testkit::waiting::wait_for;
 
 use super::HOUR;
 use crate::site::Site;
@@ -99,7 +100,11 @@ impl Called {
 pub async fn call(outbox: &Outbox, second_copy: SecondCopy, reply: Reply) -> Called {
     let (now, destination) = (Monotonic::new(HOUR), DestinationName::new("pay"));
     let bits = random_bytes();
-    let claim = outbox.claim(ClaimRequest::new(1, 1 << 20, HOUR, bits, now)).await.unwrap().claims.remove(0);
+    // A backdated row can lie before the bookmark. Only a full scan finds it, and those are rate-limited.
+    let claim = wait_for("the due event", async || {
+        outbox.claim(ClaimRequest::new(1, 1 << 20, HOUR, bits, now)).await.unwrap().claims.pop()
+    })
+    .await;
     let route = Route { destination: destination.clone(), key: String::new() };
     let (publish, pending) =
         claim.start(now, PublishLimits { deadline: HOUR, margin: Duration::ZERO }, route).unwrap();
