@@ -19,7 +19,7 @@ import pytest
 from standardwebhooks.webhooks import Webhook
 
 from languages import EXAMPLES, LANGUAGES, Language, plain_url
-from servers import DEADLINE_SECONDS, Broker, Database, Link, Processes, free_port, variable
+from servers import DEADLINE_SECONDS, Broker, Database, Link, Processes, reserved_port, variable
 
 LOCK_ACCOUNT = "SELECT 1 FROM account WHERE user_id = 7 FOR UPDATE"
 
@@ -51,7 +51,7 @@ class Shop:
         self.language, self.database, self.broker = language, database, broker
         self.name = str(database.url.database)
         self.queue = f"{self.name}-points"
-        self.port = free_port()
+        self.port = cleanup.enter_context(reserved_port())
         self.secret = f"whsec_{base64.b64encode(os.urandom(32)).decode()}"
         self.total = 0  # the expected value of both points and spent
         self.processes = Processes()
