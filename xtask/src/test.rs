@@ -2,6 +2,7 @@
 
 mod alerts;
 mod build;
+mod examples;
 mod languages;
 mod programs;
 mod scratch;
@@ -19,6 +20,7 @@ use crate::services::catalog::Service;
 use crate::services::site::{FLUSH, Site};
 use crate::{dependencies, simulate, tidy, torture, workspace};
 pub use build::{Build, FEATURES};
+use examples::Examples;
 use programs::{Environment, Program};
 pub use programs::{LAUNCH, launch};
 use scratch::Scratch;
@@ -29,7 +31,7 @@ use summary::Summary;
 const FEATURE_SETS: [&str; 8] =
     ["mysql,http,api", "mysql", "postgres", "sqlite", "rabbitmq", "rocketmq", "embedded", "mysql,rabbitmq"];
 
-const STEPS: &str = "fmt tidy deny clippy features test browser sim torture";
+const STEPS: &str = "fmt tidy deny clippy features test examples browser sim torture";
 /// The nice level for background checks. They get about a tenth of a busy core and do not slow the tests.
 const BACKGROUND_NICE: i32 = 10;
 /// Number of events for the `torture` step.
@@ -48,6 +50,7 @@ enum Step {
     Clippy,
     Features,
     Test,
+    Examples,
     /// The browser tests, which need no server.
     Browser,
     Simulate,
@@ -55,13 +58,14 @@ enum Step {
 }
 
 impl Step {
-    const ALL: [Self; 9] = [
+    const ALL: [Self; 10] = [
         Self::Format,
         Self::Tidy,
         Self::Deny,
         Self::Clippy,
         Self::Features,
         Self::Test,
+        Self::Examples,
         Self::Browser,
         Self::Simulate,
         Self::Torture,
@@ -75,6 +79,7 @@ impl Step {
             Self::Clippy => "clippy",
             Self::Features => "features",
             Self::Test => "test",
+            Self::Examples => "examples",
             Self::Browser => "browser",
             Self::Simulate => "sim",
             Self::Torture => "torture",
@@ -167,7 +172,7 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         summary.check((Step::Browser, browser));
     }
     let mut servers = Servers::default();
-    if options.includes(Step::Test) || options.includes(Step::Torture) {
+    if [Step::Test, Step::Examples, Step::Torture].into_iter().any(|step| options.includes(step)) {
         on_servers(&options, chosen(BACKGROUND).collect(), &mut servers, &mut summary)?;
     } else {
         chosen(BACKGROUND).for_each(|check| summary.check(check));
@@ -186,7 +191,9 @@ fn on_servers(
     let mut site = Site::from_environment()?;
     site.flushes = false;
     let isolated = site.isolated();
+    let examples = options.includes(Step::Examples).then(Examples::lint);
     let programs = options.includes(Step::Test).then(|| prepare(options, &site, servers, summary));
+    let examples = examples.map(|examples| examples.run(options, &site, servers));
     let mut beside: Vec<_> = background.into_iter().map(|check| (check, Summary::default())).collect();
     thread::scope(|scope| {
         for (check, summary) in &mut beside {
@@ -199,6 +206,7 @@ fn on_servers(
         if let Some(programs) = programs {
             test(programs, (&site, &isolated), servers, summary);
         }
+        summary.rows.extend(examples.into_iter().flat_map(|examples| examples.finish().rows));
         // Stop the servers in the background, so that the torture can start immediately.
         let started = if options.keep_servers { &[] } else { &servers.started[..] };
         let ending = scope.spawn(|| services::down(&site, started));

@@ -24,15 +24,20 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
     Err(command.args(words).exec()).context("cannot start the torture")
 }
 
-/// Builds consign and the torture, and returns the command that starts the torture.
-pub fn command(build: Build, site: &Site) -> Result<Command> {
+/// Builds consign and the torture, and returns their folder.
+pub fn build(build: Build) -> Result<PathBuf> {
     let mut build = build.cargo();
     build.args(["build", "--profile", "test", "--workspace", "--bin", "consign", "--bin", "consign-torture"]);
     // Include a test target, so that cargo selects the test features and reuses the `cargo test` build.
     build.args(["--test", "chain"]);
     let status = build.args(["--features", FEATURES]).status().context("cannot run cargo")?;
     ensure!(status.success(), "cargo build failed: {status}");
-    let programs = target_folder()?.join("debug");
+    Ok(target_folder()?.join("debug"))
+}
+
+/// Builds the programs, and returns the command that starts the torture.
+pub fn command(kind: Build, site: &Site) -> Result<Command> {
+    let programs = build(kind)?;
     let mut command = Command::new(programs.join("consign-torture"));
     command.arg("--consign").arg(programs.join("consign"));
     command.arg("--xtask").arg(workspace::runner());

@@ -39,20 +39,25 @@ pub struct Servers {
 }
 
 impl Servers {
-    /// Starts every server that no environment variable provides.
     pub fn start_all(&mut self, site: &Site) -> Result<()> {
+        self.start(site, &SERVICES)
+    }
+
+    /// Starts each of these servers unless an environment variable provides it.
+    pub fn start(&mut self, site: &Site, wanted: &[Service]) -> Result<()> {
         self.set("CONSIGN_XTASK", workspace::runner().display().to_string());
         self.variables.extend(site.variables());
         // Tests that restart a server need this setting too.
         self.set(FLUSH, "never".into());
         // Start a proxy or pooler after its backend, and only if this run starts that backend.
-        let (proxies, others): (Vec<_>, Vec<_>) = SERVICES
-            .into_iter()
+        let (proxies, others): (Vec<_>, Vec<_>) = wanted
+            .iter()
+            .copied()
             .filter(|&service| !is_given(service) && !service.upstream().is_some_and(is_given))
             .partition(|service| service.upstream().is_some());
         let mut outcomes = start_in_parallel(site, &others);
         outcomes.extend(start_in_parallel(site, &proxies));
-        for service in SERVICES.into_iter().filter(|&service| is_given(service)) {
+        for service in wanted.iter().copied().filter(|&service| is_given(service)) {
             self.used.push(format!("{} from {}", service.name(), service.url_variable()));
         }
         let failures: Vec<_> = outcomes
