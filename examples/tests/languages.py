@@ -101,7 +101,62 @@ NODE = Language(
     environment={"CHECKPOINT_DISABLE": "1", "PRISMA_SCHEMA_ENGINE_BINARY": shutil.which("true") or ""},
 )
 
+
+def jdbc_url(url: URL) -> str:
+    """Turns off TLS, which is slow in a new JVM, and the short timeouts of PostgreSQL's driver."""
+    options = {
+        "mysql": {"sslMode": "DISABLED", "allowPublicKeyRetrieval": "true"},
+        "postgresql": {"sslmode": "disable", "connectTimeout": "60"},
+    }[url.get_backend_name()]
+    login = {"user": url.username or "", "password": url.password or ""}
+    bare = URL.create(url.get_backend_name(), None, None, url.host, url.port, url.database, options | login)
+    return f"jdbc:{bare}"
+
+
+# These flags save CPU time in a JVM that runs for only a few seconds.
+JVM = [
+    "-XX:TieredStopAtLevel=1",
+    "-XX:+UseSerialGC",
+    "-XX:+UnlockDiagnosticVMOptions",
+    "-XX:-BytecodeVerificationRemote",
+]
+JAVAC = ["javac", *(f"-J{flag}" for flag in JVM), "-Xlint:all", "-Werror", "-d", "target/lint"]
+JAVA = Language(
+    name="java",
+    program=lambda name: ["java", *JVM, "-cp", "target/classes:target/dependency/*", "shop.Main", name],
+    build=[["mvn", "--batch-mode", "--no-transfer-progress", "compile"]],
+    lint=[[*JAVAC, str(EXAMPLES / "idempotency/Order.java")]],  # pom.xml has the same flags
+    database_url=jdbc_url,
+    environment={"MAVEN_OPTS": " ".join([os.environ.get("MAVEN_OPTS", ""), *JVM])},
+)
+
+
+def go_url(url: URL) -> str:
+    if url.get_backend_name() != "mysql":
+        return plain_url(url)
+    return f"{url.username}:{url.password or ''}@tcp({url.host}:{url.port or 3306})/{url.database}"
+
+
+# Most of the time goes into compiling the standard library. crates/cli/tests/chain/languages.rs uses the same
+# flags and cache, so that this happens once.
+UNOPTIMIZED = "-gcflags=all=-N -l -dwarf=false"
+ORDER_GO = str(EXAMPLES / "idempotency/order.go")
+GO = Language(
+    name="go",
+    program=lambda name: ["./shop", name],
+    build=[["go", "build", UNOPTIMIZED, "-ldflags=-s -w"]],
+    lint=[
+        ["sh", "-c", 'gofmt -d "$@" && test -z "$(gofmt -l "$@")"', "sh", ".", ORDER_GO],
+        ["go", "vet", UNOPTIMIZED, "."],
+        ["go", "vet", UNOPTIMIZED, ORDER_GO],
+    ],
+    environment={"CGO_ENABLED": "0", "GOCACHE": str(ROOT / "target/tmp/go"), "GOFLAGS": "-buildvcs=false"},
+    database_url=go_url,
+)
+
 LANGUAGES = [
     PYTHON,
     NODE,
+    JAVA,
+    GO,
 ]

@@ -53,8 +53,9 @@ fn ask(toolchain: &str, url: &str, requests: &str) -> String {
             "/usr/share/java/mariadb-java-client.jar",
             "Order.java",
         ]),
-        // Go compiles its standard library first, which is quicker without optimisation.
-        "go" => command.args(["run", "-gcflags=all=-N -l", "order.go"]).envs([
+        // Go compiles its standard library first, which is quicker without optimisation. The flags and the
+        // cache are the same as in examples/tests/languages.py, so that this happens once.
+        "go" => command.args(["run", "-gcflags=all=-N -l -dwarf=false", "order.go"]).envs([
             ("GO111MODULE", "off"),
             ("GOPATH", "/usr/share/gocode"),
             ("CGO_ENABLED", "0"),
