@@ -327,7 +327,8 @@ fn features() -> Result<()> {
 fn compiles_alone(features: &str) -> Result<()> {
     let arguments =
         ["check", "--quiet", "--package", "consign", "--no-default-features", "--features", features];
-    let checked = workspace::cargo().args(arguments).output().context("cannot run cargo check")?;
+    let checked = workspace::cargo().args(arguments).env("CARGO_INCREMENTAL", "0").output();
+    let checked = checked.context("cannot run cargo check")?;
     if !checked.status.success() {
         eprint!("{}", String::from_utf8_lossy(&checked.stderr));
         bail!("the library does not compile with only the features {features}");
