@@ -89,6 +89,7 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
         arguments.force || file.symlink_metadata().is_err(),
         Usage(format!("{} exists: pass --force to replace it, or --config for another file", file.display()))
     );
+    ensure!(folder(file).is_dir(), "the directory of {} does not exist: create it", file.display());
     let mut draft = Draft::new(file, arguments.yes);
     let question = "What is the database's URL (postgres://…, mysql://… or sqlite:FILE)?";
     let url = draft.ask(arguments.database.as_deref(), question, "--database URL", None)?;

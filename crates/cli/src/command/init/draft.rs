@@ -114,6 +114,21 @@ impl Draft {
         }
     }
 
+    /// Asks a question that has no default, and repeats it until `accept` takes the answer.
+    pub fn insist<T>(
+        &self,
+        question: &str,
+        flag: &str,
+        mut accept: impl FnMut(&str) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        loop {
+            match accept(&self.ask(None, question, flag, None)?) {
+                Ok(value) => return Ok(value),
+                Err(error) => eprintln!("{}", printable(&error.to_string())),
+            }
+        }
+    }
+
     /// Returns the value of the variable if `text` is `${NAME}`, and otherwise `text`.
     pub fn resolved<'t>(&'t self, text: &'t str) -> &'t str {
         let name = text.strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
@@ -132,7 +147,7 @@ impl Draft {
             return Ok(self.new_variable(format!("CONSIGN_{owner}_URL"), text, format!("the URL of {flag}")));
         }
         let is_file = text.split(':').take(2).any(|scheme| scheme.starts_with("sqlite"));
-        if is_file || text.starts_with("http") || text.contains("${") && !writes_password(text) {
+        if is_file || text.starts_with("http") || text.contains("${") && !has_literal_password(text) {
             return Ok(text.into());
         }
         let url = ConnectionUrl::parse(text, |name| self.environment.variables.get(name).cloned());
@@ -176,4 +191,10 @@ impl Draft {
         self.unset.insert(name, meaning);
         placeholder
     }
+}
+
+/// Also finds the literal part of a password such as `abc${REST}`.
+fn has_literal_password(url: &str) -> bool {
+    let after_variables = url.split("${").skip(1).filter_map(|piece| Some(piece.split_once('}')?.1));
+    writes_password(&url.split("${").take(1).chain(after_variables).collect::<String>())
 }

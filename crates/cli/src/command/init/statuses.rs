@@ -32,7 +32,7 @@ impl Meanings {
         }
         let status =
             standard(meaning).ok_or_else(|| usage(format!("{meaning:?} is not one of {MEANINGS}")))?;
-        let other = self.mapped.insert(status, value.into()).unwrap_or_else(|| value.into());
+        let other = self.mapped.entry(status).or_insert_with(|| value.into()).as_str();
         ensure!(
             other == value,
             Usage(format!("{status} cannot be both {other:?} and {value:?}: ignore one of them"))
@@ -96,7 +96,7 @@ pub async fn map(
         let flag = format!(
             "--status MEANING=VALUE for each of {values:?}; rows with an ignored value are never published"
         );
-        meanings.add(&draft.ask(None, &question, &flag, None)?, value)?;
+        draft.insist(&question, &flag, |meaning| meanings.add(meaning, value))?;
     }
     let is_number = column.kind == ColumnKind::Integer;
     for (status, what, needed) in

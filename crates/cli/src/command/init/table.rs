@@ -187,12 +187,8 @@ fn map_columns(
             column.name.clone()
         } else if CONTENT.contains(&standard) {
             let question = format!("Which column of {table} is the {standard}: one of {names:?}?");
-            existing(&draft.ask(
-                None,
-                &question,
-                &format!("--column {standard}=NAME, or --table for another table"),
-                None,
-            )?)?
+            let flag = format!("--column {standard}=NAME, or --table for another table");
+            draft.insist(&question, &flag, existing)?
         } else if existing(standard).is_ok() {
             format!("consign_{standard}")
         } else {
