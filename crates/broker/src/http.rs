@@ -4,12 +4,13 @@
 //! disconnected looks the same as a connection that closed just before the request. This module therefore
 //! manages its own connections, tracks whether any byte was written, and never retries a request by itself.
 //!
-//! `url`, `request` and `signing` build requests, `guard` and `connection` send them, and `body` and `rules`
-//! interpret the responses.
+//! `url`, `request` and `signing` build requests, `guard`, `proxy` and `connection` send them, and `body` and
+//! `rules` interpret the responses.
 
 mod body;
 mod connection;
 mod guard;
+mod proxy;
 mod request;
 mod rules;
 mod signing;
@@ -35,6 +36,7 @@ use request::Request;
 pub use consign_socket::{TlsError, TlsOptions};
 pub use guard::Network;
 pub use hyper::header::{HeaderMap, HeaderName, HeaderValue};
+pub use proxy::Proxies;
 pub use request::Encoding;
 pub use rules::{AnswerRule, Condition, Lookup, Meaning};
 pub use signing::SigningKey;
@@ -63,6 +65,7 @@ pub struct Options {
     pub lookup: Option<Lookup>,
     /// Non-public networks to which connections are allowed.
     pub allowed: Vec<Network>,
+    pub proxies: Proxies,
     pub tls: TlsOptions,
     pub credentials: Credentials,
 }
@@ -96,6 +99,7 @@ impl Options {
             answer_bytes: 4096,
             lookup: None,
             allowed: Vec::new(),
+            proxies: Proxies::default(),
             tls: TlsOptions::default(),
             credentials: Credentials::default(),
         }
@@ -149,10 +153,23 @@ impl Provider {
 
     /// Tests the connection to the provider's host and its lookup host, without sending a request.
     pub async fn reach(&self, timeout: Duration) -> Result<(), String> {
-        for host in std::iter::once(&self.host).chain(&self.lookup_host) {
-            host.connect(Instant::now() + timeout).await.map_err(|failure| failure.to_string())?;
+        self.probe(timeout).await.map(drop)
+    }
+
+    /// Like [`Self::reach`], but describes what was reached, and through which proxy.
+    pub async fn probe(&self, timeout: Duration) -> Result<String, String> {
+        let connect =
+            async |host: &Host| host.connect(Instant::now() + timeout).await.map_err(|it| it.to_string());
+        let Connection { route, forward, .. } = connect(&self.host).await?;
+        if let Some(host) = &self.lookup_host {
+            connect(host).await?;
         }
-        Ok(())
+        Ok(match forward {
+            Some((proxy, url)) => {
+                format!("{proxy} accepts connections; only a request can test {url} behind it")
+            }
+            None => format!("{route} accepts connections"),
+        })
     }
 
     /// Waits for a free request slot. This limits concurrency across the relays of several outboxes in one

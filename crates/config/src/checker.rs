@@ -39,7 +39,7 @@ impl Environment {
 /// continue. The resulting config is used only if no error was reported.
 pub struct Checker<'a> {
     source: &'a Source<'a>,
-    environment: &'a Environment,
+    pub(crate) environment: &'a Environment,
     directory: &'a Path,
     problems: Vec<Problem>,
     findings: Vec<Finding>,

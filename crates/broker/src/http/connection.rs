@@ -1,6 +1,8 @@
 //! HTTP/1.1 connections that track whether a request was written, and block writes after its deadline.
 
+use std::fmt::Display;
 use std::io;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
@@ -12,7 +14,7 @@ use consign_socket::{Tls, TlsError};
 use http_body_util::{BodyExt, Full};
 use hyper::HeaderMap;
 use hyper::client::conn::http1::{Builder, SendRequest};
-use hyper::header::AGE;
+use hyper::header::{AGE, PROXY_AUTHORIZATION};
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::lookup_host;
@@ -21,12 +23,13 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::body::BODY_BYTES_MAX;
 use super::guard::{self, Network};
+use super::proxy::{Proxy, Selected};
 use super::request::Request;
 use super::{Options, Url};
 
 /// Maximum idle time of a pooled connection. Node.js and Apache close idle connections after five seconds.
 const IDLE_MAX: Duration = Duration::from_secs(4);
-const HEAD_BYTES_MAX: usize = 64 << 10;
+pub(super) const HEAD_BYTES_MAX: usize = 64 << 10;
 const HEADERS_MAX: usize = 1000;
 /// How long to wait for a pooled connection to finish its previous request.
 const READY_WITHIN: Duration = Duration::from_millis(100);
@@ -74,13 +77,23 @@ pub(super) struct Host {
     url: Url,
     tls: Option<Tls>,
     allowed: Vec<Network>,
+    proxy: Option<Selected>,
+    trusts_proxy: bool,
     idle: Mutex<Vec<(Instant, Connection)>>,
 }
 
 impl Host {
     pub async fn new(url: &Url, options: &Options) -> Result<Self, TlsError> {
         let tls = if url.encrypted { Some(Tls::load(&options.tls, Some("http/1.1")).await?) } else { None };
-        Ok(Self { url: url.clone(), tls, allowed: options.allowed.clone(), idle: Mutex::default() })
+        let (proxy, trusts_proxy) = (options.proxies.select(url), options.proxies.trusted);
+        Ok(Self {
+            url: url.clone(),
+            tls,
+            allowed: options.allowed.clone(),
+            proxy,
+            trusts_proxy,
+            idle: Mutex::default(),
+        })
     }
 
     pub fn idle(&self) -> Option<Connection> {
@@ -94,33 +107,93 @@ impl Host {
     }
 
     pub async fn connect(&self, until: Instant) -> Result<Connection, Failure> {
-        let unsent = |why: &dyn std::fmt::Display| Failure::Unsent(format!("{}: {why}", self.url));
+        let mut route = self.url.to_string();
         let connecting = async {
-            let (mut usable, mut forbidden) = (Vec::new(), None);
-            for address in lookup_host(self.url.address()).await.map_err(|error| unsent(&error))? {
-                match guard::check(address.ip(), self.url.encrypted, &self.allowed) {
-                    Ok(()) => usable.push(address),
-                    Err(why) => forbidden = Some(why),
+            let (mut addresses, proxy) = self.route(self.resolve().await?)?;
+            if let Some(proxy) = proxy {
+                route = format!("{} through {proxy}", self.url);
+                addresses = lookup_host(&proxy.address).await.map_err(unsent)?.collect();
+                // Without TLS, the proxy receives the request in the clear, so it must be allowed too.
+                if !self.url.encrypted {
+                    addresses = self.usable(addresses).map_err(|why| {
+                        Failure::Forbidden(format!("cannot use {proxy}: {why}, or list the host in NO_PROXY"))
+                    })?;
                 }
             }
-            if let Some(why) = forbidden.filter(|_| usable.is_empty()) {
-                return Err(Failure::Forbidden(why));
-            }
-            let stream = consign_socket::connect(usable.into_iter()).await.map_err(|error| unsent(&error))?;
-            let stream: Box<dyn Stream> = match &self.tls {
+            let mut stream = consign_socket::connect(addresses.into_iter()).await.map_err(unsent)?;
+            let (stream, forward): (Box<dyn Stream>, _) = match &self.tls {
                 Some(tls) => {
-                    Box::new(tls.secure(self.url.address().0, stream).await.map_err(|error| unsent(&error))?)
+                    if let Some(proxy) = proxy {
+                        proxy.tunnel(&mut stream, &self.url).await.map_err(unsent)?;
+                    }
+                    (Box::new(tls.secure(self.url.address().0, stream).await.map_err(unsent)?), None)
                 }
-                None => Box::new(stream),
+                None => (Box::new(stream), proxy.map(|proxy| (proxy.clone(), self.url.clone()))),
             };
-            Connection::over(stream).await.map_err(|error| unsent(&error))
+            Connection::over(stream, route.clone(), forward).await.map_err(unsent)
         };
-        timeout_at(until, connecting).await.unwrap_or_else(|_| Err(unsent(&"timed out while connecting")))
+        let connected = timeout_at(until, connecting).await;
+        connected.unwrap_or_else(|_| Err(unsent("timed out while connecting"))).map_err(|failure| {
+            match failure {
+                Failure::Unsent(why) => Failure::Unsent(format!("{route}: {why}")),
+                other => other,
+            }
+        })
     }
+
+    /// Returns the provider's addresses, or none if a trusted proxy resolves its name.
+    async fn resolve(&self) -> Result<Vec<SocketAddr>, Failure> {
+        let host = self.url.address().0.to_ascii_lowercase();
+        let is_local = host.trim_end_matches('.').rsplit('.').next() == Some("localhost");
+        let is_for_proxy = self.proxy.is_some() && !is_local && host.parse::<IpAddr>().is_err();
+        if is_for_proxy && self.trusts_proxy {
+            return Ok(Vec::new());
+        }
+        match lookup_host(self.url.address()).await {
+            Ok(addresses) => Ok(addresses.collect()),
+            Err(error) if is_for_proxy => Err(unsent(format!(
+                "{error}; the addresses are needed to check allow_networks: if only the proxy can resolve the \
+                 name, set proxy = \"trusted\""
+            ))),
+            Err(error) => Err(unsent(error)),
+        }
+    }
+
+    /// Checks the provider's addresses. Returns the allowed ones, and the proxy unless the provider is on
+    /// this machine.
+    pub fn route(&self, addresses: Vec<SocketAddr>) -> Result<(Vec<SocketAddr>, Option<&Proxy>), Failure> {
+        let is_local = |address: IpAddr| address.is_loopback() || address.is_unspecified();
+        let is_remote = addresses.is_empty() || !addresses.iter().all(|it| is_local(it.ip().to_canonical()));
+        let Some(proxy) = self.proxy.as_ref().filter(|_| is_remote) else {
+            return Ok((self.usable(addresses).map_err(Failure::Forbidden)?, None));
+        };
+        // The proxy may choose any of the addresses.
+        addresses.iter().try_for_each(|address| self.check(address)).map_err(Failure::Forbidden)?;
+        Ok((addresses, Some(proxy.as_ref().map_err(unsent)?)))
+    }
+
+    /// Removes the forbidden addresses. Fails if that leaves none.
+    fn usable(&self, mut addresses: Vec<SocketAddr>) -> Result<Vec<SocketAddr>, String> {
+        let mut forbidden = None;
+        addresses.retain(|address| self.check(address).map_err(|why| forbidden = Some(why)).is_ok());
+        forbidden.filter(|_| addresses.is_empty()).map_or(Ok(addresses), Err)
+    }
+
+    fn check(&self, address: &SocketAddr) -> Result<(), String> {
+        guard::check(address.ip(), self.url.encrypted, &self.allowed)
+    }
+}
+
+fn unsent(why: impl Display) -> Failure {
+    Failure::Unsent(why.to_string())
 }
 
 #[derive(Debug)]
 pub(super) struct Connection {
+    /// The provider's host and the proxy, for messages.
+    pub route: String,
+    /// Set if a proxy reads the requests and forwards them to this URL, which is the case without TLS.
+    pub forward: Option<(Proxy, Url)>,
     sender: SendRequest<Full<Bytes>>,
     gate: Arc<Mutex<Gate>>,
     _driver: JoinSet<hyper::Result<()>>,
@@ -135,7 +208,11 @@ struct Gate {
 }
 
 impl Connection {
-    async fn over(stream: Box<dyn Stream>) -> hyper::Result<Self> {
+    async fn over(
+        stream: Box<dyn Stream>,
+        route: String,
+        forward: Option<(Proxy, Url)>,
+    ) -> hyper::Result<Self> {
         let gate = Arc::default();
         let gated = TokioIo::new(Gated { stream, gate: Arc::clone(&gate) });
         let (sender, connection) = Builder::new()
@@ -148,7 +225,7 @@ impl Connection {
             .await?;
         let mut driver = JoinSet::new();
         driver.spawn(connection);
-        Ok(Self { sender, gate, _driver: driver })
+        Ok(Self { route, forward, sender, gate, _driver: driver })
     }
 
     pub async fn is_open(&mut self) -> bool {
@@ -158,10 +235,16 @@ impl Connection {
     /// Sends the request by `deadline`, and waits for the response until `deadline + grace`.
     pub async fn exchange(
         &mut self,
-        request: Request,
+        mut request: Request,
         deadline: Instant,
         grace: Duration,
     ) -> Result<Response, Failure> {
+        if let Some((proxy, url)) = &self.forward {
+            *request.uri_mut() = url.absolute(request.uri());
+            request
+                .headers_mut()
+                .extend(proxy.authorization.clone().map(|value| (PROXY_AUTHORIZATION, value)));
+        }
         {
             let mut gate = lock(&self.gate);
             (gate.open_until, gate.wrote) = (Some(deadline), false);
@@ -190,7 +273,13 @@ impl Connection {
         let until = if Instant::now() < deadline { deadline } else { deadline + grace };
         response.complete = timeout_at(until, reading).await.unwrap_or(false);
         response.decompress();
-        Ok(response)
+        match &self.forward {
+            Some((proxy, _)) if response.status == 407 => Err(unsent(proxy.refusal(407))),
+            Some((proxy, _)) if proxy.is_quoted_in(&response.body) => {
+                Ok(Response { body: Vec::new(), complete: false, ..response })
+            }
+            _ => Ok(response),
+        }
     }
 
     /// Blocks writes and checks for earlier ones under one lock, so that "nothing was sent" stays true.

@@ -1,6 +1,7 @@
-//! HTTP tests that need no connection.
+//! HTTP tests that need no connection, and those of proxies.
 
 mod answers;
+mod proxies;
 
 use consign_core::effect::Verdict;
 use consign_core::event::{Aggregate, EventId};

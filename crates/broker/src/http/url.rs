@@ -6,7 +6,7 @@ use std::str::FromStr;
 use consign_core::event::Event;
 use hyper::Uri;
 use hyper::header::HeaderValue;
-use hyper::http::uri::Authority;
+use hyper::http::uri::{Authority, Scheme};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
@@ -18,7 +18,7 @@ const PLACEHOLDERS: [&str; 5] = ["event_id", "event_type", "aggregate_id", "busi
 #[derive(Clone, PartialEq, Eq)]
 pub struct Url {
     pub(super) encrypted: bool,
-    authority: Authority,
+    pub(super) authority: Authority,
     /// Alternating literal text and placeholder names.
     parts: Vec<String>,
 }
@@ -79,6 +79,13 @@ impl Url {
 
     pub(super) fn host_header(&self) -> HeaderValue {
         HeaderValue::from_str(self.authority.as_str()).expect("an authority is a valid header value")
+    }
+
+    /// Adds the scheme and host to `target`, as a proxy needs for a request without TLS.
+    pub(super) fn absolute(&self, target: &Uri) -> Uri {
+        let mut parts = target.clone().into_parts();
+        (parts.scheme, parts.authority) = (Some(Scheme::HTTP), Some(self.authority.clone()));
+        Uri::from_parts(parts).expect("a target has a path")
     }
 
     /// Returns the path and query with the event's values filled in.

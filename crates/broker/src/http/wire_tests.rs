@@ -1,6 +1,7 @@
 //! Tests requests and responses on the wire, against a loopback server that replies with fixed bytes.
 
 use std::io::Write;
+use std::net::SocketAddr;
 
 use consign_core::effect::{Attempt, Departure, InDoubtCall, InDoubtLog, Past, Verdict};
 use consign_core::outcome::Proof;
@@ -9,6 +10,7 @@ use flate2::Compression;
 use flate2::write::{DeflateEncoder, GzEncoder, ZlibEncoder};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::connection::Response;
 use super::tests::{condition, event, options, sealed};
@@ -19,7 +21,7 @@ const MINUTE: Duration = Duration::from_mins(1);
 const HEADERS_BESIDE_LENGTH: usize = 999;
 
 /// The time since the previous call ended without a response, or `None` if there was no previous call.
-struct Earlier(Option<Duration>);
+pub(super) struct Earlier(pub Option<Duration>);
 
 impl InDoubtLog for Earlier {
     async fn depart(&self, copy: &Departure) -> Result<(String, Past), StoreError> {
@@ -38,17 +40,16 @@ impl InDoubtLog for Earlier {
     }
 }
 
-fn http(status: u16, headers: &str, body: &[u8]) -> Vec<u8> {
+pub(super) fn http(status: u16, headers: &str, body: &[u8]) -> Vec<u8> {
     [format!("HTTP/1.1 {status} X\r\n{headers}Content-Length: {}\r\n\r\n", body.len()).as_bytes(), body]
         .concat()
 }
 
-/// Runs one attempt against a server that always sends `answer`. Returns the outcome and the request heads.
-async fn attempt(answer: Vec<u8>, earlier: Earlier) -> (Outcome, Vec<String>) {
+/// Starts a server that always sends `answer`. Returns its address and the request heads.
+pub(super) async fn serve(answer: Vec<u8>) -> (SocketAddr, UnboundedReceiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}/{{key}}", listener.local_addr().unwrap());
-    let (seen, mut heads) = tokio::sync::mpsc::unbounded_channel();
-    let server = tokio::spawn(async move {
+    let (address, (seen, heads)) = (listener.local_addr().unwrap(), unbounded_channel());
+    tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
             let (answer, seen) = (answer.clone(), seen.clone());
             tokio::spawn(async move {
@@ -62,7 +63,13 @@ async fn attempt(answer: Vec<u8>, earlier: Earlier) -> (Outcome, Vec<String>) {
             });
         }
     });
-    let mut options = options(&url);
+    (address, heads)
+}
+
+/// Runs one attempt against a server that always sends `answer`. Returns the outcome and the request heads.
+async fn attempt(answer: Vec<u8>, earlier: Earlier) -> (Outcome, Vec<String>) {
+    let (address, mut heads) = serve(answer).await;
+    let mut options = options(&format!("http://{address}/{{key}}"));
     let reference = Some("/id".to_owned());
     let meaning = Meaning::Decided(Verdict::Confirmed);
     options.allowed = vec!["127.0.0.1".parse().unwrap()];
@@ -75,13 +82,14 @@ async fn attempt(answer: Vec<u8>, earlier: Earlier) -> (Outcome, Vec<String>) {
     let (found, absent) = (condition(200, &[]), condition(404, &[]));
     options.lookup =
         Some(Lookup { url: options.url.clone(), found, reference, event: None, absent, settled: MINUTE });
+    (run(options, earlier).await, std::iter::from_fn(|| heads.try_recv().ok()).collect())
+}
+
+pub(super) async fn run(options: Options, earlier: Earlier) -> Outcome {
     let (destination, terms) = (DestinationName::new("pay"), options.terms());
     let provider = Provider::new(destination.clone(), options).await.unwrap();
     let attempt = Attempt { event: Arc::new(event("1", "{}")), destination, terms, token: 1 };
-    let outcome =
-        attempt.run(&mut provider.talk(&attempt.event, Instant::now() + 3 * MINUTE), &earlier).await;
-    server.abort();
-    (outcome, std::iter::from_fn(|| heads.try_recv().ok()).collect())
+    attempt.run(&mut provider.talk(&attempt.event, Instant::now() + 3 * MINUTE), &earlier).await
 }
 
 fn padded(bytes: usize) -> Vec<u8> {

@@ -4,7 +4,9 @@ mod answers;
 
 use std::time::Duration;
 
-use consign::effects::{Credentials, Encoding, HeaderName, HeaderValue, Network, Options, SecondCopy, Url};
+use consign::effects::{
+    Credentials, Encoding, HeaderName, HeaderValue, Network, Options, Proxies, SecondCopy, Url,
+};
 use consign_core::relay::RelaySettings;
 
 use super::{TlsFiles, check_client, tls_files};
@@ -49,6 +51,13 @@ pub fn http(
     }
     for network in &raw.allow_networks {
         options.allowed.extend(checker.valid(&key("allow_networks"), network.parse::<Network>()));
+    }
+    let trust = [("checked", Some(false)), ("trusted", Some(true)), ("none", None)];
+    if let Some(Some(trusted)) =
+        checker.choice(&key("proxy"), raw.proxy.as_deref().unwrap_or("checked"), &trust)
+    {
+        options.proxies = Proxies::from_variables(&checker.environment.variables);
+        options.proxies.trusted = trusted;
     }
     for (index, rule) in raw.answer.into_iter().enumerate() {
         options.answers.push(answers::rule(checker, &key(&format!("answer[{index}]")), rule));

@@ -59,16 +59,16 @@ pub async fn finding(name: &DestinationName, options: &Options) -> Finding {
         Provider::new(name.clone(), options.clone())
             .await
             .map_err(|error| error.to_string())?
-            .reach(PATIENCE)
+            .probe(PATIENCE)
             .await
     };
     match reaching.await {
-        Ok(()) => Finding::fine("provider", name.as_str(), format!("{} accepts connections", options.url)),
+        Ok(reached) => Finding::fine("provider", name.as_str(), reached),
         Err(why) => Finding::error(
             "provider-unavailable",
             name.as_str(),
             why,
-            "check the destination's url, allow_networks and TLS files, or wait until the provider is \
+            "check the destination's url, allow_networks, proxy and TLS files, or wait until the provider is \
              available",
         ),
     }

@@ -24,6 +24,7 @@ sections! {
         pub answer_bytes: Option<u64>,
         pub signing_files: Vec<String>,
         pub allow_networks: Vec<String>,
+        pub proxy: Option<String>,
         pub tls_ca_file: Option<String>,
         pub tls_client_cert_file: Option<String>,
         pub tls_client_key_file: Option<String>,

@@ -1,4 +1,4 @@
-//! Security of HTTP calls: the address allowlist, mutual TLS and secret rotation.
+//! Security of HTTP calls: the address allowlist, mutual TLS, proxies and secret rotation.
 
 use std::path::Path;
 use std::process::Command;
@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use consign_conformance::waiting::eventually;
 use consign_stub::{Message, Stub};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
@@ -16,10 +17,13 @@ use crate::harness::Child;
 use crate::operations::site::{Site, drain};
 use crate::post::{SOON, run};
 
-/// Starts a mutual TLS proxy for `localhost` in front of the stub, and returns its port.
+const FILES: &str =
+    "tls_ca_file = 'own.pem'\ntls_client_cert_file = 'own.pem'\ntls_client_key_file = 'own.key'";
+
+/// Starts a mutual TLS proxy for `localhost` and `pay.test` in front of the stub, and returns its port.
 async fn front(stub: &Stub, folder: &Path) -> u16 {
     let making = "req -x509 -newkey ed25519 -nodes -keyout own.key -out own.pem -subj /CN=test \
-                  -addext subjectAltName=DNS:localhost -addext basicConstraints=CA:FALSE -config /dev/null";
+                  -addext subjectAltName=DNS:localhost,DNS:pay.test -addext basicConstraints=CA:FALSE -config /dev/null";
     assert!(
         Command::new("openssl")
             .args(making.split(' '))
@@ -63,8 +67,6 @@ async fn front(stub: &Stub, folder: &Path) -> u16 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_go_only_to_allowed_hosts_and_use_rotated_secrets() {
-    const FILES: &str =
-        "tls_ca_file = 'own.pem'\ntls_client_cert_file = 'own.pem'\ntls_client_key_file = 'own.key'";
     let site = Site::on_sqlite_and_embedded().await;
     let (stub, folder) = (provider(&site).await, site.config.parent().unwrap());
     let port = front(&stub, folder).await;
@@ -113,4 +115,43 @@ async fn requests_go_only_to_allowed_hosts_and_use_rotated_secrets() {
         assert_eq!(seen.header("webhook-signature").matches("v1,").count(), usize::from(order));
     }
     assert!(!relay.log().contains("s3cret"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_relay_and_doctor_reach_a_provider_through_the_proxy_of_the_environment() {
+    let site = Site::on_sqlite_and_embedded().await;
+    let (stub, proxy) = (provider(&site).await, TcpListener::bind("127.0.0.1:0").await.unwrap());
+    let (port, address) = (front(&stub, site.config.parent().unwrap()).await, proxy.local_addr().unwrap());
+    tokio::spawn(async move {
+        while let Ok((client, _)) = proxy.accept().await {
+            tokio::spawn(async move {
+                let (mut client, mut head) = (BufReader::new(client), String::new());
+                while client.read_line(&mut head).await? > 2 {}
+                client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await?;
+                tokio::io::copy_bidirectional(
+                    &mut client,
+                    &mut TcpStream::connect(("127.0.0.1", port)).await?,
+                )
+                .await
+            });
+        }
+    });
+    let tunnelled = format!("https://pay.test/messages'\n{FILES}\nproxy = 'trusted'");
+    site.config_with("consign.toml", |text| {
+        text.replacen(&format!("http://{}/messages'", stub.address), &tunnelled, 1)
+    });
+    let environment = [("https_proxy", &*format!("me:s3cret@{address}")), ("no_proxy", "other.test")];
+    request(&site, "blind", 1, &[]).await;
+
+    let mut doctor = Child::with_arguments(&["doctor", "--json"], &site.config, &environment);
+    doctor.wait(SOON).await;
+    let relay = Child::start("relay", &site.config, &environment);
+    site.until(FOLLOW_UPS, 1).await;
+
+    let shown = doctor.log() + &relay.log();
+    assert!(
+        shown.contains(&format!("proxy {address} of https_proxy accepts")) && !shown.contains("s3cret"),
+        "{shown}"
+    );
+    assert!(!stub.requests(1).1.to_lowercase().contains("proxy-authorization"));
 }
