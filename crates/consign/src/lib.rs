@@ -122,6 +122,7 @@
 //! | Run a relay and consumers with defaults | [`service`] |
 //! | Append events, and wake the relay | [`outbox`], [`wakeup`] |
 //! | Write consumers, or deduplicate in your own consumer loop | [`inbox`] |
+//! | Test your consumers without a broker | [`testing`] |
 //! | Make your HTTP API idempotent | [`idempotency`] |
 //! | Call webhooks and payment APIs | [`effects`] |
 //! | Send RocketMQ transactional messages, without an outbox | [`transaction`] |
@@ -156,6 +157,8 @@ pub mod retention;
 #[cfg(any(feature = "embedded", feature = "rabbitmq"))]
 pub mod service;
 pub mod shutdown;
+#[cfg(any(feature = "embedded", feature = "rabbitmq"))]
+pub mod testing;
 pub mod transaction;
 pub mod wakeup;
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use consign_core::filter::NoFilter;
 use consign_core::inbox::{HandlerError, Inbox};
 use consign_core::ports::StoreError;
-use consign_core::relay::RelaySettings;
+use consign_core::relay::{Order, RelaySettings};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
 use futures_util::FutureExt;
@@ -30,6 +30,7 @@ use crate::relay::RelayRuntime;
 use crate::reload::Reload;
 use crate::retention::{RetentionPeriods, purge};
 use crate::shutdown::{Shutdown, shutdown};
+use crate::testing::Deliver;
 use crate::wakeup::Wakeup;
 
 mod broker;
@@ -55,6 +56,8 @@ pub struct Consign<DB: Supported> {
     relay: RelaySettings,
     periods: RetentionPeriods,
     consumers: Vec<((String, Subscription), Start<DB>)>,
+    /// The same consumers in the same order, for [`testing`](crate::testing).
+    handlers: Vec<Arc<dyn Deliver<DB::Backend>>>,
 }
 
 type Tx<DB> = consign_store::Transaction<<DB as Supported>::Backend>;
@@ -96,6 +99,11 @@ pub enum StartError {
         /// The event type.
         event_type: String,
     },
+    /// Exclusive mode was combined with SQLite, or with settings that require order.
+    #[error(
+        "exclusive mode needs a database server and does not keep events in order: remove `Consign::exclusive`"
+    )]
+    Exclusive,
     /// The broker URL is invalid.
     #[cfg(feature = "rabbitmq")]
     #[error(transparent)]
@@ -122,12 +130,14 @@ impl<DB: Supported> Consign<DB> {
                 outbox: OutboxMapping::new(named(OutboxMapping::TABLE)),
                 markers: MarkerMapping::new(named(MarkerMapping::TABLE)),
                 creates: false,
+                exclusive: false,
             },
             broker: None,
             declares: false,
             relay: RelaySettings::default(),
             periods: RetentionPeriods::default(),
             consumers: Vec::new(),
+            handlers: Vec::new(),
         }
     }
 
@@ -177,6 +187,14 @@ impl<DB: Supported> Consign<DB> {
         Self { relay: settings, ..self }
     }
 
+    /// Selects exclusive mode: one instance of the service publishes while the others stand by, which saves a
+    /// database write per event. Only failed attempts are logged. [`start`](Self::start) fails on SQLite, and
+    /// with [`RelaySettings::ordered`].
+    pub fn exclusive(mut self) -> Self {
+        self.tables.exclusive = true;
+        self
+    }
+
     /// Sets how long sent events and publish attempts are kept.
     pub fn keep(self, periods: RetentionPeriods) -> Self {
         Self { periods, ..self }
@@ -207,10 +225,12 @@ impl<DB: Supported> Consign<DB> {
         C: Interpret<Tx<DB>> + 'static,
     {
         let (name, settings) = (consumer.name().to_owned(), subscription.settings.clone());
+        let consumer = Arc::new(consumer);
+        self.handlers.push(consumer.clone());
         let start = move |context: ConsumerContext<DB>, source: AnySource| {
             let runtime = ConsumerRuntime {
                 inbox: context.inbox,
-                consumer: Arc::new(consumer),
+                consumer,
                 dead_letters: Arc::new(DeadLetters::<AnyDestination>::Table),
                 filter: Arc::new(NoFilter),
                 observer: Arc::new(NoObserver),
@@ -230,10 +250,13 @@ impl<DB: Supported> Consign<DB> {
     /// Fails on errors that a retry cannot fix, such as a missing table, an invalid URL or a conflicting
     /// queue.
     pub async fn start(self) -> Result<Running<DB>, StartError> {
-        let Self { pool, name, tables, broker, declares, relay, periods, consumers } = self;
+        let Self { pool, name, tables, broker, declares, relay, periods, consumers, .. } = self;
         let broker = broker.ok_or(StartError::NoBroker)?;
         let (subscriptions, starts): (Subscriptions, Vec<Start<DB>>) = consumers.into_iter().unzip();
         check(&subscriptions)?;
+        if tables.exclusive && (relay.order != Order::Competing || DB::URL_SCHEMES.contains(&"sqlite")) {
+            return Err(StartError::Exclusive);
+        }
         let clock = ProcessClock::start();
         let (trigger, shutdown) = shutdown();
         let consumes = !subscriptions.is_empty();
@@ -286,6 +309,30 @@ impl<DB: Supported> Consign<DB> {
             }
         }
         Ok(Running::new(table, wakeup, trigger, parts))
+    }
+
+    /// Checks the consumers and tables as `start` does. Returns the inbox and the service's name.
+    pub(crate) async fn open_inbox(
+        &self,
+    ) -> Result<(Inbox<consign_store::Inbox<DB::Backend>>, &str), StartError> {
+        check(&self.consumers.iter().map(|(subscription, _)| subscription.clone()).collect())?;
+        let tables = Tables { exclusive: false, ..self.tables.clone() };
+        let (_, inbox) = tables.open(&self.pool, &self.name, &self.relay, true).await?;
+        Ok((Inbox::new(inbox.expect("a service that consumes has an inbox")), &self.name))
+    }
+
+    /// Returns the consumers of `event_type` with their names. A final `*` or `#` matches any suffix.
+    pub(crate) fn subscribers(
+        &self,
+        event_type: &str,
+    ) -> impl Iterator<Item = (&str, &dyn Deliver<DB::Backend>)> {
+        let matches = move |bound: &String| {
+            bound == event_type
+                || bound.strip_suffix(['*', '#']).is_some_and(|start| event_type.starts_with(start))
+        };
+        self.consumers.iter().zip(&self.handlers).filter_map(move |(((name, subscription), _), handler)| {
+            subscription.event_types.iter().any(matches).then_some((name.as_str(), &**handler))
+        })
     }
 }
 

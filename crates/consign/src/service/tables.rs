@@ -3,12 +3,13 @@
 use consign_core::ports::{InboxStore, InboxTransaction, StoreError};
 use consign_core::relay::{Order, RelaySettings};
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
+use consign_store::retention::AttemptLog;
 use consign_store::{Database, Inbox, Outbox, PayloadColumn, Schema};
 use sqlx::Pool;
 
 use super::StartError;
 use crate::dialect::{Dialect, Supported};
-use crate::partitions::{PARTITIONS, RelayOutbox};
+use crate::partitions::{LEASE, PARTITIONS, RelayOutbox};
 use crate::retention::Keeping;
 
 #[derive(Clone, Debug)]
@@ -16,6 +17,7 @@ pub(super) struct Tables {
     pub(super) outbox: OutboxMapping,
     pub(super) markers: MarkerMapping,
     pub(super) creates: bool,
+    pub(super) exclusive: bool,
 }
 
 impl Tables {
@@ -39,9 +41,14 @@ impl Tables {
             StoreError::Schema(_) if !self.creates => StartError::Tables(error),
             _ => StartError::Store(error),
         };
-        let keeping = Keeping { lease: relay.lease, ..Keeping::default() };
+        let attempts = if self.exclusive { AttemptLog::Failures } else { AttemptLog::default() };
+        let keeping = Keeping { lease: relay.lease, attempts, ..Keeping::default() };
         let outbox = Outbox::with_keeping(store.clone(), self.outbox.clone(), name, keeping);
-        let outbox = RelayOutbox::new(outbox, relay.order, PARTITIONS, name);
+        let outbox = if self.exclusive {
+            RelayOutbox::exclusive(outbox, relay, LEASE, name)
+        } else {
+            RelayOutbox::new(outbox, relay.order, PARTITIONS, name)
+        };
         let outbox = outbox.looked_at().await.map_err(lacking)?;
         let database: Database = store.clone().into();
         database.warn_of_exposure();

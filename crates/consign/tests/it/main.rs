@@ -5,6 +5,7 @@
 //! - `transaction`: a local transaction and its message in one call
 //! - `publish_timeout`: a destination that never responds
 //! - `service`: the builder; `shop`, `order_api`: the examples; `first_release_api`: source compatibility
+//! - `testing`: scenarios for an application's own tests
 //! - `relay`: when a relay polls; `wakeup`: how producers wake it
 
 mod broker_retries;
@@ -17,6 +18,7 @@ mod publish_timeout;
 mod relay;
 mod service;
 mod shop;
+mod testing;
 mod transaction;
 mod wakeup;
 mod world;

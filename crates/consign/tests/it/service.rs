@@ -4,6 +4,7 @@ use consign::inbox::consumer;
 use consign::partitions::PARTITIONS;
 use consign::relay::{DeadHead, RelaySettings};
 use consign::service::{StartError, Subscription};
+use consign::testing::Scenario;
 use consign::{Consign, HandlerError, NewEvent, Running};
 use consign_testkit::mysql::{Server, TestDatabase};
 use consign_testkit::servers::environment;
@@ -90,9 +91,12 @@ async fn a_missing_table_fails_startup_and_names_the_fix() {
 }
 
 #[tokio::test]
-async fn a_service_without_a_broker_or_with_an_in_memory_database_is_rejected() {
+async fn a_service_without_a_broker_or_with_an_unsuitable_database_is_rejected() {
     let (folder, pool) = files().await;
     assert_eq!(Consign::new(&pool).create_tables().start().await.map(drop), Err(StartError::NoBroker));
+
+    let exclusive = Consign::new(&pool).embedded(folder.path().join("queue.db")).exclusive();
+    assert_eq!(exclusive.start().await.map(drop), Err(StartError::Exclusive));
 
     let memory = SqlitePool::connect("sqlite::memory:").await.unwrap();
     let consign = Consign::new(&memory).embedded(folder.path().join("queue.db"));
@@ -189,7 +193,38 @@ async fn an_ordered_service_on_mysql_and_rabbitmq_creates_its_tables_and_topolog
 }
 
 #[tokio::test]
-async fn a_service_takes_a_postgres_pool() {
+async fn a_scenario_retries_early_events_and_reports_what_still_fails() {
+    /// Needs the previous order.
+    async fn chain(tx: &mut Transaction<'_, MySql>, paid: &Paid) -> Result<(), HandlerError> {
+        sqlx::query("SELECT 1 FROM award WHERE `order` = ?")
+            .bind(paid.order - 1)
+            .fetch_one(&mut **tx)
+            .await?;
+        award_in_mysql(tx, paid).await
+    }
+    let database = TestDatabase::new(Server::MySql).await;
+    let pool = MySqlPool::connect(&database.url()).await.unwrap();
+    pool.execute("CREATE TABLE award (`order` BIGINT, amount BIGINT); INSERT INTO award VALUES (0, 0)")
+        .await
+        .unwrap();
+    let service = Consign::new(&pool).create_tables().consumer("points", "Order*", Paid::key, chain);
+    let events =
+        [("OrderPaid", 2, 5), ("OrderPaid", 1, 5), ("OrderPaid", 1, 6), ("OrderPaid", 9, 5), ("Paid", 3, 5)];
+    let scenario = events.into_iter().fold(Scenario::new(service), |scenario, (kind, order, amount)| {
+        scenario.event(NewEvent::new(kind, order, format!(r#"{{"order":{order},"amount":{amount}}}"#)))
+    });
+
+    let report = scenario.duplicates(1).shuffle(1).run().await.unwrap();
+
+    assert_eq!(report.order, [3, 4, 2, 4, 3, 1, 1, 0, 0, 2]);
+    assert_eq!((report.applied, report.duplicates, report.conflicts), (2, 2, 2));
+    let [failed, unhandled] = &report.failures[..] else { panic!("{report:?}") };
+    assert!(failed.starts_with("event 3, consumer \"points\": "), "{failed}");
+    assert_eq!(unhandled, "event 4: no consumer subscribes to \"Paid\"");
+}
+
+#[tokio::test]
+async fn an_exclusive_service_on_postgres_takes_the_leader_lease() {
     async fn award(tx: &mut Transaction<'_, Postgres>, paid: &Paid) -> Result<(), HandlerError> {
         sqlx::query("INSERT INTO award VALUES ($1)").bind(paid.amount).execute(&mut **tx).await?;
         Ok(())
@@ -197,8 +232,11 @@ async fn a_service_takes_a_postgres_pool() {
     let (database, folder) =
         (consign_testkit::postgres::TestDatabase::new().await, tempfile::tempdir().unwrap());
     database.run("CREATE TABLE award (amount bigint)").await;
-    let consign = Consign::new(&database.pool).create_tables().embedded(folder.path().join("queue.db"));
-    let service = consign.consumer("points", "OrderPaid", Paid::key, award).start().await.unwrap();
+    let consign =
+        || Consign::new(&database.pool).create_tables().embedded(folder.path().join("queue.db")).exclusive();
+    let ordered = consign().relay_settings(RelaySettings::ordered(DeadHead::Block));
+    assert_eq!(ordered.start().await.map(drop), Err(StartError::Exclusive));
+    let service = consign().consumer("points", "OrderPaid", Paid::key, award).start().await.unwrap();
 
     let mut tx = database.pool.begin().await.unwrap();
     service
@@ -209,5 +247,6 @@ async fn a_service_takes_a_postgres_pool() {
     tx.commit().await.unwrap();
 
     database.until(PATIENCE, "SELECT amount FROM award", 100).await;
+    database.until(PATIENCE, "SELECT COUNT(*) FROM consign_partition", 1).await;
     assert_eq!(within(service.drain()).await.relay.sent, 1);
 }
