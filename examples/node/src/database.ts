@@ -9,7 +9,7 @@ type Result = { count: number; rows: Record<string, unknown>[] };
 type Connect = () => Promise<{ query: Query; release: () => void; destroy: () => void }>;
 
 function postgresPool(url: string): Connect {
-  const pool = new pg.Pool({ connectionString: url, connectionTimeoutMillis: 10_000 });
+  const pool = new pg.Pool({ connectionString: url, connectionTimeoutMillis: 60_000 });
   // Without listeners, a lost connection would end the process. The query that it affects still fails.
   pool.on("error", () => {}).on("connect", (client) => client.on("error", () => {}));
   return async () => {
