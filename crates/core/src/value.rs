@@ -32,7 +32,7 @@ pub enum Value {
 pub enum ValueType {
     /// A whole number; `1.0` is one, `1.5` is not.
     Integer,
-    /// Any number with a finite decimal form.
+    /// Any number with a finite decimal form, or a string that holds one, such as `"19.90"`.
     Decimal,
     /// Text.
     String,
@@ -90,7 +90,7 @@ impl From<String> for Value {
 }
 
 impl Value {
-    /// Reads a JSON value as `wanted`, without conversion. JSON null is [`Value::Null`] for every type.
+    /// Reads a JSON value as `wanted`. A decimal may also be a string. JSON null is [`Value::Null`] for every type.
     pub fn read(json: &Json, wanted: ValueType) -> Result<Self, WrongType> {
         let wrong = || WrongType { wanted, found: json.kind().to_owned() };
         match (wanted, json) {
@@ -105,6 +105,13 @@ impl Value {
                 number.plain().and_then(|text| text.parse().ok()).map(Self::Integer).ok_or_else(wrong)
             }
             (ValueType::Decimal, Json::Number(number)) => number.plain().map(Self::Decimal).ok_or_else(wrong),
+            // Producers write money as a string, so that no JSON library rounds it.
+            (ValueType::Decimal, Json::Text(text)) => match Json::parse(text.as_bytes()) {
+                Ok(number @ Json::Number(_)) if text.bytes().all(|byte| byte.is_ascii_graphic()) => {
+                    Self::read(&number, wanted)
+                }
+                _ => Err(WrongType { wanted, found: "a string that is not written like \"19.90\"".into() }),
+            },
             (
                 ValueType::Boolean
                 | ValueType::String

@@ -28,7 +28,7 @@ pub enum BindingSource {
 pub struct Binding {
     /// Where the value is read from.
     pub source: BindingSource,
-    /// The required type. Values are never converted.
+    /// The required type.
     pub value_type: ValueType,
     /// Whether a message without the value is rejected. A missing optional value is NULL.
     pub required: bool,
@@ -285,6 +285,12 @@ mod tests {
             ("\"1\"", ValueType::Integer, None),
             ("1.10", ValueType::Decimal, Some(Value::Decimal("1.1".into()))),
             ("1.5777777777770001", ValueType::Decimal, Some(Value::Decimal("1.5777777777770001".into()))),
+            ("\"19.90\"", ValueType::Decimal, Some(Value::Decimal("19.9".into()))),
+            ("\"-1.990E+1\"", ValueType::Decimal, Some(Value::Decimal("-19.9".into()))),
+            ("\"19,90\"", ValueType::Decimal, None),
+            ("\" 19.90\"", ValueType::Decimal, None),
+            ("\"null\"", ValueType::Decimal, None),
+            ("\"1e999999999\"", ValueType::Decimal, None),
             ("1", ValueType::String, None),
             ("1", ValueType::Boolean, None),
             ("{\"b\":1.0,\"a\":2}", ValueType::Json, Some(Value::Json("{\"a\":2,\"b\":1}".into()))),
