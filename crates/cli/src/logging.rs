@@ -1,20 +1,57 @@
 //! Logging to stderr, with one line per entry even if a field contains line breaks.
 
 use std::fmt;
-use std::io::IsTerminal;
+use std::io::{self, Write};
 
-use consign_operations::output::printable;
+use consign_operations::output::{self, printable};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::{DefaultFields, Writer};
 
-/// Starts logging with the filter in `CONSIGN_LOG`.
-pub fn start() {
-    let filter = EnvFilter::new(filter(std::env::var("CONSIGN_LOG").ok()));
-    let colour = std::io::stderr().is_terminal();
-    let log = tracing_subscriber::fmt().with_env_filter(filter).fmt_fields(PrintableFields);
-    log.with_ansi(colour).with_writer(std::io::stderr).init();
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum Format {
+    // An empty variable counts as unset.
+    #[value(alias = "")]
+    Text,
+    Json,
+}
+
+impl Format {
+    /// Starts logging with the filter in `CONSIGN_LOG`.
+    pub fn start(self) {
+        let filter = filter(std::env::var("CONSIGN_LOG").ok()) + ",consign::fatal=error";
+        let log = tracing_subscriber::fmt().with_env_filter(EnvFilter::new(filter));
+        if self == Self::Json {
+            log.json().flatten_event(true).with_writer(|| JsonLines).init();
+            std::panic::set_hook(Box::new(move |panic| self.fatal(panic)));
+        } else {
+            let colour = output::shows_colour(&io::stderr());
+            log.fmt_fields(PrintableFields).with_ansi(colour).with_writer(io::stderr).init();
+        }
+    }
+
+    /// Reports the error that ends the process, whatever the filter is.
+    pub fn fatal(self, error: impl fmt::Display) {
+        match self {
+            Self::Text => output::print_error(error),
+            Self::Json => tracing::error!(target: "consign::fatal", "{error}"),
+        }
+    }
+}
+
+/// Writes to stderr, and escapes the characters that JSON allows but a terminal would obey.
+struct JsonLines;
+
+impl Write for JsonLines {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        let text = output::printable_json(&String::from_utf8_lossy(line));
+        io::stderr().write_all(text.as_bytes()).map(|()| line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Turns off sqlx's logs unless the filter names them, because they contain statements that may hold secrets.

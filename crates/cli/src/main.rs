@@ -40,6 +40,9 @@ use consign_operations::output::{self, Exit};
 struct Cli {
     #[command(subcommand)]
     command: Command,
+    /// The format of logs and fatal errors; json writes one object per line.
+    #[arg(long, env = "CONSIGN_LOG_FORMAT", value_name = "FORMAT", default_value = "text", global = true)]
+    log_format: logging::Format,
 }
 
 #[derive(Debug, Subcommand)]
@@ -84,6 +87,12 @@ enum Command {
     Purge(command::purge::Arguments),
     /// Print a completion script for a shell.
     Completions(command::generate::Completions),
+    /// Print the JSON Schema of the config file, for editors.
+    #[command(
+        after_help = "Examples:\n  consign schema > consign.schema.json\n\nFor Taplo and Even Better TOML, \
+        make this the first line of consign.toml:\n  #:schema ./consign.schema.json"
+    )]
+    Schema,
     /// Write the man pages to a directory.
     #[command(hide = true)]
     Man(command::generate::Man),
@@ -116,18 +125,20 @@ fn main() -> ExitCode {
             return exit.into();
         }
     };
-    logging::start();
+    cli.log_format.start();
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
-            output::print_error(format_args!("cannot start the runtime: {error}"));
+            cli.log_format.fatal(format_args!("cannot start the runtime: {error}"));
             return Exit::Failed.into();
         }
     };
     match runtime.block_on(dispatch(cli.command)) {
         Ok(exit) => exit.into(),
+        // As in `consign status | head`. A shell gives this code to a program that SIGPIPE ended.
+        Err(_) if output::is_closed() => ExitCode::from(141),
         Err(error) => {
-            output::print_error(format_args!("{error:#}"));
+            cli.log_format.fatal(format_args!("{error:#}"));
             exit_of(&error).into()
         }
     }
@@ -156,6 +167,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Replay(arguments) => command::replay::run(arguments).await,
         Command::Purge(arguments) => command::purge::run(arguments).await,
         Command::Completions(arguments) => command::generate::completions(&arguments),
+        Command::Schema => Ok(output::print_json(&consign_config::json_schema()).map(|()| Exit::Fine)?),
         Command::Man(arguments) => command::generate::man(&arguments),
         #[cfg(feature = "tools")]
         Command::Bench(arguments) => consign_bench::run(arguments).await,

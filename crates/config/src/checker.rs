@@ -17,7 +17,7 @@ use super::problem::{Place, Problem};
 use super::secret::Secret;
 use super::source::Source;
 use super::text::{self, Limit};
-use super::url::{ConnectionUrl, InvalidUrl, writes_password};
+use super::url::{ConnectionUrl, InvalidUrl, dialect, writes_password};
 
 /// The environment variables available to a config.
 #[derive(Clone, Debug, Default)]
@@ -268,7 +268,14 @@ impl<'a> Checker<'a> {
     pub fn sqlite_path(&self, url: &str) -> Option<String> {
         let name = url.trim().strip_prefix("${").and_then(|rest| rest.strip_suffix('}'));
         let url = name.and_then(|name| self.environment.variables.get(name)).map_or(url, String::as_str);
-        url.strip_prefix("sqlite:").map(str::to_owned)
+        dialect::without_driver(url).as_deref().unwrap_or(url).strip_prefix("sqlite:").map(str::to_owned)
+    }
+
+    /// Returns the relative path that SQLAlchemy reads from `///path`, if such a file exists and is not `/path`.
+    pub fn sqlalchemy_file<'p>(&self, path: &'p str) -> Option<&'p str> {
+        let relative = path.strip_prefix("///")?;
+        let file = self.path(relative).canonicalize().ok().filter(|file| file.is_file())?;
+        (Path::new(path).canonicalize().ok() != Some(file)).then_some(relative)
     }
 
     /// Parses a connection URL and adds the password from its password file, if one is set.

@@ -6,11 +6,13 @@
 //!
 //! - `source`, `overlay`, `shape`, `unknown`, `raw`: the first pass, including environment overrides.
 //! - `checker` and one module per section (`store`, `relay`, `destination`, `consumer` ...): the second pass.
+//! - `editor`: the JSON Schema of the file. `url`: connection URLs, also as JDBC and SQLAlchemy write them.
 //! - [`parts`]: opens the configured stores, destinations, sources and duplicate filter.
 //! - [`setup`]: creates databases and tables. [`topology`]: checks and creates exchanges, queues, topics and
 //!   groups.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use consign::effects::Options;
@@ -24,6 +26,7 @@ mod checker;
 mod consumer;
 mod dashboard;
 mod destination;
+mod editor;
 mod file_permissions;
 mod filter;
 #[cfg(test)]
@@ -63,6 +66,7 @@ pub use dashboard::{DashboardConfig, Permission, ProxyConfig, PublicUrl, Token};
 pub use destination::{
     DestinationConfig, EmbeddedConfig, GroupConfig, RabbitMqConfig, RocketMqConfig, TlsFiles,
 };
+pub use editor::json_schema;
 pub use filter::FilterConfig;
 pub use horizon::Horizon;
 pub use other_service::Neighbour;
@@ -181,9 +185,25 @@ pub struct SetupConfig {
 }
 
 impl ConfigArguments {
-    /// Loads the config with this process's environment variables. See [`Config::load`].
+    /// Loads the config with this process's environment variables. See [`Self::load_with`].
     pub fn load(&self) -> Result<Config, ConfigError> {
-        Config::load(&self.config, &Environment::of_process())
+        self.load_with(&Environment::of_process())
+    }
+
+    /// Loads the config file. If no file was named and `consign.toml` does not exist, the variables alone are
+    /// the config.
+    pub fn load_with(&self, environment: &Environment) -> Result<Config, ConfigError> {
+        // The field does not show whether it has its default, and a new field would break struct literals.
+        let is_named = self.config != Path::new("consign.toml")
+            || environment.variables.contains_key("CONSIGN_CONFIG")
+            || std::env::args_os().any(|word| word == "--config" || word == "--config=consign.toml");
+        let is_absent =
+            self.config.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound);
+        if is_named || !is_absent || Override::among(&environment.variables).is_empty() {
+            return Config::load(&self.config, environment);
+        }
+        tracing::info!("there is no consign.toml in this directory: using only environment variables");
+        Config::read("environment", "", Path::new(""), environment)
     }
 }
 
@@ -211,21 +231,25 @@ impl Config {
         directory: &Path,
         environment: &Environment,
     ) -> Result<Self, ConfigError> {
-        Self::read_as(Owner::This, file, text, directory, environment)
+        Self::read_as(
+            Owner::This,
+            &Override::among(&environment.variables),
+            file,
+            text,
+            directory,
+            environment,
+        )
     }
 
     fn read_as(
         owner: Owner,
+        overrides: &[Override],
         file: &str,
         text: &str,
         directory: &Path,
         environment: &Environment,
     ) -> Result<Self, ConfigError> {
-        let overrides = match owner {
-            Owner::This => Override::among(&environment.variables),
-            Owner::OtherService => Vec::new(),
-        };
-        let (raw, source) = Source::read(file, text, &overrides)?;
+        let (raw, source) = Source::read(file, text, overrides)?;
         let mut checker = Checker::new(&source, environment, directory, owner);
         let config = Self::check(&mut checker, raw);
         checker.check_readers(Path::new(file));

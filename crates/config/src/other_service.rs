@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 
 use super::checker::{Checker, Environment, Owner};
+use super::overlay::Override;
 use super::raw::RawDatabase;
 use super::server::{Tls, add_postgres_keys};
-use super::store::{self, StoreConfig};
+use super::store::{self, Database, StoreConfig};
 use super::{Config, text};
 
 /// Another service, given by its config file, its database URL or both.
@@ -26,8 +27,20 @@ impl Neighbour {
         let Some(file) = &self.config else { return Ok(None) };
         let (shown, directory) = (file.display().to_string(), file.parent().unwrap_or(Path::new("")));
         let text = text::read(file, text::Limit::CONFIG).map_err(|problem| anyhow!("{shown} {problem}"))?;
-        let config =
-            Config::read_as(Owner::OtherService, &shown, &text, directory, &Environment::of_process())?;
+        // The file may leave its URL to the service's own DATABASE_URL, which differs from ours.
+        let url = self.store.as_ref().map(|store| match &store.database {
+            Database::MySql { url, .. } => url.expose(),
+            Database::Sqlite { path } => format!("sqlite:{}", path.display()),
+        });
+        let overrides = url.map(Override::default_store);
+        let config = Config::read_as(
+            Owner::OtherService,
+            overrides.as_slice(),
+            &shown,
+            &text,
+            directory,
+            &Environment::of_process(),
+        )?;
         Ok(Some(Config { store: self.store.clone().unwrap_or(config.store), ..config }))
     }
 }

@@ -1,5 +1,6 @@
 //! Environment overrides of the form `CONSIGN__SECTION__KEY`. List entries are addressed by index or by name.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use toml::Spanned;
@@ -10,6 +11,9 @@ use super::shape::Shape;
 
 const PREFIX: &str = "CONSIGN__";
 
+/// The variable that supplies `store.url` if nothing else does.
+const DATABASE_URL: &str = "DATABASE_URL";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Override {
     pub name: String,
@@ -17,14 +21,17 @@ pub struct Override {
 }
 
 impl Override {
-    pub fn among<'a>(variables: impl IntoIterator<Item = (&'a String, &'a String)>) -> Vec<Self> {
-        let mut overrides: Vec<Self> = variables
-            .into_iter()
-            .filter(|(name, _)| name.starts_with(PREFIX))
-            .map(|(name, text)| Self { name: name.clone(), text: text.clone() })
-            .collect();
-        overrides.sort_by(|left, right| left.name.cmp(&right.name));
-        overrides
+    /// Returns the overrides in the order of their names, which puts `DATABASE_URL` last.
+    pub fn among(variables: &BTreeMap<String, String>) -> Vec<Self> {
+        let overrides = variables.iter().filter_map(|(name, text)| match name.as_str() {
+            DATABASE_URL if !text.is_empty() => Some(Self::default_store("${DATABASE_URL}".into())),
+            _ => name.starts_with(PREFIX).then(|| Self { name: name.clone(), text: text.clone() }),
+        });
+        overrides.collect()
+    }
+
+    pub fn default_store(url: String) -> Self {
+        Self { name: DATABASE_URL.into(), text: url }
     }
 }
 
@@ -41,7 +48,13 @@ pub fn apply<'i>(
     let mut spans = Spans { at: base, end: base + overrides.len() };
     for (index, variable) in overrides.iter().enumerate() {
         spans.at = base + index;
-        let segments: Vec<&str> = variable.name[PREFIX.len()..].split("__").collect();
+        let lacks_url =
+            |store: &Spanned<DeValue<'_>>| store.get_ref().is_table() && store.get_ref().get("url").is_none();
+        let segments: Vec<&str> = match variable.name.strip_prefix(PREFIX) {
+            Some(path) => path.split("__").collect(),
+            None if root.get_ref().get("store").is_none_or(lacks_url) => vec!["store", "url"],
+            None => continue,
+        };
         let value = value(&variable.text, &mut spans);
         if let Err(text) = put(root, shape, &segments, value, &mut spans) {
             let place = Place::Variable(variable.name.clone());
@@ -122,13 +135,11 @@ fn put<'i>(
         (_, DeValue::Table(table)) => {
             let key = existing_key(table, segment)?.unwrap_or_else(|| segment.to_lowercase());
             // Insert an unknown key anyway, so that it is reported with a suggestion like one in the file.
-            let inner = shape.under(&key).unwrap_or(&Shape::Value);
+            let inner = shape.under(&key).unwrap_or(&Shape::Value("{}"));
             if table.get(key.as_str()).is_none() {
                 let empty = match inner {
                     Shape::List(_) => DeValue::Array(DeArray::new()),
-                    Shape::Value | Shape::Table(_) | Shape::Typed(_) | Shape::Named(_) => {
-                        DeValue::Table(DeTable::new())
-                    }
+                    _ => DeValue::Table(DeTable::new()),
                 };
                 table.insert(
                     Spanned::new(spans.part(), key.clone().into()),

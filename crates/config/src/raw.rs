@@ -17,19 +17,30 @@ use consign_core::retry::RetryPolicy;
 macro_rules! sections {
     (@default) => { Default::default() };
     (@default $default:expr) => { $default };
+    (@key $key:ident [serde(rename = $name:literal)] $($other:tt)*) => { $name };
+    (@key $key:ident $first:tt $($other:tt)*) => { sections!(@key $key $($other)*) };
+    (@key $key:ident) => { stringify!($key) };
     ($($(#[$doc:meta])* pub struct $name:ident {
-        $($(#[$attribute:meta])* pub $key:ident: $type:ty $(= $default:expr)?,)*
+        $($(#[$($attribute:tt)*])* pub $key:ident: $type:ty $(= $default:expr)?,)*
     })*) => {$(
         $(#[$doc])*
         #[derive(serde::Serialize, serde::Deserialize)]
         #[serde(default)]
         pub struct $name {
-            $($(#[$attribute])* pub $key: $type,)*
+            $($(#[$($attribute)*])* pub $key: $type,)*
         }
 
         impl Default for $name {
             fn default() -> Self {
                 Self { $($key: sections!(@default $($default)?),)* }
+            }
+        }
+
+        impl $crate::shape::Shaped for $name {
+            fn shape() -> $crate::shape::Shape {
+                $crate::shape::Shape::table(vec![$(
+                    (sections!(@key $key $([$($attribute)*])*), <$type as $crate::shape::Shaped>::shape()),
+                )*])
             }
         }
     )*};
@@ -45,11 +56,13 @@ mod reconcile;
 mod rocketmq;
 mod word;
 
-pub use consumer::{RawBinding, RawCompare, RawConsumer, RawDeadLetter, RawGuard, RawHistory, RawStatement};
+pub use consumer::{
+    RawBinding, RawCompare, RawConsumer, RawDeadLetter, RawGuard, RawHistory, RawRows, RawStatement,
+};
 pub use dashboard::{LISTEN, RawDashboard, RawProxy, RawToken};
-pub use destination::{RawBroker, RawDestination, RawEmbedded, RawEmbeddedQueue};
+pub use destination::{RawBroker, RawDestination, RawEmbedded};
 pub use fraction::Fraction;
-pub use http::{RawAbsent, RawAnswer, RawApi, RawFound, RawHttp, RawLookup, RawWhen};
+pub use http::{RawAnswer, RawApi, RawHttp, RawLookup};
 pub use rabbitmq::{RawBindingTable, RawExchange, RawQueue, RawQueueBinding, RawRabbitMq};
 pub use reconcile::{RawCheck, RawDatabase, RawReconcile, RawSide};
 pub use rocketmq::{RawGroup, RawRocketMq, RawTopic, RawTransaction};

@@ -13,7 +13,7 @@ use super::text::Limit;
 use super::url::ConnectionUrl;
 
 /// The query parameters that the MySQL driver supports. The last five are alternative spellings without a hyphen.
-const MYSQL_KEYS: [&str; 14] = [
+pub const MYSQL_KEYS: [&str; 14] = [
     "ssl-mode",
     "ssl-ca",
     "ssl-cert",
@@ -29,7 +29,8 @@ const MYSQL_KEYS: [&str; 14] = [
     "sslkey",
     "timezone",
 ];
-const SSL_MODES: [&str; 5] = ["disabled", "preferred", "required", "verify_ca", "verify_identity"];
+/// From the weakest to the strictest.
+pub const SSL_MODES: [&str; 5] = ["disabled", "preferred", "required", "verify_ca", "verify_identity"];
 
 /// How the URLs of one kind of server are written.
 struct Syntax {

@@ -38,7 +38,7 @@ pub async fn set_up(config: &Config) -> anyhow::Result<()> {
         store.home.run(&sql).await.with_context(|| format!("setup.sql_file {} failed", file.display()))?;
     }
     store.migrate(config).await?;
-    topology::apply(config).await
+    topology::apply_reporting(config, |line| tracing::info!("{line}")).await
 }
 
 async fn create_database(url: &ConnectionUrl) -> anyhow::Result<()> {

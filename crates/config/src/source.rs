@@ -41,6 +41,8 @@ pub struct Source<'a> {
 impl<'a> Source<'a> {
     /// Parses the text and applies the overrides. Fails on syntax errors, unknown keys and wrong types.
     pub fn read(file: &'a str, text: &'a str, overrides: &'a [Override]) -> Result<(Raw, Self), ConfigError> {
+        // In an empty text, the root table would have the same span as the first override.
+        let text = if text.is_empty() { "\n" } else { text };
         let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
         let mut source =
             Self { file, text, line_ends, overrides, places: BTreeMap::new(), foreign: Vec::new() };

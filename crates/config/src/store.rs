@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use consign_core::finding::Finding;
+
 use super::checker::{Checker, Named};
 use super::raw::{RawInbox, RawStore};
 use super::server::{self, Tls, add_postgres_keys, server_url};
@@ -113,6 +115,12 @@ pub fn store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<StoreCo
 
 /// Resolves the path of a `sqlite:` URL.
 pub fn sqlite_file(checker: &mut Checker<'_>, key: &str, path: &str) -> Option<Database> {
+    if let Some(relative) = checker.sqlalchemy_file(path) {
+        let text =
+            format!("the URL names /{relative}, but SQLAlchemy would open the existing file ./{relative}");
+        let fix = format!("write \"sqlite:{relative}\" for that file, or \"sqlite:/{relative}\"");
+        checker.add_finding(Finding::warning("sqlite-path-absolute", key, text, fix));
+    }
     let path = path.strip_prefix("//").unwrap_or(path);
     if path.is_empty() || path.contains([':', '?']) {
         // An in-memory database is private to one connection, but consign uses several.

@@ -124,17 +124,21 @@ pub async fn errors_if_applied(config: &Config) -> anyhow::Result<Vec<Finding>> 
 
 /// Creates the configured topology at every destination, even if [`errors_if_applied`] reports errors.
 pub async fn apply(config: &Config) -> anyhow::Result<()> {
+    apply_reporting(config, |line| eprintln!("{line}")).await
+}
+
+pub(crate) async fn apply_reporting(config: &Config, report: fn(&str)) -> anyhow::Result<()> {
     for (name, destination) in &config.destinations {
         match destination {
             DestinationConfig::RabbitMq(broker) => {
                 let connect = parts::connect_options(&broker.url, &broker.tls)?;
                 let topology = &broker.topology;
                 topology.apply(&connect).await.with_context(|| format!("destination {name}"))?;
-                eprintln!(
+                report(&format!(
                     "topology: {name}: {} and {} are as configured",
                     counted(topology.exchanges.len(), "exchange"),
                     counted(topology.queues.len(), "queue")
-                );
+                ));
             }
             DestinationConfig::RocketMq(cluster) => {
                 let admin = parts::rocketmq::admin(cluster)?.with_context(|| {
@@ -145,21 +149,21 @@ pub async fn apply(config: &Config) -> anyhow::Result<()> {
                 })?;
                 let topology = parts::rocketmq::topology(config, name, cluster);
                 let applied = topology.apply(&admin).await.with_context(|| format!("destination {name}"))?;
-                eprintln!(
+                report(&format!(
                     "topology: {name}: {} and {} are as configured (newly created: {} and {})",
                     counted(topology.topics.len(), "topic"),
                     counted(topology.groups.len(), "group"),
                     counted(applied.topics, "topic"),
                     counted(applied.groups, "group")
-                );
+                ));
             }
             DestinationConfig::Http(_) => {}
             DestinationConfig::Embedded(file) => {
                 parts::open_file(file).await?;
-                eprintln!(
+                report(&format!(
                     "topology: {name}: the file has {} as configured",
                     counted(file.queues.len(), "queue")
-                );
+                ));
             }
         }
     }

@@ -38,7 +38,10 @@ pub fn take(root: &mut Spanned<DeValue<'_>>, shape: &Shape) -> Vec<Unknown> {
 impl Known<'_> {
     fn take(&self, value: &mut Spanned<DeValue<'_>>, path: &str, taken: &mut Vec<Unknown>) {
         match (self.shape, value.get_mut()) {
-            (Shape::Table(_) | Shape::Typed(_) | Shape::Named(_), DeValue::Table(table)) => {
+            (
+                Shape::Table(_) | Shape::Typed(_) | Shape::TextOr(_) | Shape::Named(_),
+                DeValue::Table(table),
+            ) => {
                 let typed = self.of_type(table);
                 let known = typed.as_ref().unwrap_or(self);
                 let kept = std::mem::take(table).into_iter().filter_map(|(key, mut value)| {

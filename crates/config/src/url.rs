@@ -6,6 +6,8 @@ use consign_socket::url::{self, Malformed, encode};
 
 use super::secret::Secret;
 
+pub mod dialect;
+
 /// The decoded parts of a connection URL. `Debug` and `Display` hide the password and the query.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ConnectionUrl {
@@ -39,6 +41,8 @@ pub enum InvalidUrl {
     Placeholder,
     /// The environment lacks the named variable.
     Unset(String),
+    /// A JDBC or SQLAlchemy URL cannot be translated, for the given reason.
+    Dialect(String),
 }
 
 impl fmt::Display for InvalidUrl {
@@ -53,6 +57,7 @@ impl fmt::Display for InvalidUrl {
             Self::Encoding => "is not valid percent-encoded UTF-8: write % itself as %25",
             Self::Path => "has a / or an @ in its password or path: write %2F for / and %40 for @",
             Self::Placeholder => "has an incomplete ${: write an environment variable as ${NAME}",
+            Self::Dialect(reason) => reason,
             Self::Unset(name) => {
                 return write!(
                     formatter,
@@ -65,7 +70,8 @@ impl fmt::Display for InvalidUrl {
 
 impl ConnectionUrl {
     /// Parses a URL, and looks up each `${NAME}` with `variable`. A value is inserted literally, without
-    /// decoding. If the text is only `${NAME}`, the variable holds the whole URL.
+    /// decoding. If the text is only `${NAME}`, the variable holds the whole URL. A database URL in the
+    /// spelling of JDBC or SQLAlchemy is translated.
     pub fn parse(text: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidUrl> {
         if let Some(name) = whole_placeholder(text) {
             let text = variable(name).ok_or_else(|| InvalidUrl::Unset(name.into()))?;
@@ -76,12 +82,18 @@ impl ConnectionUrl {
 
     fn parse_parts(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<Self, InvalidUrl> {
         // An `@` that appears only in the query ends a password with an unencoded `?`.
-        if text.split_once('?').is_some_and(|(before, query)| !before.contains('@') && query.contains('@')) {
+        let native = dialect::without_driver(text);
+        let is_credential =
+            |pair: &str| native.is_some() && (pair.starts_with("user=") || pair.starts_with("password="));
+        let has_at = |query: &str| query.split('&').any(|pair| pair.contains('@') && !is_credential(pair));
+        if text.split_once('?').is_some_and(|(before, query)| !before.contains('@') && has_at(query)) {
             return Err(InvalidUrl::Path);
         }
-        let mut text = expand(text, variable)?;
-        if text.starts_with("postgres") && text.contains("host=") {
-            // libpq allows an empty host if the query names one, usually a socket directory.
+        let mut text = expand(native.as_deref().unwrap_or(text), variable)?;
+        if text.starts_with("postgres") && text.contains("host=")
+            || text.contains("unix_socket=") && native.is_some()
+        {
+            // libpq and PyMySQL allow an empty host if the query names a socket.
             text = text.replacen(":///", "://localhost/", 1).replacen("@/", "@localhost/", 1);
         }
         let parts = url::parse(&text).map_err(|malformed| match malformed {
@@ -101,6 +113,9 @@ impl ConnectionUrl {
             path: parts.path,
             query: parts.query,
         };
+        if native.is_some() {
+            dialect::translate(&mut url).map_err(InvalidUrl::Dialect)?;
+        }
         if url.is_postgres() {
             if url.host.starts_with('/') {
                 url.query.push(("host".into(), std::mem::replace(&mut url.host, "localhost".into())));
@@ -163,11 +178,11 @@ impl fmt::Debug for ConnectionUrl {
 /// is publicly known and works only on the loopback interface.
 pub fn writes_password(text: &str) -> bool {
     let password = text.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@')?.0.split_once(':'));
-    let in_query = || text.split(['?', '&']).find_map(|pair| pair.strip_prefix("password="));
-    password
-        .map(|(_, password)| password)
-        .or_else(in_query)
-        .is_some_and(|password| !password.is_empty() && !password.contains("${") && password != "guest")
+    let pairs = text.split(['?', '&']).filter_map(|pair| pair.split_once('='));
+    let in_query = pairs.filter(|(name, _)| name.eq_ignore_ascii_case("password"));
+    in_query
+        .chain(password.filter(|(_, password)| *password != "guest"))
+        .any(|(_, password)| !password.is_empty() && !password.contains("${"))
 }
 
 fn whole_placeholder(text: &str) -> Option<&str> {

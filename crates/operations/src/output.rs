@@ -1,7 +1,8 @@
 //! Command output: aligned tables that need no colour, JSON with the same data, and exit codes.
 
 use std::fmt::{self, Write as _};
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Serialize;
 
@@ -14,6 +15,32 @@ pub use decisions::{Decisions, Form};
 pub use exit::Exit;
 pub use payload::Payload;
 pub use progress::Progress;
+
+/// Whether the reader of stdout has exited.
+static CLOSED: AtomicBool = AtomicBool::new(false);
+
+/// A way to emphasize text on a terminal. Its value is the ANSI code.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Style {
+    Bold = 1,
+    Red = 31,
+    Green = 32,
+    Yellow = 33,
+}
+
+impl Style {
+    /// Returns `text`, which must be [`printable`], in this style if `stream` shows colour.
+    pub fn paint(self, stream: &impl IsTerminal, text: &str) -> String {
+        if shows_colour(stream) { format!("\x1b[{}m{text}\x1b[0m", self as u8) } else { text.into() }
+    }
+}
+
+/// Returns whether `stream` is a terminal with colours that `NO_COLOR` (no-color.org) does not turn off.
+pub fn shows_colour(stream: &impl IsTerminal) -> bool {
+    let variable = |name| std::env::var_os(name).unwrap_or_default();
+    stream.is_terminal() && variable("NO_COLOR").is_empty() && variable("TERM") != "dumb"
+}
 
 /// A text table with aligned columns. Numeric columns are aligned to the right.
 #[derive(Clone, Debug)]
@@ -38,10 +65,10 @@ impl Table {
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
     }
-}
 
-impl fmt::Display for Table {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// Formats the table for stdout. `style` gets the heading and the text of each cell, including the headings.
+    pub fn styled(&self, style: impl Fn(&str, &str) -> Option<Style>) -> String {
+        let mut lines = String::new();
         let columns = self.header.len();
         let cell = |row: &'_ [String], column: usize| row.get(column).cloned().unwrap_or_default();
         let widths: Vec<usize> = (0..columns)
@@ -61,6 +88,8 @@ impl fmt::Display for Table {
             for column in 0..columns {
                 let text = cell(row, column);
                 let padding = " ".repeat(widths[column] - width(&text));
+                let text = style(&self.header[column], &text)
+                    .map_or(text.clone(), |style| style.paint(&io::stdout(), &text));
                 let gap = if column == 0 { "" } else { "  " };
                 if numeric[column] {
                     let _ = write!(line, "{gap}{padding}{text}");
@@ -68,9 +97,15 @@ impl fmt::Display for Table {
                     let _ = write!(line, "{gap}{text}{padding}");
                 }
             }
-            writeln!(formatter, "{}", line.trim_end())?;
+            lines.extend([line.trim_end(), "\n"]);
         }
-        Ok(())
+        lines
+    }
+}
+
+impl fmt::Display for Table {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.styled(|_, _| None))
     }
 }
 
@@ -98,25 +133,30 @@ pub fn shortened(text: &str, characters: usize) -> String {
 
 /// Prints an error on stderr. Each line is escaped, because the text may contain stored data.
 pub fn print_error(text: impl fmt::Display) {
-    remark("error", text);
+    remark(Style::Red, "error", text);
 }
 
 /// Prints a note on stderr, escaped like an error.
 pub fn print_note(text: impl fmt::Display) {
-    remark("note", text);
+    remark(Style::Bold, "note", text);
 }
 
-fn remark(kind: &str, text: impl fmt::Display) {
+fn remark(style: Style, kind: &str, text: impl fmt::Display) {
     let text = text.to_string();
     let lines: Vec<String> = text.split('\n').map(printable).collect();
     progress::erase();
-    eprintln!("{kind}: {}", lines.join("\n"));
+    let _ = writeln!(io::stderr(), "{}: {}", style.paint(&io::stderr(), kind), lines.join("\n"));
 }
 
-/// Writes an indented JSON document and a line break. JSON allows some characters that control a terminal or
-/// reorder text, so these are written as equivalent `\u…` escapes.
+/// Writes an indented JSON document and a line break, escaped with [`printable_json`].
 pub fn write_json(out: &mut impl Write, value: &impl Serialize) -> io::Result<()> {
-    let text = serde_json::to_string_pretty(value)?;
+    out.write_all((printable_json(&serde_json::to_string_pretty(value)?) + "\n").as_bytes())?;
+    out.flush()
+}
+
+/// JSON allows some characters that control a terminal or reorder text. Replaces them with equivalent `\u…`
+/// escapes.
+pub fn printable_json(text: &str) -> String {
     let mut visible = String::with_capacity(text.len() + 1);
     for character in text.chars() {
         if character != '\n' && is_hidden(character) {
@@ -127,22 +167,24 @@ pub fn write_json(out: &mut impl Write, value: &impl Serialize) -> io::Result<()
             visible.push(character);
         }
     }
-    visible.push('\n');
-    out.write_all(visible.as_bytes())?;
-    out.flush()
+    visible
 }
 
 pub fn print_json(value: &impl Serialize) -> io::Result<()> {
-    progress::erase();
-    write_json(&mut io::stdout().lock(), value)
+    print(printable_json(&serde_json::to_string_pretty(value)?) + "\n")
 }
 
 /// Prints text on stdout. Unlike `print!`, returns an error if stdout is closed, for example by a pager.
 pub fn print(text: impl fmt::Display) -> io::Result<()> {
     progress::erase();
     let mut out = io::stdout().lock();
-    write!(out, "{text}")?;
-    out.flush()
+    let written = write!(out, "{text}").and_then(|()| out.flush());
+    written.inspect_err(|error| CLOSED.store(error.kind() == io::ErrorKind::BrokenPipe, Ordering::Relaxed))
+}
+
+/// Returns whether printing failed because the reader of stdout has exited, as `head` does.
+pub fn is_closed() -> bool {
+    CLOSED.load(Ordering::Relaxed)
 }
 
 fn cells(cells: impl IntoIterator<Item = impl AsRef<str>>) -> Vec<String> {

@@ -67,6 +67,6 @@ impl Arguments {
         let Some(listen) = self.listen.clone().or_else(usual) else { return Ok(config) };
         let mut environment = Environment::of_process();
         environment.variables.insert("CONSIGN__DASHBOARD__LISTEN".into(), listen);
-        Ok(Config::load(&self.config.config, &environment)?)
+        Ok(self.config.load_with(&environment)?)
     }
 }

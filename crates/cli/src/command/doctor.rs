@@ -3,7 +3,7 @@
 use consign_config::ConfigArguments;
 use consign_core::finding::{Finding, Severity};
 use consign_operations::doctor::findings;
-use consign_operations::output::{self, Exit};
+use consign_operations::output::{self, Exit, Style};
 use consign_store::diagnostic::counted;
 use serde_json::json;
 
@@ -48,7 +48,13 @@ pub fn print(findings: &[Finding], json: bool) -> anyhow::Result<()> {
         return Ok(());
     }
     for finding in &sorted {
-        output::print(lines(finding))?;
+        let style = match finding.severity {
+            Severity::Fine => Style::Green,
+            Severity::Warning => Style::Yellow,
+            Severity::Error => Style::Red,
+        };
+        let word = word(finding.severity);
+        output::print(lines(finding).replacen(word, &style.paint(&std::io::stdout(), word), 1))?;
     }
     let (errors, warnings) = (count(findings, Severity::Error), count(findings, Severity::Warning));
     output::print(format!("{}, {}\n", counted(errors, "error"), counted(warnings, "warning")))?;

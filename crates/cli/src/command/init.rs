@@ -14,7 +14,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, ensure};
-use consign_config::{ConfigArguments, Database, parts};
+use consign_config::{Config, ConfigArguments, Database, parts};
 use consign_operations::output::{self, Exit};
 use serde_json::json;
 
@@ -31,7 +31,7 @@ use draft::{Draft, Usage};
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
-    /// The database: postgres://…, mysql://… or sqlite:FILE.
+    /// The database: postgres://…, mysql://… or sqlite:FILE. JDBC and SQLAlchemy URLs work too.
     #[arg(long, env = "DATABASE_URL", hide_env_values = true, value_name = "URL")]
     database: Option<String>,
     /// Where events go: amqp://…, rocketmq://…, https://… or embedded:FILE.
@@ -96,7 +96,9 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     let url = draft.url(&url, "DATABASE")?;
     draft.add("[store]");
     draft.set("url", url);
-    let store = draft.config()?.store;
+    let Config { store, findings, .. } = draft.config()?;
+    let ambiguous = findings.iter().filter(|finding| finding.code == "sqlite-path-absolute");
+    draft.notes.extend(ambiguous.map(|finding| format!("{}: {}.", finding.text, finding.fix)));
     let (name, database) = match &store.database {
         // Opening a SQLite file must not create it.
         Database::Sqlite { path } if !path.exists() => {

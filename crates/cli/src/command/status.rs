@@ -7,7 +7,7 @@ use consign_config::parts::{self, Store};
 use consign_config::{Config, ConfigArguments, ConsumerConfig, DestinationConfig, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_operations::effects::Open;
-use consign_operations::output::{self, Exit, Table};
+use consign_operations::output::{self, Exit, Style, Table};
 use consign_store::diagnostic::counted;
 use consign_store::order::OrderStatus;
 use consign_store::status::{HeldDeliveries, Stuck, UntakenRows};
@@ -318,7 +318,13 @@ fn print_rows(columns: &[&str], rows: &Value) -> anyhow::Result<()> {
         }));
     }
     if !table.is_empty() {
-        output::print(&table)?;
+        output::print(table.styled(|heading, cell| match heading {
+            _ if cell == heading => Some(Style::Bold),
+            _ if matches!(cell, "0" | "-") => None,
+            "dead" | "dead_deliveries" | "conflicts" | "doubled" | "error" => Some(Style::Red),
+            "expired" | "parked_deliveries" | "doubtful" | "reason" => Some(Style::Yellow),
+            _ => None,
+        }))?;
         output::print("\n")?;
     }
     Ok(())

@@ -12,6 +12,7 @@ use crate::post::{
 
 mod advice;
 mod checks;
+mod conventions;
 mod dry_run;
 mod one_sided;
 mod topologies;

@@ -10,6 +10,68 @@ fn database_url(config: &Config) -> String {
 }
 
 #[test]
+fn database_url_is_the_store_only_if_nothing_else_names_one() {
+    let default = ("DATABASE_URL", "mysql://db/default");
+    for (text, variables, expected) in [
+        ("", &[("CONSIGN__RELAY__NAME", "7"), default][..], "mysql://db/default"),
+        ("store.tls = 'off'", &[default], "mysql://db/default?ssl-mode=disabled"),
+        (LEAST, &[("DATABASE_URL", "invalid")], "/etc/consign/points.db"),
+        ("", &[default, ("CONSIGN__STORE__URL", "mysql://db/own")], "mysql://db/own"),
+    ] {
+        assert_eq!(database_url(&read_with(text, variables).unwrap()), expected);
+    }
+    let errors = messages(read_with("", &[("DATABASE_URL", "invalid")]));
+    assert!(errors[0].starts_with("variable DATABASE_URL: store.url: does not begin"), "{errors:?}");
+}
+
+#[test]
+fn urls_of_jdbc_and_sqlalchemy_are_translated_without_weakening_tls() {
+    for (url, expected) in [
+        (
+            "jdbc:postgresql://db/x?user=a@b&password=p@w&currentSchema=s&ssl=true",
+            "postgresql://a%40b:p%40w@db/x?currentSchema=s&ssl=true",
+        ),
+        ("jdbc:mysql://db/x?password=p&serverTimezone=UTC&useSSL=false", "mysql://:p@db/x?ssl-mode=disabled"),
+        ("jdbc:mysql://db/x?verifyServerCertificate=true&useSSL=true", "mysql://db/x?ssl-mode=verify_ca"),
+        ("jdbc:mysql://db/x?sslMode=VERIFY_IDENTITY&useSSL=false", "mysql://db/x?ssl-mode=verify_identity"),
+        ("jdbc:mariadb://db/x?useSsl=true", "mariadb://db/x?ssl-mode=verify_identity"),
+        ("mysql+pymysql://db/x?ssl_ca=ca", "mysql://db/x?ssl-ca=ca&ssl-mode=verify_identity"),
+        ("postgresql+asyncpg://db/x?ssl=require", "postgresql://db/x?sslmode=require"),
+        ("jdbc:sqlite:a.db", "/etc/consign/a.db"),
+        ("sqlite+pysqlite:///a.db", "/etc/consign/a.db"),
+        ("sqlite:///a.db", "/a.db"),
+        ("sqlite:////a.db", "//a.db"),
+        ("jdbc:mysql://db/x?trustCertificateKeyStorePassword=s3cr3t", "cannot apply"),
+        ("jdbc:postgresql://db/x?sslfactory=a.B", "cannot apply"),
+        ("jdbc:mysql://db/x?useSSL=s3cr3t", "cannot apply"),
+        ("jdbc:mysql://db/x?password=a&s3cr3t=b", "write %26"),
+        ("jdbc:mysql://db/x;password=s3cr3t", "after a ?"),
+        ("jdbc:mysql://db/x?user=a;password=s3cr3t", "after a ?"),
+    ] {
+        match read_with("", &[("DATABASE_URL", url)]) {
+            Ok(config) => assert_eq!((&*database_url(&config), &config.findings[..]), (expected, &[][..])),
+            Err(error) => assert!(
+                error.to_string().contains(expected) && !error.to_string().contains("s3cr3t"),
+                "{error}"
+            ),
+        }
+    }
+}
+
+#[test]
+fn a_sqlite_path_that_may_be_relative_is_reported_until_fixed() {
+    let folder = tempfile::tempdir().unwrap();
+    std::fs::write(folder.path().join("a.db"), "").unwrap();
+    let variables = environment(&[("DATABASE_URL", "sqlite:///a.db")]);
+    let read = |text| Config::read("consign.toml", text, folder.path(), &variables).unwrap();
+
+    let (absolute, fixed) = (read(""), read("store.url = 'sqlite:a.db'"));
+
+    assert_eq!((&*database_url(&absolute), absolute.findings[0].code), ("/a.db", "sqlite-path-absolute"));
+    assert!(fixed.findings.is_empty() && Path::new(&database_url(&fixed)).exists());
+}
+
+#[test]
 fn every_kind_of_value_can_be_overridden() {
     let config = read_with(
         &changed("time_zone = \"+09:00\"\n", ""),

@@ -1,27 +1,30 @@
 //! Checks the config reference page against the code.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::raw;
-use crate::shape::defaults;
+use crate::{editor, json_schema, raw};
 
 type Keys = BTreeMap<String, String>;
 
 /// spring-projects/spring-modulith#818: documented defaults can drift from the code.
 #[test]
 fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
-    let page = include_str!("../../../../docs/reference/config.md");
-
-    let documented = tables(page);
+    let documented = editor::reference();
 
     let mut destination = shown::<raw::RawDestination>();
     destination.extend(shown::<raw::RawRabbitMq>());
     destination.extend(shown::<raw::RawRocketMq>());
     destination.extend(shown::<raw::RawEmbedded>());
-    let keys = |section: &str| documented.get(section).cloned().unwrap_or_default();
+    let keys = |section: &str| -> Keys {
+        let rows = documented[section].iter();
+        let rows =
+            rows.inspect(|(key, (_, meaning))| assert!(!meaning.is_empty(), "{key} has no description"));
+        rows.map(|(key, (default, _))| ((*key).to_owned(), (*default).to_owned())).collect()
+    };
     for (section, expected) in [
         ("[store]", shown::<raw::RawStore>()),
         ("[[outbox]]", optional("url", shown::<raw::RawOutbox>())),
@@ -65,28 +68,45 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
     assert_eq!(documented.len(), 33, "the page has an unexpected section: {:?}", documented.keys());
 }
 
-/// Parses the page's key tables, indexed by the text in backticks in the preceding heading.
-fn tables(page: &str) -> BTreeMap<&str, Keys> {
-    let mut tables: BTreeMap<&str, Keys> = BTreeMap::new();
-    let mut section = "";
-    for line in page.lines() {
-        if line.starts_with('#') {
-            section = line.split('`').nth(1).unwrap_or("");
-        } else if line.starts_with("| `") {
-            let mut cells = line.trim_matches('|').split(" | ").map(str::trim);
-            let key = cells.next().unwrap_or_default().trim_matches('`');
-            let default = cells.next().unwrap_or_default();
-            assert!(cells.next().is_some_and(|meaning| !meaning.is_empty()), "{key} has no description");
-            tables.entry(section).or_default().insert(key.to_owned(), default.trim_matches('`').to_owned());
-        }
+#[test]
+fn the_schema_accepts_the_examples_and_rejects_unknown_keys_and_wrong_types() {
+    let schema = json_schema();
+    let validator = jsonschema::validator_for(&schema).unwrap();
+    let fits = |text: &str| validator.is_valid(&toml::from_str(text).unwrap());
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let entries = |folder| std::fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path());
+    let others = ["examples/python/quickstart", "packaging"].map(|folder| root.join(folder));
+    let files = entries(root.join("examples")).chain(others).flat_map(entries);
+    let files = files.filter(|file| file.extension().is_some_and(|it| it == "toml"));
+    let texts = files.map(|file| std::fs::read_to_string(file).unwrap());
+    let configs: Vec<String> = texts.filter(|text| text.contains("\n[destination.")).collect();
+
+    assert!(configs.len() >= 7);
+    for text in &configs {
+        assert!(fits(text), "{text}");
     }
-    tables
+    for (right, wrong) in [
+        ("[store]", "[stor]"),
+        ("relay.window = 1", "relay.window = -1"),
+        ("consumer = [{ bind.a.type = 'json' }]", "consumer = [{ bind.a.kind = 'json' }]"),
+        ("consumer = [{ external = true }]", "consumer = [{ external = 'yes' }]"),
+        ("consumer = [{ push_to = 'a' }]", "consumer = [{ push_to = true }]"),
+        ("consumer = [{ compare.a = 'b' }]", "consumer = [{ compare = 'b' }]"),
+        ("destination.a = { type = 'http', auth = '' }", "destination.a = { type = 'rabbitmq', auth = '' }"),
+        ("destination.a.queue = [{ bindings = [{}] }]", "destination.a.queue = [{ bindings = [{ a = 1 }] }]"),
+    ] {
+        assert!(fits(right) && !fits(wrong), "{wrong}");
+    }
+    let mode = &schema["properties"]["relay"]["properties"]["mode"];
+    assert_eq!(mode["anyOf"][0]["enum"], serde_json::json!(["competing", "exclusive", "ordered"]));
+    assert!(mode["default"] == "competing" && mode["description"].is_string());
 }
 
 /// Formats defaults as on the page. The raw structs do not show which keys are required, so `default_text`
 /// lists them.
 fn shown<T: Default + Serialize>() -> Keys {
-    defaults::<T>().into_iter().map(|(key, value)| (key.clone(), default_text(&key, &value))).collect()
+    let defaults = serde_json::to_value(T::default()).unwrap();
+    defaults.as_object().unwrap().iter().map(|(key, value)| (key.clone(), default_text(key, value))).collect()
 }
 
 /// Marks keys as required in this section only.

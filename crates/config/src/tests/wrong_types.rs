@@ -6,7 +6,8 @@ use crate::shape::Shape;
 /// Returns one document per key in `shape`, each setting that key to `value`.
 fn documents(shape: &Shape, value: &str) -> Vec<String> {
     let inner = match shape {
-        Shape::Value => Vec::new(),
+        Shape::Value(_) => Vec::new(),
+        Shape::TextOr(table) => documents(table, value),
         Shape::List(entry) => documents(entry, value).iter().map(|item| format!("[{item}]")).collect(),
         Shape::Named(entry) => {
             documents(entry, value).iter().map(|item| format!("{{ a = {item} }}")).collect()
@@ -30,8 +31,8 @@ fn documents(shape: &Shape, value: &str) -> Vec<String> {
 
 #[test]
 fn no_error_names_a_rust_type() {
-    const RUST: [&str; 10] =
-        ["Raw", "struct", "enum", "sequence,", "a map", "u16", "u32", "u64", "i64", "f64"];
+    const RUST: [&str; 11] =
+        ["Raw", "struct", "enum", ": sequence,", "a sequence", "a map", "u16", "u32", "u64", "i64", "f64"];
     let (mut wrong, mut leaks) = (0, Vec::new());
     for value in ["\"shop\"", "-1.5", "[true]"] {
         for table in documents(&Shape::of_config(), value) {

@@ -5,7 +5,7 @@ use std::io;
 use serde_json::{Map, Value, json};
 
 use super::Exit;
-use super::{print, print_json, printable};
+use super::{print, print_error, print_json, printable};
 
 /// The results of a command that changes several records.
 #[derive(Debug)]
@@ -50,7 +50,7 @@ impl Decisions {
     pub fn failed(&mut self, id: impl Into<Value>, error: &anyhow::Error) {
         let (id, text) = (id.into(), format!("{error:#}"));
         if self.form == Form::Lines {
-            eprintln!("error: {}: {}", plain(&id), printable(&text));
+            print_error(format_args!("{}: {}", plain(&id), printable(&text)));
         }
         self.failed.push(json!({ "id": id, "error": text }));
     }

@@ -62,13 +62,17 @@ fn chosen<'a>(config: &'a Config, name: Option<&str>) -> Option<&'a ConsumerConf
         let list = names.join(", ");
         match name {
             Some(name) => {
-                eprintln!("error: there is no consumer {name:?}: use --consumer with one of {list}");
+                output::print_error(format_args!(
+                    "there is no consumer {name:?}: use --consumer with one of {list}"
+                ));
             }
             None if names.is_empty() => {
-                eprintln!("error: the config declares no consumer: add a [[consumer]]");
+                output::print_error("the config declares no consumer: add a [[consumer]]");
             }
             None => {
-                eprintln!("error: the config declares several consumers: add --consumer with one of {list}");
+                output::print_error(format_args!(
+                    "the config declares several consumers: add --consumer with one of {list}"
+                ));
             }
         }
     }

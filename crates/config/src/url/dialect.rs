@@ -1,0 +1,106 @@
+//! Translates database URLs as JDBC and SQLAlchemy write them.
+
+use consign_store::postgres;
+
+use super::{ConnectionUrl, Secret};
+use crate::server::{MYSQL_KEYS, SSL_MODES};
+
+/// Parameters that configure only the application's own driver, in lower case. `serverTimezone` is among them
+/// because it describes the server's zone, which consign reads from the server.
+const IGNORED: &str = "allowmultiqueries allowpublickeyretrieval autoreconnect cacheprepstmts characterencoding \
+    charactersetresults connect_timeout connectioncollation connectiontimezone connecttimeout \
+    createdatabaseifnotexist failoverreadonly logintimeout nullcatalogmeanscurrent prepared_statement_cache_size \
+    preparethreshold prepstmtcachesize prepstmtcachesqllimit read_timeout rewritebatchedinserts \
+    rewritebatchedstatements servertimezone sockettimeout stringtype targetservertype tcpkeepalive \
+    tinyint1isbit use_unicode uselegacydatetimecode useserverprepstmts useunicode write_timeout \
+    zerodatetimebehavior";
+
+/// An unknown parameter with one of these in its name is an error, because ignoring it could weaken encryption.
+const TLS_WORDS: [&str; 6] = ["ssl", "tls", "cert", "keystore", "truststore", "gssenc"];
+
+/// Removes `jdbc:` or `+driver` from a database URL. Returns `None` if the URL has neither.
+pub fn without_driver(text: &str) -> Option<String> {
+    let (scheme, rest) = text.split_once(':')?;
+    let native = match scheme.split_once('+') {
+        // For SQLAlchemy, the path begins after the third slash.
+        Some(("sqlite", _)) => format!("sqlite:{}", rest.strip_prefix("///").unwrap_or(rest)),
+        Some((database, _)) => format!("{database}:{rest}"),
+        None if scheme == "jdbc" => rest.to_owned(),
+        None => return None,
+    };
+    matches!(native.split_once(':')?.0, "postgresql" | "postgres" | "mysql" | "mariadb" | "sqlite")
+        .then_some(native)
+}
+
+/// Replaces the driver's parameters with consign's. Unknown ones stay, so that `doctor` reports them.
+pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
+    let is_postgres = url.is_postgres();
+    let known = if is_postgres { postgres::Options::PARAMETERS } else { &MYSQL_KEYS };
+    let (mut stated, mut implied, mut follows_password) = (None, Vec::new(), false);
+    for (name, value) in std::mem::take(&mut url.query) {
+        let (lower, word) = (name.to_ascii_lowercase(), value.to_ascii_lowercase().replace('-', "_"));
+        let mut keep = |name: &str| url.query.push((name.into(), value.clone()));
+        match (is_postgres, lower.as_str(), word.as_str()) {
+            (_, "user", _) => url.user = Some(value),
+            (_, "password", _) => url.password = Some(Secret::new(value)),
+            (true, "applicationname", _) => keep("application_name"),
+            (true, "channelbinding", _) => keep("channel_binding"),
+            (true, "connecttimeout", _) => keep("connect_timeout"),
+            (true, "ssl", "disable" | "prefer" | "require" | "verify_ca" | "verify_full") => keep("sslmode"),
+            (false, "unix_socket", _) => keep("socket"),
+            (false, "serversslcert", _) => keep("ssl-ca"),
+            (false, "ssl_ca" | "ssl_cert" | "ssl_key", _) => {
+                keep(&lower.replace('_', "-"));
+                implied.push(if lower == "ssl_ca" { "verify_identity" } else { "required" });
+            }
+            (false, "sslmode" | "ssl_mode" | "ssl-mode", _) => stated = Some(mysql_mode(&word).to_owned()),
+            (false, "usessl", "false") | (false, "ssl_disabled", "true") => implied.push("disabled"),
+            // MariaDB's driver verifies the server when it encrypts, and MySQL's does not.
+            (false, "usessl", "true") if url.scheme == "mariadb" => implied.push("verify_identity"),
+            (false, "usessl" | "requiressl", "true") => implied.push("required"),
+            (false, "verifyservercertificate" | "ssl_verify_cert", "true") => implied.push("verify_ca"),
+            (false, "ssl_verify_identity" | "ssl_check_hostname", "true") => implied.push("verify_identity"),
+            (false, "requiressl" | "verifyservercertificate" | "ssl_disabled", "false")
+            | (true, "gssencmode", "disable") => {}
+            _ if known.contains(&name.as_str()) => keep(&name),
+            _ if IGNORED.split(' ').any(|ignored| ignored == lower) => {}
+            // The name may be the rest of the password, so it must not be printed.
+            _ if follows_password => {
+                return Err(
+                    "has an unsupported parameter after its password: remove the parameter, or write %26 \
+                    for an & in the password"
+                        .into(),
+                );
+            }
+            _ if TLS_WORDS.iter().any(|word| lower.contains(word)) => {
+                return Err(format!(
+                    "has the TLS parameter {name:?}, which consign cannot apply: replace it with sslmode, or \
+                     with tls and tls_ca_file in [store]"
+                ));
+            }
+            _ => keep(&name),
+        }
+        follows_password = lower == "password";
+    }
+    let strictest = SSL_MODES.into_iter().rfind(|mode| implied.contains(mode));
+    url.query.extend(stated.or(strictest.map(Into::into)).map(|mode| ("ssl-mode".into(), mode)));
+    // These parts are printed, and would show the password of a URL such as `//host/db;password=…`.
+    if [Some(&url.host), url.path.as_ref(), url.user.as_ref()]
+        .into_iter()
+        .flatten()
+        .any(|part| part.contains('='))
+    {
+        return Err("has parameters in its host, database or user: write them after a ?, joined by &".into());
+    }
+    Ok(())
+}
+
+/// Translates the TLS modes of MariaDB's JDBC driver. Other words are validated later.
+fn mysql_mode(word: &str) -> &str {
+    match word {
+        "disable" => "disabled",
+        "trust" => "required",
+        "verify_full" => "verify_identity",
+        other => other,
+    }
+}
