@@ -208,6 +208,8 @@ enum Argument<'q> {
     Value(&'q Bind<'static>),
     /// Occurs only if the dialect has arrays.
     Array(&'q [Bind<'static>]),
+    /// The values of one column in the rows of a SELECT. Occurs only if the dialect has arrays.
+    Column(&'q [Bind<'static>]),
 }
 
 pub(crate) struct Done {

@@ -21,6 +21,7 @@ pub(crate) struct Query {
     named: Vec<(Cow<'static, str>, Parameter)>,
     persistent: bool,
     searching: bool,
+    has_columns: bool,
 }
 
 enum Parameter {
@@ -54,6 +55,7 @@ pub(crate) fn query(text: &Text) -> Query {
         named: Vec::new(),
         persistent: true,
         searching: false,
+        has_columns: false,
     }
 }
 
@@ -99,6 +101,13 @@ impl Query {
 
     pub(crate) fn bind_all<'v>(mut self, values: impl IntoIterator<Item: Into<Bind<'v>>>) -> Self {
         self.positional.extend(values.into_iter().map(|value| value.into().into_owned()));
+        self
+    }
+
+    /// Makes each list outside a row section a column of a SELECT without FROM, which then has a row for each
+    /// item. Only a dialect with arrays can have such a statement.
+    pub(crate) const fn with_columns(mut self) -> Self {
+        self.has_columns = true;
         self
     }
 
@@ -179,16 +188,16 @@ impl Query {
         self.named.iter().rev().find(|(known, _)| known == name).map(|(_, parameter)| parameter)
     }
 
-    /// Collects the lists that `draft` uses, each with whether it is an `IN` list.
-    fn lists<'q>(&'q self, draft: &Draft, found: &mut Vec<(&'q [Bind<'static>], bool)>) {
+    /// Collects the lists that `draft` uses, each with whether it is used as a whole and not row by row.
+    fn lists<'q>(&'q self, draft: &Draft, in_row: bool, found: &mut Vec<(&'q [Bind<'static>], bool)>) {
         for part in &draft.0 {
             match part {
                 Part::Value(name) | Part::List(name) => {
                     if let Some(Parameter::List(values)) = self.parameter(name) {
-                        found.push((values, matches!(part, Part::List(_))));
+                        found.push((values, !in_row || matches!(part, Part::List(_))));
                     }
                 }
-                Part::Row { section, .. } => self.lists(section, found),
+                Part::Row { section, .. } => self.lists(section, true, found),
                 Part::Sql(_) => {}
             }
         }
@@ -197,18 +206,18 @@ impl Query {
     /// Splits the lists. Lengths are powers of two, because servers limit their prepared statements.
     fn pieces(&self) -> Vec<Piece> {
         let mut lists = Vec::new();
-        self.lists(self.text.draft(), &mut lists);
+        self.lists(self.text.draft(), !self.has_columns, &mut lists);
         let length = lists.first().map_or(1, |(values, _)| values.len());
         assert!(lists.iter().all(|(values, _)| values.len() == length), "the lists differ in length");
         let arrays = self.text.dialect().arrays;
-        if length > 0 && lists.iter().all(|&(_, is_in)| is_in && arrays) {
+        if length > 0 && lists.iter().all(|&(_, is_whole)| is_whole && arrays) {
             return vec![Piece { items: 0..length, padded: length }];
         }
         let weigh = |item: usize| {
             packet::weight(lists.len(), lists.iter().map(|(values, _)| values[item].bytes()).sum())
         };
         let weights: Vec<usize> = (0..length).map(weigh).collect();
-        let next = if lists.iter().any(|&(_, is_in)| is_in) { packet::list } else { packet::rows };
+        let next = if lists.iter().any(|&(_, is_whole)| is_whole) { packet::list } else { packet::rows };
         let mut end = 0;
         let piece = |weights: &[usize]| {
             end += weights.len();
@@ -220,7 +229,7 @@ impl Query {
     fn bound(&self, piece: &Piece) -> Result<Bound<'_>, sqlx::Error> {
         let arguments = self.positional.iter().map(Argument::Value).collect();
         let mut bound = Bound { sql: String::new(), arguments, persistent: self.persistent };
-        self.fill(self.text.draft(), piece, 0, &mut bound)?;
+        self.fill(self.text.draft(), piece, (!self.has_columns).then_some(0), &mut bound)?;
         Ok(bound)
     }
 
@@ -234,12 +243,13 @@ impl Query {
         }
     }
 
-    /// Appends `draft` with a `?` for each argument. `row` counts the repeats of the enclosing section.
+    /// Appends `draft` with a `?` for each argument. `row` counts the repeats of the enclosing section, and is
+    /// `None` where lists are columns.
     fn fill<'q>(
         &'q self,
         draft: &Draft,
         piece: &Piece,
-        row: usize,
+        row: Option<usize>,
         out: &mut Bound<'q>,
     ) -> Result<(), sqlx::Error> {
         let at =
@@ -249,7 +259,13 @@ impl Query {
                 Part::Sql(sql) => out.sql.push_str(sql),
                 Part::Value(name) => {
                     out.sql.push('?');
-                    out.arguments.push(at(self.values(name, piece)?.0, row));
+                    let values = self.values(name, piece)?.0;
+                    let is_column = row.is_none() && matches!(self.parameter(name), Some(Parameter::List(_)));
+                    out.arguments.push(if is_column {
+                        Argument::Column(values)
+                    } else {
+                        at(values, row.unwrap_or(0))
+                    });
                 }
                 Part::List(name) if self.text.dialect().arrays => {
                     out.sql.push_str("= ANY (?)");
@@ -269,7 +285,7 @@ impl Query {
                     }
                     for row in 0..rows {
                         out.sql.push_str(if row == 0 { "" } else { joiner });
-                        self.fill(section, piece, row, out)?;
+                        self.fill(section, piece, Some(row), out)?;
                     }
                 }
             }

@@ -250,6 +250,7 @@ impl Insert {
     fn bind(&self, group: &[&Operation]) -> Query {
         let event_ids = group.iter().map(|operation| operation.event_id.as_ref().map(EventId::as_str));
         let mut insert = query(&self.text)
+            .with_columns()
             .list("consumer", group.iter().map(|operation| &operation.consumer))
             .list("key", group.iter().map(|operation| &operation.key))
             .list("event_id", event_ids.map(|id| id.or(self.no_event_id)))

@@ -183,8 +183,8 @@ fn idle_limit(limit: Duration) -> String {
 impl Server for Sessions {
     type Sqlx = Postgres;
 
-    // The SELECT fails in an aborted transaction, where COMMIT alone would report success.
-    const COMMIT: &str = "SELECT 1; COMMIT";
+    // Any statement fails in an aborted transaction, where COMMIT alone would report success. SET is the cheapest.
+    const COMMIT: &str = "SET LOCAL jit = off; COMMIT";
 
     fn session<'c>(&'c self, connection: &'c mut PgConnection, reading: bool) -> Session<'c> {
         Session::new(Link { connection, sessions: self, reading })

@@ -3,7 +3,7 @@
 //! The statement still runs once for each operation and in order, so any statement keeps its meaning, with its
 //! triggers and row counts. A DO block has no parameters and no result, so both pass through settings that end
 //! with the transaction. If the block fails, it is undone and the operations run one by one, which shows the
-//! operation at fault.
+//! operation at fault. An UPDATE by key first tries the faster way of [`update`].
 
 use std::sync::Arc;
 
@@ -17,8 +17,12 @@ use super::connection::Sessions;
 use super::parameters::{numbered, raw};
 use crate::Database;
 use crate::driver::failure::store_error;
+use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
+use crate::inbox::handlers::Plans;
 use crate::inbox::transaction::Open;
+
+mod update;
 
 /// A smaller batch is as fast one by one, because the block takes two round trips and is planned each time.
 const BATCH_MIN: usize = 4;
@@ -43,8 +47,9 @@ pub(super) async fn in_one_block(
         && open.plans().known::<OneByOne>(sql).is_none();
     if is_suitable && let Database::Postgres(database) = open.database() {
         let (pools, owned, all) = (Arc::clone(&database.pools), statement.clone(), values.concat());
+        let prepared = Arc::clone(open.prepared());
         let step = open.step(move |session| {
-            async move { run_block(session.sqlx(), pools.server(), &owned, &all).await }.boxed()
+            async move { run_block(session, pools.server(), &prepared.plans, &owned, &all).await }.boxed()
         });
         match step.await.map_err(|error| EachError { at: None, error: open.classify(&error) })? {
             Ok(rows) => return Ok(rows),
@@ -62,12 +67,13 @@ pub(super) async fn in_one_block(
 
 /// `values` has the values of all operations in order. After the inner error, the transaction is unchanged.
 async fn run_block(
-    connection: &mut PgConnection,
+    session: &mut Session<'_>,
     sessions: &Sessions,
+    plans: &Plans,
     statement: &Statement,
     values: &[Value],
 ) -> Result<Result<Vec<u64>, StoreError>, UnitError> {
-    let types = &sessions.signatures.of(connection, statement.sql()).await?.types;
+    let types = &sessions.signatures.of(session.sqlx(), statement.sql(), &[]).await?.types;
     let text = |(value, name): (&Value, &String)| {
         raw(&value.into(), name).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
     };
@@ -75,31 +81,40 @@ async fn run_block(
     if types.len() != statement.parameters().len() || texts.iter().flatten().any(|text| text.contains('\0')) {
         return Ok(Err(StoreError::Data("the values cannot be passed as text".into())));
     }
-    let pass = sqlx::query(PASS_VALUES).bind(texts).persistent(!sessions.options.pooled);
-    pass.execute(&mut *connection).await?;
+    let persistent = !sessions.options.pooled;
+    // Without prepared statements, planning the check of the table would cost more than merging saves.
+    if persistent && update::merged(session, plans, statement, types, &texts).await? {
+        return Ok(Ok(vec![1; texts.len() / types.len()]));
+    }
+    let connection = session.sqlx::<PgConnection>();
+    sqlx::query(PASS_VALUES).bind(texts).persistent(persistent).execute(&mut *connection).await?;
     match raw_sql(AssertSqlSafe(script(statement, types))).fetch_one(&mut *connection).await {
         Ok(row) => Ok(Ok(row.try_get::<Vec<i64>, _>(0)?.into_iter().map(i64::cast_unsigned).collect())),
-        Err(error) => match store_error(&error) {
-            rejected @ (StoreError::Data(_) | StoreError::Schema(_)) => {
-                raw_sql(UNDO).execute(&mut *connection).await?;
-                Ok(Err(rejected))
-            }
-            _ => Err(error.into()),
-        },
+        Err(error) => Ok(Err(undo(connection, error).await?)),
     }
 }
 
-fn script(statement: &Statement, types: &[String]) -> String {
-    let value = |number: usize| match types[number - 1].as_str() {
-        "bytea" => format!("convert_to(consign_values[consign_at + {number}], 'UTF8')"),
-        name => format!("CAST(consign_values[consign_at + {number}] AS {name})"),
+/// Returns to the savepoint if `error` may concern a single operation, or the form of the batch. Otherwise fails.
+async fn undo(connection: &mut PgConnection, error: sqlx::Error) -> Result<StoreError, UnitError> {
+    let rejected @ (StoreError::Data(_) | StoreError::Schema(_)) = store_error(&error) else {
+        return Err(error.into());
     };
+    raw_sql(UNDO).execute(connection).await?;
+    Ok(rejected)
+}
+
+/// Converts the expression `text` to the type `name`.
+fn cast(text: &str, name: &str) -> String {
+    if name == "bytea" { format!("convert_to({text}, 'UTF8')") } else { format!("CAST({text} AS {name})") }
+}
+
+fn script(statement: &Statement, types: &[String]) -> String {
+    let value = |number: usize| cast(&format!("consign_values[consign_at + {number}]"), &types[number - 1]);
     let (sql, width) = (numbered(statement.sql(), value), types.len());
     // Concurrent batches lock their rows in key order, because the server needs a second to detect a deadlock.
     let lock = match statement.shape() {
         Some(SetShape::Update(update)) => {
-            let quoted = format!("\"{}\"", update.key);
-            let key = if sql.contains(&quoted) { &quoted } else { &update.key };
+            let key = format!("\"{}\"", update::key(update));
             format!(
                 "PERFORM FROM {} WHERE {key} = ANY (ARRAY(SELECT {} FROM generate_series(0, consign_last, {width}) \
                  AS consign_at)) ORDER BY {key} FOR NO KEY UPDATE;",

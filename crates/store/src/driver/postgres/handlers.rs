@@ -12,7 +12,7 @@ use crate::statement::text::Text;
 
 impl Handlers for Link<'_> {
     fn placeholders<'a>(&'a mut self, sql: &'a str) -> Pending<'a, usize> {
-        async move { Ok(self.sessions.signatures.of(self.connection, sql).await?.types.len()) }.boxed()
+        async move { Ok(self.sessions.signatures.of(self.connection, sql, &[]).await?.types.len()) }.boxed()
     }
 
     fn prefer_indexes(&mut self) -> Pending<'_, ()> {

@@ -17,6 +17,9 @@ use crate::driver::Argument;
 use crate::driver::value::Bind;
 
 const TYPE_NAMES: &str = include_str!("sql/parameter_types.sql");
+/// The same query for built-in types, which are no domains. It takes a fraction of the time.
+const BUILT_IN_NAMES: &str = "SELECT pg_catalog.format_type(unnest($1::bigint[])::oid, -1)";
+const BUILT_IN_END: i64 = 10_000;
 
 /// Maximum number of cached signatures.
 const CACHE_MAX: usize = 2048;
@@ -43,7 +46,12 @@ impl Signatures {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(sql);
     }
 
-    pub(super) async fn of(&self, connection: &mut PgConnection, sql: &str) -> sqlx::Result<Arc<Signature>> {
+    pub(super) async fn of(
+        &self,
+        connection: &mut PgConnection,
+        sql: &str,
+        arguments: &[Argument<'_>],
+    ) -> sqlx::Result<Arc<Signature>> {
         if let Some(known) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql) {
             return Ok(Arc::clone(known));
         }
@@ -57,11 +65,16 @@ impl Signatures {
         let types: Vec<String> = if oids.is_empty() {
             Vec::new()
         } else {
-            sqlx::query_scalar(TYPE_NAMES).bind(oids).persistent(false).fetch_all(connection).await?
+            let names = if oids.iter().all(|&oid| oid < BUILT_IN_END) { BUILT_IN_NAMES } else { TYPE_NAMES };
+            sqlx::query_scalar(names).bind(oids).persistent(false).fetch_all(connection).await?
         };
-        let cast = |number: usize| match types.get(number - 1).map(String::as_str) {
-            None | Some("text" | "bytea") => format!("${number}"),
-            Some(name) => format!("CAST(${number} AS {name})"),
+        let cast = |number: usize| {
+            let is_column = matches!(arguments.get(number - 1), Some(Argument::Column(_)));
+            let value = if is_column { format!("unnest(${number})") } else { format!("${number}") };
+            match types.get(number - 1).map(String::as_str) {
+                None | Some("text" | "bytea") => value,
+                Some(name) => format!("CAST({value} AS {name})"),
+            }
         };
         let signature = Arc::new(Signature { sql: numbered(sql, cast).into(), types });
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -86,9 +99,9 @@ impl Signature {
             let added = match (*value, name.as_str()) {
                 (Argument::Value(value), "bytea") => arguments.add(raw(value).as_deref()),
                 (Argument::Value(value), _) => arguments.add(raw(value).map(RawText)),
-                (Argument::Array(values), "bytea[]") => arguments
+                (Argument::Array(values), "bytea[]") | (Argument::Column(values), "bytea") => arguments
                     .add(values.iter().map(|value| raw(value).map(Cow::into_owned)).collect::<Vec<_>>()),
-                (Argument::Array(values), _) => {
+                (Argument::Array(values) | Argument::Column(values), _) => {
                     arguments.add(values.iter().map(|value| raw(value).map(RawText)).collect::<Vec<_>>())
                 }
             };

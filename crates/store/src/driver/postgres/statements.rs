@@ -29,7 +29,7 @@ pub(super) struct Link<'c> {
 
 impl Link<'_> {
     async fn query(&mut self, bound: &Bound<'_>) -> sqlx::Result<Query<'static, Postgres, PgArguments>> {
-        let signature = self.sessions.signatures.of(self.connection, &bound.sql).await?;
+        let signature = self.sessions.signatures.of(self.connection, &bound.sql, &bound.arguments).await?;
         let query =
             query_with(AssertSqlSafe(Arc::clone(&signature.sql)), signature.encode(&bound.arguments)?);
         Ok(query.persistent(bound.persistent && !self.sessions.options.pooled))

@@ -19,6 +19,7 @@ on_every_database!(@ postgres, POSTGRES,
     values_read_back_as_written_or_are_rejected,
     a_message_with_nul_is_kept_as_a_dead_letter_and_others_flow,
     a_batch_has_the_results_of_its_statements,
+    updates_are_merged_only_if_their_order_cannot_matter,
     errors_of_the_whole_transaction_commit_nothing
 );
 
@@ -134,6 +135,56 @@ async fn a_batch_has_the_results_of_its_statements(place: Place) {
     }
     let untyped = inbox.prepare(r#"DELETE FROM "Item" WHERE ? IS NULL"#).await.unwrap_err();
     assert!(untyped.to_string().contains("write a cast"), "{untyped}");
+}
+
+async fn updates_are_merged_only_if_their_order_cannot_matter(place: Place) {
+    const UPDATE: &str = r#"UPDATE item SET n = n * 2 + :a WHERE "Id" = :id AND n < :a + 1000"#;
+    let site = Site::contract(place).await;
+    site.run("CREATE FUNCTION ok(int) RETURNS bool RETURN true; CREATE DOMAIN checked int CHECK (ok(VALUE))")
+        .await;
+    let trigger = "CREATE TRIGGER t BEFORE UPDATE ON item FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()";
+    // The change of the table, the key of the last operation, and how many statements wrote the final rows.
+    for (change, last, statements) in [
+        ("", "9", 2),
+        ("ALTER TABLE item ADD CHECK (n <> 0), ADD FOREIGN KEY (id) REFERENCES item", "9", 2),
+        ("", "9.0", 40),
+        ("", "41", 40),
+        ("ALTER TABLE item ADD CHECK (n <> 180)", "9", 0),
+        ("ALTER TABLE item ADD CHECK (ok(n))", "9", 40),
+        ("ALTER TABLE item ADD UNIQUE (n)", "9", 40),
+        ("CREATE UNIQUE INDEX ON item ((-n))", "9", 40),
+        ("ALTER TABLE item DROP CONSTRAINT item_pkey", "9", 40),
+        ("ALTER TABLE item ENABLE ROW LEVEL SECURITY", "9", 40),
+        ("ALTER TABLE item ALTER n TYPE checked", "9", 40),
+        (trigger, "9", 40),
+        ("CREATE OR REPLACE FUNCTION abs(text) RETURNS int RETURN 1", "9", 40),
+    ] {
+        let keys = (1..=40).rev().map(|id| id.to_string()).chain([last.into()]).zip(100..);
+        let values: Vec<_> =
+            keys.map(|(id, a)| [Value::Integer(a), Value::Decimal(id), Value::Integer(a)]).collect();
+        let values: Vec<&[Value]> = values.iter().map(|values| &values[..]).collect();
+        let statement =
+            Statement::parse_as(Syntax::Postgres, UPDATE, ["a", "id"], ExpectRows::Exactly(1)).unwrap();
+        let (inbox, mut results) = (site.inbox().await, Vec::new());
+        // The first batch may be merged, which must not hide the later change of the table.
+        for (size, change) in [(values.len(), ""), (1, change), (values.len(), change)] {
+            site.run(&format!(
+                r#"DROP TABLE IF EXISTS item; CREATE TABLE item ("Id" NUMERIC PRIMARY KEY, id INT, n INT);
+                INSERT INTO item SELECT n, 1, n FROM generate_series(1, 40) AS n; {change}"#
+            ))
+            .await;
+            let (mut tx, mut rows) = (inbox.begin().await.unwrap(), Vec::new());
+            for batch in values.chunks(size) {
+                rows.extend(tx.execute_each(&statement, batch).await.unwrap_or_default());
+            }
+            let committed = tx.commit().await.is_ok().then_some(rows);
+            results.push((committed, site.lines(r#"SELECT CAST(n AS TEXT) FROM item ORDER BY "Id""#).await));
+        }
+
+        assert_eq!(results[1], results[2], "{change} {last}");
+        let writers = site.number("SELECT COUNT(DISTINCT CAST(cmin AS TEXT)) FROM item WHERE n > 100").await;
+        assert_eq!(writers, statements, "{change} {last}");
+    }
 }
 
 async fn errors_of_the_whole_transaction_commit_nothing(place: Place) {

@@ -1,6 +1,11 @@
 //! The statements that run for every event use their indexes, whatever their parameters are.
 
-use crate::site::Place;
+use consign_core::ports::{InboxStore, Mark};
+use consign_testkit::waiting::PATIENCE;
+
+use crate::deliveries::mark;
+use crate::operation::paid;
+use crate::site::{Place, Site, inbox_on};
 use crate::statements::{complete, listed};
 
 /// Each index, the condition with which it is searched, and the statements that do so.
@@ -51,4 +56,21 @@ async fn generic_plans_search_their_indexes() {
             assert!(!sorts && !plan.concat().contains("Seq Scan"), "{name}: {plan:#?}");
         }
     }
+}
+
+#[tokio::test]
+async fn markers_are_looked_up_by_index_although_the_table_was_small_when_it_was_analyzed() {
+    let site = Site::migrated(Place::POSTGRES).await;
+    site.run("INSERT INTO consumed_operation VALUES ('points-award', 'k'); ANALYZE consumed_operation").await;
+    let database = site.database().await;
+    let inbox = inbox_on(database.clone());
+
+    assert_eq!(mark(&inbox, &paid("k", 1)).await, Ok(Mark::Taken));
+    assert!(inbox.marker(&paid("k", 1)).await.unwrap().is_some());
+
+    // A session reports its counters when it ends. The INSERT searches the index too.
+    database.close().await;
+    let scans =
+        "SELECT idx_scan FROM pg_stat_user_tables WHERE relid = CAST('consumed_operation' AS regclass)";
+    site.until(PATIENCE, scans, 3).await;
 }

@@ -6,6 +6,11 @@
 -- @define recheck(condition)
 COALESCE({condition}, FALSE)
 
+-- The cast is cheaper than to_char().
+
+-- @define place
+@text(due."available_at")
+
 -- The column may be a uuid.
 
 -- @define token
