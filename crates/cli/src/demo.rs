@@ -2,13 +2,15 @@
 //!
 //! An order service commits purchases with outbox rows, and injects duplicates and conflicts. Relays and
 //! consumers run as child processes. The final figures come from queries on the three databases, not from
-//! counters.
+//! counters. `serve` is the endless variant with the dashboard.
 
 mod audit;
 mod orders;
 mod processes;
+mod serve;
 mod world;
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -22,10 +24,18 @@ use world::World;
 
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  consign demo\n  consign demo --events 5000 --json\n  consign demo --seconds 30 --seed 7 --keep --dir demo-run"
+    after_help = "Examples:\n  consign demo\n  consign demo --serve\n  consign demo --events 5000 --json\n  \
+                  consign demo --seconds 30 --seed 7 --keep --dir demo-run"
 )]
 pub struct Arguments {
-    /// Number of events to produce, including injected duplicates and conflicts.
+    /// Keep running until Ctrl-C, with steady traffic, failures and the dashboard.
+    #[arg(long)]
+    serve: bool,
+    /// Loopback address and port of the dashboard [default: 127.0.0.1:9185, or a free port if that is taken].
+    #[arg(long, value_name = "ADDRESS", requires = "serve", value_parser = serve::loopback)]
+    listen: Option<SocketAddr>,
+    /// Number of events to produce, including duplicates and conflicts. With --serve, the number of recent
+    /// orders to keep.
     #[arg(long, default_value_t = 3000, value_parser = clap::value_parser!(u32).range(20..=1_000_000))]
     events: u32,
     /// Produce for about this many seconds instead of a fixed number of events.
@@ -34,7 +44,7 @@ pub struct Arguments {
     /// Random seed for the purchases, duplicates, conflicts and kills.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Directory for the databases, configs and logs [default: a temporary directory].
+    /// Directory for the databases, config and logs [default: a temporary directory].
     #[arg(long)]
     dir: Option<PathBuf>,
     /// Keep the temporary directory.
@@ -52,11 +62,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(15);
 /// Runs the demo. Exits with 1 if any event is lost, applied twice or unfinished.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let started = Instant::now();
+    let serving = if arguments.serve { Some(serve::prepare(arguments.listen).await?) } else { None };
     let world = World::create(arguments.dir.as_deref(), arguments.keep).await?;
-    let mut processes = Processes::start(&world)?;
-    let chain = tokio::select! {
-        result = drive(&arguments, &world, &mut processes) => result,
-        _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
+    let mut processes = Processes::start(&world, arguments.serve)?;
+    let chain = if let Some(serving) = serving {
+        serve::run(&arguments, serving, &world, &mut processes).await
+    } else {
+        tokio::select! {
+            result = drive(&arguments, &world, &mut processes) => result,
+            _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
+        }
     };
     let finished = match chain {
         Ok(finished) => finished,
@@ -68,6 +83,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     processes.stop_all().await?;
     let audit = Audit::take(&world).await?;
     let kills = (processes.kills(Kind::Relay), processes.kills(Kind::Consumer));
+    // Only `--serve` causes dead letters on purpose.
+    let finished = finished && (arguments.serve || audit.dead_letters() == 0);
     let good = finished && audit.lost == 0 && audit.doubled == 0 && audit.sent == audit.events;
     if arguments.json {
         let mut document = audit.json();
@@ -95,7 +112,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         eprintln!("demo: databases and logs are in {}", world.folder().display());
     }
     if !arguments.json {
-        output::print("\nNext: follow docs/tutorial.md to run consign on your own database.\n")?;
+        let watch = "  consign demo --serve    watch the demo in the dashboard\n";
+        let adopt = "  consign init            write a config for your own database and broker\n";
+        output::print(format!("\nNext:\n{}{adopt}", if arguments.serve { "" } else { watch }))?;
     }
     Ok(Exit::Fine)
 }
@@ -103,7 +122,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 /// Produces events and kills processes until everything is consumed. Returns `false` on timeout.
 async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) -> anyhow::Result<bool> {
     let mut service = OrderService::open(world).await?;
-    let mut purchases = Purchases::new(arguments.seed);
+    let mut purchases = Purchases::new(arguments.seed, false);
     let until = arguments.seconds.map(|seconds| Instant::now() + Duration::from_secs(seconds));
     let (produced_sender, mut produced) = tokio::sync::watch::channel(0_u64);
     let events = arguments.events;
@@ -125,10 +144,11 @@ async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) 
     let mut deadline = None;
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
+        let all_produced = producer.is_finished();
         let seen = world.counts().await?;
         let made = *produced.borrow_and_update();
         let goal = if until.is_some() { made.max(1) } else { u64::from(events) };
-        processes.ensure_running(world)?;
+        processes.replace_killed(world)?;
         for (kind, done) in [(Kind::Relay, seen.sent), (Kind::Consumer, seen.applied)] {
             if plan.due(kind, share(done, goal)) {
                 processes.kill(kind, &mut plan, world).await?;
@@ -142,11 +162,11 @@ async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) 
                  kills {relays} relay, {consumers} consumer"
             )
         });
-        if !producer.is_finished() {
+        if !all_produced {
             continue;
         }
         let by = *deadline.get_or_insert_with(|| Instant::now() + DRAIN_TIMEOUT);
-        if seen.sent + seen.dead == made && seen.undelivered == 0 {
+        if seen.is_drained() {
             // Carry out the remaining kills on idle processes, so that every run has the same number.
             for kind in [Kind::Relay, Kind::Consumer] {
                 while plan.remaining(kind) {

@@ -1,5 +1,6 @@
 //! Handles SIGTERM and Ctrl-C. The first signal starts a graceful shutdown, and the second exits immediately.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use consign::shutdown::ShutdownTrigger;
@@ -11,6 +12,9 @@ const FORCED: i32 = 1;
 /// Signals within this interval count as one. `timeout` and some supervisors signal a process and, within a
 /// millisecond, its whole process group.
 const DEBOUNCE: Duration = Duration::from_millis(100);
+
+/// Internal to `consign demo`: if this variable is set, the end of standard input also starts a shutdown.
+pub const STOP_WITH_STDIN: &str = "CONSIGN_DEMO_CHILD";
 
 /// Spawns the signal handler for a long-running command.
 pub fn watch(trigger: ShutdownTrigger) -> anyhow::Result<()> {
@@ -34,6 +38,14 @@ pub fn watch_between_steps(trigger: ShutdownTrigger) -> anyhow::Result<()> {
 fn watch_with(trigger: ShutdownTrigger, first: &'static str, second: &'static str) -> anyhow::Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
+    let trigger = Arc::new(trigger);
+    if std::env::var_os(STOP_WITH_STDIN).is_some() {
+        let trigger = Arc::clone(&trigger);
+        std::thread::spawn(move || {
+            let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+            trigger.request();
+        });
+    }
     tokio::spawn(async move {
         either(&mut terminate, &mut interrupt).await;
         tracing::info!("{first}");

@@ -101,11 +101,17 @@ impl Dashboard {
     /// Starts the HTTP server and the OTLP exporter, if configured. Fails if either address is unusable.
     pub async fn listen(self: &Arc<Self>, tasks: &mut JoinSet<()>) -> anyhow::Result<()> {
         if let Some(settings) = &self.config.dashboard {
-            let listener = server::listen(settings.listen).await?;
+            self.serve_on(server::listen(settings.listen).await?, tasks);
+        }
+        otlp::start(self, tasks).await
+    }
+
+    /// Starts the HTTP server on a listener that is already bound, if the config has a `[dashboard]`.
+    pub fn serve_on(self: &Arc<Self>, listener: tokio::net::TcpListener, tasks: &mut JoinSet<()>) {
+        if let Some(settings) = &self.config.dashboard {
             tasks.spawn(server::answer(listener, pages::Site::new(Arc::clone(self), settings.clone())));
             tasks.spawn(board::count(Arc::clone(self)));
         }
-        otlp::start(self, tasks).await
     }
 
     pub fn reloaded(&self, config: &Config) {

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use consign::clock::ProcessClock;
 use consign::partitions::RelayOutbox;
-use consign::shutdown::shutdown;
+use consign::shutdown::{Shutdown, shutdown};
 use consign_config::parts::{self, Broker, Reach};
 use consign_config::{Config, ConfigArguments, Environment, RelayConfig};
 use consign_dashboard::health::Health;
 use consign_dashboard::{Dashboard, Part, sampler};
 use consign_operations::output::Exit;
+use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 use crate::{signals, supervisor};
@@ -28,15 +29,27 @@ pub struct Arguments {
 
 /// Serves until a signal arrives. Starts even if a database is unavailable, which the pages then report.
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
-    let config = Arc::new(arguments.load()?);
-    let (trigger, mut shutdown) = shutdown();
+    let config = arguments.load()?;
+    let (trigger, shutdown) = shutdown();
     signals::watch(trigger)?;
+    serve(Arc::new(config), None, shutdown).await
+}
+
+/// Serves on `listener`, or else on the address in the config, until `shutdown`.
+pub async fn serve(
+    config: Arc<Config>,
+    listener: Option<TcpListener>,
+    mut shutdown: Shutdown,
+) -> anyhow::Result<Exit> {
     let part =
         Part { command: "dashboard", watches_outboxes: config.produces(), watches_inbox: config.consumes() };
     let dashboard = Arc::new(Dashboard::new(&config, part, shutdown.clone()));
     let store = parts::open_store_to(&config, Reach::Nothing).await?;
     let mut tasks = JoinSet::new();
-    dashboard.listen(&mut tasks).await?;
+    match listener {
+        Some(listener) => dashboard.serve_on(listener, &mut tasks),
+        None => dashboard.listen(&mut tasks).await?,
+    }
     if supervisor::listens() {
         tasks.spawn(supervisor::report_health(Arc::clone(&dashboard), shutdown.clone()));
     }

@@ -11,6 +11,8 @@ use super::world::{TAP, World};
 #[derive(Debug)]
 pub struct Audit {
     pub orders: i64,
+    /// Older orders that `--serve` checked and deleted. The other figures do not include them.
+    purged: i64,
     pub events: i64,
     pub sent: i64,
     pub dead: i64,
@@ -20,7 +22,7 @@ pub struct Audit {
     points: Consumed,
     sms: Consumed,
     balance_wrong: i64,
-    /// Events that were never published, plus orders that a consumer never applied.
+    /// Events that were never published, plus orders that a consumer neither applied nor dead-lettered.
     pub lost: i64,
     /// Effects that were applied more than once, plus accounts with a wrong balance.
     pub doubled: i64,
@@ -31,6 +33,7 @@ struct Consumed {
     applied: i64,
     duplicates: i64,
     conflicts: i64,
+    dead_letters: i64,
     lost: i64,
     doubled: i64,
 }
@@ -50,11 +53,15 @@ impl Audit {
         .await?;
         let balance_wrong = count(
             "SELECT COUNT(*) FROM points.points_account AS account WHERE points <>
-             (SELECT COALESCE(SUM(amount), 0) FROM purchase_order WHERE user_id = account.user_id)",
+             (SELECT COALESCE(SUM(amount), 0) FROM
+              (SELECT user_id, amount FROM purchase_order WHERE id IN (SELECT order_id FROM points_entry)
+               UNION ALL SELECT user_id, amount FROM reprocessed WHERE consumer_name = 'points-award')
+              WHERE user_id = account.user_id)",
         )
         .await?;
         Ok(Self {
             orders: count("SELECT COUNT(*) FROM purchase_order").await?,
+            purged: count("SELECT COALESCE(MAX(id), 0) - COUNT(*) FROM purchase_order").await?,
             events: count("SELECT COUNT(*) FROM outbox_event").await?,
             sent: count("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'").await?,
             dead: count("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD'").await?,
@@ -71,10 +78,14 @@ impl Audit {
         })
     }
 
+    pub const fn dead_letters(&self) -> i64 {
+        self.points.dead_letters + self.sms.dead_letters
+    }
+
     pub fn json(&self) -> serde_json::Value {
         json!({
             "produced": self.events, "orders": self.orders, "events": self.events, "sent": self.sent,
-            "dead": self.dead, "delivered": self.delivered,
+            "dead": self.dead, "delivered": self.delivered, "purged_orders": self.purged,
             "applied": self.points.applied, "duplicates": self.points.duplicates,
             "conflicts": self.points.conflicts, "lost": self.lost, "doubled": self.doubled,
             "consumers": [self.points.json("points-award"), self.sms.json("sms")],
@@ -82,6 +93,12 @@ impl Audit {
     }
 
     pub fn print(&self, kills: (u32, u32), elapsed: Duration) -> std::io::Result<()> {
+        if self.purged > 0 {
+            output::print(format!(
+                "Not shown: {} older orders that were checked and deleted\n\n",
+                self.purged
+            ))?;
+        }
         let mut committed = Table::new(["orders", "events", "sent", "dead"]);
         committed.row([self.orders, self.events, self.sent, self.dead].map(|number| number.to_string()));
         output::print(format!(
@@ -95,16 +112,17 @@ impl Audit {
             "Step 2: published to the broker (counted in the audit queue {TAP:?})\n{published}\n"
         ))?;
 
-        let mut consumed = Table::new(["consumer", "applied", "duplicates", "conflicts", "lost", "doubled"]);
+        let mut consumed =
+            Table::new(["consumer", "applied", "duplicates", "conflicts", "dead letters", "lost", "doubled"]);
         for (name, figures) in [("points-award", &self.points), ("sms", &self.sms)] {
-            let Consumed { applied, duplicates, conflicts, lost, doubled } = figures;
-            let numbers = [applied, duplicates, conflicts, lost, doubled].map(i64::to_string);
+            let Consumed { applied, duplicates, conflicts, dead_letters, lost, doubled } = figures;
+            let numbers = [applied, duplicates, conflicts, dead_letters, lost, doubled].map(i64::to_string);
             consumed.row(std::iter::once(name.to_owned()).chain(numbers));
         }
         output::print(format!("Step 3: applied by the consumers\n{consumed}\n"))?;
 
         output::print(format!(
-            "killed relays {} times and consumers {} times in {:.1} s; wrong balances: {}\nlost {}, doubled {}\n",
+            "kills: {} of relays and {} of consumers in {:.1} s; wrong balances: {}\nlost {}, doubled {}\n",
             kills.0,
             kills.1,
             elapsed.as_secs_f64(),
@@ -119,7 +137,8 @@ impl Consumed {
     fn json(&self, name: &str) -> serde_json::Value {
         json!({
             "name": name, "applied": self.applied, "duplicates": self.duplicates,
-            "conflicts": self.conflicts, "lost": self.lost, "doubled": self.doubled,
+            "conflicts": self.conflicts, "dead_letters": self.dead_letters, "lost": self.lost,
+            "doubled": self.doubled,
         })
     }
 }
@@ -147,15 +166,17 @@ async fn consumed(connection: &SqlitePool, consumer: &str, effects: &str) -> any
     .await?;
     let conflicts =
         count("SELECT COUNT(*) FROM points.consign_conflict WHERE consumer_name = ?1".into()).await?;
+    let dead_letters = count("SELECT COUNT(*) FROM dead_order WHERE consumer_name = ?1".into()).await?;
     let lost = count(format!(
-        "SELECT COUNT(*) FROM purchase_order AS purchase WHERE ?1 <> '' AND NOT EXISTS
-         (SELECT 1 FROM points.{effects} AS effect WHERE effect.order_id = purchase.id)"
+        "SELECT COUNT(*) FROM purchase_order WHERE id NOT IN (SELECT order_id FROM points.{effects})
+         AND id NOT IN (SELECT order_id FROM dead_order WHERE consumer_name = ?1)"
     ))
     .await?;
     let doubled = count(format!(
         "SELECT COALESCE(SUM(times - 1), 0) FROM
-         (SELECT COUNT(*) AS times FROM points.{effects} WHERE ?1 <> '' GROUP BY order_id) WHERE times > 1"
+         (SELECT COUNT(*) - (SELECT COUNT(*) FROM reprocessed WHERE consumer_name = ?1 AND order_id = effect.order_id)
+          AS times FROM points.{effects} AS effect GROUP BY order_id) WHERE times > 1"
     ))
     .await?;
-    Ok(Consumed { applied, duplicates: same - applied, conflicts, lost, doubled })
+    Ok(Consumed { applied, duplicates: same - applied, conflicts, dead_letters, lost, doubled })
 }

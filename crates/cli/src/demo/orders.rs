@@ -1,11 +1,12 @@
 //! The demo's order service. It commits orders with their events, and injects duplicates and conflicts.
 
-use anyhow::Context;
+use std::collections::VecDeque;
+
 use consign::outbox::{NewEvent, OutboxMapping, SqliteDatabase, SqliteOutbox};
-use consign_store::sqlite::Creation;
+use consign_store::sqlite::Options;
 use sqlx::SqlitePool;
 
-use super::world::World;
+use super::world::{LOCK_TIMEOUT, World};
 
 /// A seeded random number generator (SplitMix64), which makes the demo repeatable.
 #[derive(Debug)]
@@ -63,7 +64,8 @@ pub struct OrderService {
 impl OrderService {
     /// Opens the orders database, and the consumers' database to check which orders were applied.
     pub async fn open(world: &World) -> anyhow::Result<Self> {
-        let database = SqliteDatabase::open(world.folder().join("orders.db"), Creation::Never).await?;
+        let options = Options { busy_timeout: LOCK_TIMEOUT, ..Options::default() };
+        let database = SqliteDatabase::open_with(world.folder().join("orders.db"), options).await?;
         let outbox = SqliteOutbox::new(database.clone(), OutboxMapping::default(), "order-service");
         Ok(Self { database, outbox, consumers: world.points_pool().await? })
     }
@@ -102,7 +104,9 @@ impl OrderService {
 pub struct Purchases {
     rng: Rng,
     produced: u64,
-    orders: Vec<Purchase>,
+    endless: bool,
+    /// The orders that a duplicate or conflict can repeat.
+    orders: VecDeque<Purchase>,
     conflicts_owed: u64,
 }
 
@@ -110,10 +114,16 @@ pub struct Purchases {
 const DUPLICATE_EVERY: u64 = 40;
 /// Every nth event is a conflict.
 const CONFLICT_EVERY: u64 = 100;
+/// In an endless sequence, conflicts are this many times rarer, so that a person can look at each one.
+const RARER: u64 = 30;
+/// An endless sequence repeats only this many recent orders. `--events` is larger, so they are not yet purged.
+const RECENT: usize = 15;
+/// In an endless sequence, every nth order is from a new user, whose account `open_accounts.sql` opens late.
+const NEW_USER_EVERY: i64 = 50;
 
 impl Purchases {
-    pub const fn new(seed: u64) -> Self {
-        Self { rng: Rng::new(seed), produced: 0, orders: Vec::new(), conflicts_owed: 0 }
+    pub const fn new(seed: u64, endless: bool) -> Self {
+        Self { rng: Rng::new(seed), produced: 0, endless, orders: VecDeque::new(), conflicts_owed: 0 }
     }
 
     pub const fn produced(&self) -> u64 {
@@ -123,7 +133,8 @@ impl Purchases {
     /// Commits the next event: a new purchase, a duplicate, or a conflict with a different amount.
     pub async fn next(&mut self, service: &mut OrderService) -> anyhow::Result<()> {
         let turn = self.produced + 1;
-        if turn.is_multiple_of(CONFLICT_EVERY) {
+        let conflict_every = if self.endless { RARER * CONFLICT_EVERY } else { CONFLICT_EVERY };
+        if turn % conflict_every == CONFLICT_EVERY % conflict_every {
             self.conflicts_owed += 1;
         }
         if !self.try_conflict(service).await? {
@@ -131,12 +142,16 @@ impl Purchases {
                 let chosen = self.rng.index(self.orders.len());
                 service.repeat(self.orders[chosen]).await?;
             } else {
-                let order = i64::try_from(self.orders.len()).context("too many orders")? + 1;
+                let order = self.orders.back().map_or(1, |last| last.order + 1);
                 let user = i64::try_from(self.rng.below(super::world::USERS))? + 1;
+                let user = if self.endless && order % NEW_USER_EVERY == 1 { 1_000 + order } else { user };
                 let amount = i64::try_from(self.rng.below(500))? + 1;
                 let purchase = Purchase { order, user, amount };
                 service.buy(purchase).await?;
-                self.orders.push(purchase);
+                self.orders.push_back(purchase);
+                if self.endless && self.orders.len() > RECENT {
+                    self.orders.pop_front();
+                }
             }
         }
         self.produced += 1;

@@ -1,14 +1,18 @@
 //! Starts, kills and restarts the demo's relay and consumer processes.
 
 use std::fs::File;
+use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, bail};
+use consign_config::Environment;
 use tokio::process::{Child, Command};
 
 use super::orders::Rng;
 use super::world::World;
+use crate::signals;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -73,20 +77,23 @@ struct Running {
 }
 
 pub struct Processes {
+    /// Looked up once, because Linux reports a different path after the file is replaced.
+    program: PathBuf,
+    /// Whether the processes report their metrics to the dashboard.
+    reporting: bool,
     running: Vec<Running>,
     relay_kills: u32,
     consumer_kills: u32,
 }
 
 impl Processes {
-    pub fn start(world: &World) -> anyhow::Result<Self> {
-        let mut running = Vec::new();
-        for kind in [Kind::Relay, Kind::Consumer] {
-            for _ in 0..PROCESSES_PER_KIND {
-                running.push(Running { kind, child: spawn(kind, world)? });
-            }
+    pub fn start(world: &World, reporting: bool) -> anyhow::Result<Self> {
+        let program = std::env::current_exe().context("cannot find this program's own path")?;
+        let mut all = Self { program, reporting, running: Vec::new(), relay_kills: 0, consumer_kills: 0 };
+        for kind in [Kind::Relay, Kind::Consumer].repeat(PROCESSES_PER_KIND) {
+            all.running.push(Running { kind, child: all.spawn(kind, world)? });
         }
-        Ok(Self { running, relay_kills: 0, consumer_kills: 0 })
+        Ok(all)
     }
 
     pub fn kills(&self, kind: Kind) -> u32 {
@@ -102,38 +109,32 @@ impl Processes {
         let of_kind: Vec<usize> =
             (0..self.running.len()).filter(|index| self.running[*index].kind == kind).collect();
         let chosen = of_kind[plan.rng.index(of_kind.len())];
-        let process = &mut self.running[chosen];
-        if process.child.try_wait()?.is_none() {
-            process.child.kill().await.context("cannot kill a child process")?;
+        self.running[chosen].child.kill().await.context("cannot kill a child process")?;
+        self.replace_killed(world)
+    }
+
+    /// Replaces the processes that the demo or its user killed with SIGKILL. Any other exit is an error.
+    pub fn replace_killed(&mut self, world: &World) -> anyhow::Result<()> {
+        const SIGKILL: i32 = 9;
+        for index in 0..self.running.len() {
+            let kind = self.running[index].kind;
+            let Some(status) = self.running[index].child.try_wait()? else { continue };
+            if status.signal() != Some(SIGKILL) {
+                bail!("consign {} exited unexpectedly: {status}\n{}", kind.command(), world.log_tail());
+            }
             match kind {
                 Kind::Relay => self.relay_kills += 1,
                 Kind::Consumer => self.consumer_kills += 1,
             }
-        }
-        self.running[chosen].child = spawn(kind, world)?;
-        Ok(())
-    }
-
-    /// Fails if a child process has exited without being killed.
-    pub fn ensure_running(&mut self, world: &World) -> anyhow::Result<()> {
-        for process in &mut self.running {
-            if let Some(status) = process.child.try_wait()? {
-                let tail = world.log_tail();
-                anyhow::bail!("consign {} exited unexpectedly: {status}\n{tail}", process.kind.command());
-            }
+            self.running[index].child = self.spawn(kind, world)?;
         }
         Ok(())
     }
 
-    /// Sends SIGTERM to every child process and waits for it to exit.
+    /// Asks every child process to drain, and waits for it to exit.
     pub async fn stop_all(&mut self) -> anyhow::Result<()> {
         const DRAIN: Duration = Duration::from_secs(30);
-        for process in &self.running {
-            if let Some(id) = process.child.id() {
-                let status = Command::new("kill").args(["-TERM", &id.to_string()]).status().await?;
-                anyhow::ensure!(status.success(), "cannot send SIGTERM to a child process");
-            }
-        }
+        self.running.iter_mut().for_each(|process| process.child.stdin = None);
         for process in &mut self.running {
             let status = tokio::time::timeout(DRAIN, process.child.wait()).await.with_context(|| {
                 format!("consign {} did not shut down within 30 s", process.kind.command())
@@ -149,22 +150,25 @@ impl Processes {
             let _ = process.child.kill().await;
         }
     }
-}
 
-fn spawn(kind: Kind, world: &World) -> anyhow::Result<Child> {
-    let program = std::env::current_exe().context("cannot find this program's own path")?;
-    let log = File::options().create(true).append(true).open(world.log())?;
-    Command::new(program)
-        .arg(kind.command())
-        .arg("--config")
-        .arg(match kind {
-            Kind::Relay => world.relay_config(),
-            Kind::Consumer => world.consumer_config(),
-        })
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(log)
-        .kill_on_drop(true)
-        .spawn()
-        .with_context(|| format!("cannot start consign {}", kind.command()))
+    fn spawn(&self, kind: Kind, world: &World) -> anyhow::Result<Child> {
+        let mut command = Command::new(&self.program);
+        command.arg(kind.command()).arg("--config").arg(world.config());
+        // The user's variables must not redirect the demo to a real database.
+        for name in Environment::of_process().variables.keys().filter(|name| name.starts_with("CONSIGN__")) {
+            command.env_remove(name);
+        }
+        command
+            .envs(self.reporting.then_some(("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0")))
+            // The pipe closes however the demo ends, even with SIGKILL, so no process outlives the demo.
+            .env(signals::STOP_WITH_STDIN, "1")
+            .stdin(Stdio::piped())
+            // Ctrl-C reaches only the demo, which needs the processes until the backlog is empty.
+            .process_group(0)
+            .stdout(Stdio::null())
+            .stderr(File::options().create(true).append(true).open(world.log())?)
+            .kill_on_drop(true)
+            .spawn()
+            .with_context(|| format!("cannot start consign {}", kind.command()))
+    }
 }

@@ -13,6 +13,7 @@ use crate::post::{
 mod advice;
 mod checks;
 mod conventions;
+mod demo;
 mod dry_run;
 mod one_sided;
 mod topologies;
@@ -280,20 +281,6 @@ async fn status_counts_what_is_in_the_tables() {
         json(&run(&["status", "--json"], &config))["outbox"][0]["oldest_pending_seconds"],
         Value::Null
     );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_demo_applies_each_event_once_while_its_processes_are_killed() {
-    let output = tokio::task::spawn_blocking(|| call(&["demo", "--events", "300", "--json"])).await.unwrap();
-
-    assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
-    let document = json(&output);
-    for (key, wanted) in [("lost", 0), ("doubled", 0), ("events", 300), ("sent", 300)] {
-        assert_eq!(document[key], wanted, "{key}: {document}");
-    }
-    assert!(document["relay_kills"].as_u64() >= Some(3), "{document}");
-    assert!(document["consumer_kills"].as_u64() >= Some(3), "{document}");
-    assert_eq!(document["finished"], true);
 }
 
 #[tokio::test(flavor = "multi_thread")]
