@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::workspace;
 
 /// The end-to-end tests need these features to crash the binary at failpoints and to collect its telemetry.
-pub const FEATURES: &str = "consign-cli/failpoints,consign-cli/otel";
+pub const FEATURES: &str = "consign-cli/failpoints,consign-cli/otel,consign-cli/kafka";
 
 /// The two builds share compiled dependencies and do not invalidate each other's output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
