@@ -3,6 +3,7 @@
 //! - [`envelope`]: the headers that every broker sends with an event's payload.
 //! - [`embedded`] (feature `embedded`): a queue in a SQLite file, shared by any number of processes.
 //! - [`http`] (feature `http`): HTTP providers, which receive each event as a POST.
+//! - [`kafka`] (feature `kafka`): Apache Kafka, through librdkafka.
 //! - [`rabbitmq`] (feature `rabbitmq`): RabbitMQ over AMQP 0-9-1, with publisher confirms and returns.
 //! - [`rocketmq`] (feature `rocketmq`): RocketMQ 5.
 
@@ -11,6 +12,8 @@ pub mod embedded;
 pub mod envelope;
 #[cfg(feature = "http")]
 pub mod http;
+#[cfg(feature = "kafka")]
+pub mod kafka;
 #[cfg(feature = "rabbitmq")]
 pub mod rabbitmq;
 #[cfg(feature = "rocketmq")]

@@ -1,0 +1,29 @@
+//! Apache Kafka, through librdkafka. No type of `rdkafka` leaves this module.
+//!
+//! - [`ConnectOptions`] names the cluster, with TLS and SASL.
+
+mod connection;
+
+pub use connection::{ConnectOptions, Sasl, SaslMechanism, Tls};
+
+/// An invalid setting, or a failed request to the cluster. The text never contains a password.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct KafkaError(String);
+
+impl KafkaError {
+    pub(crate) fn new(text: impl Into<String>) -> Self {
+        Self(text.into())
+    }
+
+    /// Describes a failure of librdkafka, for instance with the `action` "create the producer".
+    pub(crate) fn failed(action: &str, error: &rdkafka::error::KafkaError) -> Self {
+        match error {
+            // The default text of this variant quotes the value, which may be the password.
+            rdkafka::error::KafkaError::ClientConfig(_, _, key, _) => {
+                Self(format!("cannot {action}: librdkafka does not accept the value of {key}"))
+            }
+            error => Self(format!("cannot {action}: {error}")),
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! The settings and the log that all clients of one cluster have in common.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::str::FromStr;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use consign_socket::url::{self, Malformed};
+use rdkafka::config::RDKafkaLogLevel;
+use rdkafka::error::RDKafkaErrorCode;
+use rdkafka::{ClientConfig, ClientContext};
+
+use super::KafkaError;
+
+const DEFAULT_PORT: u16 = 9092;
+/// Minimum interval between two warnings of one client. librdkafka reports every failed attempt to connect.
+const WARNING_INTERVAL: Duration = Duration::from_secs(30);
+
+/// How to reach a cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ConnectOptions {
+    /// The bootstrap servers, as `host:port`. Clients then connect to the addresses that the brokers advertise.
+    pub servers: Vec<String>,
+    /// `None` connects without encryption.
+    pub tls: Option<Tls>,
+    /// `None` connects without a login.
+    pub sasl: Option<Sasl>,
+}
+
+/// TLS settings. The certificate chain and the host name of every broker are always verified.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Tls {
+    /// PEM file with the certificate authorities to trust instead of the system's.
+    pub ca_file: Option<PathBuf>,
+    /// PEM file with the client certificate chain; needs `client_key`.
+    pub client_cert: Option<PathBuf>,
+    /// PEM file with the private key of the client certificate.
+    pub client_key: Option<PathBuf>,
+}
+
+/// A SASL login. `Debug` omits the password.
+#[derive(Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Sasl {
+    /// Defaults to SCRAM-SHA-512.
+    pub mechanism: SaslMechanism,
+    /// The user name.
+    pub user: String,
+    /// The password.
+    pub password: String,
+}
+
+/// A SASL mechanism. It parses from its standard name, in any case.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SaslMechanism {
+    /// `PLAIN` sends the password itself, so use it with TLS.
+    Plain,
+    /// `SCRAM-SHA-256`.
+    ScramSha256,
+    /// `SCRAM-SHA-512`.
+    #[default]
+    ScramSha512,
+}
+
+impl Sasl {
+    /// Returns a login with the default mechanism.
+    pub fn new(user: impl Into<String>, password: impl Into<String>) -> Self {
+        Self { mechanism: SaslMechanism::default(), user: user.into(), password: password.into() }
+    }
+}
+
+impl fmt::Debug for Sasl {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { mechanism, user, .. } = self;
+        formatter
+            .debug_struct("Sasl")
+            .field("mechanism", mechanism)
+            .field("user", user)
+            .finish_non_exhaustive()
+    }
+}
+
+impl SaslMechanism {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Plain => "PLAIN",
+            Self::ScramSha256 => "SCRAM-SHA-256",
+            Self::ScramSha512 => "SCRAM-SHA-512",
+        }
+    }
+}
+
+impl FromStr for SaslMechanism {
+    type Err = KafkaError;
+
+    fn from_str(text: &str) -> Result<Self, KafkaError> {
+        let known = [Self::Plain, Self::ScramSha256, Self::ScramSha512];
+        known.into_iter().find(|mechanism| mechanism.name().eq_ignore_ascii_case(text)).ok_or_else(|| {
+            KafkaError::new("unknown SASL mechanism; use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
+        })
+    }
+}
+
+impl ConnectOptions {
+    /// Parses `kafka://user:password@host:port,host:port`. The scheme `kafkas` turns on TLS, and a user turns on
+    /// SASL. The default port is 9092.
+    ///
+    /// # Errors
+    /// Fails if the URL is malformed. The error does not quote the URL.
+    pub fn parse(text: &str) -> Result<Self, KafkaError> {
+        const SCHEME: &str = "it must start with kafka://, or with kafkas:// for TLS";
+        const ENCODE: &str = "percent-encode special characters in the user and the password";
+        let invalid = |why: &str| KafkaError::new(format!("invalid Kafka URL: {why}"));
+        let parts = url::parse(text).map_err(|malformed| match malformed {
+            Malformed::Scheme => invalid(SCHEME),
+            Malformed::Host => invalid("a host is missing or malformed; write host:port,host:port"),
+            Malformed::Port => invalid(&format!("a port is not a number from 1 to 65535; {ENCODE}")),
+            Malformed::Path | Malformed::Encoding(_) => invalid(ENCODE),
+        })?;
+        let tls = match parts.scheme.as_str() {
+            "kafka" => None,
+            "kafkas" => Some(Tls::default()),
+            _ => return Err(invalid(SCHEME)),
+        };
+        if parts.path.is_some() || !parts.query.is_empty() {
+            return Err(invalid("it takes no path or query; the topic is the key of a route"));
+        }
+        if parts.user.as_deref() == Some("") {
+            return Err(invalid("the user before the @ is empty"));
+        }
+        let server = |(host, port): &(String, Option<u16>)| match port.unwrap_or(DEFAULT_PORT) {
+            port if host.contains(':') => format!("[{host}]:{port}"),
+            port => format!("{host}:{port}"),
+        };
+        Ok(Self {
+            servers: parts.addresses.iter().map(server).collect(),
+            tls,
+            sasl: parts.user.map(|user| Sasl::new(user, parts.password.unwrap_or_default())),
+        })
+    }
+
+    /// Returns the settings that producers, consumers and administration clients share.
+    pub(crate) fn client_config(&self, client_id: &str) -> ClientConfig {
+        let protocol = match (&self.tls, &self.sasl) {
+            (None, None) => "plaintext",
+            (Some(_), None) => "ssl",
+            (None, Some(_)) => "sasl_plaintext",
+            (Some(_), Some(_)) => "sasl_ssl",
+        };
+        let mut config = ClientConfig::new();
+        config
+            .set_log_level(RDKafkaLogLevel::Warning)
+            .set("bootstrap.servers", self.servers.join(","))
+            .set("client.id", client_id)
+            .set("security.protocol", protocol)
+            // A mistyped topic would otherwise be created, with the broker's default of one replica.
+            .set("allow.auto.create.topics", "false")
+            .set("enable.metrics.push", "false")
+            .set("socket.keepalive.enable", "true")
+            .set("socket.nagle.disable", "true")
+            .set("reconnect.backoff.max.ms", "2000");
+        if let Some(tls) = &self.tls {
+            config.set("enable.ssl.certificate.verification", "true");
+            config.set("ssl.endpoint.identification.algorithm", "https");
+            for (key, file) in [
+                ("ssl.ca.location", &tls.ca_file),
+                ("ssl.certificate.location", &tls.client_cert),
+                ("ssl.key.location", &tls.client_key),
+            ] {
+                if let Some(file) = file {
+                    config.set(key, file.to_string_lossy());
+                }
+            }
+        }
+        if let Some(sasl) = &self.sasl {
+            config.set("sasl.mechanism", sasl.mechanism.name());
+            config.set("sasl.username", &sasl.user).set("sasl.password", &sasl.password);
+        }
+        config
+    }
+}
+
+/// A client context that passes librdkafka's log to `tracing`, and remembers why the last connection failed.
+///
+/// A context with more callbacks holds one of these, and forwards `log` and `error` to it.
+#[derive(Debug, Default)]
+pub(crate) struct ClientLog {
+    last_warning: Mutex<Option<Instant>>,
+    last_error: Mutex<Option<String>>,
+}
+
+impl ClientLog {
+    /// Returns and forgets the last error. A request reports only "transport failure", while this text names the
+    /// cause, such as a wrong password. It arrives only while the client is polled.
+    pub(crate) fn take_error(&self) -> Option<String> {
+        self.last_error.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+}
+
+impl ClientContext for ClientLog {
+    fn log(&self, _: RDKafkaLogLevel, facility: &str, message: &str) {
+        // Failed connections also arrive as errors, and the other lines describe retries.
+        tracing::debug!(facility, "librdkafka: {message}");
+    }
+
+    fn error(&self, error: rdkafka::error::KafkaError, reason: &str) {
+        // This summary follows the errors of the single brokers, which say more.
+        if error.rdkafka_error_code() == Some(RDKafkaErrorCode::AllBrokersDown) {
+            return;
+        }
+        *self.last_error.lock().unwrap_or_else(PoisonError::into_inner) = Some(reason.to_owned());
+        let mut last_warning = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
+        if last_warning.is_none_or(|last| last.elapsed() >= WARNING_INTERVAL) {
+            *last_warning = Some(Instant::now());
+            tracing::warn!("Kafka client: {reason}");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_gives_servers_tls_and_a_login_that_is_not_printed() {
+        let options = ConnectOptions::parse("kafkas://app:s%2Fcret@one,[::1]:9093").unwrap();
+
+        assert_eq!(options.servers, ["one:9092", "[::1]:9093"]);
+        assert_eq!((&options.tls, &options.sasl), (&Some(Tls::default()), &Some(Sasl::new("app", "s/cret"))));
+        assert!(!format!("{options:?}").contains("cret"));
+    }
+
+    #[test]
+    fn a_malformed_url_is_an_error_without_the_password() {
+        for rest in ["", "a:s/cret@h", "a:s?cret@h", ":secret@h", "h:0", "h,", "h/topic", "h?acks=1"] {
+            let error = ConnectOptions::parse(&format!("kafka://{rest}")).unwrap_err();
+            assert!(!error.to_string().contains("cret"), "{error}");
+        }
+        assert!(ConnectOptions::parse("amqp://h").is_err() && ConnectOptions::parse("h:9092").is_err());
+    }
+}
