@@ -6,6 +6,9 @@ use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 use std::process::Command;
 use std::str::FromStr;
 
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
 use crate::process::output;
 use crate::proxy::Proxy;
 
@@ -59,8 +62,50 @@ pub fn with_database(url: &str, name: &str) -> String {
 /// Starts a proxy in front of the server at `url`. Returns the proxy and the URL that connects through it.
 pub async fn proxied(url: &str) -> (Proxy, String) {
     let proxy = Proxy::start(address(url)).await.expect("cannot start the proxy");
+    if url.starts_with("kafka://") {
+        proxy.lead_to(advertising(url, proxy.address().port()).await);
+    }
     let through = with_address(url, proxy.address());
     (proxy, through)
+}
+
+/// Forwards to the single Kafka node at `url`, and replaces its port with `port` in every response. A client
+/// would otherwise bypass the proxy, because it connects to the address that the node advertises.
+async fn advertising(url: &str, port: u16) -> SocketAddr {
+    let node = address(url);
+    // Every response encodes an address as the host, directly followed by the port in four bytes.
+    let host = split(url).1.split(':').next().unwrap_or_default().as_bytes();
+    let [old, new] = [node.port(), port].map(|port| [host, &u32::from(port).to_be_bytes()].concat());
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("no free port");
+    let local = listener.local_addr().expect("a listener has an address");
+    tokio::spawn(async move {
+        while let Ok((client, _)) = listener.accept().await {
+            tokio::spawn(rewrite(client, node, old.clone(), new.clone()));
+        }
+    });
+    local
+}
+
+async fn rewrite(mut client: TcpStream, node: SocketAddr, old: Vec<u8>, new: Vec<u8>) -> io::Result<()> {
+    let mut server = TcpStream::connect(node).await?;
+    let _ = (client.set_nodelay(true), server.set_nodelay(true));
+    let ((mut from_client, mut to_client), (mut from_server, mut to_server)) =
+        (client.split(), server.split());
+    let responses = async {
+        loop {
+            let length = from_server.read_u32().await?;
+            let mut frame = length.to_be_bytes().to_vec();
+            (&mut from_server).take(length.into()).read_to_end(&mut frame).await?;
+            while let Some(at) = frame.windows(old.len()).position(|window| window == old) {
+                frame[at..at + new.len()].copy_from_slice(&new);
+            }
+            to_client.write_all(&frame).await?;
+        }
+    };
+    tokio::select! {
+        copied = tokio::io::copy(&mut from_client, &mut to_server) => copied.map(drop),
+        ended = responses => ended,
+    }
 }
 
 /// Returns a loopback port that currently has no listener.
