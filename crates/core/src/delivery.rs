@@ -29,6 +29,59 @@ pub struct Message {
     pub undecodable: Option<String>,
 }
 
+/// The header in which a log's source stores the record's key. Headers survive parking and dead-lettering.
+pub const KEY_HEADER: &str = "consign-record-key";
+/// The header in which a log's source stores the record's partition, in decimal.
+pub const PARTITION_HEADER: &str = "consign-record-partition";
+/// The header in which a log's source stores the record's offset, in decimal.
+pub const OFFSET_HEADER: &str = "consign-record-offset";
+
+/// The place of a record in a partitioned log, such as a Kafka topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub struct Position {
+    /// The partition, from 0.
+    pub partition: i32,
+    /// The offset within the partition, from 0.
+    pub offset: i64,
+}
+
+impl Position {
+    /// Creates a position.
+    pub const fn new(partition: i32, offset: i64) -> Self {
+        Self { partition, offset }
+    }
+}
+
+impl Message {
+    /// Returns the key of a Kafka record. A key that is not text is given as `0x` and hexadecimal digits.
+    pub fn key(&self) -> Option<&str> {
+        self.header(KEY_HEADER)
+    }
+
+    /// Returns the partition and offset of a Kafka record. Its topic is [`Message::source`].
+    pub fn position(&self) -> Option<Position> {
+        let (partition, offset) = (self.header(PARTITION_HEADER)?, self.header(OFFSET_HEADER)?);
+        Some(Position::new(partition.parse().ok()?, offset.parse().ok()?))
+    }
+
+    /// Sets the record's key and position, and removes any that its producer wrote into the headers.
+    pub fn set_record(&mut self, key: Option<String>, position: Position) {
+        self.headers.retain(|(name, _)| !is_record_header(name));
+        self.headers.extend(key.map(|key| (KEY_HEADER.into(), key)));
+        self.headers.push((PARTITION_HEADER.into(), position.partition.to_string()));
+        self.headers.push((OFFSET_HEADER.into(), position.offset.to_string()));
+    }
+
+    pub(crate) fn header(&self, name: &str) -> Option<&str> {
+        self.headers.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+    }
+}
+
+pub(crate) fn is_record_header(name: &str) -> bool {
+    [KEY_HEADER, PARTITION_HEADER, OFFSET_HEADER].contains(&name)
+}
+
 /// Permission to acknowledge a delivery. Only this crate creates permits, and only after a commit.
 ///
 /// ```
@@ -69,6 +122,11 @@ pub trait Receipt: Send + Sized {
     /// Returns true if a failed delivery must go back to the broker instead of being parked, either to
     /// preserve message order or because the broker should count the attempts.
     fn stays_with_broker(&self) -> bool {
+        false
+    }
+
+    /// Returns true if the broker has given the message to another consumer, so that it should not be started here.
+    fn is_stale(&self) -> bool {
         false
     }
 

@@ -16,7 +16,7 @@
 //!   exclusive mode, and [`systemic`] shares outages between processes.
 //! - Consumer: [`inbox`] applies the [`operation`] in a [`delivery`] once, subject to its [`guard`].
 //!   [`consumer`] adds batching, retries and dead letters, [`filter`] a duplicate cache, and [`declared`] SQL
-//!   consumers.
+//!   consumers. [`offsets`] decides what a consumer of a log may commit.
 //! - Related patterns: [`effect`] (HTTP calls), [`once`] (idempotent APIs), [`transaction`] (RocketMQ
 //!   transactions).
 //! - Adapters implement the traits in [`ports`].
@@ -38,6 +38,7 @@ pub mod inbox;
 pub mod json;
 pub mod leader;
 pub mod lease;
+pub mod offsets;
 pub mod once;
 pub mod operation;
 pub mod outcome;

@@ -141,6 +141,12 @@ pub trait Source: Send {
         false
     }
 
+    /// Returns a live count of the ranges of messages that the broker deleted before they were read, if the source
+    /// can detect that.
+    fn lost_ranges(&self) -> Option<std::sync::Arc<std::sync::atomic::AtomicU64>> {
+        None
+    }
+
     /// Stops new deliveries; receipts already handed out stay valid.
     fn stop(&mut self) -> impl Future<Output = ()> + Send;
 

@@ -94,6 +94,11 @@ safeguards! {
     StatementErrorIsIsolated "statement-error-is-isolated" "An error that looks like an outage, and fails only a handler's statement, is retried for that delivery alone.",
     OutageNeedsLaterSuccess "outage-needs-later-success" "An error that looks like an outage counts against a delivery only after another one was applied later.",
     PurgeCutoff "purge-cutoff" "An event without a marker that is older than the cut-off of a purge is not applied.",
+    FinishedPrefix "finished-prefix" "A committed offset never passes an unfinished record.",
+    AssignmentFence "assignment-fence" "A receipt from an earlier assignment of its partition changes nothing.",
+    RetryFromMemory "retry-from-memory" "A record that is returned to a log is handed out again.",
+    UnfinishedLimit "unfinished-limit" "The number and size of a log's unfinished records are limited.",
+    CommitAgain "commit-again" "A failed commit of offsets is repeated.",
 }
 
 /// Returns true unless a mutation test has disabled the safeguard.

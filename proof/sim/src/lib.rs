@@ -7,7 +7,7 @@
 //! - Setup and scheduling: [`options`], [`draw`] (randomness), [`queue`].
 //! - Main simulation: [`world`] (relays), [`store`] (the outbox), [`broker`], [`inbox`] (consumers).
 //! - Smaller scenarios: [`transactions`] (check-backs), [`effects`] (one in-doubt HTTP call), [`provider`] (a
-//!   failing HTTP provider), [`handover`] (relays with different routes).
+//!   failing HTTP provider), [`handover`] (relays with different routes), [`offsets`] (a consumer group).
 //! - Recording: [`log`], [`trace`], [`situation`] (coverage of rare situations), [`panics`].
 //! - Results: [`run`], [`report`], [`shrink`] (minimises a failure), [`render`] (prints a trace).
 //! - Mutation testing: [`guard`], and `mutants` behind the feature of the same name.
@@ -21,6 +21,7 @@ pub mod inbox;
 pub mod log;
 #[cfg(feature = "mutants")]
 pub mod mutants;
+pub mod offsets;
 pub mod options;
 pub mod panics;
 pub mod provider;

@@ -249,6 +249,7 @@ impl World {
     /// Runs the fault phase, continues until all work is finished, and then shuts down every relay.
     pub fn run(&mut self) {
         crate::handover::run(self.options.seed, &mut self.log);
+        crate::offsets::run(self.options.seed, &mut self.log);
         transactions::run(self.options.seed, &mut self.log);
         crate::effects::run(self.options.seed, &mut self.log);
         crate::provider::run(self.options.seed, self.faults, &mut self.injections, &mut self.log);

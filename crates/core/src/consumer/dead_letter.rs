@@ -9,7 +9,7 @@ use super::failure::HELD_FOR;
 use super::mutants;
 use super::worker::{Report, RetryPlan, TRIES_IN_MEMORY, Worker};
 use super::{DeadLetters, News, Surroundings};
-use crate::delivery::{Delivery, Message, Receipt};
+use crate::delivery::{Delivery, Message, Receipt, is_record_header};
 use crate::event::{Aggregate, Event, EventId};
 use crate::filter::DuplicateFilter;
 use crate::inbox::{Failed, ProcessError};
@@ -176,13 +176,20 @@ where
         const REASON_BYTES_MAX: usize = 1000;
         let cut = reason.floor_char_boundary(REASON_BYTES_MAX);
         let mut headers = message.headers.clone();
+        if let Some(position) = message.position() {
+            // The source of a dead-letter topic overwrites the record headers, so the position gets other names.
+            headers.retain(|(name, _)| !is_record_header(name));
+            headers.push(("consign-dead-partition".into(), position.partition.to_string()));
+            headers.push(("consign-dead-offset".into(), position.offset.to_string()));
+        }
         headers.push(("consign-dead-consumer".into(), self.name.clone()));
         headers.push(("consign-dead-source".into(), message.source.clone()));
         headers.push(("consign-dead-reason".into(), reason[..cut].into()));
         let id = message.id.clone().unwrap_or_else(|| self.surroundings.fresh_id());
         let event = Event {
             id: EventId::stored(id),
-            aggregate: Aggregate::default(),
+            // A destination uses the aggregate id as the record's key.
+            aggregate: Aggregate { id: message.key().map(str::to_owned), ..Aggregate::default() },
             event_type: message.message_type.clone().unwrap_or_default(),
             business_key: None,
             payload: Some(message.body.clone()),

@@ -109,6 +109,10 @@ impl<R: Receipt, S: Parking> Receipt for AnyReceipt<R, S> {
         matches!(self, Self::Broker(receipt) if receipt.stays_with_broker())
     }
 
+    fn is_stale(&self) -> bool {
+        matches!(self, Self::Broker(receipt) if receipt.is_stale())
+    }
+
     fn refusals(&self) -> Option<u32> {
         match self {
             Self::Broker(receipt) => receipt.refusals(),

@@ -178,15 +178,14 @@ impl<R, H> WorkerQueues<R, H> {
     }
 }
 
-/// Returns the key that selects a delivery's queue: the guard's aggregate, the event's aggregate, or else the
-/// business key, so that duplicates never wait for each other's marker lock.
+/// Returns the key that selects a delivery's queue: the guard's aggregate, the event's aggregate, the record's
+/// key, or else the business key, so that duplicates never wait for each other's marker lock.
 fn affinity<'a>(operation: &'a Operation, message: &'a Message) -> &'a str {
     const AGGREGATE_ID: &str = "consign-aggregate-id";
     if let Some(guard) = &operation.guard {
         return &guard.aggregate;
     }
-    let header = message.headers.iter().find(|(name, _)| name == AGGREGATE_ID);
-    header.map_or(operation.key.as_str(), |(_, value)| value.as_str())
+    message.header(AGGREGATE_ID).or_else(|| message.key()).unwrap_or(&operation.key)
 }
 
 fn rows(count: usize) -> f64 {
@@ -196,7 +195,7 @@ fn rows(count: usize) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::delivery::Delivery;
+    use crate::delivery::{Delivery, Position};
     use crate::guard::{Guard, Step};
     use bytes::Bytes;
 
@@ -351,8 +350,11 @@ mod tests {
         let guarded = Operation { guard: Some(guard), ..plain.clone() };
         let header = |name: &str, value: &str| (name.to_owned(), value.to_owned());
         let headers = vec![header("trace", "t1"), header("consign-aggregate-id", "42")];
-        let message = Message { headers, ..Message::default() };
+        let [mut message, mut foreign] = [Message { headers, ..Message::default() }, Message::default()];
+        message.set_record(Some("other".into()), Position::new(0, 0));
+        foreign.set_record(Some("user-7".into()), Position::new(0, 0));
 
+        assert_eq!(affinity(&plain, &foreign), "user-7");
         assert_eq!(affinity(&guarded, &message), "order:1");
         assert_eq!(affinity(&plain, &message), "42");
         assert_eq!(affinity(&plain, &Message::default()), "k");

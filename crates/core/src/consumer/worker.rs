@@ -114,7 +114,8 @@ where
         batch: Batch<AnyReceipt<R, S>, H>,
         report: &mut Report,
     ) {
-        let Batch { units, mut look_first, overdue, .. } = batch;
+        let Batch { mut units, mut look_first, overdue, .. } = batch;
+        drop_stale(&mut units, report);
         let mut units = self.admitted(units, report).await;
         let (mut tries, mut began, mut stuck) = (0, None, false);
         #[cfg(feature = "mutants")]
@@ -180,6 +181,7 @@ where
                 handler,
             };
             units = in_memory.into_iter().map(again).collect();
+            drop_stale(&mut units, report);
             // A COMMIT with an unknown outcome may have succeeded.
             look_first = true;
         }
@@ -381,6 +383,13 @@ where
     pub(super) fn attempts(&self) -> std::sync::MutexGuard<'_, Attempts> {
         self.attempts.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Drops the deliveries that another consumer has taken over.
+fn drop_stale<R: Receipt, H>(units: &mut Vec<Unit<R, H>>, report: &mut Report) {
+    let before = units.len();
+    units.retain(|unit| !unit.delivery.receipt.is_stale());
+    report.totals.receipts_lost += (before - units.len()) as u64;
 }
 
 type Held<R, H> = (Failed<R>, Operation, H);

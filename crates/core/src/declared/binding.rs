@@ -244,7 +244,7 @@ impl Bindings {
 }
 
 pub(super) fn header<'a>(message: &'a Message, name: &str) -> Option<&'a str> {
-    message.headers.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+    message.header(name)
 }
 
 fn is_pointer(text: &str) -> bool {

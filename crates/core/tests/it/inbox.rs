@@ -7,6 +7,7 @@ mod database_errors;
 pub mod memory;
 mod outages;
 mod parked;
+mod records;
 mod worker;
 
 use consign_core::delivery::{Delivery, Message};

@@ -219,6 +219,10 @@ impl<R: Receipt> Receipt for WatchedReceipt<R> {
         Ok(())
     }
 
+    fn is_stale(&self) -> bool {
+        self.inner.is_stale()
+    }
+
     fn stays_with_broker(&self) -> bool {
         self.inner.stays_with_broker()
     }

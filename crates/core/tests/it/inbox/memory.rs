@@ -197,7 +197,7 @@ impl Memory {
     }
 
     pub fn receipt(&self) -> Handle {
-        Handle { memory: self.clone(), refusals: None, stays: false }
+        Handle { memory: self.clone(), refusals: None, stays: false, stale: false }
     }
 }
 
@@ -371,6 +371,8 @@ pub struct Handle {
     pub refusals: Option<u32>,
     /// The value of `Receipt::stays_with_broker`.
     pub stays: bool,
+    /// The value of `Receipt::is_stale`.
+    pub stale: bool,
 }
 
 impl Handle {
@@ -401,6 +403,10 @@ impl Receipt for Handle {
 
     fn stays_with_broker(&self) -> bool {
         self.stays
+    }
+
+    fn is_stale(&self) -> bool {
+        self.stale
     }
 }
 
