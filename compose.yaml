@@ -4,6 +4,8 @@
 #   mysql://root@127.0.0.1:3306/consign        amqp://guest:guest@127.0.0.1:5672/%2f
 #   postgres://postgres@127.0.0.1:5432/consign
 #   RabbitMQ management: http://127.0.0.1:15672 (guest, guest)
+#
+#   docker compose --profile kafka up --wait   # also kafka://127.0.0.1:9092
 
 services:
   mysql:
@@ -53,7 +55,35 @@ services:
       timeout: 10s
       retries: 24
 
+  kafka:
+    image: apache/kafka:4.0.0
+    profiles: [kafka]
+    # Setting any KAFKA_ variable replaces the image's whole default configuration.
+    environment:
+      KAFKA_NODE_ID: 1
+      KAFKA_PROCESS_ROLES: broker,controller
+      KAFKA_CONTROLLER_QUORUM_VOTERS: 1@localhost:9093
+      KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
+      KAFKA_LISTENERS: PLAINTEXT://:9092,CONTROLLER://:9093
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://127.0.0.1:9092
+      KAFKA_LOG_DIRS: /var/lib/kafka/data
+      KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
+      KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 1
+      KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: 1
+      KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: 1
+      KAFKA_GROUP_MIN_SESSION_TIMEOUT_MS: 2000
+    ports:
+      - "127.0.0.1:9092:9092"
+    volumes:
+      - kafka:/var/lib/kafka/data
+    healthcheck:
+      test: ["CMD", "/opt/kafka/bin/kafka-topics.sh", "--bootstrap-server", "127.0.0.1:9092", "--list"]
+      interval: 5s
+      timeout: 20s
+      retries: 24
+
 volumes:
+  kafka:
   mysql:
   postgres:
   rabbitmq:

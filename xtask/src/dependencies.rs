@@ -48,16 +48,26 @@ fn locked(policy: &Table, lock: &Table) -> Vec<String> {
     let packages = lock.get("package").and_then(toml::Value::as_array).map(Vec::as_slice).unwrap_or_default();
     let text =
         |package: &toml::Value, key: &str| package.get(key).and_then(toml::Value::as_str).map(str::to_owned);
-    let banned: BTreeMap<String, String> = entries(policy, "bans", "deny")
-        .iter()
-        .filter_map(|ban| Some((text(ban, "crate")?, text(ban, "reason").unwrap_or_default())))
-        .collect();
+    // Cargo.lock adds a version to the name of a dependency if the name is ambiguous.
+    let lists = |table: &toml::Value, key: &str, name: &str| {
+        let list = table.get(key).and_then(toml::Value::as_array).into_iter().flatten();
+        list.filter_map(toml::Value::as_str).any(|entry| entry.split(' ').next() == Some(name))
+    };
     let mut versions: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     let mut findings = Vec::new();
     for package in packages {
         let (Some(name), Some(version)) = (text(package, "name"), text(package, "version")) else { continue };
-        if let Some(reason) = banned.get(&name) {
-            findings.push(format!("Cargo.lock: {name} {version} is banned: {reason}"));
+        for ban in
+            entries(policy, "bans", "deny").iter().filter(|ban| text(ban, "crate").as_ref() == Some(&name))
+        {
+            let reason = text(ban, "reason").unwrap_or_default();
+            // Only the `wrappers` of a ban may depend on the crate.
+            let users = packages.iter().filter(|user| lists(user, "dependencies", &name));
+            for user in
+                users.filter_map(|user| text(user, "name")).filter(|user| !lists(ban, "wrappers", user))
+            {
+                findings.push(format!("Cargo.lock: {user} uses {name} {version}, which is banned: {reason}"));
+            }
         }
         if let Some(source) = text(package, "source").filter(|source| source != REGISTRY) {
             findings
@@ -157,20 +167,23 @@ mod tests {
 
     const POLICY: &str = r#"
         licenses.allow = ["MIT"]
-        bans.deny = [{ crate = "openssl-sys", reason = "TLS is rustls" }]
+        bans.deny = [{ crate = "openssl-sys", wrappers = ["fork"], reason = "TLS is rustls" }]
     "#;
 
     #[test]
     fn banned_crates_and_unofficial_sources_are_reported() {
         let lock = format!(
-            "[[package]]\nname = \"ours\"\nversion = \"1\"\n[[package]]\nname = \"openssl-sys\"\nversion = \"2\"\nsource = \
-             \"{REGISTRY}\"\n[[package]]\nname = \"fork\"\nversion = \"3\"\nsource = \"git+https://example.org/fork\"\n"
+            r#"package = [
+                {{ name = "ours", version = "1", dependencies = ["openssl-sys 2"] }},
+                {{ name = "openssl-sys", version = "2", source = "{REGISTRY}" }},
+                {{ name = "fork", version = "3", source = "git+https://example.org/f", dependencies = ["openssl-sys"] }},
+            ]"#
         );
 
         let findings = locked(&POLICY.parse().unwrap(), &lock.parse().unwrap());
 
         assert_eq!(findings.len(), 2, "{findings:?}");
-        assert!(findings[0].contains("openssl-sys 2 is banned: TLS is rustls"), "{findings:?}");
+        assert!(findings[0].contains("ours uses openssl-sys 2, which is banned: TLS"), "{findings:?}");
         assert!(findings[1].contains("fork 3 comes from git+"), "{findings:?}");
     }
 

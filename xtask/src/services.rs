@@ -2,14 +2,14 @@
 //! services.
 //!
 //! A private apt downloads the packages, which then run from a folder with their own C library. This needs no
-//! containers, no system services and, after the download, no root. Only RocketMQ uses the host's Java, which
-//! is installed if it is missing.
+//! containers, no system services and, after the download, no root. Only RocketMQ and Kafka use the host's
+//! Java, which is installed if it is missing.
 //!
 //! - [`catalog`] lists the services, ports, URLs and package pins. [`site`] manages folders, the account and
 //!   locks.
 //! - [`archive`], [`maven`], [`cache`], [`program`] and [`relocation`] turn packages into runnable programs.
 //! - [`server`] starts and stops servers, using [`process`] and [`probe`] to check their state.
-//! - [`database`], [`postgres`], [`rabbitmq`], [`rocketmq`] and [`certificate`] configure the servers.
+//! - [`database`], [`postgres`], [`rabbitmq`], [`rocketmq`], [`kafka`] and [`certificate`] configure them.
 
 pub mod archive;
 mod cache;
@@ -17,6 +17,7 @@ pub mod catalog;
 mod certificate;
 mod database;
 pub mod host;
+mod kafka;
 mod maven;
 mod postgres;
 mod probe;
@@ -34,7 +35,7 @@ use std::thread;
 use anyhow::{Result, bail, ensure};
 use serde_json::json;
 
-use catalog::{CLUSTER_NAME, Service};
+use catalog::{CLUSTERS, Service};
 use server::State;
 use site::Site;
 
@@ -128,8 +129,10 @@ pub fn down(site: &Site, services: &[Service]) -> Result<ExitCode> {
 fn parse(names: &[&str]) -> Result<Vec<Service>> {
     let mut services = Vec::new();
     for &name in names {
-        let meant =
-            if name == CLUSTER_NAME { Service::CLUSTER.to_vec() } else { vec![Service::from_name(name)?] };
+        let meant = match CLUSTERS.iter().find(|(cluster, _)| *cluster == name) {
+            Some((_, nodes)) => nodes.to_vec(),
+            None => vec![Service::from_name(name)?],
+        };
         for service in meant {
             if !services.contains(&service) {
                 services.push(service);

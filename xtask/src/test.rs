@@ -165,6 +165,10 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         });
         summary.warnings = unchecked;
     }
+    let builds = [Step::Clippy, Step::Features, Step::Test, Step::Examples, Step::Browser, Step::Torture];
+    if builds.into_iter().any(|step| options.includes(step)) {
+        services::host::kafka_toolchain()?;
+    }
     if options.includes(Step::Clippy) && options.build() == Build::Plain {
         summary.check((Step::Clippy, clippy));
     }

@@ -9,6 +9,7 @@ use std::process::{Command, ExitCode};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
+use crate::services::host;
 use crate::services::site::Site;
 use crate::test::{Build, FEATURES};
 use crate::workspace;
@@ -19,6 +20,10 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
     if words.contains(&"--list") {
         faults::list(&workspace::root(), words.contains(&"--json"))?;
         return Ok(ExitCode::SUCCESS);
+    }
+    host::kafka_toolchain()?;
+    if words.iter().any(|word| word.ends_with("kafka")) {
+        host::program("kcat", &["kcat"])?;
     }
     let mut command = command(Build::Plain, &Site::from_environment()?)?;
     Err(command.args(words).exec()).context("cannot start the torture")

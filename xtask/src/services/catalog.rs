@@ -38,13 +38,22 @@ pub enum Service {
     Rocketmqflush,
     /// An additional proxy for `rocketmq` in cluster mode, as in a deployment with several proxies.
     Rocketmqproxy,
+    /// A single Kafka 4 node, with a second listener that requires TLS and SASL.
+    Kafka,
+    /// The first of the three nodes of a Kafka cluster. A node starts only if a second one runs or starts.
+    Kafkac1,
+    Kafkac2,
+    Kafkac3,
 }
 
-/// The name that selects all three nodes of the RabbitMQ cluster.
-pub const CLUSTER_NAME: &str = "rabbitmq-cluster";
+/// The names that select all three nodes of a cluster.
+pub const CLUSTERS: [(&str, [Service; 3]); 2] = [
+    ("rabbitmq-cluster", [Service::Rabbitmqc1, Service::Rabbitmqc2, Service::Rabbitmqc3]),
+    ("kafka-cluster", Service::KAFKA_CLUSTER),
+];
 
-/// The user and secret for the RocketMQ service that requires authentication.
-pub const ROCKETMQ_ACCOUNT: (&str, &str) = ("consign", "secret-of-the-tests");
+/// The user and secret for the RocketMQ service and the Kafka listener that require authentication.
+pub const ACCOUNT: (&str, &str) = ("consign", "secret-of-the-tests");
 
 /// Software that is unpacked into one folder.
 #[derive(Debug)]
@@ -66,6 +75,8 @@ pub struct Maven {
     pub group: &'static str,
     pub artifacts: &'static [&'static str],
     pub version: &'static str,
+    /// Artifacts of other projects, as (group, artifact, version).
+    pub others: &'static [(&'static str, &'static str, &'static str)],
 }
 
 #[derive(Debug)]
@@ -117,6 +128,17 @@ static ROCKETMQ: Package = Package {
         group: "org.apache.rocketmq",
         artifacts: &["rocketmq-proxy", "rocketmq-namesrv"],
         version: "5.5.0",
+        others: &[],
+    }),
+};
+static KAFKA: Package = Package {
+    name: "kafka",
+    origin: Origin::Maven(Maven {
+        group: "org.apache.kafka",
+        artifacts: &["kafka_2.13"],
+        version: "4.4.0",
+        // Kafka's artifacts include no logging backend, so a failed start would leave an empty log.
+        others: &[("org.slf4j", "slf4j-simple", "1.7.36")],
     }),
 };
 /// Provides `promtool` for testing alert rules. The server is never started.
@@ -145,7 +167,7 @@ impl RocketmqPorts {
 }
 
 impl Service {
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 22] = [
         Self::Mysql,
         Self::Mariadb,
         Self::Postgres,
@@ -164,9 +186,13 @@ impl Service {
         Self::Rocketmqsync,
         Self::Rocketmqflush,
         Self::Rocketmqproxy,
+        Self::Kafka,
+        Self::Kafkac1,
+        Self::Kafkac2,
+        Self::Kafkac3,
     ];
 
-    pub const CLUSTER: [Self; 3] = [Self::Rabbitmqc1, Self::Rabbitmqc2, Self::Rabbitmqc3];
+    pub const KAFKA_CLUSTER: [Self; 3] = [Self::Kafkac1, Self::Kafkac2, Self::Kafkac3];
 
     /// The services that `up` and `fetch` use by default.
     pub const USUAL: [Self; 6] =
@@ -175,8 +201,9 @@ impl Service {
     pub fn from_name(name: &str) -> Result<Self> {
         let found = Self::ALL.into_iter().find(|service| service.name() == name);
         let Some(service) = found else {
-            let known: Vec<_> = Self::ALL.iter().map(|service| service.name()).collect();
-            bail!("unknown service `{name}`; use one of: {} {CLUSTER_NAME}", known.join(" "));
+            let known: Vec<_> =
+                Self::ALL.map(Self::name).into_iter().chain(CLUSTERS.map(|it| it.0)).collect();
+            bail!("unknown service `{name}`; use one of: {}", known.join(" "));
         };
         Ok(service)
     }
@@ -201,6 +228,10 @@ impl Service {
             Self::Rocketmqsync => "rocketmqsync",
             Self::Rocketmqflush => "rocketmqflush",
             Self::Rocketmqproxy => "rocketmqproxy",
+            Self::Kafka => "kafka",
+            Self::Kafkac1 => "kafkac1",
+            Self::Kafkac2 => "kafkac2",
+            Self::Kafkac3 => "kafkac3",
         }
     }
 
@@ -218,7 +249,12 @@ impl Service {
             }
             Self::Rabbitmq43 => &RABBITMQ43,
             Self::Rocketmq | Self::Rocketmqsync | Self::Rocketmqflush | Self::Rocketmqproxy => &ROCKETMQ,
+            Self::Kafka | Self::Kafkac1 | Self::Kafkac2 | Self::Kafkac3 => &KAFKA,
         }
+    }
+
+    pub fn is_kafka(self) -> bool {
+        self.package().name == KAFKA.name
     }
 
     pub fn is_rabbitmq(self) -> bool {
@@ -266,7 +302,11 @@ impl Service {
             Self::Rabbitmqc1 => 82,
             Self::Rabbitmqc2 => 83,
             Self::Rabbitmqc3 => 84,
+            Self::Kafkac1 => 86,
+            Self::Kafkac2 => 87,
+            Self::Kafkac3 => 88,
             Self::Rocketmq => 90,
+            Self::Kafka => 92,
             Self::Rocketmqsync => 100,
             Self::Rocketmqflush => 110,
             Self::Rocketmqproxy => 120,
@@ -287,13 +327,19 @@ impl Service {
 
     /// Returns the port on which a RocketMQ proxy serves the older remoting protocol.
     pub fn remoting_port(self, base: u16) -> u16 {
-        self.port(base) + 2
+        self.port(base) + 4
+    }
+
+    /// Returns the port of a Kafka node's controller.
+    pub fn controller_port(self, base: u16) -> u16 {
+        self.port(base) + 200
     }
 
     /// Returns the internal ports that must be free before the service starts.
     pub fn inner_ports(self, base: u16) -> Vec<u16> {
         let whole = self.rocketmq_ports(base).into_iter().flat_map(RocketmqPorts::all);
-        whole.chain(self.backend().map(|_| self.remoting_port(base))).collect()
+        let controller = self.is_kafka().then(|| self.controller_port(base));
+        whole.chain(self.backend().map(|_| self.remoting_port(base))).chain(controller).collect()
     }
 
     /// Returns the port of the Erlang port mapper. There is one per Erlang version or cluster.
@@ -310,7 +356,7 @@ impl Service {
     /// Returns the TLS port, if the service has one.
     pub fn tls_port(self, base: u16) -> Option<u16> {
         match self {
-            Self::Redis | Self::Rabbitmq4 => Some(self.port(base) + 400),
+            Self::Redis | Self::Rabbitmq4 | Self::Kafka => Some(self.port(base) + 400),
             // The databases negotiate TLS in their protocols, and the RocketMQ proxy detects it.
             Self::Mysql | Self::Postgres | Self::Rocketmq => Some(self.port(base)),
             _ => None,
@@ -339,8 +385,11 @@ impl Service {
                 format!("rocketmq://127.0.0.1:{port}")
             }
             Self::Rocketmqflush => {
-                let (user, secret) = ROCKETMQ_ACCOUNT;
+                let (user, secret) = ACCOUNT;
                 format!("rocketmq://{user}:{secret}@127.0.0.1:{port}")
+            }
+            Self::Kafka | Self::Kafkac1 | Self::Kafkac2 | Self::Kafkac3 => {
+                format!("kafka://127.0.0.1:{port}")
             }
         }
     }
@@ -352,6 +401,7 @@ impl Service {
             Self::Postgres => format!("postgres://postgres@localhost:{port}/postgres"),
             Self::Redis => format!("rediss://localhost:{port}/"),
             Self::Rocketmq => format!("rocketmqs://localhost:{port}"),
+            Self::Kafka => format!("kafkas://{}:{}@localhost:{port}", ACCOUNT.0, ACCOUNT.1),
             _ => format!("amqps://guest:guest@localhost:{port}/%2f"),
         })
     }

@@ -50,7 +50,11 @@ pub fn initialisation(site: &Site, service: Service, program: &Program) -> Optio
         | Service::Rocketmq
         | Service::Rocketmqsync
         | Service::Rocketmqflush
-        | Service::Rocketmqproxy => None,
+        | Service::Rocketmqproxy
+        | Service::Kafka
+        | Service::Kafkac1
+        | Service::Kafkac2
+        | Service::Kafkac3 => None,
     }
 }
 

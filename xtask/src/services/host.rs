@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::process::Command;
+use std::sync::Mutex;
 
 use anyhow::{Result, anyhow, bail};
 use rustix::process::geteuid;
@@ -22,6 +23,9 @@ pub fn program(name: &str, packages: &[&str]) -> Result<PathBuf> {
 
 /// Installs the Debian packages that provide `name`. Fails unless the process runs as root.
 pub fn install(name: &str, packages: &[&str]) -> Result<()> {
+    // apt fails if another apt is running, and services start in parallel.
+    static RUNNING: Mutex<()> = Mutex::new(());
+    let _one_at_a_time = RUNNING.lock();
     let wanted = packages.join(" ");
     if !geteuid().is_root() {
         bail!(Unavailable(format!("`{name}` is not installed: install the Debian packages {wanted}")));
@@ -42,6 +46,16 @@ pub fn install(name: &str, packages: &[&str]) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Checks for the tools and headers that compile librdkafka, and tries to install them if one is missing.
+pub fn kafka_toolchain() -> Result<()> {
+    let has_headers = Command::new("pkg-config").args(["--exists", "openssl", "zlib"]).status();
+    let has_tools = ["cmake", "c++", "make"].into_iter().all(|tool| on_path(tool).is_some());
+    if has_tools && has_headers.is_ok_and(|status| status.success()) {
+        return Ok(());
+    }
+    install("the toolchain for rdkafka", &["cmake", "g++", "make", "pkg-config", "libssl-dev", "zlib1g-dev"])
 }
 
 pub fn on_path(name: &str) -> Option<PathBuf> {

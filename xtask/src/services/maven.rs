@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Mutex;
 
 use anyhow::{Result, bail, ensure};
 use serde_json::{Value, json};
@@ -18,6 +19,10 @@ const LIBRARY: &str = "lib";
 const COPY: &str = "org.apache.maven.plugins:maven-dependency-plugin:2.8:copy-dependencies";
 const HOST_PACKAGES: [&str; 2] = ["maven", "default-jre-headless"];
 
+/// JVM options for a short-lived test server, where optimising and verifying bytecode does not pay off.
+pub const BRIEF_OPTIONS: &[&str] =
+    &["-XX:TieredStopAtLevel=1", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"];
+
 /// Returns the host's Java, and installs it if it is missing.
 pub fn java() -> Result<PathBuf> {
     host::program("java", &HOST_PACKAGES)
@@ -31,6 +36,9 @@ pub fn class_path(folder: &Path) -> Result<String> {
 
 /// Downloads the artifacts and their dependencies into `folder`. Returns the version and the file digests.
 pub fn fetch(name: &str, artifacts: &Maven, folder: &Path) -> Result<(String, Value)> {
+    // Two Maven processes can corrupt a file that both download to the local repository.
+    static RUNNING: Mutex<()> = Mutex::new(());
+    let _one_at_a_time = RUNNING.lock();
     let maven = host::program("mvn", &HOST_PACKAGES)?;
     java()?;
     if folder.exists() {
@@ -66,8 +74,8 @@ fn archives(folder: &Path) -> Result<Vec<PathBuf>> {
 
 /// Returns the POM of an empty project that depends on the artifacts.
 fn project(artifacts: &Maven) -> String {
-    let Maven { group, version, .. } = artifacts;
-    let dependencies = artifacts.artifacts.iter().map(|artifact| {
+    let own = artifacts.artifacts.iter().map(|&artifact| (artifacts.group, artifact, artifacts.version));
+    let dependencies = own.chain(artifacts.others.iter().copied()).map(|(group, artifact, version)| {
         format!(
             "<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId>\
              <version>{version}</version></dependency>"
@@ -87,7 +95,7 @@ mod tests {
 
     #[test]
     fn project_names_every_artifact_with_the_version() {
-        let text = project(&Maven { group: "g", artifacts: &["a", "b"], version: "1.2" });
+        let text = project(&Maven { group: "g", artifacts: &["a", "b"], version: "1.2", others: &[] });
 
         assert_eq!(text.matches("<groupId>g</groupId>").count(), 2);
         assert_eq!(text.matches("<version>1.2</version>").count(), 2);

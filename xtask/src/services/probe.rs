@@ -44,8 +44,15 @@ pub fn answers(service: Service, base: u16) -> bool {
             speaks_http2(port)
                 && service.rocketmq_ports(base).is_some_and(|ports| knows_topics(ports.name_server))
         }
+        // The reply has its length, a correlation id, a throttle time and then the error code.
+        Service::Kafka | Service::Kafkac1 | Service::Kafkac2 | Service::Kafkac3 => {
+            exchange(port, KAFKA_FIND_COORDINATOR, 14).is_some_and(|bytes| bytes[12..] == [0, 0])
+        }
     }
 }
+
+/// Request 10 in version 1, for the group `x`. The first such request makes Kafka create its topic of offsets.
+const KAFKA_FIND_COORDINATOR: &[u8] = b"\0\0\0\x0e\0\x0a\0\x01\0\0\0\x01\xff\xff\0\x01x\0";
 
 /// The HTTP/2 client preface, followed by an empty SETTINGS frame.
 const HTTP2_START: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";

@@ -9,8 +9,8 @@ use anyhow::{Context, Result, ensure};
 use rustix::fs::statvfs;
 use serde_json::{Map, Value, json};
 
-use super::catalog::{ROCKETMQ_ACCOUNT, RocketmqPorts, Service};
-use super::maven;
+use super::catalog::{ACCOUNT, RocketmqPorts, Service};
+use super::maven::{self, BRIEF_OPTIONS};
 use super::program::Program;
 use super::site::Site;
 
@@ -32,10 +32,6 @@ const JAVA_OPTIONS: &[&str] = &[
     "--add-opens=java.base/java.lang=ALL-UNNAMED",
     "--add-opens=java.base/java.util=ALL-UNNAMED",
 ];
-
-/// JVM options for a short-lived test server, where optimising and verifying bytecode does not pay off.
-const BRIEF_OPTIONS: &[&str] =
-    &["-XX:TieredStopAtLevel=1", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"];
 
 /// The disk usage above which a 5.5.0 broker rejects every message, regardless of its configuration
 /// (`DefaultMessageStore.getDiskSpaceWarningLevelRatio`). Checking it first avoids many confusing test
@@ -294,7 +290,7 @@ fn accounts(service: Service, data: &Path) -> Vec<(&'static str, Value)> {
     if service != Service::Rocketmqflush {
         return Vec::new();
     }
-    let (user, secret) = ROCKETMQ_ACCOUNT;
+    let (user, secret) = ACCOUNT;
     let provider = |name: &str| json!(format!("{PROVIDERS}.{name}"));
     vec![
         ("authenticationEnabled", json!(true)),

@@ -14,7 +14,7 @@ use super::catalog::Service;
 use super::process::{Leader, POLL_INTERVAL, until};
 use super::program::{self, Program};
 use super::site::Site;
-use super::{certificate, database, postgres, probe, progress, rabbitmq, rocketmq};
+use super::{certificate, database, kafka, postgres, probe, progress, rabbitmq, rocketmq};
 
 /// Maximum wait for a server to exit or for a port to become free.
 const END_LIMIT: Duration = Duration::from_secs(30);
@@ -221,7 +221,8 @@ fn initialise(site: &Site, service: Service, program: &Program) -> Result<()> {
     }
     fs::create_dir_all(&data)?;
     site.chown_data_folder(service)?;
-    if let Some(mut command) = database::initialisation(site, service, program) {
+    let format = service.is_kafka().then(|| kafka::format(site, service, program)).transpose()?;
+    if let Some(mut command) = format.or_else(|| database::initialisation(site, service, program)) {
         let (output, errors) = log_streams(site, service)?;
         let status = command.stdout(output).stderr(errors).status().with_context(|| unstartable(&command))?;
         ensure!(
@@ -271,6 +272,9 @@ fn prepare(site: &Site, service: Service) -> Result<()> {
     if service.is_rocketmq() {
         rocketmq::configure(site, service)?;
     }
+    if service.is_kafka() {
+        kafka::configure(site, service)?;
+    }
     if let Some(backend) = service.backend() {
         rocketmq::configure_proxy(site, service, backend)?;
     }
@@ -307,6 +311,9 @@ fn command(site: &Site, service: Service, program: &Program) -> Result<Command> 
             rocketmq::server(site, service, program)?
         }
         Service::Rocketmqproxy => rocketmq::standalone_proxy(site, service, program)?,
+        Service::Kafka | Service::Kafkac1 | Service::Kafkac2 | Service::Kafkac3 => {
+            kafka::server(site, service, program)?
+        }
     })
 }
 
@@ -343,7 +350,10 @@ fn wait_until_ready(site: &Site, service: Service, mut child: Child) -> Result<(
 fn hint(site: &Site, service: Service) -> &'static str {
     let others = Service::ALL.into_iter().filter(|other| other.joins() == Some(service));
     let mut members = others.filter(|&other| joined(site, other).is_file());
-    if members.any(|other| leader(site, other).is_none()) {
+    let is_down = |other| leader(site, other).is_none();
+    let lacks_nodes =
+        Service::KAFKA_CLUSTER.contains(&service) && Service::KAFKA_CLUSTER.into_iter().any(is_down);
+    if lacks_nodes || members.any(is_down) {
         "; it is in a cluster with a node that is down: start all of them, or wipe all of them"
     } else {
         ""

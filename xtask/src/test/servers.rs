@@ -12,7 +12,7 @@ use crate::services::site::{FLUSH, Site};
 use crate::services::{self, progress};
 use crate::workspace;
 
-const SERVICES: [Service; 10] = [
+const SERVICES: [Service; 11] = [
     Service::Mysql,
     Service::Mariadb,
     Service::Postgres,
@@ -23,6 +23,7 @@ const SERVICES: [Service; 10] = [
     Service::Rabbitmq43,
     Service::Rocketmq,
     Service::Rocketmqproxy,
+    Service::Kafka,
 ];
 
 #[derive(Debug, Default)]
@@ -40,7 +41,9 @@ pub struct Servers {
 
 impl Servers {
     pub fn start_all(&mut self, site: &Site) -> Result<()> {
-        self.start(site, &SERVICES)
+        self.start(site, &SERVICES)?;
+        // Tests read and write Kafka topics with this independent client.
+        services::host::program("kcat", &["kcat"]).map(drop)
     }
 
     /// Starts each of these servers unless an environment variable provides it.
