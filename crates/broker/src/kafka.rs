@@ -1,10 +1,13 @@
 //! Apache Kafka, through librdkafka. No type of `rdkafka` leaves this module.
 //!
 //! - [`ConnectOptions`] names the cluster, with TLS and SASL.
+//! - [`KafkaSource`] consumes a topic as a member of a consumer group.
 
 mod connection;
+mod source;
 
 pub use connection::{ConnectOptions, Sasl, SaslMechanism, Tls};
+pub use source::{KafkaReceipt, KafkaSource, OnLostRecords, SourceOptions};
 
 /// An invalid setting, or a failed request to the cluster. The text never contains a password.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

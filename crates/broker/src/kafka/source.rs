@@ -1,0 +1,260 @@
+//! Consumes one topic as a member of a consumer group.
+//!
+//! [`Offsets`] decides what is handed out and committed. `member` runs the client on a thread of its own, `group`
+//! handles its callbacks, and `record` converts records to messages.
+
+use std::num::NonZeroU16;
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use consign_core::delivery::{AckPermit, Delivery, Message, Receipt, ReceiptLost};
+use consign_core::offsets::{Offsets, Ticket};
+use consign_core::ports::Source;
+use consign_core::time::Monotonic;
+use tokio::sync::{Notify, watch};
+use tokio::time::{sleep, timeout};
+
+use super::{ConnectOptions, KafkaError};
+
+mod group;
+mod member;
+pub(super) mod record;
+
+/// How long `close` waits for the last commit and for leaving the group.
+const CLOSE_WAIT: Duration = Duration::from_secs(5);
+
+/// What a consumer does when the next offset to read is no longer in the log. Both choices log an error.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OnLostRecords {
+    /// Stop reading that partition, and keep its committed offset. Other partitions are not affected.
+    #[default]
+    Stop,
+    /// Continue with the oldest record that the partition still has.
+    Continue,
+}
+
+/// Options of a [`KafkaSource`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct SourceOptions {
+    /// The cluster.
+    pub connect: ConnectOptions,
+    /// The topic. The source waits for a topic that does not exist yet.
+    pub topic: String,
+    /// The consumer group. A partition without a committed offset is read from its beginning.
+    pub group: String,
+    /// Maximum number of unacknowledged records. Default: 200.
+    pub prefetch: NonZeroU16,
+    /// Maximum size of the unacknowledged records, which one record may exceed. Default: 64 MiB.
+    pub held_bytes: usize,
+    /// What to do when records were deleted before they were read.
+    pub on_lost_records: OnLostRecords,
+    /// How long the partitions of a crashed member stay unread. Default: 45 s. Brokers allow 6 s to 30 min by default.
+    pub session_timeout: Duration,
+}
+
+impl SourceOptions {
+    /// Returns the default options.
+    pub fn new(connect: ConnectOptions, topic: impl Into<String>, group: impl Into<String>) -> Self {
+        Self {
+            connect,
+            topic: topic.into(),
+            group: group.into(),
+            prefetch: const { NonZeroU16::new(200).unwrap() },
+            held_bytes: 64 << 20,
+            on_lost_records: OnLostRecords::default(),
+            session_timeout: Duration::from_secs(45),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    Open,
+    Stopped,
+    Closed,
+}
+
+#[derive(Debug)]
+struct State {
+    offsets: Offsets<Arc<Message>>,
+    stage: Stage,
+}
+
+/// What the source, its receipts and its thread share.
+#[derive(Debug)]
+struct Shared {
+    options: SourceOptions,
+    origin: Instant,
+    state: Mutex<State>,
+    /// Wakes the thread when there is room for records, when a revocation may end, or when the source closes.
+    changed: Condvar,
+    /// Wakes `next`.
+    arrived: Notify,
+    lost_ranges: Arc<AtomicU64>,
+}
+
+impl Shared {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn now(&self) -> Monotonic {
+        Monotonic::new(self.origin.elapsed())
+    }
+
+    fn wait_while(&self, limit: Duration, condition: impl Fn(&State) -> bool) {
+        drop(self.changed.wait_timeout_while(self.state(), limit, |state| condition(state)));
+    }
+
+    fn reach(&self, stage: Stage) {
+        let mut state = self.state();
+        state.stage = state.stage.max(stage);
+        self.changed.notify_one();
+    }
+}
+
+/// A source that consumes one topic. It reconnects and rejoins its group automatically.
+#[derive(Debug)]
+pub struct KafkaSource {
+    shared: Arc<Shared>,
+    /// Closed when the thread has ended.
+    running: watch::Receiver<()>,
+}
+
+impl KafkaSource {
+    /// Joins the group in the background. Fails if the options are invalid, but not if the cluster is down.
+    pub fn new(options: SourceOptions) -> Result<Self, KafkaError> {
+        // librdkafka would read a name that starts with ^ as a pattern.
+        if options.group.is_empty() || options.topic.is_empty() || options.topic.starts_with('^') {
+            return Err(KafkaError::new("a Kafka consumer needs the name of a group and of one topic"));
+        }
+        let offsets = Offsets::new(options.prefetch.get().into(), options.held_bytes);
+        let shared = Arc::new(Shared {
+            options,
+            origin: Instant::now(),
+            state: Mutex::new(State { offsets, stage: Stage::Open }),
+            changed: Condvar::new(),
+            arrived: Notify::new(),
+            lost_ranges: Arc::default(),
+        });
+        let (alive, running) = watch::channel(());
+        let member = member::Member::new(&shared, None)?;
+        let thread = std::thread::Builder::new().name("kafka-consumer".into()).spawn(move || {
+            member.run();
+            drop(alive);
+        });
+        thread.map_err(|error| KafkaError::new(format!("cannot start the consumer's thread: {error}")))?;
+        Ok(Self { shared, running })
+    }
+}
+
+impl Source for KafkaSource {
+    type Receipt = KafkaReceipt;
+
+    async fn next(&mut self) -> Option<Delivery<KafkaReceipt>> {
+        loop {
+            let now = self.shared.now();
+            let (taken, retry_at) = {
+                let mut state = self.shared.state();
+                if state.stage != Stage::Open {
+                    return None;
+                }
+                (state.offsets.take(now), state.offsets.next_retry())
+            };
+            if let Some((ticket, record, redelivered)) = taken {
+                let receipt = KafkaReceipt { shared: Arc::clone(&self.shared), ticket: Some(ticket) };
+                return Some(Delivery {
+                    message: Message { redelivered, ..Message::clone(&record) },
+                    receipt,
+                });
+            }
+            tokio::select! {
+                () = self.shared.arrived.notified() => {}
+                () = sleep(retry_at.unwrap_or(now).since(now)), if retry_at.is_some() => {}
+                _ = self.running.changed() => return None,
+            }
+        }
+    }
+
+    fn lost_ranges(&self) -> Option<Arc<AtomicU64>> {
+        Some(Arc::clone(&self.shared.lost_ranges))
+    }
+
+    /// The member keeps its partitions until it is closed, so that the last acknowledgements can be committed.
+    async fn stop(&mut self) {
+        self.shared.reach(Stage::Stopped);
+    }
+
+    /// Commits the finished records and leaves the group.
+    async fn close(mut self) {
+        self.shared.reach(Stage::Closed);
+        if timeout(CLOSE_WAIT, self.running.changed()).await.is_err() {
+            tracing::warn!(
+                group = self.shared.options.group,
+                "Kafka did not confirm the last offsets before shutdown; their records may be delivered again"
+            );
+        }
+    }
+}
+
+impl Drop for KafkaSource {
+    /// The thread commits and leaves the group in the background.
+    fn drop(&mut self) {
+        self.shared.reach(Stage::Closed);
+    }
+}
+
+/// The receipt of one record. Dropping it delivers the record again.
+///
+/// The methods return immediately, and the offset is committed later. If that commit is lost, the record is delivered
+/// again and the consumer skips it as a duplicate.
+#[derive(Debug)]
+pub struct KafkaReceipt {
+    shared: Arc<Shared>,
+    ticket: Option<Ticket>,
+}
+
+impl KafkaReceipt {
+    /// Finishes the record, or hands it out again after `retry`.
+    fn settle(&mut self, retry: Option<Duration>) -> Result<(), ReceiptLost> {
+        let Some(ticket) = self.ticket.take() else { return Ok(()) };
+        let mut state = self.shared.state();
+        let awaited = state.offsets.is_full() || state.offsets.is_stale(&ticket);
+        let result = match retry {
+            None => state.offsets.finish(ticket),
+            Some(delay) => state.offsets.retry(ticket, self.shared.now().plus(delay)),
+        };
+        drop(state);
+        if awaited {
+            self.shared.changed.notify_one();
+        }
+        if retry.is_some() {
+            self.shared.arrived.notify_one();
+        }
+        result
+    }
+}
+
+impl Receipt for KafkaReceipt {
+    async fn ack(mut self, _: AckPermit) -> Result<(), ReceiptLost> {
+        self.settle(None)
+    }
+
+    async fn retry(mut self, delay: Duration) -> Result<(), ReceiptLost> {
+        self.settle(Some(delay))
+    }
+
+    fn is_stale(&self) -> bool {
+        self.ticket.as_ref().is_some_and(|ticket| self.shared.state().offsets.is_stale(ticket))
+    }
+}
+
+impl Drop for KafkaReceipt {
+    fn drop(&mut self) {
+        // If the partition was revoked, its next owner reads the record.
+        let _ = self.settle(Some(Duration::ZERO));
+    }
+}

@@ -1,0 +1,272 @@
+//! The thread that polls the client. It never waits for the consumer for long, so the member stays in its group.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use consign_core::delivery::Position;
+use consign_core::offsets::Intake;
+use rdkafka::config::RDKafkaLogLevel;
+use rdkafka::consumer::{BaseConsumer, Consumer};
+use rdkafka::error::{KafkaError as ClientError, KafkaResult, RDKafkaErrorCode};
+use rdkafka::message::BorrowedMessage;
+use rdkafka::{Message as _, Offset, TopicPartitionList};
+
+use super::group::{Group, Session};
+use super::{OnLostRecords, Shared, SourceOptions, Stage, record};
+use crate::kafka::KafkaError;
+
+/// The longest wait in one poll, and so the longest delay before a resume or a close.
+const POLL_WAIT: Duration = Duration::from_millis(50);
+const COMMIT_INTERVAL: Duration = Duration::from_millis(250);
+const WATERMARKS_WAIT: Duration = Duration::from_secs(5);
+const REJOIN_DELAY: Duration = Duration::from_secs(1);
+/// The lower limit of the poll interval, which leaves time for a revocation.
+const POLL_INTERVAL_MIN: Duration = Duration::from_secs(6);
+
+/// One client, from joining the group until leaving it.
+pub(super) struct Member {
+    client: BaseConsumer<Group>,
+    shared: Arc<Shared>,
+}
+
+impl Member {
+    pub(super) fn new(shared: &Arc<Shared>, topic_id: Option<String>) -> Result<Self, KafkaError> {
+        let SourceOptions { connect, group, session_timeout, .. } = &shared.options;
+        let millis = |span: Duration| span.as_millis().to_string();
+        let client = connect
+            .client_config("consign-consumer")
+            .set("group.id", group)
+            .set("partition.assignment.strategy", "cooperative-sticky")
+            .set("session.timeout.ms", millis(*session_timeout))
+            // Members learn of a rebalance from their next heartbeat.
+            .set("heartbeat.interval.ms", millis((*session_timeout / 10).min(Duration::from_secs(1))))
+            .set("max.poll.interval.ms", millis(POLL_INTERVAL_MIN.max(*session_timeout)))
+            .set("enable.auto.commit", "false")
+            .set("enable.auto.offset.store", "false")
+            .set("isolation.level", "read_committed")
+            // Every other value skips records silently.
+            .set("auto.offset.reset", "error")
+            // A small queue needs a short backoff, or it runs empty before the next fetch.
+            .set("queued.min.messages", "5000")
+            .set("queued.max.messages.kbytes", "4096")
+            .set("fetch.max.bytes", "2097152")
+            .set("fetch.queue.backoff.ms", "10")
+            .set("fetch.wait.max.ms", "100")
+            // Finds a new topic and new partitions. The age would otherwise shrink with the interval.
+            .set("topic.metadata.refresh.interval.ms", "5000")
+            .set("metadata.max.age.ms", "900000")
+            // For the topic's id: see `Group::log`.
+            .set("debug", "metadata")
+            .set_log_level(RDKafkaLogLevel::Debug)
+            .create_with_context(Group::new(Arc::clone(shared), topic_id))
+            .map_err(|error| KafkaError::failed("create the consumer", &error))?;
+        Ok(Self { client, shared: Arc::clone(shared) })
+    }
+
+    /// Consumes until the source is closed, with a new client whenever one cannot go on.
+    pub(super) fn run(self) {
+        let (shared, mut topic_id) = (Arc::clone(&self.shared), None);
+        let mut next = Ok(self);
+        loop {
+            let result = next.and_then(|member| {
+                let result = member.consume().map_err(|error| KafkaError::failed("consume", &error));
+                topic_id = member.leave();
+                result
+            });
+            if let Err(error) = result {
+                tracing::error!(group = shared.options.group, %error, "the consumer joins its group again");
+            }
+            shared.wait_while(REJOIN_DELAY, |state| state.stage != Stage::Closed);
+            if shared.state().stage == Stage::Closed {
+                return;
+            }
+            next = Self::new(&shared, topic_id.clone());
+        }
+    }
+
+    fn group(&self) -> &Group {
+        self.client.context()
+    }
+
+    fn consume(&self) -> KafkaResult<()> {
+        self.client.subscribe(&[&self.shared.options.topic])?;
+        let mut committed_at = Instant::now();
+        // Records that `next` has not been woken for. Waking it for each record would cost a context switch each.
+        let mut unannounced = false;
+        loop {
+            let rejoin = self.group().session().rejoin;
+            let intake = {
+                let mut state = self.shared.state();
+                let finished = |(partition, _): &(i32, _)| state.offsets.is_finished(*partition);
+                match state.stage {
+                    Stage::Closed => return Ok(()),
+                    Stage::Open if rejoin && state.offsets.positions().iter().all(finished) => return Ok(()),
+                    Stage::Open if !rejoin => state.offsets.intake(self.shared.now()),
+                    Stage::Open | Stage::Stopped => Intake::Pause,
+                }
+            };
+            let mut received = false;
+            if intake != Intake::Wait {
+                self.pause(intake == Intake::Pause)?;
+                received = self.poll(if unannounced { Duration::ZERO } else { POLL_WAIT })?;
+            }
+            if std::mem::replace(&mut unannounced, received) && !received {
+                self.shared.arrived.notify_one();
+            }
+            if intake == Intake::Wait {
+                self.shared
+                    .wait_while(POLL_WAIT, |state| state.stage == Stage::Open && state.offsets.is_full());
+            }
+            if committed_at.elapsed() >= COMMIT_INTERVAL {
+                self.shared.arrived.notify_one();
+                self.commit()?;
+                self.find_lost_records()?;
+                committed_at = Instant::now();
+            }
+        }
+    }
+
+    /// Returns true if a record arrived.
+    fn poll(&self, wait: Duration) -> KafkaResult<bool> {
+        match self.client.poll(wait) {
+            Some(Ok(record)) => {
+                self.receive(&record);
+                return Ok(true);
+            }
+            Some(Err(ClientError::MessageConsumption(RDKafkaErrorCode::AutoOffsetReset))) => {
+                let mut session = self.group().session();
+                (session.out_of_range, session.unexplained) = (true, session.unexplained + 1);
+            }
+            Some(Err(fatal @ ClientError::MessageConsumptionFatal(_))) => return Err(fatal),
+            // The context has logged the error, and librdkafka retries.
+            Some(Err(_)) | None => {}
+        }
+        Ok(false)
+    }
+
+    fn receive(&self, record: &BorrowedMessage<'_>) {
+        // The next client reads this record again.
+        if self.group().session().rejoin {
+            return;
+        }
+        let message = record::message(record);
+        let headers: usize = message.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
+        let position = Position::new(record.partition(), record.offset());
+        self.shared.state().offsets.receive(position, message.body.len() + headers, Arc::new(message));
+    }
+
+    fn pause(&self, paused: bool) -> KafkaResult<()> {
+        if self.group().session().paused.replace(paused) == Some(paused) {
+            return Ok(());
+        }
+        let mut list = TopicPartitionList::new();
+        let positions = self.shared.state().offsets.positions();
+        for (partition, _) in positions {
+            if !self.group().session().lost.contains_key(&partition) {
+                list.add_partition(&self.shared.options.topic, partition);
+            }
+        }
+        match (list.count(), paused) {
+            (0, _) => Ok(()),
+            (_, true) => self.client.pause(&list),
+            (_, false) => self.client.resume(&list),
+        }
+    }
+
+    fn commit(&self) -> KafkaResult<()> {
+        // The client's position also passes the markers of transactions. It is valid while no record was discarded.
+        if !self.group().session().rejoin {
+            for entry in self.client.position()?.elements() {
+                if let Offset::Offset(offset) = entry.offset() {
+                    self.shared.state().offsets.advance(Position::new(entry.partition(), offset));
+                }
+            }
+        }
+        let commits = self.shared.state().offsets.commits();
+        self.group().commit(&self.client, &commits);
+        Ok(())
+    }
+
+    /// Finds, reports and stops the partitions whose position is outside the log.
+    fn find_lost_records(&self) -> KafkaResult<()> {
+        let SourceOptions { topic, group, on_lost_records, .. } = &self.shared.options;
+        if matches!(
+            *self.group().session(),
+            Session { out_of_range: false, .. } | Session { rejoin: true, .. }
+        ) {
+            return Ok(());
+        }
+        let (positions, mut complete) = (self.shared.state().offsets.positions(), true);
+        for (partition, position) in positions {
+            let Some(position) = position.filter(|_| !self.group().session().lost.contains_key(&partition))
+            else {
+                continue;
+            };
+            let Ok((first, end)) = self.client.fetch_watermarks(topic, partition, WATERMARKS_WAIT) else {
+                complete = false;
+                continue;
+            };
+            let cause = match position {
+                _ if position < first => {
+                    format!("offsets {position} to {} were deleted before they were read", first - 1)
+                }
+                _ if position > end => {
+                    format!("the log was truncated, and offsets {end} to {} are gone", position - 1)
+                }
+                _ => continue,
+            };
+            let action = match on_lost_records {
+                OnLostRecords::Continue => format!("the consumer continues at offset {first}"),
+                OnLostRecords::Stop => {
+                    "this partition is stopped until you restart with on_lost_records = \"continue\"".into()
+                }
+            };
+            tracing::error!(topic, group, partition, "records are lost: {cause}; {action}");
+            self.shared.lost_ranges.fetch_add(1, Ordering::Relaxed);
+            let mut list = TopicPartitionList::new();
+            list.add_partition(topic, partition);
+            self.client.pause(&list)?;
+            let mut session = self.group().session();
+            session.lost.insert(partition, first);
+            session.unexplained -= 1;
+        }
+        let mut session = self.group().session();
+        session.out_of_range = !complete;
+        if session.unexplained <= 0 {
+            // librdkafka cannot restart a single stopped partition of a subscription.
+            session.rejoin = *on_lost_records == OnLostRecords::Continue && !session.lost.is_empty();
+        } else if complete {
+            tracing::error!(
+                topic,
+                group,
+                "a partition's log changed under the consumer, for example in an unclean leader election, so records \
+                 may be lost; the consumer continues at its committed offsets. Run `consign reconcile` to check"
+            );
+            self.shared.lost_ranges.fetch_add(1, Ordering::Relaxed);
+            session.rejoin = true;
+        }
+        Ok(())
+    }
+
+    /// Commits and leaves the group. Returns the topic's id for the next client.
+    fn leave(self) -> Option<String> {
+        let (shared, group) = (Arc::clone(&self.shared), Arc::clone(self.client.context()));
+        if shared.options.on_lost_records == OnLostRecords::Continue {
+            for (partition, first) in &group.session().lost {
+                let mut state = shared.state();
+                if state.offsets.is_finished(*partition) {
+                    state.offsets.assign(*partition, Some(*first));
+                }
+            }
+        }
+        // Closing the client revokes its partitions, which commits them. After a fatal error it does not.
+        drop(self);
+        let positions = shared.state().offsets.positions();
+        for (partition, _) in positions {
+            shared.state().offsets.release(partition);
+        }
+        let session = group.session();
+        session.new_topic_id.clone().or_else(|| session.topic_id.clone())
+    }
+}
