@@ -28,8 +28,10 @@ use servers::Servers;
 use summary::Summary;
 
 /// Feature sets of the library that are each compiled alone. Enabling all features would hide missing gates.
-const FEATURE_SETS: [&str; 8] =
-    ["mysql,http,api", "mysql", "postgres", "sqlite", "rabbitmq", "rocketmq", "embedded", "mysql,rabbitmq"];
+const FEATURE_SETS: &str =
+    "mysql,http,api mysql postgres sqlite rabbitmq rocketmq kafka embedded mysql,rabbitmq";
+/// C libraries, by the `links` key of their crate, that a check does not need to compile.
+const UNLINKED: [&str; 2] = ["rdkafka", "zstd"];
 
 const STEPS: &str = "fmt tidy deny clippy features test examples browser sim torture";
 /// The nice level for background checks. They get about a tenth of a busy core and do not slow the tests.
@@ -324,14 +326,19 @@ fn clippy() -> Result<()> {
 }
 
 fn features() -> Result<()> {
-    FEATURE_SETS.into_iter().try_for_each(compiles_alone)
+    let host = Command::new("rustc").args(["--print", "host-tuple"]).output().context("cannot run rustc")?;
+    let host = String::from_utf8(host.stdout)?;
+    // Cargo skips the build script of a library whose link settings are given.
+    let settings =
+        UNLINKED.map(|library| format!("--config=target.{}.{library}.rustc-link-lib=[]", host.trim()));
+    FEATURE_SETS.split(' ').try_for_each(|features| compiles_alone(features, &settings))
 }
 
 /// Checks the library with only these features. Unused-code warnings are expected, so only errors are shown.
-fn compiles_alone(features: &str) -> Result<()> {
+fn compiles_alone(features: &str, settings: &[String]) -> Result<()> {
     let arguments =
         ["check", "--quiet", "--package", "consign", "--no-default-features", "--features", features];
-    let checked = workspace::cargo().args(arguments).env("CARGO_INCREMENTAL", "0").output();
+    let checked = workspace::cargo().args(arguments).args(settings).env("CARGO_INCREMENTAL", "0").output();
     let checked = checked.context("cannot run cargo check")?;
     if !checked.status.success() {
         eprint!("{}", String::from_utf8_lossy(&checked.stderr));
