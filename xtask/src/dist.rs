@@ -17,7 +17,7 @@ const MIB: u64 = 1 << 20;
 const BINARY_BYTES_MAX: u64 = 30 * MIB;
 
 /// The cargo arguments that select the packaged binary.
-const SELECTION: [&str; 5] = ["--locked", "--package", "consign-cli", "--features", "otel"];
+const SELECTION: [&str; 5] = ["--locked", "--package", "consign-cli", "--features", "kafka,otel"];
 
 pub fn run(arguments: &[&str]) -> Result<ExitCode> {
     let metadata = dependencies::metadata()?;
