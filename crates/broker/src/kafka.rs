@@ -8,6 +8,13 @@ mod source;
 
 pub use connection::{ConnectOptions, Sasl, SaslMechanism, Tls};
 pub use source::{KafkaReceipt, KafkaSource, OnLostRecords, SourceOptions};
+//! - [`KafkaDestination`] publishes events. The route key is the topic, and the aggregate id is the record key.
+
+mod connection;
+mod destination;
+
+pub use connection::{ConnectOptions, Sasl, SaslMechanism, Tls};
+pub use destination::{Compression, DestinationOptions, KafkaDestination, check_topic_name};
 
 /// An invalid setting, or a failed request to the cluster. The text never contains a password.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -177,6 +177,20 @@ pub(crate) fn is_answer(reason: &str) -> bool {
     reason.starts_with(ANSWERED)
 }
 
+/// The prefix of every reason from [`partition_reason`].
+const PARTITION_UNAVAILABLE: &str = "a partition is unavailable: ";
+
+/// Marks the reason of an [`Outcome::Refused`] or [`UnknownReason::Inconclusive`] as the failure of one partition
+/// of the destination. The relay counts no attempt, and keeps publishing to the other partitions.
+pub fn partition_reason(cause: &str) -> String {
+    format!("{PARTITION_UNAVAILABLE}{cause}")
+}
+
+/// Returns true if the reason comes from [`partition_reason`].
+pub(crate) fn is_partition_failure(reason: &str) -> bool {
+    reason.starts_with(PARTITION_UNAVAILABLE)
+}
+
 /// Identifies a broker channel. A reopened channel gets a new id, so its delivery tags stay distinct.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ChannelId {

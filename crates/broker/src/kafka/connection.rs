@@ -199,6 +199,15 @@ impl ClientLog {
     pub(crate) fn take_error(&self) -> Option<String> {
         self.last_error.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
+
+    /// Logs a warning, unless this client has logged one recently.
+    pub(crate) fn warn(&self, text: &str) {
+        let mut last_warning = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
+        if last_warning.is_none_or(|last| last.elapsed() >= WARNING_INTERVAL) {
+            *last_warning = Some(Instant::now());
+            tracing::warn!("Kafka: {text}");
+        }
+    }
 }
 
 impl ClientContext for ClientLog {
@@ -213,11 +222,7 @@ impl ClientContext for ClientLog {
             return;
         }
         *self.last_error.lock().unwrap_or_else(PoisonError::into_inner) = Some(reason.to_owned());
-        let mut last_warning = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
-        if last_warning.is_none_or(|last| last.elapsed() >= WARNING_INTERVAL) {
-            *last_warning = Some(Instant::now());
-            tracing::warn!("Kafka client: {reason}");
-        }
+        self.warn(reason);
     }
 }
 

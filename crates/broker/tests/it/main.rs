@@ -6,6 +6,8 @@
 mod embedded;
 mod embedded_suite;
 mod events;
+#[cfg(feature = "kafka")]
+mod kafka;
 mod rabbitmq;
 #[cfg(feature = "rocketmq")]
 mod rocketmq;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::event::Event;
 use crate::lease::{Pending, PublishId};
-use crate::outcome::{Outcome, UnknownReason};
+use crate::outcome::{Outcome, UnknownReason, is_partition_failure};
 use crate::ports::PublishMode;
 use crate::retry::{RetryPolicy, UnroutablePolicy, exhausted_reason};
 use crate::route::DestinationName;
@@ -24,6 +24,8 @@ use super::{Phase, Relay, Report};
 
 /// Delay before retrying an event that was rejected for the first time.
 const FIRST_RETRY: Duration = Duration::from_millis(100);
+/// Minimum delay of a row whose partition is unavailable.
+const PARTITION_RETRY: Duration = Duration::from_secs(1);
 
 /// When to dead-letter an event that caused its own failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -100,6 +102,10 @@ impl<D: Draw> Relay<D> {
                 };
                 self.push_settlement(now, publish.pending.settle(to));
             }
+            Outcome::Refused { reason, .. } if is_partition_failure(&reason) => {
+                self.totals.refused += 1;
+                self.wait_for_partition(now, publish, name, reason);
+            }
             Outcome::Refused { reason, retry_after } => {
                 self.totals.refused += 1;
                 self.failed(now, name, retry_after, &reason);
@@ -154,6 +160,9 @@ impl<D: Draw> Relay<D> {
         let unavailable = circuit.is_unavailable();
         let alone = !publish.overlapped && publish.healthy_start;
         let counts = match unknown {
+            UnknownReason::Inconclusive(reason) if is_partition_failure(reason) => {
+                return self.wait_for_partition(now, publish, name, why);
+            }
             UnknownReason::ChannelClosed(reason)
                 if publish.mode == PublishMode::Window
                     && self.phase == Phase::Running
@@ -202,6 +211,15 @@ impl<D: Draw> Relay<D> {
             Transition::Release { delay, why }
         };
         self.push_settlement(now, publish.pending.settle(to));
+    }
+
+    /// Releases a row whose partition is unavailable. Responses for other partitions are no evidence against the
+    /// row, and opening the circuit would stop those partitions too.
+    fn wait_for_partition(&mut self, now: Monotonic, publish: InFlight, name: &DestinationName, why: String) {
+        let destination = self.destination(name);
+        destination.circuit.probe_withdrawn(now);
+        let delay = destination.return_delay(now, PARTITION_RETRY);
+        self.push_settlement(now, publish.pending.settle(Transition::Release { delay, why }));
     }
 
     /// Queues a message from a closed channel for a retry alone, since it may be the cause.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::outcome::{Outcome, UnknownReason};
+use consign_core::outcome::{Outcome, UnknownReason, partition_reason};
 use consign_core::ports::PublishMode;
 use consign_core::relay::{RelaySettings, Report};
 use consign_core::settle::Transition;
@@ -29,6 +29,24 @@ fn a_timeout_counts_when_the_destination_answered_others_meanwhile() {
     harness.complete("e1", timed_out());
 
     assert!(counted(&harness.settle_one()));
+}
+
+#[test]
+fn an_unavailable_partition_counts_no_attempts_and_leaves_the_circuit_closed() {
+    let reason = partition_reason("no leader");
+    let unsent = Outcome::Refused { reason: reason.clone(), retry_after: None };
+    for outcome in [unsent, Outcome::Unknown(UnknownReason::Inconclusive(reason))] {
+        let mut harness = Harness::publishing(10);
+        harness.pass(seconds(1));
+        harness.complete("e0", confirmed());
+        harness.settle_all();
+
+        harness.complete_all("e", 1..10, &outcome);
+
+        let settled = harness.settle_all();
+        assert!(settled.len() == 9 && settled.iter().all(|(_, to)| !counted(to)), "{settled:?}");
+        assert_eq!(harness.breakers_opened(), 0);
+    }
 }
 
 #[test]

@@ -1,0 +1,124 @@
+//! Turns librdkafka's results into outcomes.
+
+use consign_core::outcome::{Outcome, Proof, UnknownReason, partition_reason};
+use rdkafka::error::RDKafkaErrorCode as Code;
+
+/// Whether librdkafka took the record. Once it has, no error proves that the record was not stored, because an
+/// earlier attempt of the client may have stored it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stage {
+    Unsent,
+    Sent,
+}
+
+/// What an error code is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Subject {
+    /// A record of the batch, which the broker would never store.
+    Record,
+    MissingTopic,
+    Partition,
+    Permission,
+    /// The producer, which is being replaced or has lost its sequence numbers.
+    Producer,
+    /// Unknown. It counts against the event, so that a poison message cannot pass for an outage.
+    Other,
+}
+
+/// Returns the subject of a code, and an explanation for operators.
+pub(super) fn classify(code: Code) -> (Subject, &'static str) {
+    match code {
+        Code::MessageSizeTooLarge | Code::MessageBatchTooLarge | Code::InvalidMessageSize => (
+            Subject::Record,
+            "the record is too large; raise the topic's max.message.bytes and the destination's \
+             message_bytes_max, or shrink the event",
+        ),
+        Code::InvalidRecord | Code::InvalidMessage => (
+            Subject::Record,
+            "the broker rejected the record; a compacted topic needs a key, so set the event's aggregate id",
+        ),
+        Code::InvalidTimestamp => {
+            (Subject::Record, "the broker rejected the record's timestamp; correct this host's clock")
+        }
+        Code::InvalidTopic => {
+            (Subject::Record, "clients may not write to this topic; correct the route's key")
+        }
+        Code::UnknownTopic | Code::UnknownTopicOrPartition | Code::UnknownTopicId => {
+            (Subject::MissingTopic, "the topic does not exist; run consign topology apply")
+        }
+        Code::NotEnoughReplicas | Code::NotEnoughReplicasAfterAppend | Code::ISRInsufficient => {
+            (Subject::Partition, "fewer replicas are in sync than min.insync.replicas requires")
+        }
+        Code::LeaderNotAvailable
+        | Code::NotLeaderForPartition
+        | Code::UnknownPartition
+        | Code::ReplicaNotAvailable
+        | Code::BrokerNotAvailable
+        | Code::FencedLeaderEpoch
+        | Code::UnknownLeaderEpoch
+        | Code::KafkaStorageError => (Subject::Partition, "the partition has no working leader"),
+        Code::MessageTimedOut
+        | Code::TimedOutQueue
+        | Code::OperationTimedOut
+        | Code::RequestTimedOut
+        | Code::BrokerTransportFailure
+        | Code::NetworkException => (Subject::Partition, "the partition's leader did not confirm a record"),
+        Code::TopicAuthorizationFailed | Code::ClusterAuthorizationFailed => {
+            (Subject::Permission, "the user may not write to the topic; grant Write and Describe on it")
+        }
+        Code::Fatal
+        | Code::PurgeQueue
+        | Code::PurgeInflight
+        | Code::BrokerDestroy
+        | Code::DestroyBroker
+        | Code::Retry
+        | Code::OutOfOrderSequenceNumber
+        | Code::UnknownProducerId
+        | Code::InvalidProducerEpoch => (Subject::Producer, "the producer was reset"),
+        _ => (Subject::Other, "the record failed for an unexpected reason; see the broker's log"),
+    }
+}
+
+/// Returns true if one record can cause this error for its whole batch.
+pub(super) fn is_batch_error(code: Code) -> bool {
+    matches!(classify(code).0, Subject::Record | Subject::Other)
+}
+
+pub(super) fn describe(code: Code, topic: &str) -> String {
+    format!("topic {topic}: {} ({code:?})", classify(code).1)
+}
+
+/// Returns the outcome of a record that failed before it was sent, or in a batch of its own.
+pub(super) fn failed(code: Code, topic: &str, stage: Stage) -> Outcome {
+    let reason = describe(code, topic);
+    match (classify(code).0, stage) {
+        (Subject::Record, _) | (Subject::Other, Stage::Unsent) => Outcome::Rejected { reason },
+        (Subject::MissingTopic, Stage::Unsent) => {
+            Outcome::Unroutable { code: Code::UnknownTopicOrPartition as u16, text: reason }
+        }
+        (Subject::Partition, Stage::Unsent) => refused(partition_reason(&reason)),
+        (Subject::Permission, _) | (Subject::Producer, Stage::Unsent) => refused(reason),
+        (Subject::Partition | Subject::MissingTopic, Stage::Sent) => inconclusive(partition_reason(&reason)),
+        (Subject::Producer, Stage::Sent) => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
+        (Subject::Other, Stage::Sent) => inconclusive(reason),
+    }
+}
+
+/// Returns the outcome of a record that librdkafka reports as delivered.
+///
+/// A report without an offset is no proof. librdkafka infers it from the success of a later batch
+/// (`rd_kafka_dr_implicit_ack`), but a broker accepts any sequence number from a producer that is new to it.
+pub(super) fn stored(topic: &str, partition: i32, offset: i64) -> Outcome {
+    if offset < 0 {
+        return inconclusive(partition_reason(&format!("topic {topic}: the leader returned no offset")));
+    }
+    Outcome::Confirmed(Proof::Appended { partition, offset })
+}
+
+pub(super) fn refused(reason: impl Into<String>) -> Outcome {
+    Outcome::Refused { reason: reason.into(), retry_after: None }
+}
+
+fn inconclusive(reason: String) -> Outcome {
+    Outcome::Unknown(UnknownReason::Inconclusive(reason))
+}

@@ -1,0 +1,261 @@
+//! librdkafka's producers, and the supervisor thread that makes all blocking calls: it connects, looks up topics,
+//! and replaces the producers after a fatal error or an outage.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, PoisonError, RwLock};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use consign_core::lease::Publish;
+use consign_core::ports::{PublishMode, Readiness};
+use rdkafka::config::RDKafkaLogLevel;
+use rdkafka::error::RDKafkaErrorCode as Code;
+use rdkafka::producer::{BaseRecord, DeliveryResult, Producer, ProducerContext, ThreadedProducer};
+use rdkafka::{ClientContext, Message};
+use tokio::sync::{oneshot, watch};
+
+use super::outcome::{self, Subject};
+use super::topics::Topics;
+use super::{DestinationOptions, record};
+use crate::kafka::KafkaError;
+use crate::kafka::connection::ClientLog;
+
+/// How often the idle supervisor checks for failures.
+const TICK: Duration = Duration::from_millis(100);
+/// Timeout of one metadata request. The next request may go to another broker.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+/// The limit of each producer's queue: twice the relay's default `window_bytes`.
+const QUEUE_BYTES: usize = 16 << 20;
+const CONNECT_ADVICE: &str = "start Kafka, or correct the destination's url, login and certificates";
+
+/// The partition and the offset of a stored record, or the error.
+type Report = Result<(i32, i64), Code>;
+
+/// The state that publishes, callbacks and the supervisor share.
+pub(super) struct Shared {
+    pub(super) options: DestinationOptions,
+    pub(super) topics: Topics,
+    /// `None` while the cluster is unavailable. Only the supervisor writes it, and drops the producers.
+    producers: RwLock<Option<Producers>>,
+    log: ClientLog,
+    all_brokers_down: AtomicBool,
+    stopped: AtomicBool,
+}
+
+pub(super) struct Producers {
+    window: ThreadedProducer<Callbacks>,
+    /// Sends each record in a batch of its own, so that an error belongs to that record.
+    quarantine: ThreadedProducer<Callbacks>,
+}
+
+impl Producers {
+    pub(super) fn new(shared: &Arc<Shared>) -> Result<Self, KafkaError> {
+        let options = &shared.options;
+        let mut config = options.connect.client_config("consign-relay");
+        let create = |config: &rdkafka::ClientConfig| {
+            let producer = config.create_with_context(Callbacks(Arc::clone(shared)));
+            producer.map_err(|error| KafkaError::failed("create the Kafka producer", &error))
+        };
+        config
+            .set("acks", "all")
+            .set("enable.idempotence", options.idempotence.to_string())
+            // The Java client's partitioner. librdkafka's default would put a key in another partition.
+            .set("partitioner", "murmur2_random")
+            .set("compression.type", options.compression.name())
+            // An ordered chain pays the linger for each of its events.
+            .set("linger.ms", "1")
+            .set("message.max.bytes", options.message_bytes_max.to_string())
+            .set(
+                "queue.buffering.max.kbytes",
+                QUEUE_BYTES.max(options.message_bytes_max).div_ceil(1024).to_string(),
+            )
+            .set("message.timeout.ms", options.delivery_timeout.as_millis().to_string())
+            .set("request.timeout.ms", (options.delivery_timeout / 2).as_millis().to_string())
+            // Enough for a lost connection, while too few replicas are reported within a second. Following a new
+            // leader does not count as a retry.
+            .set("retries", "2");
+        let window = create(&config)?;
+        // With idempotence, each rejected record would interrupt the sequence of the records behind it.
+        config.set("enable.idempotence", "false").set("batch.num.messages", "1").set("linger.ms", "0");
+        Ok(Self { window, quarantine: create(&config)? })
+    }
+}
+
+impl Shared {
+    pub(super) fn new(options: DestinationOptions) -> Self {
+        Self {
+            options,
+            topics: Topics::default(),
+            producers: RwLock::default(),
+            log: ClientLog::default(),
+            all_brokers_down: AtomicBool::new(false),
+            stopped: AtomicBool::new(false),
+        }
+    }
+
+    pub(super) fn stop(&self) {
+        self.stopped.store(true, Ordering::Relaxed);
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.stopped.load(Ordering::Relaxed)
+    }
+
+    /// Hands the record to librdkafka, which stamps it with the current time. Retention counts from the
+    /// timestamp, so a record with the date of an old event would be deleted at once.
+    pub(super) fn enqueue(
+        &self,
+        mode: PublishMode,
+        publish: &Publish,
+        partition: Option<i32>,
+    ) -> Result<oneshot::Receiver<Report>, Code> {
+        let (sender, report) = oneshot::channel();
+        let record = BaseRecord {
+            topic: &publish.route.key,
+            partition,
+            // Never a null value, which would delete the key from a compacted topic.
+            payload: Some(publish.event.payload.as_deref().unwrap_or_default()),
+            key: publish.event.aggregate.id.as_deref(),
+            timestamp: None,
+            headers: Some(record::headers(&publish.event, &self.options)),
+            delivery_opaque: Box::new(sender),
+        };
+        let producers = self.producers.read().unwrap_or_else(PoisonError::into_inner);
+        let sent = match (producers.as_ref().ok_or(Code::Fatal)?, mode) {
+            (producers, PublishMode::Window) => producers.window.send(record),
+            (producers, PublishMode::Quarantine) => producers.quarantine.send(record),
+        };
+        sent.map(|()| report).map_err(|(error, _)| code_of(&error))
+    }
+
+    /// Runs until [`Shared::stop`].
+    pub(super) fn supervise(self: &Arc<Self>, first: Producers, readiness: &watch::Sender<Readiness>) {
+        let unavailable = |reason: String| drop(readiness.send_replace(Readiness::Unavailable(reason)));
+        let install = |producers: Option<Producers>| {
+            std::mem::replace(&mut *self.producers.write().unwrap_or_else(PoisonError::into_inner), producers)
+        };
+        let mut first = Some(first);
+        while !self.is_stopped() {
+            match first.take().map_or_else(|| Producers::new(self), Ok) {
+                Ok(producers) if self.connect(&producers, unavailable) => {
+                    install(Some(producers));
+                    readiness.send_replace(Readiness::Accepting);
+                    unavailable(self.serve(readiness));
+                    // Dropping the producers discards their queues. The relay publishes those events again, and
+                    // a record that arrived much later could be out of order.
+                    drop(install(None));
+                    self.topics.clear();
+                }
+                Ok(_) => {}
+                Err(error) => unavailable(error.to_string()),
+            }
+            if !self.is_stopped() {
+                thread::park_timeout(5 * TICK);
+            }
+        }
+        unavailable("the destination is closed".to_owned());
+    }
+
+    /// Waits for the first response of a broker. Returns false if the destination was stopped.
+    fn connect(&self, producers: &Producers, unavailable: impl Fn(String)) -> bool {
+        let started = Instant::now();
+        let mut explained = false;
+        while producers.window.client().fetch_cluster_id(TICK).is_none() {
+            if self.is_stopped() {
+                return false;
+            }
+            let silent = !explained && started.elapsed() >= self.options.delivery_timeout;
+            if let Some(cause) = self.log.take_error().or_else(|| silent.then(|| "no response".to_owned())) {
+                // Without the duration at its end, the reason stays the same and the relay logs it once.
+                let cause = cause.split(" (after ").next().unwrap_or_default();
+                unavailable(format!("cannot connect to Kafka: {cause}; {CONNECT_ADVICE}"));
+                explained = true;
+            }
+            thread::sleep(TICK / 10);
+        }
+        self.all_brokers_down.store(false, Ordering::Relaxed);
+        true
+    }
+
+    /// Looks up topics until the producers must be replaced, and returns the reason.
+    fn serve(&self, readiness: &watch::Sender<Readiness>) -> String {
+        let producers = self.producers.read().unwrap_or_else(PoisonError::into_inner);
+        let client = producers.as_ref().expect("the supervisor has installed them").window.client();
+        let mut silent_since = None;
+        while !self.is_stopped() {
+            if let Some((_, cause)) = client.fatal_error() {
+                return format!("the Kafka producer failed and is being replaced: {cause}");
+            }
+            // librdkafka also reports this state between two addresses of one host, so verify it.
+            let down = self.all_brokers_down.load(Ordering::Relaxed);
+            let wanted = self.topics.next_wanted();
+            if wanted.is_none() && !down {
+                thread::park_timeout(TICK);
+                continue;
+            }
+            let (topic, started) = (wanted.or_else(|| self.topics.any_known()), Instant::now());
+            let Ok(metadata) = client.fetch_metadata(topic.as_deref(), REQUEST_TIMEOUT) else {
+                let patience = if down { TICK } else { self.options.delivery_timeout };
+                // One failure is not enough: a pause of this process could have caused it.
+                if silent_since.get_or_insert_with(Instant::now).elapsed() >= patience {
+                    let cause = self.log.take_error().unwrap_or_else(|| "no response".to_owned());
+                    return format!("lost the connection to Kafka: {cause}; {CONNECT_ADVICE}");
+                }
+                thread::sleep(TICK / 10);
+                continue;
+            };
+            silent_since = None;
+            self.all_brokers_down.store(false, Ordering::Relaxed);
+            if let Some(topic) = topic {
+                if let Some(partition) = self.topics.looked_up(&topic, started, &metadata).first() {
+                    self.warn_unavailable(&topic, *partition, Code::LeaderNotAvailable);
+                }
+                readiness.send_modify(|_| {});
+            }
+        }
+        "the destination is closed".to_owned()
+    }
+
+    fn warn_unavailable(&self, topic: &str, partition: i32, code: Code) {
+        let reason = outcome::describe(code, topic);
+        self.log.warn(&format!("events for partition {partition} are waiting: {reason}"));
+    }
+}
+
+struct Callbacks(Arc<Shared>);
+
+impl ClientContext for Callbacks {
+    fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
+        self.0.log.log(level, facility, message);
+    }
+
+    fn error(&self, error: rdkafka::error::KafkaError, reason: &str) {
+        if code_of(&error) == Code::AllBrokersDown {
+            self.0.all_brokers_down.store(true, Ordering::Relaxed);
+        }
+        self.0.log.error(error, reason);
+    }
+}
+
+impl ProducerContext for Callbacks {
+    type DeliveryOpaque = Box<oneshot::Sender<Report>>;
+
+    fn delivery(&self, result: &DeliveryResult<'_>, publish: Self::DeliveryOpaque) {
+        let (record, error) = match result {
+            Ok(record) => (record, None),
+            Err((error, record)) => (record, Some(code_of(error))),
+        };
+        if error.is_none_or(|code| outcome::classify(code).0 == Subject::Partition) {
+            self.0.topics.delivered(record.topic(), record.partition(), error);
+            if let Some(code) = error {
+                self.0.warn_unavailable(record.topic(), record.partition(), code);
+            }
+        }
+        // The publish may have ended at its deadline.
+        let _ = publish.send(error.map_or(Ok((record.partition(), record.offset())), Err));
+    }
+}
+
+fn code_of(error: &rdkafka::error::KafkaError) -> Code {
+    error.rdkafka_error_code().unwrap_or(Code::Fail)
+}

@@ -1,0 +1,174 @@
+//! Tracks which topics exist and which of their partitions are unavailable. Records for those are refused at
+//! once, because waiting for their timeouts would fill the relay's window and delay all other partitions.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use consign_core::lease::Publish;
+use consign_core::outcome::Outcome;
+use rdkafka::error::RDKafkaErrorCode as Code;
+use rdkafka::metadata::Metadata;
+
+use super::outcome::{self, Stage};
+
+/// While a partition is unavailable, its topic is looked up and one record is admitted at this interval.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// A failed lookup is forgotten after this time, because route keys may come from rows.
+const FAILURE_KEPT: Duration = Duration::from_mins(1);
+
+#[derive(Debug, Default)]
+pub(super) struct Topics(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    known: HashMap<String, Topic>,
+    /// The topics that the supervisor must look up.
+    wanted: VecDeque<String>,
+}
+
+#[derive(Debug)]
+struct Topic {
+    /// When the last lookup started.
+    checked: Instant,
+    /// The number of partitions, which is at least 1, or the error of the lookup.
+    partitions: Result<i32, Code>,
+    leaderless: Vec<i32>,
+    /// The partitions whose last record failed, with the error and the time of the next probe.
+    failing: BTreeMap<i32, (Code, Instant)>,
+}
+
+impl Topics {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Decides whether a publish that began at `started` is sent, and chooses the partition of a record without
+    /// a key if some partitions are unavailable. Returns `None` if the topic must be looked up first.
+    pub(super) fn admit(&self, publish: &Publish, started: Instant) -> Option<Result<Option<i32>, Outcome>> {
+        let (name, mut state) = (&publish.route.key, self.lock());
+        let known =
+            state.known.get_mut(name).filter(|topic| topic.partitions.is_ok() || topic.checked >= started);
+        let Some(topic) = known else {
+            state.want(name);
+            return None;
+        };
+        if topic.partitions.is_ok() && topic.leaderless.is_empty() && topic.failing.is_empty() {
+            return Some(Ok(None));
+        }
+        let admission = topic.partitions.and_then(|count| {
+            if let Some(key) = &publish.event.aggregate.id {
+                return topic.enter(partition_of(key, count)).map(|_| None);
+            }
+            let first = partition_of(publish.event.id.as_str(), count);
+            let open = (first + 1..count).chain(0..first).find(|next| topic.is_healthy(*next));
+            topic.enter(first).or_else(|code| open.ok_or(code)).map(Some)
+        });
+        if topic.checked.elapsed() >= PROBE_INTERVAL {
+            state.want(name);
+        }
+        Some(admission.map_err(|code| outcome::failed(code, name, Stage::Unsent)))
+    }
+
+    /// Returns the reason if a record that is waiting for its result has no leader, or no topic any more.
+    pub(super) fn stranded(&self, publish: &Publish) -> Option<Code> {
+        let (name, mut state) = (&publish.route.key, self.lock());
+        if state.known.get(name)?.checked.elapsed() >= PROBE_INTERVAL {
+            state.want(name);
+        }
+        let topic = &state.known[name];
+        let count = match topic.partitions {
+            Ok(count) => count,
+            Err(code) => return (!outcome::is_batch_error(code)).then_some(code),
+        };
+        let partition = partition_of(publish.event.aggregate.id.as_ref()?, count);
+        topic.leaderless.contains(&partition).then_some(Code::LeaderNotAvailable)
+    }
+
+    /// Records that a partition stored a record (`None`), or failed to.
+    pub(super) fn delivered(&self, name: &str, partition: i32, error: Option<Code>) {
+        if let Some(topic) = self.lock().known.get_mut(name).filter(|_| partition >= 0) {
+            match error {
+                Some(code) => topic.failing.insert(partition, (code, Instant::now() + PROBE_INTERVAL)),
+                None => topic.failing.remove(&partition),
+            };
+        }
+    }
+
+    pub(super) fn next_wanted(&self) -> Option<String> {
+        self.lock().wanted.front().cloned()
+    }
+
+    pub(super) fn any_known(&self) -> Option<String> {
+        self.lock().known.keys().next().cloned()
+    }
+
+    /// Stores the result of a lookup that began at `checked`. Returns the partitions without a leader.
+    pub(super) fn looked_up(&self, name: &str, checked: Instant, metadata: &Metadata) -> Vec<i32> {
+        let found = metadata.topics().first();
+        let all = found.map_or(&[][..], |topic| topic.partitions());
+        let partitions = match found.and_then(rdkafka::metadata::MetadataTopic::error) {
+            Some(error) => Err(error.into()),
+            None => i32::try_from(all.len()).ok().filter(|count| *count > 0).ok_or(Code::LeaderNotAvailable),
+        };
+        let leaderless: Vec<i32> =
+            all.iter().filter(|it| it.leader() < 0).map(rdkafka::metadata::MetadataPartition::id).collect();
+        let mut state = self.lock();
+        state.wanted.retain(|wanted| wanted != name);
+        state.known.retain(|_, topic| topic.partitions.is_ok() || topic.checked.elapsed() < FAILURE_KEPT);
+        let failing = state.known.remove(name).map(|topic| topic.failing).unwrap_or_default();
+        let topic = Topic { checked, partitions, leaderless: leaderless.clone(), failing };
+        state.known.insert(name.to_owned(), topic);
+        leaderless
+    }
+
+    pub(super) fn clear(&self) {
+        *self.lock() = State::default();
+    }
+}
+
+impl State {
+    fn want(&mut self, name: &str) {
+        if self.wanted.iter().all(|wanted| wanted != name) {
+            self.wanted.push_back(name.to_owned());
+        }
+    }
+}
+
+impl Topic {
+    fn is_healthy(&self, partition: i32) -> bool {
+        !self.leaderless.contains(&partition) && !self.failing.contains_key(&partition)
+    }
+
+    /// Admits a record if the partition is healthy, or if the record is its next probe.
+    fn enter(&mut self, partition: i32) -> Result<i32, Code> {
+        if self.leaderless.contains(&partition) {
+            return Err(Code::LeaderNotAvailable);
+        }
+        if let Some((code, probe_at)) = self.failing.get_mut(&partition) {
+            if Instant::now() < *probe_at {
+                return Err(*code);
+            }
+            *probe_at = Instant::now() + PROBE_INTERVAL;
+        }
+        Ok(partition)
+    }
+}
+
+/// Predicts the choice of librdkafka's partitioner, which Rust code cannot call: `Utils.murmur2` of the Java
+/// client. It decides only whether a record with a key is sent, never where.
+fn partition_of(key: &str, count: i32) -> i32 {
+    const MULTIPLIER: u32 = 0x5bd1_e995;
+    let (words, tail) = key.as_bytes().as_chunks::<4>();
+    let mut hash = 0x9747_b28c ^ u32::try_from(key.len()).unwrap_or(u32::MAX);
+    for word in words {
+        let word = u32::from_le_bytes(*word).wrapping_mul(MULTIPLIER);
+        hash = hash.wrapping_mul(MULTIPLIER) ^ (word ^ (word >> 24)).wrapping_mul(MULTIPLIER);
+    }
+    if !tail.is_empty() {
+        let rest = tail.iter().rev().fold(0, |rest, byte| rest << 8 | u32::from(*byte));
+        hash = (hash ^ rest).wrapping_mul(MULTIPLIER);
+    }
+    hash = (hash ^ (hash >> 13)).wrapping_mul(MULTIPLIER);
+    ((hash ^ (hash >> 15)) & 0x7fff_ffff).cast_signed() % count
+}
