@@ -1,20 +1,16 @@
 //! Apache Kafka, through librdkafka. No type of `rdkafka` leaves this module.
 //!
 //! - [`ConnectOptions`] names the cluster, with TLS and SASL.
+//! - [`KafkaDestination`] publishes events. The route key is the topic, and the aggregate id is the record key.
 //! - [`KafkaSource`] consumes a topic as a member of a consumer group.
 
 mod connection;
+mod destination;
 mod source;
 
 pub use connection::{ConnectOptions, Sasl, SaslMechanism, Tls};
-pub use source::{KafkaReceipt, KafkaSource, OnLostRecords, SourceOptions};
-//! - [`KafkaDestination`] publishes events. The route key is the topic, and the aggregate id is the record key.
-
-mod connection;
-mod destination;
-
-pub use connection::{ConnectOptions, Sasl, SaslMechanism, Tls};
 pub use destination::{Compression, DestinationOptions, KafkaDestination, check_topic_name};
+pub use source::{KafkaReceipt, KafkaSource, OnLostRecords, SourceOptions};
 
 /// An invalid setting, or a failed request to the cluster. The text never contains a password.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
