@@ -3,14 +3,21 @@
 //! - [`ConnectOptions`] names the cluster, with TLS and SASL.
 //! - [`KafkaDestination`] publishes events. The route key is the topic, and the aggregate id is the record key.
 //! - [`KafkaSource`] consumes a topic as a member of a consumer group.
+//! - [`Admin`] reads lag and finds records, and [`Topology`] creates and checks topics with it.
 
+mod admin;
 mod connection;
 mod destination;
+mod inspect;
 mod source;
+mod topology;
 
+pub use admin::Admin;
 pub use connection::{ConnectOptions, Sasl, SaslMechanism, Tls};
 pub use destination::{Compression, DestinationOptions, KafkaDestination, check_topic_name};
+pub use inspect::{LATE, Lag, PartitionLag, Search};
 pub use source::{KafkaReceipt, KafkaSource, OnLostRecords, SourceOptions};
+pub use topology::{Group, Topic, Topology};
 
 /// An invalid setting, or a failed request to the cluster. The text never contains a password.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -3,3 +3,4 @@
 
 mod destination;
 mod fixture;
+mod topology;

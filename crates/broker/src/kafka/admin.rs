@@ -1,0 +1,272 @@
+//! The client for administration. Its requests have a deadline, and run on tokio's blocking threads.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use consign_core::finding::Finding;
+use rdkafka::admin::{AdminClient, AdminOptions};
+use rdkafka::client::DefaultClientContext;
+use rdkafka::config::RDKafkaLogLevel;
+use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
+use rdkafka::error::{KafkaResult, RDKafkaErrorCode as Code};
+use rdkafka::metadata::Metadata;
+use rdkafka::{ClientConfig, ClientContext};
+use tokio::runtime::Handle;
+
+use super::{ConnectOptions, KafkaError};
+
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// A name with several addresses may refuse the first connection and accept the next.
+const REFUSALS_MAX: usize = 3;
+
+/// Inspects and changes a cluster. It never joins a consumer group, and only `Topology::apply` creates topics.
+#[derive(Clone, Debug)]
+pub struct Admin {
+    connect: ConnectOptions,
+    timeout: Duration,
+    idle: Arc<Idle>,
+}
+
+/// The clients between requests, by group, so that polling for metrics opens no new connections.
+#[derive(Debug, Default)]
+struct Idle(Mutex<BTreeMap<String, BaseConsumer<Failures>>>);
+
+/// A client for the duration of one operation. Its methods block, and describe a failure as a finding.
+pub(super) struct Session {
+    pub consumer: BaseConsumer<Failures>,
+    pub deadline: Instant,
+    pub connect: ConnectOptions,
+}
+
+/// The connection errors of a client. A failed request itself only reports a transport failure.
+#[derive(Debug, Default)]
+pub(super) struct Failures(Mutex<Vec<(Code, String)>>);
+
+impl ClientContext for Failures {
+    fn error(&self, error: rdkafka::error::KafkaError, reason: &str) {
+        lock(&self.0).push((error.rdkafka_error_code().unwrap_or(Code::Fail), reason.to_owned()));
+    }
+}
+
+impl ConsumerContext for Failures {}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Drop for Idle {
+    fn drop(&mut self) {
+        // Dropping a client waits for its threads.
+        if let Ok(runtime) = Handle::try_current() {
+            let clients = std::mem::take(&mut *lock(&self.0));
+            runtime.spawn_blocking(move || drop(clients));
+        }
+    }
+}
+
+impl From<Finding> for KafkaError {
+    fn from(Finding { subject, text, fix, .. }: Finding) -> Self {
+        Self::new(format!("{subject}: {text}; {fix}"))
+    }
+}
+
+impl Admin {
+    /// Checks the settings, without connecting. Each operation has 15 seconds.
+    pub fn new(connect: ConnectOptions) -> Result<Self, KafkaError> {
+        let checked = connect.client_config("consign").create_native_config();
+        checked.map_err(|error| KafkaError::failed("configure the client", &error))?;
+        Ok(Self { connect, timeout: TIMEOUT, idle: Arc::default() })
+    }
+
+    /// Sets the time that each operation may take.
+    #[must_use]
+    pub fn within(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+
+    /// Deletes a topic with all its records. A missing topic is not an error.
+    pub async fn delete_topic(&self, name: &str) -> Result<(), KafkaError> {
+        let name = name.to_owned();
+        let deleted = self.run("", move |session| {
+            let results =
+                session.administer(async |client, options| client.delete_topics(&[&name], options).await);
+            all_done("topic", results?, Code::UnknownTopicOrPartition)
+        });
+        Ok(deleted.await?)
+    }
+
+    /// Deletes the offsets of a group that has no members. A missing group is not an error.
+    pub async fn delete_group(&self, name: &str) -> Result<(), KafkaError> {
+        let name = name.to_owned();
+        let deleted = self.run("", move |session| {
+            let results =
+                session.administer(async |client, options| client.delete_groups(&[&name], options).await);
+            all_done("group", results?, Code::GroupIdNotFound)
+        });
+        Ok(deleted.await?)
+    }
+
+    /// Runs blocking requests with a client for `group`, or for no group if the name is empty. The client sees
+    /// the records of open transactions, so that its offsets are those of Kafka's own tools.
+    pub(super) async fn run<T: Send + 'static>(
+        &self,
+        group: &str,
+        work: impl FnOnce(&Session) -> Result<T, Finding> + Send + 'static,
+    ) -> Result<T, Finding> {
+        let (admin, group) = (self.clone(), group.to_owned());
+        let task = tokio::task::spawn_blocking(move || {
+            let idle = lock(&admin.idle.0).remove(&group);
+            let consumer = idle.map_or_else(|| client(&admin.connect, &group, "read_uncommitted"), Ok)?;
+            let session =
+                Session { consumer, deadline: Instant::now() + admin.timeout, connect: admin.connect };
+            // Forget the errors of idle connections that the brokers have closed.
+            while session.consumer.poll(Duration::ZERO).is_some() {}
+            lock(&session.consumer.context().0).clear();
+            let answer = work(&session)?;
+            lock(&admin.idle.0).insert(group, session.consumer);
+            Ok(answer)
+        });
+        task.await.unwrap_or_else(|error| Err(unreachable(&self.connect, error.to_string())))
+    }
+}
+
+/// Creates a client that can read a group's offsets. It never subscribes, so it is no member of the group.
+pub(super) fn client(
+    connect: &ConnectOptions,
+    group: &str,
+    isolation: &str,
+) -> Result<BaseConsumer<Failures>, Finding> {
+    let mut config = quiet_config(connect);
+    config
+        .set("enable.auto.commit", "false")
+        .set("enable.partition.eof", "true")
+        .set("auto.offset.reset", "error")
+        .set("isolation.level", isolation)
+        // librdkafka reports at most once in this period that all brokers are down.
+        .set("reconnect.backoff.max.ms", "500")
+        .set("fetch.wait.max.ms", "20")
+        .set("fetch.queue.backoff.ms", "20")
+        .set("queued.max.messages.kbytes", "4096");
+    if !group.is_empty() {
+        config.set("group.id", group);
+    }
+    let created = config.create_with_context(Failures::default());
+    created.map_err(|error| unreachable(connect, KafkaError::failed("create the client", &error).to_string()))
+}
+
+fn quiet_config(connect: &ConnectOptions) -> ClientConfig {
+    let mut config = connect.client_config("consign");
+    config.set_log_level(RDKafkaLogLevel::Emerg);
+    config
+}
+
+impl Session {
+    pub fn remaining(&self) -> Duration {
+        self.deadline.saturating_duration_since(Instant::now())
+    }
+
+    /// Repeats a request until the deadline. The first tries are short, because librdkafka would wait out the
+    /// whole timeout even after a wrong password.
+    pub fn request<T>(&self, mut request: impl FnMut(Duration) -> KafkaResult<T>) -> Result<T, Finding> {
+        const PAUSE: Duration = Duration::from_millis(20);
+        let mut timeout = Duration::from_millis(250);
+        loop {
+            let error = match request(timeout.min(self.remaining())) {
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            };
+            while self.consumer.poll(PAUSE).is_some() && !self.remaining().is_zero() {}
+            let failures = lock(&self.consumer.context().0);
+            let find = |wanted: &dyn Fn(Code) -> bool| failures.iter().rfind(|(code, _)| wanted(*code));
+            let mut codes = failures.iter().map(|(code, _)| *code).chain(error.rdkafka_error_code());
+            if let Some(code) = codes.find(|code| is_denial(*code)) {
+                return Err(denied(&cluster(&self.connect), code));
+            }
+            if let Some((code, reason)) = find(&|code| matches!(code, Code::Authentication | Code::SSL)) {
+                let fix = if *code == Code::SSL {
+                    "set tls_ca_file to the authority of the brokers' certificates, use a host name that they \
+                     contain, and use kafkas:// only for a TLS port"
+                } else {
+                    "correct the user and the password in url or password_file, or sasl_mechanism"
+                };
+                return Err(Finding { fix: fix.into(), ..unreachable(&self.connect, reason.clone()) });
+            }
+            let refusals = failures.iter().filter(|(code, _)| *code == Code::AllBrokersDown).count();
+            if refusals >= REFUSALS_MAX || self.remaining().is_zero() {
+                let cause = find(&|code| code != Code::AllBrokersDown).map(|(_, reason)| reason.clone());
+                return Err(unreachable(
+                    &self.connect,
+                    cause.unwrap_or_else(|| format!("no answer in time ({error})")),
+                ));
+            }
+            timeout = (timeout * 2).min(TIMEOUT);
+        }
+    }
+
+    /// Returns the brokers, and one topic or all topics.
+    pub fn metadata(&self, topic: Option<&str>) -> Result<Metadata, Finding> {
+        self.request(|timeout| self.consumer.fetch_metadata(topic, timeout))
+    }
+
+    /// Makes a request of the admin API, which needs a client of its own.
+    pub fn administer<T>(
+        &self,
+        request: impl AsyncFnOnce(&AdminClient<DefaultClientContext>, &AdminOptions) -> KafkaResult<T>,
+    ) -> Result<T, Finding> {
+        let timeout = Some(self.remaining());
+        let options = AdminOptions::new().request_timeout(timeout).operation_timeout(timeout);
+        let client = quiet_config(&self.connect).create();
+        let answer = client.and_then(|client| Handle::current().block_on(request(&client, &options)));
+        answer.map_err(|error| {
+            unreachable(&self.connect, KafkaError::failed("administer the cluster", &error).to_string())
+        })
+    }
+}
+
+/// Returns the first error of an admin request, other than `harmless`.
+pub(super) fn all_done(
+    kind: &str,
+    results: Vec<Result<String, (String, Code)>>,
+    harmless: Code,
+) -> Result<(), Finding> {
+    let Some((name, code)) = results.into_iter().filter_map(Result::err).find(|(_, code)| *code != harmless)
+    else {
+        return Ok(());
+    };
+    let subject = format!("{kind} {name:?}");
+    let fix = match code {
+        code if is_denial(code) => return Err(denied(&subject, code)),
+        Code::InvalidReplicationFactor => "lower replicas to the number of brokers, or start more brokers",
+        Code::NonEmptyGroup => "stop the group's consumers first",
+        _ => "see the broker's log for the details",
+    };
+    Err(Finding::error(
+        "broker-unreachable",
+        subject,
+        format!("the cluster refused the request: {code}"),
+        fix,
+    ))
+}
+
+pub(super) const fn is_denial(code: Code) -> bool {
+    matches!(
+        code,
+        Code::TopicAuthorizationFailed | Code::GroupAuthorizationFailed | Code::ClusterAuthorizationFailed
+    )
+}
+
+pub(super) fn denied(subject: &str, code: Code) -> Finding {
+    let fix = "with kafka-acls.sh, allow this user Write on the topics that it publishes to, Read on the topics and \
+               groups that it consumes, and Create on the topics that `consign topology apply` creates";
+    Finding::error("broker-rights", subject, format!("the user lacks a permission: {code}"), fix)
+}
+
+pub(super) fn cluster(connect: &ConnectOptions) -> String {
+    format!("Kafka at {}", connect.servers.join(","))
+}
+
+fn unreachable(connect: &ConnectOptions, text: String) -> Finding {
+    let fix = "start the cluster, or correct url: a TLS port needs kafkas://, and a SASL port needs a user";
+    Finding::error("broker-unreachable", cluster(connect), text, fix)
+}

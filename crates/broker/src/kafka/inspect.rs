@@ -1,0 +1,278 @@
+//! Reads a group's lag, searches a topic for an event, and moves a group past a record.
+
+use std::collections::BTreeMap;
+use std::ops::{ControlFlow, Range};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use consign_core::finding::Finding;
+use rdkafka::consumer::{CommitMode, Consumer};
+use rdkafka::error::{KafkaError as Error, RDKafkaErrorCode as Code};
+use rdkafka::message::{BorrowedMessage, Headers};
+use rdkafka::metadata::Metadata;
+use rdkafka::{Message as _, Offset, TopicPartitionList};
+
+use super::KafkaError;
+use super::admin::{Admin, Session, denied, is_denial};
+
+/// A partition is late if its next record has waited for this long.
+pub const LATE: Duration = Duration::from_mins(1);
+/// A search reads these periods before and after the time of sending, one after the other.
+const WINDOWS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(30), Duration::from_mins(15)];
+const SEARCHED_RECORDS_MAX: u64 = 200_000;
+
+/// How far a group is behind in a topic.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Lag {
+    /// Empty if the topic does not exist.
+    pub partitions: Vec<PartitionLag>,
+    /// The sum of [`PartitionLag::lag`].
+    pub total: u64,
+}
+
+/// A group's position in one partition.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PartitionLag {
+    pub partition: i32,
+    /// The next offset that the group reads, if the group has committed one.
+    pub committed: Option<i64>,
+    /// The oldest offset that the partition still has.
+    pub first: i64,
+    /// The offset that the next new record gets.
+    pub end: i64,
+    /// Whether an unread record is older than [`LATE`]: the group is stuck here, or far behind.
+    pub is_late: bool,
+}
+
+/// The result of searching a topic for an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Search {
+    Found {
+        partition: i32,
+        offset: i64,
+    },
+    /// No record within this period before or after the time of sending has the id.
+    Absent {
+        within: Duration,
+    },
+    /// The search reached its limit of time or of records.
+    GaveUp {
+        records: u64,
+    },
+}
+
+impl PartitionLag {
+    /// Returns the oldest offset that the group has not read and that still exists.
+    pub fn next(&self) -> i64 {
+        self.committed.unwrap_or(self.first).max(self.first)
+    }
+
+    /// Returns the number of unread offsets. Transactions and compaction leave offsets without a record.
+    pub fn lag(&self) -> u64 {
+        u64::try_from(self.end - self.next()).unwrap_or(0)
+    }
+
+    /// Returns the number of offsets that were deleted before the group read them.
+    pub fn lost(&self) -> u64 {
+        self.committed.and_then(|committed| u64::try_from(self.first - committed).ok()).unwrap_or(0)
+    }
+
+    /// Describes a committed offset that is outside the partition.
+    pub fn loss(&self) -> Option<String> {
+        let (Self { partition, first, end, .. }, committed) = (self, self.committed?);
+        if committed > *end {
+            let cause = "the topic was recreated or truncated";
+            return Some(format!(
+                "partition {partition} ends at offset {end}, before the group's offset {committed}: {cause}"
+            ));
+        }
+        (committed < *first).then(|| {
+            format!(
+                "offsets {committed} to {} of partition {partition} were deleted before the group read them",
+                first - 1
+            )
+        })
+    }
+}
+
+impl Admin {
+    /// Returns the group's position in every partition of the topic. Fails if a partition has no leader.
+    pub async fn lag(&self, group: &str, topic: &str) -> Result<Lag, KafkaError> {
+        let topic = topic.to_owned();
+        let partitions = self.run(group, move |session| session.lag(&topic, LATE)).await?;
+        Ok(Lag { total: partitions.iter().map(PartitionLag::lag).sum(), partitions })
+    }
+
+    /// Searches the records around the time `sent` for the event id. Reads at most 200,000 records.
+    pub async fn find(&self, topic: &str, event_id: &str, sent: SystemTime) -> Result<Search, KafkaError> {
+        let (topic, event_id) = (topic.to_owned(), event_id.to_owned());
+        // librdkafka reads only with a group's name. Nothing is committed for it, so the group never exists.
+        Ok(self.run("consign.trace", move |session| session.find(&topic, &event_id, sent)).await?)
+    }
+
+    /// Sets the next offset that a group reads. Fails while the group has members.
+    pub async fn commit(
+        &self,
+        group: &str,
+        topic: &str,
+        partition: i32,
+        offset: i64,
+    ) -> Result<(), KafkaError> {
+        let offsets = list(topic, [(partition, Offset::Offset(offset))]);
+        let answer = self.run(group, move |session| {
+            session.request(|timeout| {
+                // A commit has no timeout, so first see that the group's coordinator answers.
+                session.consumer.committed_offsets(offsets.clone(), timeout)
+            })?;
+            Ok(session.consumer.commit(&offsets, CommitMode::Sync))
+        });
+        answer.await?.map_err(|error| match error.rdkafka_error_code() {
+            Some(Code::UnknownMemberId | Code::IllegalGeneration | Code::RebalanceInProgress) => KafkaError::new(format!(
+                "group {group:?} has members, and Kafka lets only them commit: stop all its consumers and repeat the \
+                 command; a consumer that was killed stays a member until its session times out, within a minute"
+            )),
+            _ => KafkaError::failed(&format!("commit for group {group:?}"), &error),
+        })
+    }
+}
+
+/// Returns the ids of the partitions of the one topic in `metadata`, or none if the topic does not exist.
+pub(super) fn partitions(metadata: &Metadata) -> Result<Vec<i32>, Finding> {
+    let Some(topic) = metadata.topics().first() else { return Ok(Vec::new()) };
+    if let Some(code) = topic.error().map(Code::from).filter(|code| is_denial(*code)) {
+        return Err(denied(&format!("topic {:?}", topic.name()), code));
+    }
+    let mut ids: Vec<i32> = topic.partitions().iter().map(rdkafka::metadata::MetadataPartition::id).collect();
+    ids.sort_unstable();
+    Ok(ids)
+}
+
+fn list(topic: &str, offsets: impl IntoIterator<Item = (i32, Offset)>) -> TopicPartitionList {
+    let mut list = TopicPartitionList::new();
+    for (partition, offset) in offsets {
+        // This fails only for a negative offset, and then leaves the partition without one.
+        let _ = list.add_partition(topic, partition).set_offset(offset);
+    }
+    list
+}
+
+/// Returns the actual offsets in a list, by partition.
+fn numbers(list: &TopicPartitionList) -> Result<BTreeMap<i32, i64>, Error> {
+    let mut numbers = BTreeMap::new();
+    for element in list.elements() {
+        element.error()?;
+        if let Offset::Offset(offset) = element.offset() {
+            numbers.insert(element.partition(), offset);
+        }
+    }
+    Ok(numbers)
+}
+
+/// Returns the request for the first offset at or after a time.
+fn at(time: Option<SystemTime>) -> Offset {
+    let since = time.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
+    Offset::Offset(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
+}
+
+impl Session {
+    /// Returns the beginning, the end or the offset at a time, for all partitions in one request per broker.
+    fn offsets(&self, topic: &str, partitions: &[i32], place: Offset) -> Result<BTreeMap<i32, i64>, Finding> {
+        let wanted = list(topic, partitions.iter().map(|partition| (*partition, place)));
+        self.request(|timeout| numbers(&self.consumer.offsets_for_times(wanted.clone(), timeout)?))
+    }
+
+    pub(super) fn lag(&self, topic: &str, late: Duration) -> Result<Vec<PartitionLag>, Finding> {
+        let ids = partitions(&self.metadata(Some(topic))?)?;
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
+        // All three only grow, so in this order a running group never appears to be outside the partition.
+        let first = self.offsets(topic, &ids, Offset::Beginning)?;
+        let wanted = list(topic, ids.iter().map(|id| (*id, Offset::Invalid)));
+        let committed =
+            self.request(|timeout| numbers(&self.consumer.committed_offsets(wanted.clone(), timeout)?))?;
+        let end = self.offsets(topic, &ids, Offset::End)?;
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "records are dated by wall clocks, and this only informs"
+        )]
+        let recent = self.offsets(topic, &ids, at(SystemTime::now().checked_sub(late)))?;
+        let lags = ids.into_iter().map(|partition| {
+            let [first, end] = [&first, &end].map(|offsets| offsets.get(&partition).copied().unwrap_or(0));
+            let lag = PartitionLag {
+                partition,
+                committed: committed.get(&partition).copied(),
+                first,
+                end,
+                is_late: false,
+            };
+            PartitionLag {
+                is_late: lag.next() < end.min(recent.get(&partition).copied().unwrap_or(end)),
+                ..lag
+            }
+        });
+        Ok(lags.collect())
+    }
+
+    fn find(&self, topic: &str, event_id: &str, sent: SystemTime) -> Result<Search, Finding> {
+        let ids = partitions(&self.metadata(Some(topic))?)?;
+        let mut records = 0;
+        for window in WINDOWS.into_iter().filter(|_| !ids.is_empty()) {
+            let from = self.offsets(topic, &ids, at(sent.checked_sub(window)))?;
+            let to = self.offsets(topic, &ids, at(sent.checked_add(window)))?;
+            let ranges =
+                from.into_iter().map(|(id, from)| (id, from..to.get(&id).copied().unwrap_or(i64::MAX)));
+            let read = self.read(topic, ranges.collect(), |record| {
+                records += 1;
+                let mut headers = record.headers().into_iter().flat_map(Headers::iter);
+                if headers.any(|header| header.key == "ce_id" && header.value == Some(event_id.as_bytes())) {
+                    return Some(Search::Found { partition: record.partition(), offset: record.offset() });
+                }
+                (records >= SEARCHED_RECORDS_MAX).then_some(Search::GaveUp { records })
+            });
+            if let ControlFlow::Break(search) = read? {
+                return Ok(search.unwrap_or(Search::GaveUp { records }));
+            }
+        }
+        Ok(Search::Absent { within: WINDOWS[WINDOWS.len() - 1] })
+    }
+
+    /// Passes the records in the ranges to `visit`. Breaks with its first answer, or with `None` at the deadline.
+    fn read<T>(
+        &self,
+        topic: &str,
+        mut ranges: BTreeMap<i32, Range<i64>>,
+        mut visit: impl FnMut(&BorrowedMessage<'_>) -> Option<T>,
+    ) -> Result<ControlFlow<Option<T>>, Finding> {
+        ranges.retain(|_, range| !range.is_empty());
+        let starts =
+            list(topic, ranges.iter().map(|(partition, range)| (*partition, Offset::Offset(range.start))));
+        self.request(|_| self.consumer.assign(&starts))?;
+        let mut flow = ControlFlow::Continue(());
+        while !ranges.is_empty() && flow.is_continue() {
+            match self.consumer.poll(self.remaining()) {
+                _ if self.remaining().is_zero() => flow = ControlFlow::Break(None),
+                Some(Ok(record)) => {
+                    let partition = record.partition();
+                    if ranges.get(&partition).is_some_and(|range| range.contains(&record.offset())) {
+                        flow = visit(&record).map_or(flow, |answer| ControlFlow::Break(Some(answer)));
+                    } else if ranges.remove(&partition).is_some() {
+                        // Otherwise this partition's later records would use up the time.
+                        let _ =
+                            self.consumer.incremental_unassign(&list(topic, [(partition, Offset::Invalid)]));
+                    }
+                }
+                Some(Err(Error::PartitionEOF(partition))) => drop(ranges.remove(&partition)),
+                Some(Err(Error::MessageConsumption(code @ Code::TopicAuthorizationFailed))) => {
+                    return Err(denied(&format!("topic {topic:?}"), code));
+                }
+                // librdkafka retries after the other errors.
+                Some(Err(_)) | None => {}
+            }
+        }
+        let _ = self.consumer.unassign();
+        Ok(flow)
+    }
+}

@@ -1,0 +1,205 @@
+//! The required topics and consumer groups. `apply` creates missing topics, and `check` compares them.
+//!
+//! An existing topic is never changed: more partitions would move most keys, and so reorder their events.
+
+mod rules;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{TcpStream, ToSocketAddrs};
+use std::time::Duration;
+
+use consign_core::finding::Finding;
+use rdkafka::admin::{NewTopic, ResourceSpecifier, TopicReplication};
+use rdkafka::consumer::Consumer;
+use rdkafka::error::RDKafkaErrorCode as Code;
+use rdkafka::metadata::Metadata;
+
+use super::KafkaError;
+use super::admin::{Admin, Session, all_done, cluster};
+use super::inspect::partitions;
+use rules::{Found, Partition, Settings};
+
+/// The topics and consumer groups that an application needs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Topology {
+    pub topics: Vec<Topic>,
+    /// Kafka creates a group when its first consumer joins, so groups are only checked.
+    pub groups: Vec<Group>,
+}
+
+/// A topic, as `apply` creates it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Topic {
+    pub name: String,
+    pub partitions: u32,
+    /// The replication factor. From 3 on, `apply` sets `min.insync.replicas=2`.
+    pub replicas: u16,
+    /// Whether Kafka may drop all but the last record of each key.
+    pub compacted: bool,
+}
+
+/// A consumer group and the topic that it reads.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Group {
+    pub name: String,
+    pub topic: String,
+    /// How long the group's consumers keep their markers, or `None` if nothing purges them.
+    pub markers_kept: Option<Duration>,
+    /// The topics of this cluster to which the group's consumers publish dead letters.
+    pub dead_letter_topics: Vec<String>,
+}
+
+impl Topic {
+    /// Returns a topic without compaction.
+    pub fn new(name: impl Into<String>, partitions: u32, replicas: u16) -> Self {
+        Self { name: name.into(), partitions, replicas, compacted: false }
+    }
+
+    fn to_create(&self) -> NewTopic<'_> {
+        let partitions = i32::try_from(self.partitions).unwrap_or(i32::MAX);
+        NewTopic::new(&self.name, partitions, TopicReplication::Fixed(self.replicas.into()))
+            .set("cleanup.policy", if self.compacted { "compact" } else { "delete" })
+            .set("min.insync.replicas", if self.replicas >= 3 { "2" } else { "1" })
+            .set("unclean.leader.election.enable", "false")
+    }
+}
+
+impl Group {
+    /// Returns a group whose markers are kept for ever.
+    pub fn new(name: impl Into<String>, topic: impl Into<String>) -> Self {
+        Self { name: name.into(), topic: topic.into(), markers_kept: None, dead_letter_topics: Vec::new() }
+    }
+}
+
+impl Topology {
+    /// Creates the missing topics, waits for their leaders, and returns their number. It is safe to repeat.
+    ///
+    /// # Errors
+    /// The cluster is unreachable or refuses a topic, or a topic exists with another number of partitions.
+    pub async fn apply(&self, admin: &Admin) -> Result<usize, KafkaError> {
+        let topics = self.topics.clone();
+        let created = admin.run("", move |session| {
+            let (mut missing, mut differing) = (Vec::new(), None);
+            for topic in &topics {
+                match partitions(&session.metadata(Some(&topic.name))?)?.len() {
+                    0 => missing.push(topic.to_create()),
+                    found => differing = differing.or(rules::partition_count(topic, found)),
+                }
+            }
+            if !missing.is_empty() {
+                let results =
+                    session.administer(async |client, options| client.create_topics(&missing, options).await);
+                all_done("topic", results?, Code::TopicAlreadyExists)?;
+            }
+            for topic in &missing {
+                // A leader answers only some time after the controller has created the topic.
+                session.request(|timeout| {
+                    session.consumer.fetch_watermarks(topic.name, topic.num_partitions - 1, timeout)
+                })?;
+            }
+            differing.map_or(Ok(missing.len()), Err)
+        });
+        Ok(created.await?)
+    }
+
+    /// Compares the topology with the cluster, without changing anything. Errors come first.
+    pub async fn check(&self, admin: &Admin) -> Vec<Finding> {
+        let topology = self.clone();
+        let (mut findings, topics) = match admin.run("", move |session| topology.check_topics(session)).await
+        {
+            Ok(checked) => checked,
+            Err(finding) => return vec![finding],
+        };
+        for group in &self.groups {
+            let Some(found) = topics.get(&group.topic) else { continue };
+            findings.extend(rules::group(group, found, &topics));
+            if found.partitions.iter().all(|partition| partition.has_leader) {
+                let (topic, near) = (group.topic.clone(), found.near_retention());
+                match admin.run(&group.name, move |session| session.lag(&topic, near)).await {
+                    Ok(lags) => findings.extend(rules::offsets(group, &lags)),
+                    Err(finding) => {
+                        findings.push(Finding { subject: format!("group {:?}", group.name), ..finding });
+                    }
+                }
+            }
+        }
+        findings.sort_by_key(|finding| std::cmp::Reverse(finding.severity));
+        findings
+    }
+
+    /// Returns the findings about the cluster and its topics, and the topics that exist.
+    fn check_topics(&self, session: &Session) -> Result<(Vec<Finding>, BTreeMap<String, Found>), Finding> {
+        let read = self.groups.iter().flat_map(|group| group.dead_letter_topics.iter().chain([&group.topic]));
+        let names: BTreeSet<&str> =
+            self.topics.iter().map(|topic| &topic.name).chain(read).map(String::as_str).collect();
+        let brokers = session.metadata(names.first().copied())?;
+        check_addresses(&brokers, session)?;
+        let (mut findings, mut topics) = (Vec::new(), BTreeMap::new());
+        for name in names {
+            let metadata = session.metadata(Some(name))?;
+            match partitions(&metadata) {
+                Ok(ids) if ids.is_empty() => findings.push(rules::missing(name, self.topic(name).is_some())),
+                Ok(_) => drop(topics.insert(name.to_owned(), found(&metadata))),
+                Err(denied) => findings.push(denied),
+            }
+        }
+        let broker = brokers.brokers().first().map(|broker| ResourceSpecifier::Broker(broker.id()));
+        let wanted: Vec<_> = topics.keys().map(|name| ResourceSpecifier::Topic(name)).chain(broker).collect();
+        let described =
+            session.administer(async |client, options| client.describe_configs(&wanted, options).await)?;
+        // The answers are in the order of the request. A resource that the user may not describe has no entries.
+        let mut settings = described.into_iter().map(|resource| {
+            let entries = resource.into_iter().flat_map(|resource| resource.entries);
+            entries.filter_map(|entry| Some((entry.name, entry.value?))).collect::<Settings>()
+        });
+        for (name, found) in &mut topics {
+            found.settings = settings.next().unwrap_or_default();
+            findings.extend(rules::topic(name, self.topic(name), found));
+        }
+        findings.extend(rules::broker(
+            &cluster(&session.connect),
+            brokers.brokers().len(),
+            &settings.next().unwrap_or_default(),
+        ));
+        Ok((findings, topics))
+    }
+
+    fn topic(&self, name: &str) -> Option<&Topic> {
+        self.topics.iter().find(|topic| topic.name == name)
+    }
+}
+
+fn found(metadata: &Metadata) -> Found {
+    let partitions =
+        metadata.topics().iter().flat_map(rdkafka::metadata::MetadataTopic::partitions).map(|partition| {
+            Partition {
+                id: partition.id(),
+                has_leader: partition.leader() >= 0,
+                replicas: partition.replicas().len(),
+                in_sync: partition.isr().len(),
+            }
+        });
+    Found { partitions: partitions.collect(), settings: Settings::new() }
+}
+
+/// Connects to the address that each broker advertises. Clients use the URL only to learn these addresses.
+fn check_addresses(metadata: &Metadata, session: &Session) -> Result<(), Finding> {
+    for broker in metadata.brokers() {
+        let (host, port) = (broker.host(), u16::try_from(broker.port()).unwrap_or(0));
+        let connects = |address| TcpStream::connect_timeout(&address, session.remaining()).is_ok();
+        if !(host, port).to_socket_addrs().is_ok_and(|mut addresses| addresses.any(connects)) {
+            return Err(Finding::error(
+                "broker-address",
+                cluster(&session.connect),
+                format!(
+                    "broker {} advertises {host}:{port}, which accepts no connection from here",
+                    broker.id()
+                ),
+                "start that broker, or set its advertised.listeners to an address that this machine can reach",
+            ));
+        }
+    }
+    Ok(())
+}
