@@ -15,7 +15,7 @@ use consign_core::time::Monotonic;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
-use super::{ConnectOptions, KafkaError};
+use super::{ConnectOptions, KafkaError, check_topic_name};
 
 mod group;
 mod member;
@@ -127,9 +127,9 @@ pub struct KafkaSource {
 impl KafkaSource {
     /// Joins the group in the background. Fails if the options are invalid, but not if the cluster is down.
     pub fn new(options: SourceOptions) -> Result<Self, KafkaError> {
-        // librdkafka would read a name that starts with ^ as a pattern.
-        if options.group.is_empty() || options.topic.is_empty() || options.topic.starts_with('^') {
-            return Err(KafkaError::new("a Kafka consumer needs the name of a group and of one topic"));
+        check_topic_name(&options.topic)?;
+        if options.group.is_empty() {
+            return Err(KafkaError::new("the name of the consumer group is empty; name a group"));
         }
         let offsets = Offsets::new(options.prefetch.get().into(), options.held_bytes);
         let shared = Arc::new(Shared {

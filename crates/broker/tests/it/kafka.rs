@@ -3,4 +3,5 @@
 
 mod destination;
 mod fixture;
+mod source;
 mod topology;

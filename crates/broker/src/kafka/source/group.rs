@@ -129,7 +129,10 @@ impl Group {
         if id == NO_TOPIC_ID || session.topic_id.get_or_insert_with(|| id.to_owned()) == id {
             return;
         }
-        (session.new_topic_id, session.rejoin) = (Some(id.to_owned()), true);
+        session.rejoin = true;
+        if session.new_topic_id.replace(id.to_owned()).is_some() {
+            return;
+        }
         let positions = self.shared.state().offsets.positions();
         let known =
             positions.iter().filter_map(|(partition, offset)| Some(format!("{partition}:{}", (*offset)?)));
