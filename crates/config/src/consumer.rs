@@ -1,14 +1,13 @@
 //! `[[consumer]]`: consumers defined by a business key, a comparison and SQL statements.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::declared::{DeclaredConsumer, Handling};
 use consign_core::route::{DestinationName, Route};
 
+use super::broker::{Destinations, Reader};
 use super::checker::Checker;
-use super::destination::DestinationConfig;
 use super::outbox::OutboxConfig;
 use super::raw::{RawConsumer, RawDeadLetter};
 use super::store::InboxConfig;
@@ -34,7 +33,7 @@ pub struct ConsumerConfig {
     pub schema: Option<Arc<PayloadSchema>>,
     /// The destination to consume from.
     pub source: DestinationName,
-    /// The queue or RocketMQ consumer group to read.
+    /// The queue or consumer group to read.
     pub queue: String,
     /// The event types to handle. Empty means all types.
     pub events: Vec<String>,
@@ -107,7 +106,7 @@ pub enum OnConflict {
 /// The validated config sections that consumers refer to.
 pub struct Context<'a> {
     /// The destinations that passed validation.
-    pub destinations: &'a BTreeMap<DestinationName, DestinationConfig>,
+    pub destinations: &'a Destinations,
     /// The names of all destinations, including invalid ones.
     pub names: &'a [&'a str],
     pub inbox: &'a InboxConfig,
@@ -174,24 +173,24 @@ fn consumer(
     let guard = raw.guard.take().and_then(|raw| guard::guard(checker, &format!("{key}.guard"), raw));
     let gap_wait = guard.as_ref().and_then(|(_, wait)| *wait);
     let guard = guard.map(|(guard, _)| guard);
+    let external = raw.external;
     let declared = declared::declared(checker, key, name, raw, guard, context.inbox);
     let (source, queue) = source?;
-    let group = match context.destinations.get(&source) {
-        Some(DestinationConfig::RocketMq(cluster)) => cluster.group(&queue),
-        Some(
-            DestinationConfig::RabbitMq(_) | DestinationConfig::Embedded(_) | DestinationConfig::Http(_),
-        )
-        | None => None,
+    let reader = Reader {
+        queue: &queue,
+        events: &events,
+        external,
+        prefetch,
+        workers,
+        batch,
+        linger: batch_linger,
+        attempts_max,
     };
-    if let Some(group) = group {
-        let load = source::Load { prefetch, workers, batch, linger: batch_linger, attempts_max };
-        if handling != Handling::External {
-            source::check_group(checker, key, group, &load);
-        }
-        source::check_tags(checker, key, group, &events);
-    }
-    if let Some(letter) = &dead_letter {
-        source::check_dead_letter(checker, key, group.map(|group| (&source, group)), letter, context);
+    context.destinations[&source].check_consumer(checker, key, &reader);
+    if let Some(letter) = &dead_letter
+        && let Some(destination) = context.destinations.get(&letter.destination)
+    {
+        destination.check_dead_letter(checker, key, letter, (letter.destination == source).then_some(&queue));
     }
     Some(ConsumerConfig {
         consumer: Arc::new(declared?.with_handling(handling)),

@@ -1,41 +1,20 @@
-//! `[destination.NAME]`: the brokers and HTTP providers that events are sent to, and their topology.
+//! `[destination.NAME]`, and the keys that several destination types have. The types are in [`crate::broker`].
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use consign::effects::{Options, TlsOptions};
+use consign::effects::TlsOptions;
 use consign_core::relay::RelaySettings;
 use consign_core::route::DestinationName;
 
+use super::broker::{Destinations, TYPES};
 use super::checker::Checker;
-use super::raw::{RawBroker, RawDestination};
-use super::source::TYPES;
+use super::raw::RawDestination;
 use super::text::Limit;
 use super::url::ConnectionUrl;
 
-mod embedded;
-pub mod http;
-pub mod rabbitmq;
-mod rocketmq;
-
-pub use embedded::EmbeddedConfig;
-pub use rabbitmq::RabbitMqConfig;
-pub use rocketmq::{GroupConfig, RocketMqConfig, TIMEOUT_MAX, Target, check_relay, kind_word};
-
 /// Maximum length of an AMQP short string, in bytes.
 const NAME_BYTES_MAX: usize = 255;
-
-#[derive(Clone, Debug)]
-pub enum DestinationConfig {
-    /// A RabbitMQ broker.
-    RabbitMq(Box<RabbitMqConfig>),
-    /// A RocketMQ cluster.
-    RocketMq(Box<RocketMqConfig>),
-    /// A queue file on this machine.
-    Embedded(EmbeddedConfig),
-    /// An HTTP provider, such as a payment API.
-    Http(Box<Options>),
-}
 
 /// Paths of PEM files for TLS.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -55,59 +34,30 @@ impl TlsFiles {
     }
 }
 
-impl DestinationConfig {
-    /// Returns the provider options if this is an HTTP destination.
-    pub fn provider(&self) -> Option<&Options> {
-        if let Self::Http(options) = self { Some(options) } else { None }
-    }
-
-    /// Returns the names of the queues or consumer groups that consumers can read.
-    pub fn queue_names(&self) -> Vec<&str> {
-        match self {
-            Self::RabbitMq(broker) => {
-                broker.topology.queues.iter().map(|queue| queue.name.as_str()).collect()
-            }
-            Self::RocketMq(cluster) => cluster.groups.iter().map(|group| group.name.as_str()).collect(),
-            Self::Http(_) => Vec::new(),
-            Self::Embedded(file) => file.queues.iter().map(|queue| queue.name.as_str()).collect(),
-        }
-    }
-}
-
 /// Validates every `[destination.NAME]`. Invalid destinations are reported and omitted.
 pub fn destinations(
     checker: &mut Checker<'_>,
     raw: BTreeMap<String, RawDestination>,
     relay: &RelaySettings,
-) -> BTreeMap<DestinationName, DestinationConfig> {
+) -> Destinations {
     let mut destinations = BTreeMap::new();
     for (name, raw) in raw {
         let key = format!("destination.{name}");
         checker.name(&key, &name);
-        let destination = match raw.broker {
-            Some(RawBroker::RabbitMq(raw)) => rabbitmq::rabbitmq(checker, &key, *raw),
-            Some(RawBroker::RocketMq(raw)) => rocketmq::rocketmq(checker, &key, *raw),
-            Some(RawBroker::Embedded(raw)) => embedded::embedded(checker, &key, raw),
-            Some(RawBroker::Http(raw)) => {
-                http::http(checker, &key, *raw, relay).map(|it| DestinationConfig::Http(it.into()))
-            }
-            None => {
-                reject_type(checker, &format!("{key}.type"), raw.kind);
-                None
-            }
+        let Some(broker) = raw.broker else {
+            reject_type(checker, &format!("{key}.type"), raw.kind);
+            continue;
         };
-        if let Some(destination) = destination {
-            destinations.insert(DestinationName::new(name), destination);
-        }
+        destinations.extend(broker.read(checker, &key, relay).map(|it| (DestinationName::new(name), it)));
     }
     destinations
 }
 
 fn reject_type(checker: &mut Checker<'_>, key: &str, kind: Option<String>) {
-    if let Some(kind) =
-        checker.required(key, kind, "type = \"rabbitmq\", \"rocketmq\", \"embedded\" or \"http\"")
-    {
-        checker.choice(key, &kind, &TYPES);
+    let names: Vec<String> = TYPES.iter().map(|(name, _)| format!("{name:?}")).collect();
+    let (last, others) = names.split_last().expect("the list of types is not empty");
+    if let Some(kind) = checker.required(key, kind, &format!("type = {} or {last}", others.join(", "))) {
+        checker.choice(key, &kind, TYPES);
     }
 }
 
@@ -130,7 +80,7 @@ pub fn tls_files(
     files
 }
 
-fn check_content_type(checker: &mut Checker<'_>, key: &str, content_type: Option<&str>) {
+pub fn check_content_type(checker: &mut Checker<'_>, key: &str, content_type: Option<&str>) {
     if content_type.is_some_and(|text| !text.is_empty() && !consign_broker::envelope::is_content_type(text)) {
         let text = "invalid media type: use at most 255 printable ASCII characters, such as \"application/avro\", \
              or \"\" for no content type";
@@ -138,7 +88,7 @@ fn check_content_type(checker: &mut Checker<'_>, key: &str, content_type: Option
     }
 }
 
-fn check_tls(
+pub fn check_tls(
     checker: &mut Checker<'_>,
     key: &str,
     url: &ConnectionUrl,
@@ -171,7 +121,7 @@ pub fn check_client(checker: &mut Checker<'_>, key: &str, tls: &TlsFiles) {
     }
 }
 
-fn check_short_string(checker: &mut Checker<'_>, key: &str, name: &str) {
+pub fn check_short_string(checker: &mut Checker<'_>, key: &str, name: &str) {
     if name.is_empty() || name.len() > NAME_BYTES_MAX {
         checker.reject(
             key,

@@ -6,6 +6,7 @@
 //!
 //! - `source`, `overlay`, `shape`, `unknown`, `raw`: the first pass, including environment overrides.
 //! - `checker` and one module per section (`store`, `relay`, `destination`, `consumer` ...): the second pass.
+//! - `broker`: the destination types, each behind [`BrokerConfig`].
 //! - `editor`: the JSON Schema of the file. `url`: connection URLs, also as JDBC and SQLAlchemy write them.
 //! - [`parts`]: opens the configured stores, destinations, sources and duplicate filter.
 //! - [`setup`]: creates databases and tables. [`topology`]: checks and creates exchanges, queues, topics and
@@ -20,8 +21,13 @@ use consign::once::OnceSettings;
 use consign_core::finding::Finding;
 use consign_core::route::{DestinationName, RouteTable};
 
+// First, because it defines `sections!`.
+#[macro_use]
+mod raw;
+
 mod api;
 mod attempts;
+mod broker;
 mod checker;
 mod consumer;
 mod dashboard;
@@ -37,7 +43,6 @@ mod outbox;
 mod overlay;
 pub mod parts;
 mod problem;
-mod raw;
 pub mod reconcile;
 mod relay;
 mod retry;
@@ -60,12 +65,14 @@ pub use attempts::AttemptConfig;
 pub use checker::Environment;
 pub use consumer::{ConsumerConfig, OnConflict, unhandled_name};
 // An earlier name, kept so that existing programs compile.
+pub use broker::embedded::EmbeddedConfig;
+pub use broker::rabbitmq::RabbitMqConfig;
+pub use broker::rocketmq::{GroupConfig, RocketMqConfig};
+pub use broker::{At, BrokerConfig, DestinationConfig, QueueInfo, Reach, Reads};
 #[doc(hidden)]
 pub use consumer::unhandled_name as strays;
 pub use dashboard::{DashboardConfig, Permission, ProxyConfig, PublicUrl, Token};
-pub use destination::{
-    DestinationConfig, EmbeddedConfig, GroupConfig, RabbitMqConfig, RocketMqConfig, TlsFiles,
-};
+pub use destination::TlsFiles;
 pub use editor::json_schema;
 pub use filter::FilterConfig;
 pub use horizon::Horizon;
@@ -81,8 +88,8 @@ pub use transaction::TransactionConfig;
 pub use url::{ConnectionUrl, writes_password};
 pub use written::{Difference, Written};
 
+use broker::Target;
 use checker::{Checker, Owner};
-use destination::Target;
 use overlay::Override;
 use raw::{Raw, RawConsumer, RawRoute};
 use reconcile::ReconcileConfig;
@@ -293,10 +300,14 @@ impl Config {
         let destinations = destination::destinations(checker, raw.destination, &relay.settings);
         let transaction = transaction::transaction(checker, raw.transaction, &destinations, &names);
         let targets = targets(&raw.route, &raw.consumer);
-        destination::check_relay(checker, &destinations, relay.settings.order, &targets);
+        for (name, destination) in &destinations {
+            let own = targets.iter().filter(|target| target.destination.as_deref() == Some(name.as_str()));
+            let own: Vec<Target> = own.cloned().collect();
+            destination.check_routes(checker, name, &destinations, relay.settings.order, &own);
+        }
         let policies = route::Policies { relay: retry, destinations: of_destinations };
         let routes = route::routes(checker, raw.route, &names, &policies);
-        let routes = destination::http::check_routes(checker, &destinations, &targets, &routes);
+        let routes = broker::http::check_follow_ups(checker, &destinations, &routes);
         let context = consumer::Context {
             destinations: &destinations,
             names: &names,

@@ -7,10 +7,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consign::consumer::UnhandledPolicy;
+use consign::once::OnceSettings;
 use consign::partitions::{self, PARTITIONS};
 use consign::retention::ATTEMPTS_KEPT;
+use consign::transaction::service::ServiceSettings;
 use consign_core::relay::RelaySettings;
 use consign_core::retry::RetryPolicy;
+use consign_core::transaction::Spans;
+
+use crate::broker::RawBroker;
 
 /// Declares config tables in which every key is optional. A key's default follows its `=`. A key without `=`
 /// defaults to `None`, `false` or an empty collection.
@@ -48,24 +53,16 @@ macro_rules! sections {
 
 mod consumer;
 mod dashboard;
-mod destination;
 mod fraction;
-mod http;
-mod rabbitmq;
 mod reconcile;
-mod rocketmq;
 mod word;
 
 pub use consumer::{
     RawBinding, RawCompare, RawConsumer, RawDeadLetter, RawGuard, RawHistory, RawRows, RawStatement,
 };
 pub use dashboard::{LISTEN, RawDashboard, RawProxy, RawToken};
-pub use destination::{RawBroker, RawDestination, RawEmbedded};
 pub use fraction::Fraction;
-pub use http::{RawAnswer, RawApi, RawHttp, RawLookup};
-pub use rabbitmq::{RawBindingTable, RawExchange, RawQueue, RawQueueBinding, RawRabbitMq};
 pub use reconcile::{RawCheck, RawDatabase, RawReconcile, RawSide};
-pub use rocketmq::{RawGroup, RawRocketMq, RawTopic, RawTransaction};
 pub use word::Word;
 
 sections! {
@@ -187,6 +184,34 @@ sections! {
         pub min_age_before_dead_seconds: Option<u64>,
         pub max_age_seconds: Option<u64>,
         pub unroutable: Option<String>,
+    }
+
+    /// The keys common to all destination types.
+    pub struct RawDestination {
+        #[serde(rename = "type")]
+        pub kind: Option<String>,
+        pub retry: Option<RawRetryPart>,
+        /// `None` if `type` is missing or unknown.
+        #[serde(flatten, skip_deserializing)]
+        pub broker: Option<RawBroker>,
+    }
+
+    pub struct RawTransaction {
+        pub destination: Option<String>,
+        pub topics: Vec<String>,
+        pub store: Option<String>,
+        pub longest_local_seconds: u64 = Spans::default().longest().as_secs(),
+        pub first_check_seconds: Option<u64>,
+        pub horizon_hours: u64 = Spans::default().horizon().as_secs() / 3600,
+        pub keep_hours: u64 = Spans::default().keep().as_secs() / 3600,
+        pub keep_unconfirmed_hours: u64 = Spans::default().keep_unconfirmed().as_secs() / 3600,
+        pub repair_seconds: u64 = 60,
+        pub send_again_hours: u64 = ServiceSettings::default().send_again.as_secs() / 3600,
+    }
+
+    pub struct RawApi {
+        pub answer_hours: u64 = OnceSettings::default().answers_kept.as_secs() / 3600,
+        pub token_days: u64 = OnceSettings::default().markers_kept.as_secs() / 86_400,
     }
 
     pub struct RawRoute {

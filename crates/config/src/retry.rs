@@ -6,8 +6,9 @@ use std::time::Duration;
 use consign_core::retry::{RetryPolicy, UnroutablePolicy};
 use consign_core::route::DestinationName;
 
+use super::broker::RawBroker;
 use super::checker::Checker;
-use super::raw::{RawBroker, RawDestination, RawRetry, RawRetryPart};
+use super::raw::{RawDestination, RawRetry, RawRetryPart};
 
 const DAY: u64 = 86_400;
 /// The upper bound for `max_age_seconds`: one year. Leave the key unset for no limit.

@@ -2,10 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::raw::{
-    Fraction, Raw, RawBindingTable, RawBroker, RawCompare, RawEmbedded, RawHttp, RawQueueBinding,
-    RawRabbitMq, RawRocketMq, RawRows, Word,
-};
+use super::raw::{Fraction, Raw, RawCompare, RawRows, Word};
 
 #[derive(Clone)]
 pub enum Shape {
@@ -55,13 +52,6 @@ shapes! {
     [] RawCompare => Shape::Value(
         r#"{"type": ["array", "object"], "items": {"type": "string"}, "additionalProperties": {"type": "string"}}"#
     ),
-    [] RawQueueBinding => Shape::TextOr(RawBindingTable::shape().into()),
-    [] RawBroker => Shape::Typed(vec![
-        ("rabbitmq", RawRabbitMq::shape()),
-        ("rocketmq", RawRocketMq::shape()),
-        ("embedded", RawEmbedded::shape()),
-        ("http", RawHttp::shape()),
-    ]),
 }
 
 impl Shape {

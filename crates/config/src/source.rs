@@ -7,22 +7,12 @@ use serde::de::DeserializeOwned;
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue, ValueDeserializer};
 
+use super::broker::RawBroker;
 use super::overlay::{self, Override};
 use super::problem::{ConfigError, Place, Problem, SHOWN_MAX};
-use super::raw::{Raw, RawBroker};
+use super::raw::Raw;
 use super::shape::Shape;
 use super::unknown::{self, Unknown};
-
-/// Deserializes the keys specific to one destination type.
-type Read = fn(&Source<'_>, Spanned<DeValue<'_>>, &mut Vec<Problem>) -> RawBroker;
-
-/// The destination types. [`Shape`] lists the valid keys of each.
-pub const TYPES: [(&str, Read); 4] = [
-    ("rabbitmq", |source, table, problems| RawBroker::RabbitMq(source.deserialize(table, problems))),
-    ("rocketmq", |source, table, problems| RawBroker::RocketMq(source.deserialize(table, problems))),
-    ("embedded", |source, table, problems| RawBroker::Embedded(source.deserialize(table, problems))),
-    ("http", |source, table, problems| RawBroker::Http(source.deserialize(table, problems))),
-];
 
 /// The locations of all config values. Offsets at or beyond the text's length refer to environment variables.
 #[derive(Debug)]
@@ -112,15 +102,15 @@ impl<'a> Source<'a> {
             let table =
                 root.get_ref().get("destination").and_then(|tables| tables.get_ref().get(name.as_str()));
             let table = table.expect("the destination was just read from it").clone();
-            let known = TYPES.iter().find(|(kind, _)| Some(*kind) == destination.kind.as_deref());
-            destination.broker = known.map(|(_, read)| read(self, table, problems));
+            let kind = destination.kind.as_deref().unwrap_or_default();
+            destination.broker = RawBroker::parse(kind, self, table, problems);
         }
         raw
     }
 
     /// Deserializes a table. Serde stops at the first wrong type, so this reports and removes that value and
     /// retries.
-    fn deserialize<T: Default + DeserializeOwned>(
+    pub fn deserialize<T: Default + DeserializeOwned>(
         &self,
         mut root: Spanned<DeValue<'_>>,
         problems: &mut Vec<Problem>,

@@ -9,8 +9,9 @@ use consign_core::route::DestinationName;
 use consign_core::transaction::message::StoreName;
 use consign_core::transaction::{InvalidSpans, Spans};
 
+use super::broker::DestinationConfig;
+use super::broker::rocketmq::kind_word;
 use super::checker::Checker;
-use super::destination::{DestinationConfig, kind_word};
 use super::raw::RawTransaction;
 
 /// The longest delay before the first status check that a proxy accepts (`recoverOrphanedTransaction`), in

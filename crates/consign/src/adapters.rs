@@ -15,6 +15,10 @@ use consign_core::ports::{Destination, PublishMode, Readiness, Source};
 
 use crate::consumer::SharedSource;
 
+mod broker;
+
+pub use broker::{AnyBroker, OpenError, Reader, sources};
+
 /// Default time for which a consumer leases a message from the embedded queue.
 #[cfg(feature = "embedded")]
 pub const EMBEDDED_LEASE: Duration = Duration::from_secs(10);

@@ -154,10 +154,10 @@ pub mod partitions;
 pub mod relay;
 pub mod reload;
 pub mod retention;
-#[cfg(any(feature = "embedded", feature = "rabbitmq"))]
+#[cfg(any(feature = "embedded", feature = "rabbitmq", feature = "rocketmq"))]
 pub mod service;
 pub mod shutdown;
-#[cfg(any(feature = "embedded", feature = "rabbitmq"))]
+#[cfg(any(feature = "embedded", feature = "rabbitmq", feature = "rocketmq"))]
 pub mod testing;
 pub mod transaction;
 pub mod wakeup;
@@ -179,7 +179,7 @@ pub use {consign_broker, consign_core, consign_store, sqlx};
 pub use dialect::{Change, Dialect, Supported};
 pub use inbox::HandlerError;
 pub use outbox::NewEvent;
-#[cfg(any(feature = "embedded", feature = "rabbitmq"))]
+#[cfg(any(feature = "embedded", feature = "rabbitmq", feature = "rocketmq"))]
 pub use service::{Consign, Running};
 
 // The earlier name, kept so that existing programs compile.

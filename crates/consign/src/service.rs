@@ -18,9 +18,9 @@ use serde::de::DeserializeOwned;
 use sqlx::{Pool, Transaction};
 use tokio::task::JoinSet;
 
-use crate::adapters::{AnyDestination, AnySource};
+use crate::adapters::{AnyDestination, AnySource, OpenError, sources};
 use crate::clock::ProcessClock;
-use crate::consumer::{ConsumerEnd, ConsumerRuntime, DeadLetters, Interpret, NoObserver};
+use crate::consumer::{ConsumerEnd, ConsumerRuntime, DeadLetters, Interpret, NoObserver, UnhandledPolicy};
 use crate::dialect::{Change, Supported};
 use crate::faults;
 use crate::inbox::consumer;
@@ -38,11 +38,11 @@ mod running;
 mod subscription;
 mod tables;
 
-use broker::Broker;
+use broker::{Broker, Needs};
 use running::Ended;
 pub use running::{Drained, Halted, Running};
 pub use subscription::Subscription;
-use subscription::{Subscriptions, check, sources};
+use subscription::{Subscriptions, check, readers};
 use tables::Tables;
 
 /// Builds a relay and its consumers: choose a broker, add consumers, then call [`start`](Self::start).
@@ -83,7 +83,7 @@ pub enum StartError {
     #[error("{0}; alternatively, call `Consign::create_tables` to create what is missing")]
     Tables(StoreError),
     /// No broker was configured.
-    #[error("no broker is configured: call `Consign::rabbitmq` or `Consign::embedded`")]
+    #[error("no broker is configured: call `Consign::rabbitmq`, `Consign::rocketmq` or `Consign::embedded`")]
     NoBroker,
     /// Two consumers have the same name, so they would share deduplication records.
     #[error("two consumers are named {0:?}: give each a unique name")]
@@ -112,6 +112,9 @@ pub enum StartError {
     #[cfg(feature = "rabbitmq")]
     #[error(transparent)]
     Topology(consign_broker::rabbitmq::TopologyError),
+    /// The broker cannot be used with these settings.
+    #[error(transparent)]
+    Broker(#[from] OpenError),
     /// The queue file cannot be used.
     #[cfg(feature = "embedded")]
     #[error(transparent)]
@@ -168,7 +171,20 @@ impl<DB: Supported> Consign<DB> {
     /// Uses RabbitMQ. Events go to the topic exchange `exchange`, with their type as the routing key.
     #[cfg(feature = "rabbitmq")]
     pub fn rabbitmq(self, url: &str, exchange: impl Into<String>) -> Self {
-        Self { broker: Some(Broker::RabbitMq(url.parse().map(Box::new), exchange.into())), ..self }
+        Self { broker: Some(Broker::RabbitMq { url: url.into(), exchange: exchange.into() }), ..self }
+    }
+
+    /// Uses RocketMQ 5 through the proxy at `url`, such as `rocketmq://localhost:8081`. Events go to `topic`
+    /// with their type as the tag, and a consumer's queue is a consumer group that filters by these tags. With
+    /// [`RelaySettings::ordered`], the topic and the groups are FIFO.
+    ///
+    /// `name_servers`, such as `localhost:9876`, are needed to declare the topic and the groups, and to refuse
+    /// a group whose running members have other event types, which would lose messages. They are reached with
+    /// the URL's credentials and TLS settings.
+    #[cfg(feature = "rocketmq")]
+    pub fn rocketmq(self, url: &str, name_servers: Option<&str>, topic: impl Into<String>) -> Self {
+        let (url, name_servers) = (url.into(), name_servers.map(str::to_owned));
+        Self { broker: Some(Broker::RocketMq { url, name_servers, topic: topic.into() }), ..self }
     }
 
     /// Uses a queue in a SQLite file, which is created if needed. Any number of processes can share the file.
@@ -177,7 +193,7 @@ impl<DB: Supported> Consign<DB> {
         Self { broker: Some(Broker::Embedded(file.into())), ..self }
     }
 
-    /// Declares the exchange and the consumers' queues at startup, and binds each queue to its event types.
+    /// Declares the exchange or topic at startup, and each consumer's queue or group with its event types.
     pub fn declare_queues(self) -> Self {
         Self { declares: true, ..self }
     }
@@ -264,11 +280,18 @@ impl<DB: Supported> Consign<DB> {
         let open = || tables.open(&pool, &name, &relay, consumes);
         let (outbox, inbox) =
             patiently("store", shutdown.clone(), is_away, open).await?.expect(NO_SHUTDOWN_YET);
-        let broker = broker.open(&subscriptions, declares, shutdown.clone()).await?.expect(NO_SHUTDOWN_YET);
+        let ordered = relay.order != Order::Competing;
+        let needs = Needs { subscriptions: &subscriptions, declares, ordered, stop: shutdown.clone() };
+        let (opened, (broker_name, key)) = (broker.open(needs).await?, broker.route());
+        let destination = Arc::new(opened.destination(&name, clock).await?);
+        let readers = readers(&subscriptions, broker_name, &opened);
+        let (sources, shared) = match &inbox {
+            Some(inbox) => sources(&readers, inbox, UnhandledPolicy::PATIENCE, clock).await?,
+            None => Default::default(),
+        };
 
         let mut parts = JoinSet::new();
         let (wakeup, table) = (Wakeup::default(), outbox.table().clone());
-        let destination = Arc::new(broker.destination(&name, clock));
         let keeping = partitions::keep(
             name.clone(),
             Arc::new(outbox.clone()),
@@ -287,12 +310,12 @@ impl<DB: Supported> Consign<DB> {
             faults::report(&outbox_name, || watched.faults(), stop).await;
             Ended::Support
         });
-        let destination_name = DestinationName::new(broker.name());
+        let destination_name = DestinationName::new(broker_name);
         let runtime = RelayRuntime {
             name,
             store: Arc::new(outbox),
             destinations: BTreeMap::from([(destination_name.clone(), destination)]),
-            routes: by_type(destination_name),
+            routes: to_one(destination_name, key),
             settings: relay,
             clock,
             wakeup: wakeup.clone(),
@@ -300,7 +323,8 @@ impl<DB: Supported> Consign<DB> {
         };
         parts.spawn(runtime.run(shutdown.clone()).map(Ended::Relay));
         if let Some(inbox) = inbox {
-            let sources = sources(&subscriptions, &broker, &inbox, clock, &shutdown, &mut parts);
+            parts
+                .extend(shared.into_iter().map(|queue| queue.run(shutdown.clone()).map(|()| Ended::Support)));
             let inbox = Arc::new(Inbox::new(inbox));
             for (((consumer, _), start), source) in subscriptions.into_iter().zip(starts).zip(sources) {
                 let context =
@@ -338,8 +362,8 @@ impl<DB: Supported> Consign<DB> {
 
 const NO_SHUTDOWN_YET: &str = "shutdown cannot be requested before `start` returns";
 
-fn by_type(destination: DestinationName) -> RouteTable {
-    let key = Template::parse("{event_type}").expect("the constant template is valid");
+fn to_one(destination: DestinationName, key: &str) -> RouteTable {
+    let key = Template::parse(key).expect("the key is a constant, or a validated topic name");
     let rule = Rule { event_type: "*".into(), destination: destination.clone(), key, retry: None };
     RouteTable::new(vec![rule], vec![destination])
 }

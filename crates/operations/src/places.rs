@@ -6,10 +6,9 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_broker::embedded::{self, Look};
 use consign_broker::envelope;
-use consign_broker::rabbitmq::QueueCounter;
-use consign_config::{Config, ConsumerConfig, DestinationConfig, OutboxConfig, RocketMqConfig, parts};
+pub use consign_config::QueueInfo;
+use consign_config::{Config, ConsumerConfig, OutboxConfig, parts};
 use consign_core::delivery::Message;
 use consign_core::event::Event;
 use consign_core::operation::Operation;
@@ -30,21 +29,6 @@ pub type Answer<T> = Result<T, QueryError>;
 pub struct QueryError {
     pub reason: Reason,
     pub text: String,
-}
-
-/// The information that a queue can give about a message.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum QueueInfo {
-    /// Only the numbers of waiting messages and connected consumers.
-    Depth { messages: u32, consumers: u32 },
-    /// The queue does not exist, or this user cannot see it.
-    Hidden,
-    /// The result of searching the queue for the message.
-    Searched(Look),
-    /// The message's position in its RocketMQ topic, and whether the consumer group has passed it.
-    Stored { queue: u32, offset: u64, is_passed: bool },
-    /// No information, with the reason.
-    Unknown(&'static str),
 }
 
 /// All outboxes and consumers reachable from a config. A neighbour's are named `DATABASE/NAME`.
@@ -170,56 +154,11 @@ impl Receiver {
 
     /// Looks for an event in the consumer's queue.
     pub async fn queue(&self, event_id: &str, timeout: Duration) -> Answer<QueueInfo> {
-        let consumer = &self.consumer;
-        match self.config.destinations.get(&consumer.source) {
-            Some(DestinationConfig::RabbitMq(broker)) => {
-                let depth = async {
-                    let connect = parts::connect_options(&broker.url, &broker.tls)?;
-                    anyhow::Ok(QueueCounter::new(connect, "consign trace").count(&consumer.queue).await?)
-                };
-                Ok(query_within(timeout, depth).await?.map_or(QueueInfo::Hidden, |status| QueueInfo::Depth {
-                    messages: status.messages,
-                    consumers: status.consumers,
-                }))
-            }
-            Some(DestinationConfig::Embedded(file)) => {
-                query_within(timeout, embedded::look_for(&file.path, &consumer.queue, event_id))
-                    .await
-                    .map(QueueInfo::Searched)
-            }
-            Some(DestinationConfig::RocketMq(cluster)) => {
-                query_within(timeout, stored(cluster, &consumer.queue, event_id)).await
-            }
-            Some(DestinationConfig::Http(_)) | None => {
-                Ok(QueueInfo::Unknown("the consumer's source is not in the config"))
-            }
-        }
+        let Some(source) = self.config.destinations.get(&self.consumer.source) else {
+            return Ok(QueueInfo::Unknown("the consumer's source is not in the config"));
+        };
+        query_within(timeout, source.find(&self.consumer.queue, event_id)).await
     }
-}
-
-/// Finds a message in a consumer group's topic, and checks whether the group has passed it.
-async fn stored(cluster: &RocketMqConfig, group: &str, event_id: &str) -> anyhow::Result<QueueInfo> {
-    let (Some(admin), Some(reader)) = (parts::rocketmq::admin(cluster)?, cluster.group(group)) else {
-        return Ok(QueueInfo::Unknown(
-            "the cluster cannot be queried, because the config has no name_servers",
-        ));
-    };
-    let topic = &reader.subscription.topic;
-    for broker in admin.masters().await? {
-        let copies = admin.copies(&broker.address, topic, event_id).await?;
-        if let Some(copy) = copies.last() {
-            let (queue, offset) = (copy.queue_id, copy.queue_offset);
-            let next = admin.group_offset(&broker.address, group, topic, queue).await?;
-            return Ok(QueueInfo::Stored {
-                queue,
-                offset,
-                is_passed: next.is_some_and(|next| next > offset),
-            });
-        }
-    }
-    Ok(QueueInfo::Unknown(
-        "the cluster finds no message with this id: the message was deleted, or ids are not indexed",
-    ))
 }
 
 pub(crate) async fn query<T, E: Into<anyhow::Error>>(

@@ -36,7 +36,7 @@ impl Queue {
                     return Ok(Self { name, broker: broker.as_ref().clone(), connect });
                 }
                 DestinationConfig::RocketMq(_) => rocketmq = rocketmq.or(Some(destination)),
-                DestinationConfig::Embedded(_) | DestinationConfig::Http(_) => {}
+                _ => {}
             }
         }
         match rocketmq {

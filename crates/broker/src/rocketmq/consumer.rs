@@ -5,10 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
+use consign_core::finding::{Finding, Severity};
 use consign_core::ports::Source;
 use consign_rocketmq::{Consumer, Filter, Options, StartError, Subscription};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
+
+use super::{Admin, Group};
 
 mod driver;
 mod mapping;
@@ -45,6 +48,29 @@ pub struct SourceOptions {
     pub dead_letter_topic: bool,
 }
 
+impl SourceOptions {
+    /// Returns options for an unordered group, with the same defaults as the config file.
+    pub fn new(connect: Options, group: impl Into<String>, subscription: Subscription) -> Self {
+        Self {
+            connect,
+            group: group.into(),
+            topic: subscription.topic,
+            filter: subscription.filter,
+            prefetch: const { NonZeroU16::new(200).unwrap() },
+            invisible: Duration::from_mins(5),
+            ordered: false,
+            broker_retries: false,
+            dead_letter_topic: false,
+        }
+    }
+
+    /// Returns the group with this subscription, and RocketMQ's default number of retries.
+    pub fn to_group(&self) -> Group {
+        let subscriptions = vec![Subscription { topic: self.topic.clone(), filter: self.filter.clone() }];
+        Group { name: self.group.clone(), ordered: self.ordered, retries: 16, subscriptions }
+    }
+}
+
 /// A source that consumes from one topic. It reconnects automatically. Receipts stay valid across reconnects,
 /// because RocketMQ's receipt handles are not tied to a connection.
 #[derive(Debug)]
@@ -55,6 +81,28 @@ pub struct RocketMqSource {
 }
 
 impl RocketMqSource {
+    /// Like [`start`](Self::start), but fails if `admin` finds group members with a different subscription. If
+    /// the cluster cannot be queried, only logs a warning.
+    pub async fn join(options: SourceOptions, admin: Option<&Admin>) -> Result<Self, StartError> {
+        let (group, Some(admin)) = (options.group.as_str(), admin) else { return Self::start(options).await };
+        let findings = options.to_group().check_members(admin).await.unwrap_or_else(|error| {
+            tracing::warn!(group, %error, "cannot check whether the consumer group has members with a different subscription");
+            Vec::new()
+        });
+        for Finding { severity, subject, text, fix, .. } in findings {
+            if severity == Severity::Error {
+                return Err(StartError::Invalid(format!("cannot join {subject}: {text}; {fix}")));
+            }
+            tracing::warn!(
+                group,
+                reason = text,
+                fix,
+                "some members of the consumer group may not be visible"
+            );
+        }
+        Self::start(options).await
+    }
+
     /// Starts receiving in the background, which also fixes the start position of a new group. Must be called
     /// on a tokio runtime. Fails if the options are invalid, but not if a proxy is down.
     pub async fn start(options: SourceOptions) -> Result<Self, StartError> {

@@ -1,7 +1,6 @@
 //! `consign run`, `consign relay` and `consign consume`: the commands that run until a signal stops them.
 
 mod opening;
-mod queues;
 mod transactions;
 
 use std::collections::BTreeMap;
@@ -9,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use consign::adapters::AnyDestination;
+use consign::adapters::{AnyDestination, sources};
 use consign::clock::ProcessClock;
 use consign::consumer::{ConflictPolicy, ConsumerEnd, ConsumerRuntime, ConsumerSettings, DeadLetters};
 use consign::faults;
@@ -242,8 +241,10 @@ async fn serve(
     let filter = Arc::new(AnyFilter::open(config)?);
     if let Some(inbox) = inbox {
         let inbox = Arc::new(Inbox::new(inbox));
-        let sources = queues::open(config, broker, inbox.store(), clock, &shutdown, &mut sharing).await?;
-        for (consumer, source) in sources {
+        let readers: Vec<_> = config.own_consumers().map(|it| broker.reader(it)).collect::<Result<_, _>>()?;
+        let (sources, shared) = sources(&readers, inbox.store(), config.inbox.stray_patience, clock).await?;
+        sharing.extend(shared.into_iter().map(|queue| running::shared(queue, shutdown.clone())));
+        for (consumer, source) in config.own_consumers().zip(sources) {
             let name = consumer.consumer.name().to_owned();
             let runtime = ConsumerRuntime {
                 inbox: Arc::clone(&inbox),

@@ -4,7 +4,7 @@ use consign_core::transaction::marker::MarkerStore;
 use std::time::Duration;
 
 use consign_config::parts::{self, Store};
-use consign_config::{Config, ConfigArguments, ConsumerConfig, DestinationConfig, OutboxConfig};
+use consign_config::{At, Config, ConfigArguments, ConsumerConfig, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_operations::effects::Open;
 use consign_operations::output::{self, Exit, Style, Table};
@@ -134,14 +134,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     }
     let mut queues = Vec::new();
     for (name, destination) in &config.destinations {
-        if let DestinationConfig::Embedded(file) = destination {
-            for counts in parts::open_file(file).await?.counts().await? {
-                queues.push(json!({
-                    "destination": name.as_str(), "queue": counts.queue, "ready": counts.ready,
-                    "delayed": counts.delayed, "leased": counts.leased,
-                }));
-            }
-        }
+        queues.extend(destination.status(At { config, name }).await?);
     }
     Ok(json!({
         "consumers": config.consumers.iter().map(consumer_document).collect::<Vec<_>>(),

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
-use consign_config::{Config, DestinationConfig, Environment, parts};
+use consign_config::{At, Config, Environment, parts};
 use sqlx::SqlitePool;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous};
 
@@ -137,10 +137,8 @@ async fn create_schema(folder: &Path) -> anyhow::Result<()> {
     let config = Config::load(&folder.join(CONFIG), &Environment::default())?;
     parts::open_store(&config).await?.migrate(&config).await.context("cannot create the demo's tables")?;
     // The child processes also create the queue file, but on a busy machine not before the first poll.
-    for destination in config.destinations.values() {
-        if let DestinationConfig::Embedded(file) = destination {
-            parts::open_file(file).await?;
-        }
+    for (name, destination) in &config.destinations {
+        destination.apply(At { config: &config, name }).await?;
     }
     Ok(())
 }

@@ -1,11 +1,11 @@
 //! Consumers that share a queue. The broker delivers each message only once, so each consumer must list the
 //! event types that it handles.
 
+use consign::consumer::UnhandledPolicy;
 use consign_core::route::DestinationName;
 
 use super::Context;
 use crate::checker::Checker;
-use crate::destination::DestinationConfig;
 use crate::raw::RawConsumer;
 
 /// Maximum length of the name that unhandled messages are parked under, in characters.
@@ -14,7 +14,7 @@ const PARKING_NAME_MAX: usize = 128;
 /// Returns the name under which a queue's unhandled messages are parked. It contains a slash, so it cannot
 /// collide with a consumer name.
 pub fn unhandled_name(source: &DestinationName, queue: &str) -> String {
-    format!("{source}/{queue}")
+    UnhandledPolicy::name_of(source.as_str(), queue)
 }
 
 /// Validates each consumer's `events` and rejects consumers that would receive each other's messages.
@@ -101,14 +101,7 @@ fn check_pair(checker: &mut Checker<'_>, key: &str, consumer: &RawConsumer, earl
 /// Identifies a consumer's queue by broker address and name, because two destinations may share a broker.
 fn place(consumer: &RawConsumer, context: &Context<'_>) -> Option<(String, String)> {
     let (source, queue) = (consumer.source.as_ref()?, consumer.queue.clone()?);
-    let broker = match context.destinations.get(&DestinationName::new(source.as_str())) {
-        Some(DestinationConfig::RabbitMq(broker)) => {
-            let path = broker.url.path.as_deref().unwrap_or("/");
-            let port = broker.url.port.unwrap_or(if broker.url.scheme == "amqps" { 5671 } else { 5672 });
-            format!("{}:{port}/{path}", broker.url.host.to_lowercase())
-        }
-        Some(DestinationConfig::Embedded(file)) => file.path.display().to_string(),
-        Some(DestinationConfig::RocketMq(_) | DestinationConfig::Http(_)) | None => source.clone(),
-    };
-    Some((broker, queue))
+    let address =
+        context.destinations.get(&DestinationName::new(source.as_str())).and_then(|it| it.address());
+    Some((address.unwrap_or_else(|| source.clone()), queue))
 }

@@ -76,7 +76,7 @@ fn a_deadline_beyond_the_drain_is_reported_until_the_drain_is_raised() {
     );
     let name = consign_core::route::DestinationName::new("pay");
     let finding = |drain| {
-        crate::parts::providers::outlasts_drain(&name, &options, std::time::Duration::from_secs(drain))
+        crate::broker::http::open::outlasts_drain(&name, &options, std::time::Duration::from_secs(drain))
     };
 
     let fix = finding(14).unwrap().fix;

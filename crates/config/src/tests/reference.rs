@@ -1,5 +1,6 @@
 //! Checks the config reference page against the code.
 
+use crate::broker::{embedded, http, rabbitmq, rocketmq};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -16,9 +17,9 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
     let documented = editor::reference();
 
     let mut destination = shown::<raw::RawDestination>();
-    destination.extend(shown::<raw::RawRabbitMq>());
-    destination.extend(shown::<raw::RawRocketMq>());
-    destination.extend(shown::<raw::RawEmbedded>());
+    destination.extend(shown::<rabbitmq::keys::Keys>());
+    destination.extend(shown::<rocketmq::keys::Keys>());
+    destination.extend(shown::<embedded::keys::Keys>());
     let keys = |section: &str| -> Keys {
         let rows = documented[section].iter();
         let rows =
@@ -33,16 +34,16 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
         ("[retry]", shown::<raw::RawRetry>()),
         ("[destination.NAME]", destination),
         ("[destination.NAME.retry]", shown::<raw::RawRetryPart>()),
-        ("exchange", shown::<raw::RawExchange>()),
-        ("[[destination.NAME.queue]]", shown::<raw::RawQueue>()),
-        ("bindings", shown::<raw::RawBindingTable>()),
-        ("[[destination.NAME.topic]]", shown::<raw::RawTopic>()),
-        ("[[destination.NAME.group]]", required(&["topic"], shown::<raw::RawGroup>())),
-        ("type = \"http\"", required(&["second_copy"], shown::<raw::RawHttp>())),
-        ("[[destination.NAME.answer]]", required(&["status", "outcome"], shown::<raw::RawAnswer>())),
+        ("exchange", shown::<rabbitmq::keys::RawExchange>()),
+        ("[[destination.NAME.queue]]", shown::<rabbitmq::keys::RawQueue>()),
+        ("bindings", shown::<rabbitmq::keys::RawBindingTable>()),
+        ("[[destination.NAME.topic]]", shown::<rocketmq::keys::RawTopic>()),
+        ("[[destination.NAME.group]]", required(&["topic"], shown::<rocketmq::keys::RawGroup>())),
+        ("type = \"http\"", required(&["second_copy"], shown::<http::keys::Keys>())),
+        ("[[destination.NAME.answer]]", required(&["status", "outcome"], shown::<http::keys::RawAnswer>())),
         (
             "[destination.NAME.lookup]",
-            required(&["found", "absent", "settled_seconds"], shown::<raw::RawLookup>()),
+            required(&["found", "absent", "settled_seconds"], shown::<http::keys::RawLookup>()),
         ),
         ("[api]", shown::<raw::RawApi>()),
         ("[[route]]", shown::<raw::RawRoute>()),

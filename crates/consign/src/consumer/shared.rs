@@ -43,6 +43,11 @@ pub struct UnhandledPolicy {
 impl UnhandledPolicy {
     /// The default of [`patience`](Self::patience).
     pub const PATIENCE: Duration = Duration::from_hours(24);
+
+    /// Returns the usual [`name`](Self::name) for a queue. Its slash keeps it apart from consumer names.
+    pub fn name_of(broker: &str, queue: &str) -> String {
+        format!("{broker}/{queue}")
+    }
 }
 
 /// A queue that several consumers read.

@@ -1,116 +1,79 @@
-//! Opens the broker that a service publishes to and consumes from.
-
-use std::num::NonZeroU16;
-#[cfg(feature = "embedded")]
-use std::path::PathBuf;
+//! Derives the broker's settings and topology from a service's subscriptions.
 
 #[cfg(feature = "embedded")]
 use consign_broker::embedded;
 #[cfg(feature = "rabbitmq")]
-use consign_broker::rabbitmq::{
-    self, ConnectOptions, DestinationOptions, Exchange, ExchangeKind, Queue, QueueKind, RabbitMqDestination,
-    RabbitMqSource, Topology, TopologyError, UriError,
-};
+use consign_broker::rabbitmq::{self, Exchange, ExchangeKind, Queue, QueueKind, Topology, TopologyError};
 
 use super::StartError;
-use super::subscription::{Subscription, Subscriptions};
-use crate::adapters::{AnyDestination, AnySource};
-use crate::clock::ProcessClock;
-#[cfg(feature = "rabbitmq")]
-use crate::opening::patiently;
+use super::subscription::Subscriptions;
+use crate::adapters::AnyBroker;
 use crate::shutdown::Shutdown;
 
+#[cfg(feature = "rocketmq")]
+mod rocketmq;
+
+/// The broker that the builder was given.
 pub(super) enum Broker {
-    /// Connection options and the name of the topic exchange.
     #[cfg(feature = "rabbitmq")]
-    RabbitMq(Result<Box<ConnectOptions>, UriError>, String),
+    RabbitMq { url: String, exchange: String },
+    #[cfg(feature = "rocketmq")]
+    RocketMq { url: String, name_servers: Option<String>, topic: String },
     #[cfg(feature = "embedded")]
-    Embedded(PathBuf),
+    Embedded(std::path::PathBuf),
 }
 
-/// A validated broker configuration. The server need not be reachable yet.
-pub(super) enum Open {
-    #[cfg(feature = "rabbitmq")]
-    RabbitMq(Box<ConnectOptions>, String),
-    #[cfg(feature = "embedded")]
-    Embedded(embedded::Queue),
+/// What a service needs from its broker.
+#[allow(dead_code, reason = "a build with one broker may not read every field")]
+pub(super) struct Needs<'a> {
+    pub subscriptions: &'a Subscriptions,
+    /// Whether to create the topology on a server, and to wait for the server.
+    pub declares: bool,
+    /// Whether the relay keeps each aggregate's events in order.
+    pub ordered: bool,
+    pub stop: Shutdown,
 }
 
 impl Broker {
-    /// Opens the broker. An embedded broker always gets the queues of `subscriptions`. RabbitMQ gets them
-    /// only if `declared` is set, and is then waited for. Returns `None` if `stop` is requested first.
-    pub(super) async fn open(
-        self,
-        subscriptions: &Subscriptions,
-        declared: bool,
-        stop: Shutdown,
-    ) -> Result<Option<Open>, StartError> {
+    /// Returns the name of the relay's only destination, and the template of its route key.
+    pub(super) fn route(&self) -> (&'static str, &str) {
         match self {
             #[cfg(feature = "rabbitmq")]
-            Self::RabbitMq(connect, exchange) => {
-                let connect = connect.map_err(StartError::BrokerUrl)?;
-                if declared {
-                    let topology = topology(&exchange, subscriptions);
+            Self::RabbitMq { .. } => ("rabbitmq", "{event_type}"),
+            #[cfg(feature = "rocketmq")]
+            Self::RocketMq { topic, .. } => ("rocketmq", topic),
+            #[cfg(feature = "embedded")]
+            Self::Embedded(_) => ("embedded", "{event_type}"),
+        }
+    }
+
+    /// Validates the settings and declares the topology. An embedded broker always gets its queues.
+    pub(super) async fn open(&self, needs: Needs<'_>) -> Result<AnyBroker, StartError> {
+        match self {
+            #[cfg(feature = "rabbitmq")]
+            Self::RabbitMq { url, exchange } => {
+                let connect = url.parse().map_err(StartError::BrokerUrl)?;
+                if needs.declares {
+                    let topology = topology(exchange, needs.subscriptions);
                     let is_away = |error: &TopologyError| matches!(error, TopologyError::Unavailable(_));
-                    let declaring = patiently("broker", stop, is_away, || topology.apply(&connect));
-                    if declaring.await.map_err(StartError::Topology)?.is_none() {
-                        return Ok(None);
-                    }
+                    let declaring =
+                        crate::opening::patiently("broker", needs.stop, is_away, || topology.apply(&connect));
+                    declaring.await.map_err(StartError::Topology)?;
                 }
-                Ok(Some(Open::RabbitMq(connect, exchange)))
+                Ok(AnyBroker::RabbitMq(Box::new(rabbitmq::DestinationOptions::new(connect, exchange))))
+            }
+            #[cfg(feature = "rocketmq")]
+            Self::RocketMq { url, name_servers, topic } => {
+                Ok(rocketmq::open(url, name_servers.as_deref(), topic, needs).await?)
             }
             #[cfg(feature = "embedded")]
             Self::Embedded(path) => {
-                let _ = (declared, stop);
                 let file = embedded::Queue::open(path).await?;
-                for (_, subscription) in subscriptions {
+                for (_, subscription) in needs.subscriptions {
                     let topics: Vec<&str> = subscription.event_types.iter().map(String::as_str).collect();
                     file.declare(&subscription.queue, &topics).await?;
                 }
-                Ok(Some(Open::Embedded(file)))
-            }
-        }
-    }
-}
-
-impl Open {
-    pub(super) const fn name(&self) -> &'static str {
-        match self {
-            #[cfg(feature = "rabbitmq")]
-            Self::RabbitMq(..) => "rabbitmq",
-            #[cfg(feature = "embedded")]
-            Self::Embedded(_) => "embedded",
-        }
-    }
-
-    /// Creates the relay's destination. `source` identifies the sender in each message.
-    pub(super) fn destination(&self, source: &str, clock: ProcessClock) -> AnyDestination {
-        match self {
-            #[cfg(feature = "rabbitmq")]
-            Self::RabbitMq(connect, exchange) => {
-                let mut options = DestinationOptions::new((**connect).clone(), exchange);
-                options.source = source.into();
-                AnyDestination::RabbitMq(Box::new(RabbitMqDestination::new(options, clock.origin())))
-            }
-            #[cfg(feature = "embedded")]
-            Self::Embedded(file) => AnyDestination::Embedded(file.destination(clock.origin(), source)),
-        }
-    }
-
-    pub(super) fn source(&self, queue: &str, prefetch: NonZeroU16) -> AnySource {
-        match self {
-            #[cfg(feature = "rabbitmq")]
-            Self::RabbitMq(connect, _) => {
-                let (connect, queue, prefetch) = ((**connect).clone(), queue.to_owned(), prefetch);
-                let options = rabbitmq::SourceOptions { connect, queue, prefetch };
-                AnySource::RabbitMq(Box::new(RabbitMqSource::new(options).holding(Subscription::HELD_BYTES)))
-            }
-            #[cfg(feature = "embedded")]
-            Self::Embedded(file) => {
-                let (queue, prefetch) = (queue.to_owned(), prefetch.get());
-                let options =
-                    embedded::SourceOptions { queue, prefetch, lease: crate::adapters::EMBEDDED_LEASE };
-                AnySource::Embedded(Box::new(file.source(options).holding(Subscription::HELD_BYTES)))
+                Ok(AnyBroker::Embedded(file))
             }
         }
     }

@@ -1,25 +1,16 @@
 //! Assigns queues and event types to the consumers of a service.
 
-use std::collections::BTreeMap;
 use std::num::NonZeroU16;
 
-use consign_core::ports::{InboxStore, Parking};
-use futures_util::FutureExt;
-use tokio::task::JoinSet;
-
 use super::StartError;
-use super::broker::Open;
-use super::running::Ended;
-use crate::adapters::AnySource;
-use crate::clock::ProcessClock;
-use crate::consumer::{ConsumerSettings, SharedQueue, UnhandledPolicy};
-use crate::shutdown::Shutdown;
+use crate::adapters::{AnyBroker, Reader};
+use crate::consumer::ConsumerSettings;
 
 /// The queue, event types and settings of a consumer.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Subscription {
-    /// The queue to read. Consumers that name the same queue share it by event type.
+    /// The queue or consumer group to read. Consumers that name the same queue share it by event type.
     pub queue: String,
     /// The event types to handle. If consign declares the queue, it binds these types to it.
     pub event_types: Vec<String>,
@@ -66,38 +57,26 @@ pub(super) fn check(subscriptions: &Subscriptions) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Returns a source for each consumer. For each shared queue, spawns a dispatcher task in `parts`.
-pub(super) fn sources<S: InboxStore + Parking + Clone + 'static>(
-    subscriptions: &Subscriptions,
-    broker: &Open,
-    store: &S,
-    clock: ProcessClock,
-    shutdown: &Shutdown,
-    parts: &mut JoinSet<Ended>,
-) -> Vec<AnySource> {
-    let mut shared: BTreeMap<&str, SharedQueue<AnySource, S>> = BTreeMap::new();
-    let mut sources = Vec::new();
-    for (consumer, subscription) in subscriptions {
-        let Subscription { queue, event_types, prefetch, .. } = subscription;
-        let readers = subscriptions.iter().filter(|(_, other)| other.queue == *queue);
-        if readers.clone().count() == 1 {
-            sources.push(broker.source(queue, *prefetch));
-            continue;
-        }
-        let prefetch =
-            readers.map(|(_, reader)| reader.prefetch).reduce(|sum, more| sum.saturating_add(more.get()));
-        let prefetch = prefetch.unwrap_or(Subscription::PREFETCH);
-        let whole = shared.entry(queue).or_insert_with(|| {
-            let policy = UnhandledPolicy {
-                name: format!("{}/{queue}", broker.name()),
-                patience: UnhandledPolicy::PATIENCE,
-            };
-            SharedQueue::new(broker.source(queue, prefetch), store.clone(), policy, clock)
-        });
-        sources.push(AnySource::Shared(whole.part(consumer, event_types, prefetch.get())));
-    }
-    for queue in shared.into_values() {
-        parts.spawn(queue.run(shutdown.clone()).map(|()| Ended::Support));
-    }
-    sources
+/// Describes the consumers for [`sources`](crate::adapters::sources). Consumers of one queue share it.
+pub(super) fn readers<'a>(
+    subscriptions: &'a Subscriptions,
+    broker_name: &'a str,
+    broker: &'a AnyBroker,
+) -> Vec<Reader<'a>> {
+    let reader =
+        |(consumer, Subscription { queue, event_types, prefetch, .. }): &'a (String, Subscription)| {
+            let is_shared =
+                subscriptions.iter().any(|(name, other)| name != consumer && other.queue == *queue);
+            let (event_types, prefetch) = (is_shared.then_some(event_types.as_slice()), *prefetch);
+            Reader {
+                broker,
+                broker_name,
+                consumer,
+                queue,
+                event_types,
+                prefetch,
+                held_bytes: Subscription::HELD_BYTES,
+            }
+        };
+    subscriptions.iter().map(reader).collect()
 }

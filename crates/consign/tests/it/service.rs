@@ -3,10 +3,12 @@
 use consign::inbox::consumer;
 use consign::partitions::PARTITIONS;
 use consign::relay::{DeadHead, RelaySettings};
+use consign::rocketmq::{Admin, AdminOptions};
 use consign::service::{StartError, Subscription};
 use consign::testing::Scenario;
 use consign::{Consign, HandlerError, NewEvent, Running};
 use consign_testkit::mysql::{Server, TestDatabase};
+use consign_testkit::random::unique;
 use consign_testkit::servers::environment;
 use consign_testkit::sql::Sql;
 use serde::Deserialize;
@@ -190,6 +192,47 @@ async fn an_ordered_service_on_mysql_and_rabbitmq_creates_its_tables_and_topolog
 
     let drained = within(service.drain()).await;
     assert_eq!((drained.relay.sent, drained.consumers[&name].totals.applied), (1, 1));
+}
+
+#[tokio::test]
+async fn a_service_on_rocketmq_declares_its_group_and_receives_only_its_event_types() {
+    let (_folder, pool) = files().await;
+    let url = environment("CONSIGN_TEST_ROCKETMQ_URL") + "?request_timeout=20";
+    let (name_servers, name) = (environment("CONSIGN_TEST_ROCKETMQ_NAMESRV"), unique("service"));
+    let consign =
+        Consign::new(&pool).create_tables().declare_queues().rocketmq(&url, Some(&name_servers), &name);
+    let service = consign.consumer(&name, "OrderPaid", Paid::key, award).start().await.unwrap();
+
+    let mut tx = pool.begin().await.unwrap();
+    let refunded = NewEvent::new("OrderRefunded", 9, r#"{"order":9,"amount":1}"#);
+    service.outbox().append(&mut tx, refunded).await.unwrap();
+    tx.commit().await.unwrap();
+    until(&pool, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+    pay(&pool, &service, 7, 100).await;
+    until(&pool, "SELECT COALESCE(SUM(amount), 0) FROM award", 100).await;
+
+    assert_eq!(within(service.drain()).await.consumers[&name].totals.applied, 1);
+    let admin = Admin::new(AdminOptions { deadline: PATIENCE, ..AdminOptions::new(&name_servers).unwrap() });
+    admin.delete_topic(&name).await.unwrap();
+    admin.delete_group(&name).await.unwrap();
+}
+
+#[tokio::test]
+async fn invalid_rocketmq_settings_fail_startup_and_name_the_fix() {
+    let (_folder, pool) = files().await;
+    let url = "rocketmq://127.0.0.1:1";
+    for (url, name_servers, topic, event_type, fix) in [
+        ("amqp://127.0.0.1:1", None, "orders", "OrderPaid", "must start with rocketmq://"),
+        (url, Some("no-port"), "orders", "OrderPaid", "write host:port"),
+        (url, None, "{orders", "OrderPaid", "use 1 to 120 letters"),
+        (url, None, "orders", "Order*", "list each event type"),
+        (url, None, "orders", "*", "needs the name servers"),
+    ] {
+        let consign = Consign::new(&pool).create_tables().declare_queues().rocketmq(url, name_servers, topic);
+        let error =
+            consign.consumer("points", event_type, Paid::key, award).start().await.map(drop).unwrap_err();
+        assert!(error.to_string().contains(fix), "{error}");
+    }
 }
 
 #[tokio::test]

@@ -32,23 +32,12 @@ pub fn span(config: &Config, span: &Span) -> SpanData {
     let destination = consumer.map_or(name, |consumer| consumer.source.as_str());
     let broker =
         config.destinations.iter().find(|(known, _)| known.as_str() == destination).map(|(_, broker)| broker);
-    // The semantic conventions for RabbitMQ name a destination `{exchange}:{routing key}` and leave out empty parts. For a
-    // delivery only the queue is known.
     let (address, routing_key) = match (broker, span.step) {
-        (Some(DestinationConfig::RabbitMq(broker)), Step::Publish) => {
-            let key = Some(span.address.as_str()).filter(|key| !key.is_empty());
-            let parts: Vec<&str> =
-                broker.exchange().map(|exchange| exchange.name.as_str()).into_iter().chain(key).collect();
-            (if parts.is_empty() { "amq.default".into() } else { parts.join(":") }, key)
-        }
+        (Some(broker), Step::Publish) => broker.span_address(&span.address),
+        // For a delivery only the queue is known.
         _ => (span.address.clone(), None),
     };
-    let system = broker.map(|broker| match broker {
-        DestinationConfig::RabbitMq(_) => "rabbitmq",
-        DestinationConfig::RocketMq(_) => "rocketmq",
-        DestinationConfig::Embedded(_) => "embedded",
-        DestinationConfig::Http(_) => "http",
-    });
+    let system = broker.map(DestinationConfig::kind);
     let attributes = [
         ("messaging.system", system),
         ("messaging.operation.name", Some(operation)),

@@ -1,6 +1,6 @@
 //! Notes about consumers with a `dead_letter` route, whose dead letters go to a broker instead of a table.
 
-use consign_config::{Config, DestinationConfig, RocketMqConfig};
+use consign_config::{Config, DestinationConfig, Reads};
 use consign_core::route::Route;
 
 use crate::reach;
@@ -27,7 +27,9 @@ pub fn notes(config: &Config, consumer: Option<&str>) -> Vec<String> {
 
 /// Describes the queues that a route leads to, according to the config.
 fn place(config: &Config, route: &Route) -> String {
-    if let Some(DestinationConfig::RocketMq(cluster)) = config.destinations.get(&route.destination) {
+    if let Some(cluster) =
+        config.destinations.get(&route.destination).filter(|it| it.reads() == Reads::Groups)
+    {
         return topic_place(cluster, &route.key);
     }
     match reach::queues(config, route, "").as_slice() {
@@ -40,10 +42,10 @@ fn place(config: &Config, route: &Route) -> String {
     }
 }
 
-/// Describes a RocketMQ topic by the consumer groups that read it.
-fn topic_place(cluster: &RocketMqConfig, topic: &str) -> String {
-    let readers = cluster.groups.iter().filter(|group| group.subscription.topic == topic);
-    let readers: Vec<String> = readers.map(|group| format!("{:?}", group.name)).collect();
+/// Describes a topic by the consumer groups that read it.
+fn topic_place(cluster: &DestinationConfig, topic: &str) -> String {
+    let readers = cluster.queue_names().into_iter().filter(|group| cluster.topic_of(group) == Some(topic));
+    let readers: Vec<String> = readers.map(|group| format!("{group:?}")).collect();
     if readers.is_empty() {
         "which is a topic that no group of the config reads".into()
     } else {

@@ -361,10 +361,10 @@ pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, look: &Answer<Queue
     match look {
         Err(failure) => lines.unknown(here, failure.reason, &failure.text),
         Ok(QueueInfo::Unknown(why)) => lines.unknown(here, Reason::NotQueryable, why),
-        Ok(QueueInfo::Stored { queue, offset, is_passed }) => {
+        Ok(QueueInfo::Stored { unit, queue, offset, is_passed }) => {
             let group = if *is_passed { "has passed it" } else { "has not reached it yet" };
             let text = format!(
-                "the message is in the topic's queue {queue} at offset {offset}, and the group {group}"
+                "the message is in the topic's {unit} {queue} at offset {offset}, and the group {group}"
             );
             lines.fact(here, Evidence::Proved, None, text);
         }

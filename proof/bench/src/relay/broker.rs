@@ -34,7 +34,7 @@ impl Broker {
                     config.message_type = MessageType::Normal;
                     return Ok(Self::RocketMq { config, admin: Box::new(admin) });
                 }
-                DestinationConfig::Embedded(_) | DestinationConfig::Http(_) => {}
+                _ => {}
             }
         }
         bail!("no destination is of type rabbitmq or rocketmq: bench relay needs one of these brokers")

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use consign_config::parts;
-use consign_config::{Config, ConsumerConfig, Database, DestinationConfig, setup, topology};
+use consign_config::{Config, ConsumerConfig, Database, setup, topology};
 use consign_core::declared::{DeclaredConsumer, KEY_CHARACTERS_MAX};
 use consign_core::finding::{Finding, Severity};
 use consign_core::ports::StoreError;
@@ -134,11 +134,7 @@ fn missing_history(consumer: &DeclaredConsumer) -> Option<Finding> {
 /// Warns if the broker accepts larger messages than fit in one database packet. Brokers do not report their
 /// size limit to clients, so the check needs `message_bytes_max` in the config.
 fn size_finding(config: &Config, source: &DestinationName, largest: u64) -> Option<Finding> {
-    let taken = match config.destinations.get(source)? {
-        DestinationConfig::RabbitMq(broker) => broker.message_bytes_max,
-        DestinationConfig::RocketMq(cluster) => cluster.message_bytes_max,
-        DestinationConfig::Embedded(_) | DestinationConfig::Http(_) => None,
-    };
+    let taken = config.destinations.get(source)?.message_bytes_max();
     taken.filter(|taken| *taken as u64 > largest).map(|taken| {
         Finding::warning(
             MESSAGE_SIZE,

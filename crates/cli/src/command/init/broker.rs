@@ -136,7 +136,7 @@ async fn check(draft: &mut Draft) -> anyhow::Result<()> {
                 .await
                 .context("correct --name-server, or the credentials in --broker")?
         }
-        DestinationConfig::Http(_) | DestinationConfig::Embedded(_) => {
+        _ => {
             // The user may not have written the receiving service yet.
             let reason = topology::unreachable(&config, name).await;
             draft

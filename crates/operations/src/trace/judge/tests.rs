@@ -233,7 +233,7 @@ fn queue_evidence_depends_on_what_the_broker_can_report() {
     let depth = |messages, consumers| Ok(QueueInfo::Depth { messages, consumers });
     let look =
         |messages, more, copies| Ok(QueueInfo::Searched(Look { messages, more, copies, deliveries: copies }));
-    let stored = |is_passed| Ok(QueueInfo::Stored { queue: 3, offset: 812, is_passed });
+    let stored = |is_passed| Ok(QueueInfo::Stored { unit: "queue", queue: 3, offset: 812, is_passed });
     let unavailable = Err(QueryError { reason: Reason::Unavailable, text: "refused".into() });
     let ok = Ok(operation());
     let to = Addressee { dead_letters_leave: true, ..addressee(&ok) };

@@ -4,8 +4,8 @@ use consign_broker::rabbitmq::{ConnectOptions, QueueKind, Topology};
 use consign_core::finding::Finding;
 use consign_core::route::DestinationName;
 
-pub use crate::destination::rabbitmq::{errors, timeout_in_milliseconds};
-use crate::{Config, DestinationConfig, parts};
+use super::connect_options;
+use crate::{Config, DestinationConfig};
 
 /// Warns about the queues of external consumers in which a poison message is dropped or redelivered forever.
 pub(super) fn external_queues(
@@ -45,7 +45,7 @@ pub(super) fn planned_exchanges<'c>(config: &'c Config, connect: &ConnectOptions
     let mut names = Vec::new();
     for destination in config.destinations.values() {
         if let DestinationConfig::RabbitMq(broker) = destination
-            && parts::connect_options(&broker.url, &broker.tls).is_ok_and(|own| place(&own) == place(connect))
+            && connect_options(&broker.url, &broker.tls).is_ok_and(|own| place(&own) == place(connect))
         {
             let created = broker.topology.exchanges.iter().filter(|exchange| !exchange.external);
             names.extend(created.map(|exchange| exchange.name.as_str()));

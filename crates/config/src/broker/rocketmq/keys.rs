@@ -1,10 +1,7 @@
 //! The unvalidated sections for RocketMQ.
 
-use consign::transaction::service::ServiceSettings;
-use consign_core::transaction::Spans;
-
 sections! {
-    pub struct RawRocketMq {
+    pub struct Keys {
         pub url: Option<String>,
         pub password_file: Option<String>,
         pub tls_ca_file: Option<String>,
@@ -40,18 +37,5 @@ sections! {
         pub broker_retries: bool,
         pub dead_letter_topic: bool,
         pub invisible_seconds: u64 = 300,
-    }
-
-    pub struct RawTransaction {
-        pub destination: Option<String>,
-        pub topics: Vec<String>,
-        pub store: Option<String>,
-        pub longest_local_seconds: u64 = Spans::default().longest().as_secs(),
-        pub first_check_seconds: Option<u64>,
-        pub horizon_hours: u64 = Spans::default().horizon().as_secs() / 3600,
-        pub keep_hours: u64 = Spans::default().keep().as_secs() / 3600,
-        pub keep_unconfirmed_hours: u64 = Spans::default().keep_unconfirmed().as_secs() / 3600,
-        pub repair_seconds: u64 = 60,
-        pub send_again_hours: u64 = ServiceSettings::default().send_again.as_secs() / 3600,
     }
 }

@@ -1,14 +1,13 @@
-//! The unvalidated sections for HTTP destinations and the idempotent API.
+//! The unvalidated sections for HTTP destinations.
 
 use std::collections::BTreeMap;
 
-use consign::once::OnceSettings;
 use serde_json::Value;
 
-use super::Word;
+use crate::raw::Word;
 
 sections! {
-    pub struct RawHttp {
+    pub struct Keys {
         pub url: Option<String>,
         pub auth: Option<String>,
         pub auth_file: Option<String>,
@@ -62,10 +61,5 @@ sections! {
     pub struct RawAbsent {
         pub status: Vec<Word>,
         pub equals: BTreeMap<String, Value>,
-    }
-
-    pub struct RawApi {
-        pub answer_hours: u64 = OnceSettings::default().answers_kept.as_secs() / 3600,
-        pub token_days: u64 = OnceSettings::default().markers_kept.as_secs() / 86_400,
     }
 }

@@ -7,9 +7,10 @@ use consign_core::json::Json;
 use consign_core::route::{DestinationName, RouteTable};
 use serde_json::Value;
 
+use super::keys::{RawAnswer, RawLookup};
+use crate::broker::DestinationConfig;
 use crate::checker::Checker;
-use crate::destination::{DestinationConfig, Target};
-use crate::raw::{RawAnswer, RawLookup, Word};
+use crate::raw::Word;
 
 /// The width of the outbox's `event_type` column.
 const TYPE_CHARACTERS_MAX: usize = 64;
@@ -139,12 +140,11 @@ fn follow_ups(options: &Options) -> impl Iterator<Item = (String, &String)> {
     of_rules.chain(of_lookup).filter_map(|(key, event)| Some((key, event.as_ref()?)))
 }
 
-/// Validates the routes to providers and those of their follow-up events. Returns the route table with the
-/// providers' limits added.
-pub fn check_routes(
+/// Validates the routes of the providers' follow-up events. Returns the route table with the providers'
+/// limits added.
+pub fn check_follow_ups(
     checker: &mut Checker<'_>,
     destinations: &BTreeMap<DestinationName, DestinationConfig>,
-    targets: &[Target],
     routes: &RouteTable,
 ) -> RouteTable {
     let route =
@@ -176,14 +176,6 @@ pub fn check_routes(
                 continue;
             };
             checker.reject(&format!("destination.{name}.{key}"), format!("{event:?} {why}"));
-        }
-        for target in targets.iter().filter(|target| target.destination.as_deref() == Some(name.as_str())) {
-            if let Some(consumer) = target.key.strip_suffix(".dead_letter.key") {
-                checker.reject(
-                    &format!("{consumer}.dead_letter"),
-                    format!("cannot send dead letters to the http destination {name}: use a broker"),
-                );
-            }
         }
     }
     limited

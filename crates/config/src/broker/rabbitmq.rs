@@ -6,17 +6,23 @@ use consign_broker::rabbitmq::{
     CHANNELS_MAX, DeadLetterStrategy, Exchange, ExchangeKind, FieldTable, FieldValue, Overflow, Queue,
     QueueKind, Topology, queue_key,
 };
+use consign_core::relay::RelaySettings;
 use toml::Value;
 
-use super::{DestinationConfig, TlsFiles, check_short_string, check_tls, tls_files};
 use crate::checker::Checker;
-use crate::raw::{RawExchange, RawQueue, RawRabbitMq};
+use crate::destination::{TlsFiles, check_content_type, check_short_string, check_tls, tls_files};
 use crate::url::ConnectionUrl;
 
 mod binding;
 mod connect;
+pub mod keys;
+mod open;
+mod order;
+mod reach;
+mod topology;
 
 pub use connect::{connect_options, errors, timeout_in_milliseconds};
+use keys::{Keys, RawExchange, RawQueue};
 
 /// A RabbitMQ broker and the topology it must have.
 #[derive(Clone, Debug)]
@@ -42,7 +48,7 @@ impl RabbitMqConfig {
     }
 }
 
-pub fn rabbitmq(checker: &mut Checker<'_>, key: &str, raw: RawRabbitMq) -> Option<DestinationConfig> {
+pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) -> Option<RabbitMqConfig> {
     let exchange =
         raw.exchange.and_then(|exchange| exchange_of(checker, &format!("{key}.exchange"), exchange));
     let publishes_to_exchange = exchange.is_some();
@@ -66,7 +72,7 @@ pub fn rabbitmq(checker: &mut Checker<'_>, key: &str, raw: RawRabbitMq) -> Optio
     checker.unique(&names, |index| format!("{key}.queue[{index}].name"));
     let tls = tls_files(checker, key, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
     let channels = checker.within(&format!("{key}.channels"), raw.channels, 1..=CHANNELS_MAX);
-    super::check_content_type(checker, key, raw.content_type.as_deref());
+    check_content_type(checker, key, raw.content_type.as_deref());
     let bytes_key = format!("{key}.message_bytes_max");
     let message_bytes_max = raw.message_bytes_max.map(|bytes| checker.within(&bytes_key, bytes, 1..=1 << 30));
     let url_key = format!("{key}.url");
@@ -77,14 +83,14 @@ pub fn rabbitmq(checker: &mut Checker<'_>, key: &str, raw: RawRabbitMq) -> Optio
     if let Err(problem) = connect_options(&url, &tls) {
         checker.reject(&url_key, problem);
     }
-    Some(DestinationConfig::RabbitMq(Box::new(RabbitMqConfig {
+    Some(RabbitMqConfig {
         url,
         tls,
         channels,
         message_bytes_max,
         topology: Topology { exchanges, queues },
         publishes_to_exchange,
-    })))
+    })
 }
 
 fn exchange_of(checker: &mut Checker<'_>, key: &str, raw: RawExchange) -> Option<Exchange> {

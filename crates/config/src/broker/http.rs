@@ -1,6 +1,8 @@
 //! `type = "http"`: a provider that events are delivered to as HTTP calls.
 
 mod answers;
+pub mod keys;
+pub mod open;
 
 use std::time::Duration;
 
@@ -9,21 +11,21 @@ use consign::effects::{
 };
 use consign_core::relay::RelaySettings;
 
-use super::{TlsFiles, check_client, tls_files};
 use crate::checker::Checker;
-use crate::raw::RawHttp;
+use crate::destination::{TlsFiles, check_client, tls_files};
 use crate::secret::Secret;
 
-pub use answers::check_routes;
+pub use answers::check_follow_ups;
+use keys::Keys;
 
 /// Headers that users cannot set, because they frame the request or consign sets them.
 const RESERVED_HEADERS: [&str; 7] =
     ["host", "content-length", "transfer-encoding", "connection", "upgrade", "expect", "accept-encoding"];
 
-pub fn http(
+pub fn read(
     checker: &mut Checker<'_>,
     section: &str,
-    mut raw: RawHttp,
+    mut raw: Keys,
     relay: &RelaySettings,
 ) -> Option<Options> {
     let key = |key: &str| format!("{section}.{key}");
@@ -116,7 +118,7 @@ fn deadline(checker: &mut Checker<'_>, key: &str, seconds: Option<u64>, relay: &
 fn second_copy(
     checker: &mut Checker<'_>,
     section: &str,
-    raw: &RawHttp,
+    raw: &Keys,
     deadline: Duration,
 ) -> Option<SecondCopy> {
     let (key, hours_key) = (format!("{section}.second_copy"), format!("{section}.key_hours"));
@@ -148,7 +150,7 @@ fn second_copy(
     None
 }
 
-fn credentials(checker: &mut Checker<'_>, section: &str, raw: &RawHttp) -> Credentials {
+fn credentials(checker: &mut Checker<'_>, section: &str, raw: &Keys) -> Credentials {
     let key = |key: &str| format!("{section}.{key}");
     let mut credentials = Credentials::default();
     let mut add = |checker: &mut Checker<'_>, key: &str, name: &str, value: Option<Secret>| {

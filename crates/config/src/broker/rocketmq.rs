@@ -9,23 +9,27 @@ use consign_broker::rocketmq::{
     EmptyBody, Filter, Group, MessageType, StoredStatus, Subscription, Topic, TopicKind,
 };
 use consign_core::finding::Finding;
+use consign_core::relay::RelaySettings;
 use consign_rocketmq::Address;
 
-use super::{DestinationConfig, TlsFiles, check_tls, tls_files};
 use crate::checker::Checker;
-use crate::raw::{RawGroup, RawRocketMq, RawTopic};
+use crate::destination::{TlsFiles, check_content_type, check_tls, tls_files};
 use crate::url::ConnectionUrl;
 
 mod cluster;
+pub mod connect;
+mod consumer;
+pub mod keys;
 mod names;
+mod open;
 
-pub use cluster::{Target, check_relay};
+use keys::{Keys, RawGroup, RawTopic};
 
 const PROXY_PORT: u16 = 8081;
 const REMOTING_PORT: u16 = 8080;
 const NAME_SERVER_PORT: u16 = 9876;
 /// Maximum timeout in a URL, in seconds. Other clients use milliseconds, so larger values suggest a mix-up.
-pub const TIMEOUT_MAX: u16 = 300;
+const TIMEOUT_MAX: u16 = 300;
 /// A proxy's default limit on delays (`maxDelayTimeMills`), in seconds.
 const DELAY_MAX: u64 = 86_400;
 /// The invisible durations that a proxy accepts, in seconds.
@@ -127,7 +131,7 @@ impl RocketMqConfig {
     }
 }
 
-pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Option<DestinationConfig> {
+pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) -> Option<RocketMqConfig> {
     let message_type = message_type(checker, key, raw.message_type.as_deref(), raw.delay_seconds);
     let statuses_key = format!("{key}.accept_statuses");
     let statuses = StoredStatus::ALL.map(|status| (status.name(), status));
@@ -158,7 +162,7 @@ pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Optio
     let bodies = [("reject", EmptyBody::Reject), ("placeholder", EmptyBody::Placeholder)];
     let empty_body = raw.empty_body.as_deref().unwrap_or("reject");
     let empty_body = checker.choice(&format!("{key}.empty_body"), empty_body, &bodies);
-    super::check_content_type(checker, key, raw.content_type.as_deref());
+    check_content_type(checker, key, raw.content_type.as_deref());
     let bytes_key = format!("{key}.message_bytes_max");
     let message_bytes_max = raw.message_bytes_max.map(|bytes| checker.within(&bytes_key, bytes, 1..=1 << 30));
     let tls = tls_files(checker, key, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
@@ -177,7 +181,7 @@ pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Optio
     let secure_administration =
         secure_administration(checker, key, raw.remoting_tls.as_deref(), &url, has_name_servers);
     proxies.insert(0, Address { host: url.host.clone(), port: url.port.unwrap_or(PROXY_PORT) });
-    Some(DestinationConfig::RocketMq(Box::new(RocketMqConfig {
+    Some(RocketMqConfig {
         url,
         proxies,
         remoting_proxies,
@@ -190,7 +194,7 @@ pub fn rocketmq(checker: &mut Checker<'_>, key: &str, raw: RawRocketMq) -> Optio
         message_bytes_max,
         topics,
         groups,
-    })))
+    })
 }
 
 /// Returns whether the remoting protocol uses TLS. It is off by default for compatibility, which is reported

@@ -1,55 +1,42 @@
 //! Consistency checks across RocketMQ destinations, routes and the relay mode.
 
-use std::collections::BTreeMap;
-
 use consign_broker::rocketmq::MessageType;
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
 use consign_core::route::DestinationName;
 
-use super::{DestinationConfig, GroupConfig, ONE_SUBSCRIPTION, RocketMqConfig, kind_word};
+use super::{GroupConfig, ONE_SUBSCRIPTION, RocketMqConfig, kind_word};
+use crate::broker::{DestinationConfig, Destinations, Target};
 use crate::checker::Checker;
 
-/// The unvalidated destination and route key of a route or a consumer's `dead_letter`.
-pub struct Target {
-    /// The config key to report errors at.
-    pub key: String,
-    pub destination: Option<String>,
-    /// The route key. Without placeholders, it is a topic name.
-    pub topic: Option<String>,
-}
-
-/// Checks that RocketMQ destinations agree with each other, with the routes and with the relay mode.
-pub fn check_relay(
+/// Checks that a destination agrees with the earlier ones of its cluster, its routes and the relay mode.
+pub fn check(
     checker: &mut Checker<'_>,
-    destinations: &BTreeMap<DestinationName, DestinationConfig>,
+    name: &DestinationName,
+    cluster: &RocketMqConfig,
+    all: &Destinations,
     order: Order,
     targets: &[Target],
 ) {
-    let clusters = destinations.iter().filter_map(|(name, destination)| match destination {
-        DestinationConfig::RocketMq(cluster) => Some((name, cluster.as_ref())),
-        DestinationConfig::RabbitMq(_) | DestinationConfig::Embedded(_) | DestinationConfig::Http(_) => None,
-    });
-    let clusters: Vec<(&DestinationName, &RocketMqConfig)> = clusters.collect();
-    for (index, (name, cluster)) in clusters.iter().enumerate() {
-        if cluster.message_type == MessageType::Fifo && order == Order::Competing {
-            checker.reject(
-                &format!("destination.{name}.message_type"),
-                "\"fifo\" cannot preserve order while relay.mode is \"competing\", which publishes an \
-                 aggregate's events concurrently: set relay.mode = \"ordered\", or use \"normal\"",
-            );
-        }
-        let earlier = clusters[..index].iter().map(|(_, earlier)| *earlier);
-        let earlier: Vec<_> = earlier.filter(|earlier| earlier.is_same_cluster(cluster)).collect();
-        for earlier in &earlier {
-            check_shared(checker, name, cluster, earlier);
-        }
-        let groups: Vec<_> = earlier.iter().flat_map(|earlier| &earlier.groups).collect();
-        check_retry_topics(checker, name, cluster, &groups);
+    if cluster.message_type == MessageType::Fifo && order == Order::Competing {
+        checker.reject(
+            &format!("destination.{name}.message_type"),
+            "\"fifo\" cannot preserve order while relay.mode is \"competing\", which publishes an aggregate's \
+             events concurrently: set relay.mode = \"ordered\", or use \"normal\"",
+        );
     }
+    let mut groups = Vec::new();
+    for (_, earlier) in all.range(..name) {
+        if let DestinationConfig::RocketMq(earlier) = earlier
+            && earlier.is_same_cluster(cluster)
+        {
+            check_shared(checker, name, cluster, earlier);
+            groups.extend(&earlier.groups);
+        }
+    }
+    check_retry_topics(checker, name, cluster, &groups);
     for target in targets {
-        let named = clusters.iter().find(|(name, _)| Some(name.as_str()) == target.destination.as_deref());
-        if let (Some((name, cluster)), Some(topic)) = (named, &target.topic) {
+        if let Some(topic) = &target.topic {
             check_target(checker, &target.key, name, cluster, topic);
         }
     }

@@ -7,8 +7,10 @@ use serde::de::{Deserializer, Error, MapAccess, Visitor, value};
 use serde::{Deserialize, Serialize};
 use toml::Value;
 
+use crate::shape::{Shape, Shaped};
+
 sections! {
-    pub struct RawRabbitMq {
+    pub struct Keys {
         pub url: Option<String>,
         pub password_file: Option<String>,
         pub tls_ca_file: Option<String>,
@@ -63,6 +65,12 @@ sections! {
 pub enum RawQueueBinding {
     Key(String),
     Table(RawBindingTable),
+}
+
+impl Shaped for RawQueueBinding {
+    fn shape() -> Shape {
+        Shape::TextOr(RawBindingTable::shape().into())
+    }
 }
 
 impl<'de> Deserialize<'de> for RawQueueBinding {

@@ -1,6 +1,5 @@
 //! Builds RocketMQ clients from the config.
 
-use std::num::NonZeroU16;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -9,12 +8,12 @@ use consign_broker::rocketmq::{
     Admin, AdminOptions, DestinationOptions, MessageType, RocketMqDestination, RocketMqHalves,
     RocketMqSource, SourceOptions, Topology, Transactions,
 };
-use consign_core::finding::{Finding, Severity};
+use consign_core::finding::Finding;
 use consign_core::relay::Order;
 use consign_core::route::DestinationName;
 use consign_rocketmq::{Credentials, Options};
 
-use crate::destination::TIMEOUT_MAX;
+use super::TIMEOUT_MAX;
 use crate::{Config, ConsumerConfig, GroupConfig, RocketMqConfig, TransactionConfig};
 
 /// Returns the client options for a cluster.
@@ -49,79 +48,37 @@ pub async fn destination(
     config: &RocketMqConfig,
     clock: ProcessClock,
 ) -> anyhow::Result<RocketMqDestination> {
-    typed_destination(source, config, consign_broker::envelope::JSON.into(), clock).await
+    let options = DestinationOptions { source: source.into(), ..destination_options(config)? };
+    Ok(RocketMqDestination::start(options, clock.origin()).await?)
 }
 
-pub(super) async fn typed_destination(
-    source: String,
-    config: &RocketMqConfig,
-    content_type: String,
-    clock: ProcessClock,
-) -> anyhow::Result<RocketMqDestination> {
+pub(super) fn destination_options(config: &RocketMqConfig) -> anyhow::Result<DestinationOptions> {
     let mut options = DestinationOptions::new(connect_options(config)?);
-    options.content_type = content_type;
     let relayed = config.topics.iter().filter(|topic| config.may_send_to(topic));
     options.topics = relayed.map(|topic| topic.name.clone()).collect();
     options.message_type = config.message_type;
     options.accepted.clone_from(&config.accepted);
     options.empty_body = config.empty_body;
-    if let Some(bytes) = config.message_bytes_max {
-        options.body_bytes_max = bytes;
-    }
-    options.source = source.into();
-    Ok(RocketMqDestination::start(options, clock.origin()).await?)
+    options.body_bytes_max = config.message_bytes_max.unwrap_or(options.body_bytes_max);
+    Ok(options)
 }
 
 /// Joins the consumer's group. Fails if the group has members with a different subscription.
 pub async fn source(config: &RocketMqConfig, consumer: &ConsumerConfig) -> anyhow::Result<RocketMqSource> {
-    let place = || format!("consumer {:?}", consumer.consumer.name());
-    let group = config
-        .group(&consumer.queue)
-        .with_context(|| format!("{} reads unknown group {:?}", place(), consumer.queue))?;
-    if let Some(admin) = admin(config)? {
-        check_members(&admin, &place(), group).await?;
-    }
-    let prefetch = NonZeroU16::new(consumer.prefetch)
-        .with_context(|| format!("{} has prefetch 0: set it to at least 1", place()))?;
-    let options = SourceOptions {
-        connect: connect_options(config)?,
-        group: group.name.clone(),
-        topic: group.subscription.topic.clone(),
-        filter: group.subscription.filter.clone(),
-        prefetch,
+    let group = config.group(&consumer.queue).context("the consumer's group is not in the config")?;
+    let prefetch = consumer.prefetch.try_into()?;
+    let options = SourceOptions { prefetch, ..source_options(&connect_options(config)?, group) };
+    Ok(RocketMqSource::join(options, admin(config)?.as_ref()).await?)
+}
+
+pub(super) fn source_options(connect: &Options, group: &GroupConfig) -> SourceOptions {
+    SourceOptions {
         invisible: group.invisible,
         ordered: group.ordered,
         broker_retries: group.broker_retries,
         dead_letter_topic: group.dead_letter_topic,
-    };
-    Ok(RocketMqSource::start(options).await?)
-}
-
-/// Fails if existing members have a different subscription. If the cluster cannot be queried, only logs a
-/// warning.
-async fn check_members(admin: &Admin, place: &str, group: &GroupConfig) -> anyhow::Result<()> {
-    match group.group().check_members(admin).await {
-        Ok(findings) => {
-            for Finding { severity, subject, text, fix, .. } in findings {
-                if severity == Severity::Error {
-                    anyhow::bail!("{place} cannot join {subject}: {text}; {fix}");
-                }
-                tracing::warn!(
-                    group = group.name,
-                    reason = text,
-                    fix,
-                    "some members of the consumer group may not be visible"
-                );
-            }
-        }
-        Err(error) => {
-            tracing::warn!(
-                group = group.name, %error,
-                "cannot check whether the consumer group has members with a different subscription"
-            );
-        }
+        ..SourceOptions::new(connect.clone(), &group.name, group.subscription.clone())
     }
-    Ok(())
 }
 
 /// Starts the client that receives the broker's status checks for the configured transaction topics.

@@ -2,9 +2,13 @@
 
 use std::path::PathBuf;
 
-use super::{DestinationConfig, check_short_string};
+use consign_core::relay::RelaySettings;
+
 use crate::checker::Checker;
-use crate::raw::RawEmbedded;
+use crate::destination::check_short_string;
+
+pub mod keys;
+pub mod open;
 
 /// The settings of an embedded destination, which keeps its queues in a local file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,7 +26,12 @@ pub struct EmbeddedQueueConfig {
     pub bindings: Vec<String>,
 }
 
-pub fn embedded(checker: &mut Checker<'_>, key: &str, raw: RawEmbedded) -> Option<DestinationConfig> {
+pub fn read(
+    checker: &mut Checker<'_>,
+    key: &str,
+    raw: keys::Keys,
+    _: &RelaySettings,
+) -> Option<EmbeddedConfig> {
     let mut queues = Vec::new();
     for (index, queue) in raw.queue.into_iter().enumerate() {
         let key = format!("{key}.queue[{index}]");
@@ -44,5 +53,5 @@ pub fn embedded(checker: &mut Checker<'_>, key: &str, raw: RawEmbedded) -> Optio
     let names: Vec<&str> = queues.iter().map(|queue| queue.name.as_str()).collect();
     checker.unique(&names, |index| format!("{key}.queue[{index}].name"));
     let path = checker.required(&format!("{key}.path"), raw.path, "path = \"queue.db\"")?;
-    Some(DestinationConfig::Embedded(EmbeddedConfig { path: checker.path(&path), queues }))
+    Some(EmbeddedConfig { path: checker.path(&path), queues })
 }

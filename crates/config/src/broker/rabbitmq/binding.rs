@@ -2,9 +2,9 @@
 
 use consign_broker::rabbitmq::{Binding, Exchange, ExchangeKind, FieldValue, HeadersBinding, Queue};
 
+use super::keys::{RawBindingTable, RawQueueBinding};
 use super::{arguments, check_short_string};
 use crate::checker::Checker;
-use crate::raw::{RawBindingTable, RawQueueBinding};
 
 /// The exchanges of a destination.
 pub struct Exchanges<'a> {

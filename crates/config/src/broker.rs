@@ -1,0 +1,320 @@
+//! The list of destination types, and [`BrokerConfig`], through which all other code uses them.
+//!
+//! Each type has these files:
+//!
+//! - `<name>/keys.rs`: `Keys`, the unvalidated keys of its section.
+//! - `<name>.rs`: its validated config, and `read`, which builds that config from the keys.
+//! - `<name>/open.rs`: its implementation of [`BrokerConfig`].
+
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::time::Duration;
+
+use consign::adapters::AnyBroker;
+use consign_broker::embedded::Look;
+use consign_core::finding::Finding;
+use consign_core::relay::{Order, RelaySettings};
+use consign_core::route::{DestinationName, Route};
+use toml::Spanned;
+use toml::de::DeValue;
+
+use crate::checker::Checker;
+use crate::shape::{Shape, Shaped};
+use crate::source::Source;
+use crate::{Config, Problem};
+
+pub mod embedded;
+pub mod http;
+pub mod rabbitmq;
+pub mod rocketmq;
+
+/// Declares the destination types. A type with `if "feature"` has its keys in every build, but can be used
+/// only in a build with that cargo feature.
+macro_rules! brokers {
+    ($($name:literal => $variant:ident($config:ty) in $module:ident reads $reads:ident $(if $feature:literal)?,)*) => {
+        /// A validated `[destination.NAME]`. It dereferences to [`BrokerConfig`].
+        #[derive(Clone, Debug)]
+        #[non_exhaustive]
+        pub enum DestinationConfig {
+            $($(#[cfg(feature = $feature)])? #[doc = concat!("`type = \"", $name, "\"`")] $variant($config),)*
+        }
+
+        impl DestinationConfig {
+            /// Returns the destination's `type`.
+            pub const fn kind(&self) -> &'static str {
+                match self { $($(#[cfg(feature = $feature)])? Self::$variant(_) => $name,)* }
+            }
+
+            /// Returns what the destination's consumers read.
+            pub const fn reads(&self) -> Reads {
+                match self { $($(#[cfg(feature = $feature)])? Self::$variant(_) => Reads::$reads,)* }
+            }
+        }
+
+        impl std::ops::Deref for DestinationConfig {
+            type Target = dyn BrokerConfig;
+
+            fn deref(&self) -> &Self::Target {
+                match self { $($(#[cfg(feature = $feature)])? Self::$variant(config) => config.erased(),)* }
+            }
+        }
+
+        /// Each `type`, with what its consumers read.
+        pub const TYPES: &[(&str, Reads)] = &[$(($name, Reads::$reads),)*];
+
+        /// The keys specific to one destination type.
+        #[derive(serde::Serialize)]
+        #[serde(untagged)]
+        pub enum RawBroker {
+            $($variant(Box<$module::keys::Keys>),)*
+        }
+
+        impl Shaped for RawBroker {
+            fn shape() -> Shape {
+                Shape::Typed(vec![$(($name, $module::keys::Keys::shape()),)*])
+            }
+        }
+
+        impl RawBroker {
+            /// Deserializes a destination's table. Returns `None` if the type is unknown.
+            pub fn parse(
+                kind: &str,
+                source: &Source<'_>,
+                table: Spanned<DeValue<'_>>,
+                problems: &mut Vec<Problem>,
+            ) -> Option<Self> {
+                match kind {
+                    $($name => Some(Self::$variant(source.deserialize(table, problems))),)*
+                    _ => None,
+                }
+            }
+
+            /// Validates the section at `key`.
+            pub fn read(self, checker: &mut Checker<'_>, key: &str, relay: &RelaySettings) -> Option<DestinationConfig> {
+                match self {$(
+                    $(#[cfg(feature = $feature)])?
+                    Self::$variant(keys) => {
+                        Some(DestinationConfig::$variant($module::read(checker, key, *keys, relay)?.into()))
+                    }
+                    $(#[cfg(not(feature = $feature))]
+                    Self::$variant(_) => {
+                        let text = concat!(
+                            "this build of consign does not support ", $name, ": install a release package, or build ",
+                            "consign with --features ", $feature
+                        );
+                        checker.reject(&format!("{key}.type"), text);
+                        None
+                    })?
+                )*}
+            }
+        }
+    };
+}
+
+brokers! {
+    "rabbitmq" => RabbitMq(Box<rabbitmq::RabbitMqConfig>) in rabbitmq reads Queues,
+    "rocketmq" => RocketMq(Box<rocketmq::RocketMqConfig>) in rocketmq reads Groups,
+    "embedded" => Embedded(embedded::EmbeddedConfig) in embedded reads Queues,
+    "http" => Http(Box<consign::effects::Options>) in http reads Nothing,
+}
+
+/// What consign needs to know and do for one type of destination. "Queue" also means a consumer group.
+pub trait BrokerConfig: Send + Sync + 'static {
+    /// Returns the names of the queues that consumers can read.
+    fn queue_names(&self) -> Vec<&str>;
+
+    /// Returns the topic that a consumer group reads.
+    fn topic_of(&self, _group: &str) -> Option<&str> {
+        None
+    }
+
+    /// Returns the configured limit on payload bytes.
+    fn message_bytes_max(&self) -> Option<usize> {
+        None
+    }
+
+    /// Returns a text that is equal for two destinations of one config if they have the same queues.
+    fn address(&self) -> Option<String> {
+        None
+    }
+
+    /// Returns the name, such as an exchange's, by which the destinations of two services are matched. The
+    /// services may use different addresses for one broker.
+    fn identity(&self) -> Option<String> {
+        None
+    }
+
+    /// Returns whether `queue` receives the events of one type that are published with the route key `key`.
+    fn reach(&self, key: &str, _event_type: &str, queue: &str) -> Reach {
+        Reach::gets(self.topic_of(queue) == Some(key))
+    }
+
+    /// Returns the queues that a route key can lead to, including undeclared ones.
+    fn queues_for<'a>(&'a self, _key: &'a str) -> Vec<&'a str> {
+        self.queue_names()
+    }
+
+    /// Returns OpenTelemetry's destination name for a route key, and the routing key if the broker has one.
+    fn span_address<'a>(&self, key: &'a str) -> (String, Option<&'a str>) {
+        (key.to_owned(), None)
+    }
+
+    /// Validates this destination against the others, the relay's order, and the routes that lead to it.
+    fn check_routes(
+        &self,
+        _checker: &mut Checker<'_>,
+        _name: &DestinationName,
+        _all: &Destinations,
+        _order: Order,
+        _targets: &[Target],
+    ) {
+    }
+
+    /// Validates the consumer at `key`, which reads from this destination.
+    fn check_consumer(&self, _checker: &mut Checker<'_>, _key: &str, _reader: &Reader<'_>) {}
+
+    /// Validates the dead-letter route to this destination of the consumer at `key`. `queue` is set if the
+    /// consumer also reads from this destination.
+    fn check_dead_letter(
+        &self,
+        _checker: &mut Checker<'_>,
+        _key: &str,
+        _letter: &Route,
+        _queue: Option<&str>,
+    ) {
+    }
+
+    /// Returns the settings for publishing and consuming, or `None` if this is not a broker. Does not connect.
+    fn open<'a>(&'a self, at: At<'a>) -> Work<'a, Option<AnyBroker>>;
+
+    /// Compares the broker with the config.
+    fn check<'a>(&'a self, at: At<'a>) -> Work<'a, Vec<Finding>>;
+
+    /// Returns the reason why the broker is unreachable, or `None` if it is reachable or local.
+    fn unreachable<'a>(&'a self, _at: At<'a>) -> Work<'a, Option<String>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Returns the errors that `check` would report after `apply`, without changing anything.
+    fn errors_if_applied<'a>(&'a self, _at: At<'a>) -> Work<'a, Vec<Finding>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Creates the configured topology, and returns a summary if the type has a topology.
+    fn apply<'a>(&'a self, _at: At<'a>) -> Work<'a, Option<String>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Returns a client that polls the depth of queues, if the broker reports it. `opened` comes from `open`.
+    fn counter(&self, _opened: &AnyBroker) -> anyhow::Result<Option<Box<dyn Counter>>> {
+        Ok(None)
+    }
+
+    /// Returns this destination's entries for `queues` in `consign status`.
+    fn status<'a>(&'a self, _at: At<'a>) -> Work<'a, Vec<serde_json::Value>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Looks for an event in a queue, without consuming it.
+    fn find<'a>(&'a self, _queue: &'a str, _event_id: &'a str) -> Work<'a, QueueInfo> {
+        Box::pin(async { Ok(QueueInfo::Unknown("this type of destination cannot be searched")) })
+    }
+}
+
+/// Lets the list treat boxed and unboxed configs alike.
+trait Erased: BrokerConfig + Sized {
+    fn erased(&self) -> &dyn BrokerConfig {
+        self
+    }
+}
+
+impl<T: BrokerConfig> Erased for T {}
+
+pub type Work<'a, T> = Pin<Box<dyn Future<Output = anyhow::Result<T>> + Send + 'a>>;
+
+pub type Destinations = BTreeMap<DestinationName, DestinationConfig>;
+
+/// A destination's name, and the config that contains it.
+#[derive(Clone, Copy)]
+pub struct At<'a> {
+    pub config: &'a Config,
+    pub name: &'a DestinationName,
+}
+
+/// What the consumers of a destination read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reads {
+    Queues,
+    /// Topics, as members of consumer groups. The route key is the topic.
+    Groups,
+    Nothing,
+}
+
+/// The unvalidated destination and route key of a route or a consumer's `dead_letter`.
+#[derive(Clone)]
+pub struct Target {
+    /// The config key to report errors at.
+    pub key: String,
+    pub destination: Option<String>,
+    pub topic: Option<String>,
+}
+
+/// The settings of a consumer that concern its broker. See [`crate::ConsumerConfig`].
+pub struct Reader<'a> {
+    pub queue: &'a str,
+    pub events: &'a [String],
+    pub external: bool,
+    pub prefetch: u16,
+    pub workers: usize,
+    pub batch: usize,
+    pub linger: Duration,
+    pub attempts_max: u32,
+}
+
+/// Whether a queue or consumer group receives the messages of a route.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reach {
+    Gets,
+    /// A consistent-hash exchange sends each message to one of several queues.
+    Shares,
+    /// The config does not contain the queue's bindings.
+    Unknown,
+    Misses,
+}
+
+impl Reach {
+    const fn gets(gets: bool) -> Self {
+        if gets { Self::Gets } else { Self::Misses }
+    }
+}
+
+/// A client that polls a broker for the depth of queues.
+pub trait Counter: Send + Sync {
+    /// Returns the queue's statistics, or `None` if the queue does not exist.
+    fn count<'a>(&'a mut self, queue: &'a str) -> Work<'a, Option<QueueNumbers>>;
+}
+
+/// Statistics for one queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QueueNumbers {
+    /// Number of messages waiting for delivery.
+    pub messages: u64,
+    /// Number of consumers, if the broker reports it.
+    pub consumers: Option<u64>,
+}
+
+/// The information that a queue can give about a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum QueueInfo {
+    /// Only the numbers of waiting messages and connected consumers.
+    Depth { messages: u32, consumers: u32 },
+    /// The queue does not exist, or this user cannot see it.
+    Hidden,
+    /// The result of searching the queue for the message.
+    Searched(Look),
+    /// The message's position in its topic, and whether the consumer group has passed it. `unit` is the
+    /// broker's word for the part of a topic that `queue` numbers.
+    Stored { unit: &'static str, queue: u32, offset: u64, is_passed: bool },
+    /// No information, with the reason.
+    Unknown(&'static str),
+}

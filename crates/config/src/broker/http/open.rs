@@ -1,0 +1,86 @@
+//! HTTP providers behind [`BrokerConfig`]. [`crate::parts::Providers`] opens them, once for each outbox.
+
+use std::time::Duration;
+
+use consign::adapters::AnyBroker;
+use consign::effects::{Options, Provider};
+use consign_core::finding::Finding;
+use consign_core::relay::Order;
+use consign_core::route::DestinationName;
+
+use crate::broker::{At, BrokerConfig, DestinationConfig, Destinations, Target, Work};
+use crate::checker::Checker;
+
+impl DestinationConfig {
+    /// Returns the provider options if this is an HTTP destination.
+    pub fn provider(&self) -> Option<&Options> {
+        if let Self::Http(options) = self { Some(options) } else { None }
+    }
+}
+
+impl BrokerConfig for Options {
+    fn queue_names(&self) -> Vec<&str> {
+        Vec::new()
+    }
+
+    fn check_routes(
+        &self,
+        checker: &mut Checker<'_>,
+        name: &DestinationName,
+        _: &Destinations,
+        _: Order,
+        targets: &[Target],
+    ) {
+        for consumer in targets.iter().filter_map(|target| target.key.strip_suffix(".dead_letter.key")) {
+            let text = format!("cannot send dead letters to the http destination {name}: use a broker");
+            checker.reject(&format!("{consumer}.dead_letter"), text);
+        }
+    }
+
+    fn open<'a>(&'a self, _: At<'a>) -> Work<'a, Option<AnyBroker>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    fn check<'a>(&'a self, At { config, name }: At<'a>) -> Work<'a, Vec<Finding>> {
+        Box::pin(async move {
+            let fix = "check the destination's url, allow_networks, proxy and TLS files, or wait until the \
+                 provider is available";
+            let finding = match probe(name, self).await {
+                Ok(reached) => Finding::fine("provider", name.as_str(), reached),
+                Err(why) => Finding::error("provider-unavailable", name.as_str(), why, fix),
+            };
+            Ok([finding].into_iter().chain(outlasts_drain(name, self, config.relay.settings.drain)).collect())
+        })
+    }
+
+    fn unreachable<'a>(&'a self, at: At<'a>) -> Work<'a, Option<String>> {
+        Box::pin(async move { Ok(probe(at.name, self).await.err()) })
+    }
+}
+
+/// Checks that the provider accepts connections. Sends no request, because any request could have side
+/// effects.
+async fn probe(name: &DestinationName, options: &Options) -> Result<String, String> {
+    const PATIENCE: Duration = Duration::from_secs(5);
+    let provider = Provider::new(name.clone(), options.clone()).await.map_err(|error| error.to_string())?;
+    provider.probe(PATIENCE).await
+}
+
+/// Warns when a shutdown may abandon a request that is still within its deadline.
+pub fn outlasts_drain(name: &DestinationName, options: &Options, drain: Duration) -> Option<Finding> {
+    let (deadline, drain) = (options.limits.deadline.as_secs(), drain.as_secs());
+    (deadline > drain).then(|| {
+        Finding::warning(
+            "provider-deadline",
+            name.as_str(),
+            format!(
+                "a request may take {deadline} s, but a stopping relay waits only {drain} s, so a shutdown \
+                 can leave calls with an unknown outcome"
+            ),
+            format!(
+                "write drain_seconds = {deadline} under [relay] and let the supervisor wait longer than that (TimeoutStopSec in \
+                 systemd, terminationGracePeriodSeconds in Kubernetes), or lower deadline_seconds"
+            ),
+        )
+    })
+}

@@ -1,0 +1,160 @@
+//! Opens destinations and sources. The command line and [`Consign`](crate::Consign) both use this code.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::fmt::Display;
+use std::num::NonZeroU16;
+use std::time::Duration;
+
+#[cfg(feature = "embedded")]
+use consign_broker::embedded;
+#[cfg(feature = "rabbitmq")]
+use consign_broker::rabbitmq::{self, RabbitMqDestination, RabbitMqSource};
+#[cfg(feature = "rocketmq")]
+use consign_broker::rocketmq::{self, RocketMqDestination, RocketMqSource};
+use consign_core::ports::{InboxStore, Parking};
+
+use super::{AnyDestination, AnySource};
+use crate::clock::ProcessClock;
+use crate::consumer::{SharedQueue, UnhandledPolicy};
+
+/// The settings for publishing to any broker and consuming from it. The server need not be reachable.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum AnyBroker {
+    /// An exchange. Sources connect with the same options.
+    #[cfg(feature = "rabbitmq")]
+    RabbitMq(Box<rabbitmq::DestinationOptions>),
+    /// A producer, the consumer groups, and the client that checks a group's members before a source joins.
+    #[cfg(feature = "rocketmq")]
+    RocketMq(Box<rocketmq::DestinationOptions>, Vec<rocketmq::SourceOptions>, Option<Box<rocketmq::Admin>>),
+    /// An open queue file.
+    #[cfg(feature = "embedded")]
+    Embedded(embedded::Queue),
+}
+
+/// Why a broker cannot be used with the given settings.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct OpenError(String);
+
+impl OpenError {
+    pub(crate) fn new(reason: impl Display) -> Self {
+        Self(reason.to_string())
+    }
+}
+
+#[cfg_attr(not(feature = "rocketmq"), allow(clippy::unused_async))]
+impl AnyBroker {
+    /// Starts a destination, which connects in the background. `sender` is the source of each message.
+    pub async fn destination(&self, sender: &str, clock: ProcessClock) -> Result<AnyDestination, OpenError> {
+        let (source, origin) = (std::sync::Arc::<str>::from(sender), clock.origin());
+        Ok(match self {
+            #[cfg(feature = "rabbitmq")]
+            Self::RabbitMq(options) => {
+                let options = rabbitmq::DestinationOptions { source, ..*options.clone() };
+                AnyDestination::RabbitMq(Box::new(RabbitMqDestination::new(options, origin)))
+            }
+            #[cfg(feature = "rocketmq")]
+            Self::RocketMq(options, ..) => {
+                let starting = RocketMqDestination::start(
+                    rocketmq::DestinationOptions { source, ..*options.clone() },
+                    origin,
+                );
+                AnyDestination::RocketMq(Box::new(starting.await.map_err(OpenError::new)?))
+            }
+            #[cfg(feature = "embedded")]
+            Self::Embedded(file) => AnyDestination::Embedded(file.destination(origin, source)),
+        })
+    }
+
+    /// Starts reading a queue or consumer group, with limits on the unacknowledged deliveries and their bytes.
+    pub async fn source(
+        &self,
+        queue: &str,
+        prefetch: NonZeroU16,
+        held_bytes: usize,
+    ) -> Result<AnySource, OpenError> {
+        Ok(match self {
+            #[cfg(feature = "rabbitmq")]
+            Self::RabbitMq(options) => {
+                let options = rabbitmq::SourceOptions {
+                    connect: options.connect.clone(),
+                    queue: queue.into(),
+                    prefetch,
+                };
+                AnySource::RabbitMq(Box::new(RabbitMqSource::new(options).holding(held_bytes)))
+            }
+            #[cfg(feature = "rocketmq")]
+            Self::RocketMq(_, groups, admin) => {
+                // A receive request can limit only the number of messages.
+                let _ = held_bytes;
+                let group = groups.iter().find(|options| options.group == queue);
+                let group = group.ok_or_else(|| OpenError(format!("group {queue:?} is not configured")))?;
+                let joining = RocketMqSource::join(
+                    rocketmq::SourceOptions { prefetch, ..group.clone() },
+                    admin.as_deref(),
+                );
+                AnySource::RocketMq(Box::new(joining.await.map_err(OpenError::new)?))
+            }
+            #[cfg(feature = "embedded")]
+            Self::Embedded(file) => {
+                let (queue, prefetch, lease) = (queue.into(), prefetch.get(), super::EMBEDDED_LEASE);
+                let options = embedded::SourceOptions { queue, prefetch, lease };
+                AnySource::Embedded(Box::new(file.source(options).holding(held_bytes)))
+            }
+        })
+    }
+}
+
+/// A consumer and the queue that it reads. Public only for the command line: it may gain fields.
+#[doc(hidden)]
+pub struct Reader<'a> {
+    pub broker: &'a AnyBroker,
+    pub broker_name: &'a str,
+    pub consumer: &'a str,
+    pub queue: &'a str,
+    /// The consumer's share of the queue. `None` takes every message.
+    pub event_types: Option<&'a [String]>,
+    pub prefetch: NonZeroU16,
+    pub held_bytes: usize,
+}
+
+impl Reader<'_> {
+    /// Opens the whole queue.
+    pub async fn open(&self, prefetch: NonZeroU16) -> Result<AnySource, OpenError> {
+        let source = self.broker.source(self.queue, prefetch, self.held_bytes).await;
+        source.map_err(|error| OpenError::new(format_args!("consumer {:?}: {error}", self.consumer)))
+    }
+}
+
+/// Returns the source of each reader, and the shared queues, which the caller must run. Messages that no
+/// reader of a shared queue handles are parked in `store` for at most `patience`.
+#[doc(hidden)]
+pub async fn sources<S: InboxStore + Parking + Clone + 'static>(
+    readers: &[Reader<'_>],
+    store: &S,
+    patience: Duration,
+    clock: ProcessClock,
+) -> Result<(Vec<AnySource>, Vec<SharedQueue<AnySource, S>>), OpenError> {
+    let (mut sources, mut shared) = (Vec::new(), BTreeMap::new());
+    for reader in readers {
+        let Some(event_types) = reader.event_types else {
+            sources.push(reader.open(reader.prefetch).await?);
+            continue;
+        };
+        let place = (reader.broker_name, reader.queue);
+        let sharing = readers.iter().filter(|other| (other.broker_name, other.queue) == place);
+        let prefetch = sharing.map(|it| it.prefetch).reduce(|sum, more| sum.saturating_add(more.get()));
+        let prefetch = prefetch.unwrap_or(reader.prefetch);
+        let queue = match shared.entry(place) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => {
+                let policy = UnhandledPolicy { name: UnhandledPolicy::name_of(place.0, place.1), patience };
+                new.insert(SharedQueue::new(reader.open(prefetch).await?, store.clone(), policy, clock))
+            }
+        };
+        sources.push(AnySource::Shared(queue.part(reader.consumer, event_types, prefetch.get())));
+    }
+    Ok((sources, shared.into_values().collect()))
+}
