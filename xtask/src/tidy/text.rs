@@ -35,6 +35,9 @@ const REGISTRIES: [&str; 8] = [
     concat!("repo1.", "maven.org"),
 ];
 
+/// Parts of the paths that may match on a type of destination. Only RocketMQ has transaction messages.
+const NAMING_BROKERS: [&str; 4] = ["config/src/broker", "src/command/init", "transaction", "/tests"];
+
 /// Returns the findings for one file. The path is relative to the root.
 pub fn check(file: &Path, content: &str) -> Vec<String> {
     let name = file.file_name().and_then(|name| name.to_str()).unwrap_or_default();
@@ -89,6 +92,14 @@ fn check_module(file: &Path, content: &str, report: &mut impl FnMut(usize, Strin
             LINES_MAX + 1,
             format!("the file has {lines} lines, but the limit is {LINES_MAX}; split it by subject"),
         );
+    }
+    let path = file.to_string_lossy();
+    if path.starts_with("crates/") && !NAMING_BROKERS.iter().any(|part| path.contains(part)) {
+        let is_variant = |rest: &str| rest.starts_with(char::is_uppercase);
+        let names_one = |line: &str| line.split("DestinationConfig::").skip(1).any(is_variant);
+        if let Some(index) = content.lines().position(names_one) {
+            report(index + 1, "only a broker's folder may match on its type; extend BrokerConfig".into());
+        }
     }
     let parts = file.with_extension("");
     let nameless = parts.iter().filter_map(|part| part.to_str()).find(|part| NAMELESS.contains(part));
@@ -153,6 +164,14 @@ mod tests {
         assert_eq!(found("crates/x/src/utils.rs", "").len(), 1);
         assert_eq!(found("crates/x/src/mod.rs", "").len(), 1);
         assert_eq!(found("crates/x/src/types/a.rs", "").len(), 1);
+    }
+
+    #[test]
+    fn a_match_on_a_broker_type_is_found_outside_its_folder() {
+        let content = "DestinationConfig::kind\nDestinationConfig::RabbitMq(broker)";
+
+        assert!(found("crates/cli/src/a.rs", content)[0].starts_with("crates/cli/src/a.rs:2: "));
+        assert!(found("crates/config/src/broker/a.rs", content).is_empty());
     }
 
     #[test]
