@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::Context;
-use consign::adapters::{AnyBroker, AnyDestination, AnySource, Reader};
+use consign::adapters::{AnyBroker, AnyDestination, AnySource, Reader, sources};
 use consign::clock::ProcessClock;
+use consign::consumer::SharedQueue;
 use consign_core::route::DestinationName;
-use consign_store::Outbox;
+use consign_store::{Inbox, Outbox};
 
 use crate::{At, Config, ConsumerConfig};
 
@@ -72,8 +73,17 @@ impl Broker {
         Ok(reader.open(reader.prefetch).await?)
     }
 
-    /// Describes `consumer` for [`consign::adapters::sources`].
-    pub fn reader<'a>(&'a self, consumer: &'a ConsumerConfig) -> anyhow::Result<Reader<'a>> {
+    /// Opens the source of each of [`Config::own_consumers`]. Also returns the shared queues, which must be run.
+    pub async fn sources(
+        &self,
+        config: &Config,
+        store: &Inbox,
+    ) -> anyhow::Result<(Vec<AnySource>, Vec<SharedQueue<AnySource, Inbox>>)> {
+        let readers = config.own_consumers().map(|it| self.reader(it)).collect::<anyhow::Result<Vec<_>>>()?;
+        Ok(sources(&readers, store, config.inbox.stray_patience, self.clock).await?)
+    }
+
+    fn reader<'a>(&'a self, consumer: &'a ConsumerConfig) -> anyhow::Result<Reader<'a>> {
         consumer.require_own()?;
         Ok(Reader {
             broker: self.brokers.get(&consumer.source).context("the consumer's source is not a broker")?,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use consign::adapters::{AnyDestination, sources};
+use consign::adapters::AnyDestination;
 use consign::clock::ProcessClock;
 use consign::consumer::{ConflictPolicy, ConsumerEnd, ConsumerRuntime, ConsumerSettings, DeadLetters};
 use consign::faults;
@@ -241,8 +241,7 @@ async fn serve(
     let filter = Arc::new(AnyFilter::open(config)?);
     if let Some(inbox) = inbox {
         let inbox = Arc::new(Inbox::new(inbox));
-        let readers: Vec<_> = config.own_consumers().map(|it| broker.reader(it)).collect::<Result<_, _>>()?;
-        let (sources, shared) = sources(&readers, inbox.store(), config.inbox.stray_patience, clock).await?;
+        let (sources, shared) = broker.sources(config, inbox.store()).await?;
         sharing.extend(shared.into_iter().map(|queue| running::shared(queue, shutdown.clone())));
         for (consumer, source) in config.own_consumers().zip(sources) {
             let name = consumer.consumer.name().to_owned();
