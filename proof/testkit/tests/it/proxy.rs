@@ -4,6 +4,7 @@ use std::io;
 use std::time::Duration;
 
 use consign_testkit::proxy::{Cut, Direction, Flow, Proxy};
+use consign_testkit::servers;
 use consign_testkit::waiting::{eventually, within};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -211,4 +212,15 @@ async fn dropping_the_proxy_closes_its_connections() {
 
     assert_eq!(end_of(&mut socket).await.unwrap_or(0), 0);
     eventually(PATIENCE, || async { TcpStream::connect(address).await.is_err() }).await;
+}
+
+#[tokio::test]
+async fn a_kafka_node_advertises_the_address_of_the_proxy() {
+    let (proxy, _) = servers::proxied(&servers::environment("CONSIGN_TEST_KAFKA_URL")).await;
+    let mut kcat = tokio::process::Command::new("kcat");
+
+    let listed = kcat.args(["-L", "-m", "60", "-b", &proxy.address().to_string()]).output().await.unwrap();
+
+    let metadata = String::from_utf8_lossy(&listed.stdout);
+    assert!(metadata.contains(&format!(" at {}", proxy.address())), "{listed:?}");
 }
