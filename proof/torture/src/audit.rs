@@ -1,4 +1,4 @@
-//! The final audit. It relies only on the tables and the audit queue, never on what a process reports.
+//! The final audit. It relies only on the tables and the broker, never on what a process reports.
 
 use std::num::NonZeroU16;
 use std::time::Duration;
@@ -7,15 +7,22 @@ use anyhow::{Context, Result, ensure};
 use consign_amqp::{ConnectOptions, Connection, ConsumeOptions, Properties, Publication, Verdict};
 use serde::Serialize;
 use sqlx::QueryBuilder;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use crate::database::{Database, on_pool};
 use crate::fleet::Mode;
 
 const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
-/// Time limit for reading the whole audit queue.
-const READ_TIMEOUT: Duration = Duration::from_mins(10);
 const ROWS_PER_INSERT: usize = 500;
+
+/// A message that the audit read from its queue or from the topic.
+pub struct Received {
+    pub event_id: String,
+    pub body: String,
+    /// Whether the message has the header `consign-repeat`.
+    pub marked: bool,
+    pub partition: i32,
+}
 
 /// The audit result of a round. [`Findings::is_clean`] lists the counts that must be 0.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -36,6 +43,8 @@ pub struct Findings {
     pub phantoms: u64,
     /// Messages whose body differs from their outbox row.
     pub changed: u64,
+    /// In ordered mode, events that first arrived before their predecessor, or in another partition.
+    pub out_of_order: u64,
     /// Markers without their effect.
     pub markers_alone: u64,
     /// Effects without their marker.
@@ -63,6 +72,7 @@ impl Findings {
             self.sent_unseen,
             self.phantoms,
             self.changed,
+            self.out_of_order,
             self.markers_alone,
             self.effects_alone,
             self.effects_changed,
@@ -103,6 +113,15 @@ const PHANTOMS: &str =
     "SELECT COUNT(*) FROM copy LEFT JOIN ledger USING (event_id) WHERE ledger.number IS NULL";
 const CHANGED: &str = "
 SELECT COUNT(*) FROM copy JOIN outbox_event USING (event_id) WHERE CAST(body AS JSON) <> CAST(payload AS JSON)";
+/// A duplicate may arrive at any time, so only the first copy of each event counts.
+const OUT_OF_ORDER: &str = "
+SELECT COUNT(*) FROM (
+    SELECT id - LAG(id) OVER earlier AS distance, partition_number - LAG(partition_number) OVER earlier AS moved
+    FROM (SELECT event_id, CAST(MIN(id) AS DECIMAL(19)) AS id, MIN(partition_number) AS partition_number
+          FROM copy GROUP BY event_id) AS arrived
+    JOIN outbox_event USING (event_id)
+    WINDOW earlier AS (PARTITION BY aggregate_id ORDER BY event_id)
+) AS steps WHERE distance < 0 OR moved <> 0";
 const MARKERS_ALONE: &str = "
 SELECT COUNT(*) FROM consumed_operation
 LEFT JOIN effect ON effect.number = CAST(SUBSTRING(business_key, 7) AS DECIMAL(19)) WHERE effect.id IS NULL";
@@ -120,17 +139,26 @@ const DUPLICATES: &str = "SELECT COUNT(*) - COUNT(DISTINCT event_id) FROM copy";
 const UNCLEAR: &str = "
 SELECT COUNT(*) FROM (SELECT DISTINCT event_id, lease_token FROM consign_attempt WHERE outcome <> 'confirmed') AS unclear";
 
-/// Copies the audit queue into the database and runs the audit queries. All processes must have stopped.
+/// Stores the copies in the database and runs the audit queries. All processes must have stopped.
 pub async fn audit(
     database: &Database,
-    broker_url: &str,
-    queue: &str,
+    copies: &[Received],
     mode: Mode,
     acknowledged: &[u64],
 ) -> Result<Findings> {
-    timeout(READ_TIMEOUT, read_queue(database, broker_url, queue))
-        .await
-        .context("timed out reading the audit queue")??;
+    for copies in copies.chunks(ROWS_PER_INSERT) {
+        on_pool!(database, |pool| {
+            let mut insert =
+                QueryBuilder::new("INSERT INTO copy (event_id, body, marked, partition_number) ");
+            insert.push_values(copies, |mut row, copy| {
+                row.push_bind(&copy.event_id)
+                    .push_bind(&copy.body)
+                    .push_bind(copy.marked)
+                    .push_bind(copy.partition);
+            });
+            insert.build().execute(pool).await?;
+        });
+    }
     for numbers in acknowledged.chunks(ROWS_PER_INSERT) {
         let rows: Vec<String> = numbers.iter().map(|number| format!("({number})")).collect();
         database.run(&format!("INSERT INTO acknowledged (number) VALUES {}", rows.join(", "))).await?;
@@ -150,6 +178,7 @@ pub async fn query_findings(database: &Database, mode: Mode) -> Result<Findings>
         sent_unseen: number(SENT_UNSEEN).await?,
         phantoms: number(PHANTOMS).await?,
         changed: number(&CHANGED.replace("JSON", database.kind().either("JSON", "jsonb"))).await?,
+        out_of_order: if mode == Mode::Ordered { number(OUT_OF_ORDER).await? } else { 0 },
         markers_alone: number(MARKERS_ALONE).await?,
         effects_alone: number(EFFECTS_ALONE).await?,
         effects_changed: number(EFFECTS_CHANGED).await?,
@@ -160,8 +189,8 @@ pub async fn query_findings(database: &Database, mode: Mode) -> Result<Findings>
     })
 }
 
-/// Publishes an end-of-queue message, and copies every message before it into the table `copy`.
-async fn read_queue(database: &Database, broker_url: &str, queue: &str) -> Result<()> {
+/// Publishes an end-of-queue message, and returns every message before it.
+pub async fn read_queue(broker_url: &str, queue: &str) -> Result<Vec<Received>> {
     const PREFETCH: NonZeroU16 = NonZeroU16::new(2000).unwrap();
     const MARK: &str = "end-of-audit";
     let options: ConnectOptions = broker_url.parse()?;
@@ -189,25 +218,13 @@ async fn read_queue(database: &Database, broker_url: &str, queue: &str) -> Resul
         let marked = properties.headers.get("consign-repeat").is_some();
         let event_id = properties.message_id.context("a message in the audit queue has no id")?;
         delivery.handle.ack()?;
-        let at_end = event_id == MARK;
-        if !at_end {
-            copies.push((event_id, String::from_utf8(delivery.body.to_vec())?, marked));
+        if event_id == MARK {
+            connection.close(REPLY_TIMEOUT).await;
+            return Ok(copies);
         }
-        if copies.len() >= ROWS_PER_INSERT || (at_end && !copies.is_empty()) {
-            on_pool!(database, |pool| {
-                let mut insert = QueryBuilder::new("INSERT INTO copy (event_id, body, marked) ");
-                insert.push_values(copies.drain(..), |mut row, (event_id, body, marked)| {
-                    row.push_bind(event_id).push_bind(body).push_bind(marked);
-                });
-                insert.build().execute(pool).await?;
-            });
-        }
-        if at_end {
-            break;
-        }
+        let body = String::from_utf8(delivery.body.to_vec())?;
+        copies.push(Received { event_id, body, marked, partition: 0 });
     }
-    connection.close(REPLY_TIMEOUT).await;
-    Ok(())
 }
 
 /// Deletes the exchange and the queues of a round.

@@ -2,8 +2,10 @@
 //!
 //! - [`process`]: crashes, freezes and terminates relays and consumers
 //! - [`server`]: kills, restarts and freezes the database and RabbitMQ, or makes them reject writes
+//! - [`kafka`]: kills and freezes the nodes of a Kafka cluster
 //! - [`network`]: disturbs the connections between processes and servers
 
+mod kafka;
 mod network;
 mod process;
 mod server;
@@ -13,8 +15,9 @@ use serde::Serialize;
 
 use crate::database::Kind;
 use crate::fleet::{Mode, Role};
-use crate::servers::{MYSQL, POSTGRES, RABBITMQ};
+use crate::servers::{Broker, MYSQL, POSTGRES, RABBITMQ};
 use crate::stage::Stage;
+use kafka::Target;
 use network::NetworkFault;
 
 /// A fault that can be injected during a round.
@@ -58,22 +61,30 @@ pub enum Fault {
     FillDisk,
     /// A network fault between processes and a server.
     Network(NetworkFault),
+    /// SIGKILL for Kafka nodes, then a restart.
+    KillNodes(Target),
+    /// SIGSTOP for Kafka nodes, then SIGCONT.
+    FreezeNodes(Target),
+    /// More consumers join the group, and then the old ones leave it.
+    ReplaceConsumers,
 }
 
 /// The server setup that a fault needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Setup {
-    /// One database server and one broker.
+    /// One database server, and one RabbitMQ node or three Kafka nodes.
     Usual,
-    /// A broker of three nodes.
+    /// Three RabbitMQ nodes.
     Cluster,
+    /// A Kafka topic that has only as many replicas as a write needs.
+    TwoReplicas,
     /// A database on a small file system of its own.
     SmallDisk,
 }
 
 impl Setup {
-    pub const ALL: [Self; 3] = [Self::Usual, Self::Cluster, Self::SmallDisk];
+    pub const ALL: [Self; 4] = [Self::Usual, Self::Cluster, Self::TwoReplicas, Self::SmallDisk];
 }
 
 /// A fault and its name.
@@ -86,9 +97,9 @@ pub struct Entry {
 
 /// Returns the faults of `--short`: every failpoint, and a kill of each process and server. Exclusive mode
 /// gets one crash, one shutdown and one freeze, because every takeover waits for a lease. On PostgreSQL it
-/// also gets a kill of the server and a failover.
+/// also gets a kill of the server and a failover. On Kafka, every mode also loses a partition leader.
 pub fn short(mode: Mode) -> Vec<Entry> {
-    let is_short = |entry: &&Entry| match mode {
+    let is_short = |entry: &Entry| match mode {
         Mode::Competing | Mode::Ordered => {
             matches!(entry.fault, Fault::Point(_) | Fault::Kill(_) | Fault::KillServer(_))
         }
@@ -101,7 +112,11 @@ pub fn short(mode: Mode) -> Vec<Entry> {
                 | Fault::PromoteReplica
         ),
     };
-    FAULTS.iter().filter(is_short).copied().collect()
+    FAULTS
+        .iter()
+        .filter(|entry| is_short(entry) || entry.fault == Fault::KillNodes(Target::Leader))
+        .copied()
+        .collect()
 }
 
 const fn entry(name: &'static str, fault: Fault) -> Entry {
@@ -153,6 +168,13 @@ pub const FAULTS: &[Entry] = &[
     entry("close-connections", Fault::CloseConnections),
     entry("kill-leader", Fault::KillLeader),
     entry("freeze-leader", Fault::FreezeLeader),
+    entry("kill-partition-leader", Fault::KillNodes(Target::Leader)),
+    entry("freeze-partition-leader", Fault::FreezeNodes(Target::Leader)),
+    entry("kill-coordinator", Fault::KillNodes(Target::Coordinator)),
+    entry("freeze-coordinator", Fault::FreezeNodes(Target::Coordinator)),
+    entry("kill-two-nodes", Fault::KillNodes(Target::TwoNodes)),
+    entry("too-few-replicas", Fault::KillNodes(Target::Replica)),
+    entry("replace-consumers", Fault::ReplaceConsumers),
     entry("disk-full", Fault::FillDisk),
     entry("store-reset", Fault::Network(NetworkFault::StoreReset)),
     entry("store-half-open", Fault::Network(NetworkFault::StoreHalfOpen)),
@@ -172,17 +194,26 @@ impl Fault {
     pub fn place(self) -> Setup {
         match self {
             Self::KillLeader | Self::FreezeLeader => Setup::Cluster,
+            Self::KillNodes(Target::Replica) => Setup::TwoReplicas,
             Self::FillDisk => Setup::SmallDisk,
             _ => Setup::Usual,
         }
     }
 
-    pub fn applies_to(self, database: Kind) -> bool {
+    pub fn applies_to(self, database: Kind, broker: Broker) -> bool {
         match self {
             Self::KillServer(name) | Self::RestartServer(name) | Self::FreezeServer(name) => {
-                name == RABBITMQ || name == database.server()
+                (name == RABBITMQ && broker == Broker::Rabbitmq) || name == database.server()
             }
             Self::PromoteReplica => database == Kind::Postgres,
+            Self::MemoryAlarm
+            | Self::DiskAlarm
+            | Self::CloseConnections
+            | Self::KillLeader
+            | Self::FreezeLeader => broker == Broker::Rabbitmq,
+            // Kafka's clients connect to the nodes directly.
+            Self::Network(fault) => fault.is_of_database() || broker == Broker::Rabbitmq,
+            Self::KillNodes(_) | Self::FreezeNodes(_) | Self::ReplaceConsumers => broker == Broker::Kafka,
             _ => true,
         }
     }
@@ -209,6 +240,9 @@ impl Fault {
             Self::FreezeLeader => server::freeze_leader(stage).await,
             Self::FillDisk => server::fill_disk(stage).await,
             Self::Network(trouble) => network::inject(stage, trouble).await,
+            Self::KillNodes(target) => kafka::inject(stage, "kill", target).await,
+            Self::FreezeNodes(target) => kafka::inject(stage, "pause", target).await,
+            Self::ReplaceConsumers => process::replace_consumers(stage).await,
         }
     }
 }

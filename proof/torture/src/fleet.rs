@@ -74,10 +74,26 @@ impl Fleet {
         let mut fleet = Self { paths, slots: Vec::new(), starts: 0, kills: 0, exits: Vec::new() };
         let relays = std::iter::repeat_n(Role::Relay, relays);
         for role in relays.chain(std::iter::repeat_n(Role::Consumer, consumers)) {
-            let slot = fleet.spawn(role, None)?;
-            fleet.slots.push(slot);
+            fleet.add(role)?;
         }
         Ok(fleet)
+    }
+
+    pub fn add(&mut self, role: Role) -> Result<()> {
+        let slot = self.spawn(role, None)?;
+        self.slots.push(slot);
+        Ok(())
+    }
+
+    /// Removes a slot. The later slots move down by one.
+    pub fn remove(&mut self, slot: usize) {
+        self.slots.remove(slot);
+    }
+
+    /// Starts a new process in a slot whose process has exited.
+    pub fn restart(&mut self, slot: usize) -> Result<()> {
+        self.slots[slot] = self.spawn(self.slots[slot].role, None)?;
+        Ok(())
     }
 
     fn spawn(&mut self, role: Role, failpoint: Option<&str>) -> Result<Slot> {
@@ -137,23 +153,19 @@ impl Fleet {
         Ok(self.slots[slot].process.signal(signal)?)
     }
 
-    /// Waits for the process in a slot to exit and starts a replacement. Returns `None` if it is still running at
-    /// `deadline`.
-    pub async fn ended(&mut self, slot: usize, deadline: Duration) -> Result<Option<ExitStatus>> {
-        let status = self.slots[slot].process.exit_within(deadline).await;
-        if status.is_some() {
-            self.slots[slot] = self.spawn(self.slots[slot].role, None)?;
-        }
-        Ok(status)
+    /// Waits for the process in a slot to exit. Returns `None` if it is still running at `deadline`.
+    pub async fn ended(&mut self, slot: usize, deadline: Duration) -> Option<ExitStatus> {
+        self.slots[slot].process.exit_within(deadline).await
     }
 
-    /// Like [`Fleet::ended`], for a process that must abort at its failpoint. Returns whether it exited in time.
+    /// Waits for a process to abort at its failpoint, and starts a replacement. Returns whether it exited in time.
     pub async fn aborted(&mut self, slot: usize, deadline: Duration) -> Result<bool> {
-        let Some(status) = self.ended(slot, deadline).await? else { return Ok(false) };
+        let Some(status) = self.ended(slot, deadline).await else { return Ok(false) };
         if status.signal() != Some(Signal::ABORT.as_raw()) {
             bail!("the process exited without reaching its failpoint: {status}");
         }
         self.kills += 1;
+        self.restart(slot)?;
         Ok(true)
     }
 
@@ -168,9 +180,8 @@ impl Fleet {
     pub fn tend(&mut self) -> Result<()> {
         for slot in 0..self.slots.len() {
             if let Some(status) = self.slots[slot].process.status() {
-                let ended = &self.slots[slot];
-                self.exits.push(ended.describe_exit(status));
-                self.slots[slot] = self.spawn(ended.role, None)?;
+                self.exits.push(self.slots[slot].describe_exit(status));
+                self.restart(slot)?;
             }
         }
         Ok(())

@@ -1,7 +1,8 @@
 //! The producers. Each transaction writes business rows, outbox rows and a ledger of committed events.
 //!
 //! Some transactions are rolled back on purpose, and their events must never be delivered. After an error,
-//! the outcome of COMMIT is unknown, so the producer looks it up in the ledger.
+//! the outcome of COMMIT is unknown, so the producer looks it up in the ledger. Each producer has aggregates of its
+//! own, so the events of an aggregate commit in the order of their numbers.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,7 +17,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::database::Database;
 
-const WRITERS: usize = 4;
+const WRITERS: u64 = 4;
+const AGGREGATES_PER_WRITER: u64 = 25;
 /// Maximum number of events per transaction.
 const EVENTS_MAX: u64 = 20;
 const ROLLED_BACK_ONE_IN: u64 = 40;
@@ -53,8 +55,8 @@ impl Load {
             committed: Mutex::default(),
         });
         let mut tasks = JoinSet::new();
-        for _ in 0..WRITERS {
-            tasks.spawn(Arc::clone(&shared).write(random.fork()));
+        for writer in 0..WRITERS {
+            tasks.spawn(Arc::clone(&shared).write(writer, random.fork()));
         }
         Self { shared, tasks }
     }
@@ -118,7 +120,7 @@ impl Shared {
         self.committed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn write(self: Arc<Self>, mut random: Random) {
+    async fn write(self: Arc<Self>, writer: u64, mut random: Random) {
         loop {
             let mut events = 0;
             let wanted = random.between(1, EVENTS_MAX);
@@ -133,12 +135,12 @@ impl Shared {
             if random.below(ROLLED_BACK_ONE_IN) == 0 {
                 let numbers = self.numbers(events);
                 // An error also rolls the transaction back.
-                if self.insert(numbers, false).await.is_ok() {
+                if self.insert(writer, numbers, false).await.is_ok() {
                     self.rolled_back.fetch_add(events, Ordering::SeqCst);
                 }
             }
             let numbers = self.numbers(events);
-            self.commit(numbers.clone()).await;
+            self.commit(writer, numbers.clone()).await;
             self.committed().extend(numbers);
         }
     }
@@ -149,8 +151,8 @@ impl Shared {
     }
 
     /// Retries until the events are known to be committed.
-    async fn commit(&self, numbers: Range<u64>) {
-        while self.insert(numbers.clone(), true).await.is_err() {
+    async fn commit(&self, writer: u64, numbers: Range<u64>) {
+        while self.insert(writer, numbers.clone(), true).await.is_err() {
             self.unknown.fetch_add(1, Ordering::SeqCst);
             sleep(PAUSE).await;
             let count = format!("SELECT COUNT(*) FROM ledger WHERE number = {}", numbers.start);
@@ -166,15 +168,16 @@ impl Shared {
         }
     }
 
-    async fn insert(&self, numbers: Range<u64>, commit: bool) -> sqlx::Result<()> {
-        let rows = |row: fn(u64) -> String| numbers.clone().map(row).collect::<Vec<_>>().join("), (");
-        let orders = rows(|number| format!("{number}, {}, {}", user(number), amount(number)));
-        let events = rows(|number| {
+    async fn insert(&self, writer: u64, numbers: Range<u64>, commit: bool) -> sqlx::Result<()> {
+        let rows = |row: &dyn Fn(u64) -> String| numbers.clone().map(row).collect::<Vec<_>>().join("), (");
+        let orders = rows(&|number| format!("{number}, {}, {}", user(number), amount(number)));
+        let events = rows(&|number| {
             let (user, amount, now) = (user(number), amount(number), "CURRENT_TIMESTAMP(6)");
             let payload = format!(r#"{{"number": {number}, "userId": {user}, "amount": {amount}}}"#);
-            format!("'e-{number:09}', '{user}', 'OrderPaid', '{payload}', 'NEW', {now}, {now}")
+            let aggregate = format!("{writer}-{}", number % AGGREGATES_PER_WRITER);
+            format!("'e-{number:09}', '{aggregate}', 'OrderPaid', '{payload}', 'NEW', {now}, {now}")
         });
-        let ledger = rows(|number| format!("{number}, 'e-{number:09}'"));
+        let ledger = rows(&|number| format!("{number}, 'e-{number:09}'"));
         let sql = format!(
             "INSERT INTO purchase_order (number, user_id, amount) VALUES ({orders});
              INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)

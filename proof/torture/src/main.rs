@@ -3,7 +3,7 @@
 //!
 //! - [`round`]: runs one round; [`fault`]: the faults; [`stage`]: the database, queues and proxies of a round
 //! - [`setup`]: the server setups; [`servers`]: starts and kills servers
-//! - [`database`]: the differences between MySQL and PostgreSQL
+//! - [`database`]: the differences between MySQL and PostgreSQL; [`kafka`]: reads the cluster with `kcat`
 //! - [`load`]: the producers; [`fleet`]: the relay and consumer processes
 //! - [`audit`]: counts lost and duplicated events; [`random`]: seeded random choices
 //!
@@ -13,6 +13,7 @@ mod audit;
 mod database;
 mod fault;
 mod fleet;
+mod kafka;
 mod load;
 mod round;
 mod servers;
@@ -33,6 +34,7 @@ use database::Kind;
 use fault::{Entry, FAULTS, Setup};
 use fleet::Mode;
 use round::{Plan, Report};
+use servers::Broker;
 use setup::{Impossible, Ready};
 
 /// Each fault is injected once per this many events.
@@ -62,8 +64,11 @@ struct Arguments {
     /// The database [default: mysql; with --short, postgres in exclusive mode].
     #[arg(long, value_enum)]
     database: Option<Kind>,
-    /// Run only this relay mode.
-    #[arg(long, value_enum, default_values = ["competing", "exclusive"])]
+    /// The broker. Kafka runs as a cluster of three nodes.
+    #[arg(long, value_enum, default_value = "rabbitmq")]
+    broker: Broker,
+    /// Run only this relay mode. May be repeated [default: competing and exclusive; for Kafka, also ordered].
+    #[arg(long, value_enum)]
     mode: Vec<Mode>,
     /// Inject only the failpoints and a kill of each process and server.
     #[arg(long, conflicts_with = "only")]
@@ -93,11 +98,12 @@ async fn run(arguments: &Arguments) -> Result<bool> {
     let _alone = lock_servers(&arguments.services)?;
     let faults = chosen(&arguments.only)?;
     let database = arguments.database.unwrap_or(Kind::Mysql);
-    if let Some(entry) =
-        faults.iter().find(|entry| !arguments.only.is_empty() && !entry.fault.applies_to(database))
+    if let Some(entry) = faults
+        .iter()
+        .find(|entry| !arguments.only.is_empty() && !entry.fault.applies_to(database, arguments.broker))
     {
         bail!(
-            "the fault `{}` does not apply to {}: choose another --database",
+            "the fault `{}` does not apply to {} with this broker: choose another --database or --broker",
             entry.name,
             database.server()
         );
@@ -106,18 +112,21 @@ async fn run(arguments: &Arguments) -> Result<bool> {
         Some(seed) => seed,
         None => u64::from(u32::from_le_bytes(random_bytes())),
     };
+    let modes: &[Mode] = match (arguments.mode.as_slice(), arguments.broker) {
+        ([], Broker::Rabbitmq) => &[Mode::Competing, Mode::Exclusive],
+        ([], Broker::Kafka) => &[Mode::Competing, Mode::Exclusive, Mode::Ordered],
+        (chosen, _) => chosen,
+    };
     let mut outcome = Outcome::default();
     for round in 0..arguments.rounds {
         for place in Setup::ALL {
-            let plans = arguments
-                .mode
-                .iter()
-                .filter_map(|&mode| plan(arguments, &faults, (place, mode), seed + round));
+            let plans =
+                modes.iter().filter_map(|&mode| plan(arguments, &faults, (place, mode), seed + round));
             let plans: Vec<Plan> = plans.collect();
             let Some(plan) = plans.first() else { continue };
             let mut databases: Vec<_> = plans.iter().map(|plan| plan.database.server()).collect();
             databases.dedup();
-            match Ready::prepare(place, &databases, &arguments.xtask).await? {
+            match Ready::prepare(place, arguments.broker, &databases, &arguments.xtask).await? {
                 Ok(ready) => outcome.reports.extend(run_plans(ready, &arguments.consign, &plans).await?),
                 Err(Impossible(why)) => {
                     eprintln!("torture: skipping faults that this machine does not support: {why}");
@@ -156,7 +165,7 @@ fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Setup, Mode), s
     // One short run covers both databases.
     let usual = if arguments.short && mode == Mode::Exclusive { Kind::Postgres } else { Kind::Mysql };
     let database = arguments.database.unwrap_or(usual);
-    let faults = faults.iter().filter(|entry| entry.fault.applies_to(database));
+    let faults = faults.iter().filter(|entry| entry.fault.applies_to(database, arguments.broker));
     let here = |place: Setup| faults.clone().filter(move |entry| entry.fault.place() == place).copied();
     let mut random = Random::new(seed);
     // Each pass injects all faults in a new random order.
@@ -170,17 +179,17 @@ fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Setup, Mode), s
     if chosen.is_empty() {
         return None;
     }
-    // The cluster and small-disk setups each get a tenth of the events.
+    // The other setups each get a tenth of the events.
     let others = Setup::ALL.iter().filter(|&&other| other != Setup::Usual && here(other).next().is_some());
     let (others, usual) = (others.count() as u64, here(Setup::Usual).next().is_some());
     let events = match place {
         Setup::Usual if arguments.short && mode == Mode::Exclusive => arguments.events / 5,
         Setup::Usual => arguments.events - arguments.events / 10 * others,
-        Setup::Cluster | Setup::SmallDisk if usual => arguments.events / 10,
-        Setup::Cluster | Setup::SmallDisk => arguments.events / others,
+        _ if usual => arguments.events / 10,
+        _ => arguments.events / others,
     };
     let together = if arguments.short { 4 } else { 1 };
-    Some(Plan { events, faults: chosen, place, database, mode, together, seed })
+    Some(Plan { events, faults: chosen, place, database, broker: arguments.broker, mode, together, seed })
 }
 
 /// Runs the plans on one setup, then restores its servers.
@@ -272,6 +281,7 @@ mod tests {
             seed: 1,
             place: Setup::Usual,
             database: Kind::Mysql,
+            broker: Broker::Rabbitmq,
             mode: Mode::Competing,
             kills: 0,
             faults: BTreeMap::new(),

@@ -6,16 +6,20 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use serde::Serialize;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::audit::{self, Findings};
 use crate::database::Kind;
 use crate::fault::{Entry, Setup};
 use crate::fleet::Mode;
+use crate::kafka::Cluster;
+use crate::servers::Broker;
 use crate::stage::{Scenery, Stage};
 
 /// Time limit for the producers to commit all events.
 const FINISH_LIMIT: Duration = Duration::from_mins(5);
+/// Time limit for reading the whole audit queue or topic.
+const READ_LIMIT: Duration = Duration::from_mins(10);
 
 #[derive(Clone, Debug)]
 pub struct Plan {
@@ -24,6 +28,7 @@ pub struct Plan {
     pub faults: Vec<Entry>,
     pub place: Setup,
     pub database: Kind,
+    pub broker: Broker,
     pub mode: Mode,
     /// Number of faults to inject between checks for full recovery.
     pub together: usize,
@@ -36,6 +41,7 @@ pub struct Report {
     pub seed: u64,
     pub place: Setup,
     pub database: Kind,
+    pub broker: Broker,
     pub mode: Mode,
     pub kills: u64,
     /// Number of injections per fault.
@@ -75,7 +81,7 @@ pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Repor
     };
     let kills = stage.fleet.kills() + stage.server_kills;
     let (rolled_back, unknown_commits) = (stage.load.rolled_back(), stage.load.unknown());
-    let findings = match conclude(&mut stage).await {
+    let findings = match conclude(&mut stage, plan.broker).await {
         Ok(findings) => findings,
         Err(error) => return Err(abandon(stage, error)),
     };
@@ -85,6 +91,7 @@ pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Repor
         seed,
         place: plan.place,
         database: plan.database,
+        broker: plan.broker,
         mode: plan.mode,
         kills,
         faults,
@@ -99,7 +106,9 @@ pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Repor
     eprintln!("torture: audit {}", serde_json::to_string(&report)?);
     if report.is_clean() {
         stage.drop_database().await?;
-        audit::delete_topology(&stage.broker_url, &stage.name).await?;
+        if plan.broker == Broker::Rabbitmq {
+            audit::delete_topology(&stage.broker_url, &stage.name).await?;
+        }
     } else {
         eprintln!("torture: database {} was kept for inspection", stage.name);
         eprintln!("torture: logs were kept in {}", stage.keep_folder().display());
@@ -145,12 +154,18 @@ fn spread(events: u64) -> Duration {
 }
 
 /// Waits until all events are processed, stops the processes and runs the audit.
-async fn conclude(stage: &mut Stage) -> Result<Findings> {
+async fn conclude(stage: &mut Stage, broker: Broker) -> Result<Findings> {
     let acknowledged = stage.load.finish(FINISH_LIMIT).await?;
     stage.recovered().await?;
     stage.fleet.stop()?;
-    let queue = format!("{}-audit", stage.name);
-    audit::audit(&stage.database, &stage.broker_url, &queue, stage.mode, &acknowledged).await
+    let reading = async {
+        match broker {
+            Broker::Rabbitmq => audit::read_queue(&stage.broker_url, &format!("{}-audit", stage.name)).await,
+            Broker::Kafka => Cluster::of(&stage.scenery.broker).await?.read(&stage.name).await,
+        }
+    };
+    let copies = timeout(READ_LIMIT, reading).await.context("timed out reading the messages")??;
+    audit::audit(&stage.database, &copies, stage.mode, &acknowledged).await
 }
 
 /// Keeps the database and logs of a failed round for inspection.

@@ -11,10 +11,20 @@ pub const MYSQL: &str = "mysql";
 pub const POSTGRES: &str = "postgres";
 /// The synchronous standby of [`POSTGRES`].
 pub const REPLICA: &str = "postgres-replica";
-/// The broker.
+/// The single RabbitMQ node.
 pub const RABBITMQ: &str = "rabbitmq4";
-/// The nodes of the broker's cluster.
+/// The nodes of the RabbitMQ cluster.
 pub const CLUSTER: [&str; 3] = ["rabbitmqc1", "rabbitmqc2", "rabbitmqc3"];
+/// The nodes of the Kafka cluster, in the order of their ids.
+pub const KAFKA_CLUSTER: [&str; 3] = ["kafkac1", "kafkac2", "kafkac3"];
+
+/// The kind of broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, clap::ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub enum Broker {
+    Rabbitmq,
+    Kafka,
+}
 
 const PORT_BASE: &str = "CONSIGN_SERVICES_PORT_BASE";
 /// The distance between the port ranges of two sets of servers.

@@ -9,7 +9,7 @@ use consign_testkit::process::output;
 use tempfile::TempDir;
 
 use crate::fault::Setup;
-use crate::servers::{CLUSTER, RABBITMQ, Servers};
+use crate::servers::{Broker, CLUSTER, KAFKA_CLUSTER, RABBITMQ, Servers};
 use crate::stage::Scenery;
 
 /// A running server setup. Call [`Ready::leave`] to stop it.
@@ -27,22 +27,21 @@ impl Ready {
     /// Starts the servers, or returns why this machine does not support the setup.
     pub async fn prepare(
         place: Setup,
+        broker: Broker,
         databases: &[&'static str],
         runner: &Path,
     ) -> Result<Result<Self, Impossible>> {
         let raise =
             async |names: &[&'static str]| Servers::raise(runner.to_owned(), names).await.map(Arc::new);
-        let nodes = [RABBITMQ, RABBITMQ];
+        let (brokers, nodes): (&[_], _) = match (broker, place) {
+            (Broker::Kafka, _) => (&KAFKA_CLUSTER, [KAFKA_CLUSTER[0]; 2]),
+            // Connect to two different nodes, so that killing the leader cannot break both sets of connections.
+            (Broker::Rabbitmq, Setup::Cluster) => (&CLUSTER, [CLUSTER[1], CLUSTER[2]]),
+            (Broker::Rabbitmq, _) => (&[RABBITMQ], [RABBITMQ; 2]),
+        };
         let (scenery, disk) = match place {
-            Setup::Usual => {
-                let servers = raise(&[databases, &[RABBITMQ]].concat()).await?;
-                (Scenery { store: Arc::clone(&servers), broker: servers, nodes, disk: None }, None)
-            }
-            Setup::Cluster => {
-                let servers = raise(&[databases, &CLUSTER].concat()).await?;
-                // Connect to two different nodes, so that killing the leader cannot break both sets of
-                // connections.
-                let nodes = [CLUSTER[1], CLUSTER[2]];
+            Setup::Usual | Setup::Cluster | Setup::TwoReplicas => {
+                let servers = raise(&[databases, brokers].concat()).await?;
                 (Scenery { store: Arc::clone(&servers), broker: servers, nodes, disk: None }, None)
             }
             Setup::SmallDisk => {
@@ -52,7 +51,7 @@ impl Ready {
                 };
                 let folder = small.path().join("services");
                 let store = Arc::new(Servers::raise_in(runner.to_owned(), databases, folder).await?);
-                let broker = raise(&[RABBITMQ]).await?;
+                let broker = raise(brokers).await?;
                 let disk = Some(small.path());
                 (Scenery { store, broker, nodes, disk }, Some(small))
             }

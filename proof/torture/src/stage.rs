@@ -1,4 +1,4 @@
-//! The environment of one round: a new database, an exchange with queues, proxies, configs, processes and producers.
+//! The environment of one round: a new database, queues or a topic, proxies, configs, processes and producers.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -14,10 +14,12 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::database::Database;
+use crate::fault::Setup;
 use crate::fleet::{Fleet, Mode, Paths};
+use crate::kafka::Cluster;
 use crate::load::Load;
 use crate::round::Plan;
-use crate::servers::Servers;
+use crate::servers::{Broker, Servers};
 
 /// The time limit for one database query.
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
@@ -36,7 +38,8 @@ CREATE TABLE ledger (number BIGINT PRIMARY KEY, event_id VARCHAR(64) NOT NULL UN
 CREATE TABLE acknowledged (number BIGINT PRIMARY KEY);
 CREATE TABLE effect (id SERIAL, number BIGINT NOT NULL, user_id BIGINT NOT NULL, amount BIGINT NOT NULL);
 CREATE INDEX idx_number ON effect (number);
-CREATE TABLE copy (id SERIAL, event_id VARCHAR(64) NOT NULL, body TEXT NOT NULL, marked BOOL NOT NULL DEFAULT FALSE);
+CREATE TABLE copy (id SERIAL, event_id VARCHAR(64) NOT NULL, body TEXT NOT NULL, marked BOOL NOT NULL DEFAULT FALSE,
+    partition_number INT NOT NULL DEFAULT 0);
 CREATE INDEX idx_event ON copy (event_id);";
 
 /// Counts, by outbox status, the events in a range of numbers that are not yet both sent and applied. A count under SENT
@@ -84,7 +87,7 @@ pub struct Scenery {
 }
 
 pub struct Stage {
-    /// The name of the database and the exchange.
+    /// The name of the database, and of the exchange or the topic.
     pub name: String,
     pub database: Database,
     /// Connections to the server outside the round's database.
@@ -117,7 +120,10 @@ impl Stage {
         let [relays, consumers] = scenery.nodes;
         let relays_url = scenery.broker.url(relays).await?;
         let broker_url = scenery.broker.url(consumers).await?;
-        let clustered = relays != consumers;
+        let cluster = match plan.broker {
+            Broker::Rabbitmq => None,
+            Broker::Kafka => Some(Cluster::of(&scenery.broker).await?),
+        };
         let server = Database::open(kind, &store_url)?;
         let options = kind.either("CHARACTER SET utf8mb4 COLLATE utf8mb4_0900_bin", "");
         server.run(&format!("CREATE DATABASE {name} {options}")).await.context("cannot create a database")?;
@@ -127,10 +133,13 @@ impl Stage {
         let network = Network::start(address(&store_url), address(&relays_url), address(&broker_url)).await?;
         let folder = tempfile::tempdir()?;
         let config = |file: &str, store: &Proxy, broker: &Proxy| {
-            let (store, broker) =
-                (with_address(&store_url, store.address()), with_address(&broker_url, broker.address()));
+            let store = with_address(&store_url, store.address());
+            let broker = match &cluster {
+                None => rabbitmq(&name, &with_address(&broker_url, broker.address()), plan.place),
+                Some(cluster) => kafka(&name, &cluster.addresses(), plan.place),
+            };
             let path = folder.path().join(file);
-            let text = config(&name, &store, &broker, clustered, mode);
+            let text = config(&name, &store, &broker, mode);
             std::fs::write(&path, text).map(|()| path)
         };
         let paths = Paths {
@@ -225,13 +234,11 @@ async fn run(program: &Path, words: &[&str], config: &Path) -> Result<()> {
     Ok(())
 }
 
-fn config(name: &str, store: &str, broker: &str, clustered: bool, mode: Mode) -> String {
+fn config(name: &str, store: &str, broker: &str, mode: Mode) -> String {
     let mode = format!("{mode:?}").to_lowercase();
-    // A classic queue is unavailable while its node is down.
-    let audit = if clustered { "quorum" } else { "classic" };
     let store = with_database(store, name);
     format!(
-        r##"[store]
+        r#"[store]
 url = "{store}"
 
 [relay]
@@ -252,8 +259,28 @@ cap_seconds = 2
 attempts_max = 1000
 
 [destination.main]
-type = "rabbitmq"
-url = "{broker}"
+{broker}
+name = "effects"
+source = "main"
+key = "event:{{number}}"
+fingerprint = ["user_id", "amount"]
+bind.number = {{ pointer = "/number", type = "integer" }}
+bind.user_id = {{ pointer = "/userId", type = "integer" }}
+bind.amount = {{ pointer = "/amount", type = "integer" }}
+
+[[consumer.statement]]
+sql = "INSERT INTO effect (number, user_id, amount) VALUES (:number, :user_id, :amount)"
+"#
+    )
+}
+
+/// Returns the destination, the route and the start of the consumer.
+fn rabbitmq(name: &str, url: &str, place: Setup) -> String {
+    // A classic queue is unavailable while its node is down.
+    let audit = if place == Setup::Cluster { "quorum" } else { "classic" };
+    format!(
+        r##"type = "rabbitmq"
+url = "{url}"
 exchange = {{ name = "{name}", type = "topic", durable = true }}
 
 # Consumers are killed so often that a delivery limit would mistake healthy messages for poison messages.
@@ -273,17 +300,25 @@ event_type = "*"
 destination = "main"
 
 [[consumer]]
-name = "effects"
-source = "main"
-queue = "{name}-effects"
-key = "event:{{number}}"
-fingerprint = ["user_id", "amount"]
-bind.number = {{ pointer = "/number", type = "integer" }}
-bind.user_id = {{ pointer = "/userId", type = "integer" }}
-bind.amount = {{ pointer = "/amount", type = "integer" }}
+queue = "{name}-effects""##
+    )
+}
 
-[[consumer.statement]]
-sql = "INSERT INTO effect (number, user_id, amount) VALUES (:number, :user_id, :amount)"
-"##
+/// Like [`rabbitmq`]. The cluster sets `min.insync.replicas` to 2.
+fn kafka(name: &str, addresses: &str, place: Setup) -> String {
+    let replicas = if place == Setup::TwoReplicas { 2 } else { 3 };
+    format!(
+        r#"type = "kafka"
+url = "kafka://{addresses}"
+topic = [{{ name = "{name}", partitions = 6, replicas = {replicas} }}]
+group = [{{ name = "{name}", topic = "{name}", session_timeout_seconds = 3 }}]
+
+[[route]]
+event_type = "*"
+destination = "main"
+key = "{name}"
+
+[[consumer]]
+group = "{name}""#
     )
 }

@@ -7,7 +7,8 @@ use crate::stage::TABLES;
 
 /// The parts of consign's tables that the audit reads.
 const PRODUCT: &str = "
-CREATE TABLE outbox_event (event_id VARCHAR(64) PRIMARY KEY, status VARCHAR(16) NOT NULL, payload JSON NOT NULL);
+CREATE TABLE outbox_event (event_id VARCHAR(64) PRIMARY KEY, status VARCHAR(16) NOT NULL, payload JSON NOT NULL,
+    aggregate_id VARCHAR(64) NOT NULL DEFAULT 'a');
 CREATE TABLE consumed_operation (consumer_name VARCHAR(64), business_key VARCHAR(128), PRIMARY KEY (consumer_name, business_key));
 CREATE TABLE consign_attempt (
     event_id VARCHAR(64) NOT NULL, lease_token VARCHAR(64) NOT NULL,
@@ -21,7 +22,8 @@ const HEALTHY: &str = "
 INSERT INTO purchase_order (number, user_id, amount) VALUES (1, 1, 10), (2, 2, 10), (3, 3, 10);
 INSERT INTO ledger (number, event_id) VALUES (1, 'e-1'), (2, 'e-2'), (3, 'e-3');
 INSERT INTO acknowledged (number) VALUES (1), (2), (3);
-INSERT INTO outbox_event VALUES ('e-1', 'SENT', '{\"n\": 1}'), ('e-2', 'SENT', '{\"n\": 2}'), ('e-3', 'SENT', '{\"n\": 3}');
+INSERT INTO outbox_event (event_id, status, payload) VALUES
+    ('e-1', 'SENT', '{\"n\": 1}'), ('e-2', 'SENT', '{\"n\": 2}'), ('e-3', 'SENT', '{\"n\": 3}');
 INSERT INTO copy (event_id, body) VALUES ('e-1', '{\"n\":1}'), ('e-2', '{\"n\":2}'), ('e-3', '{\"n\":3}'), ('e-3', '{\"n\":3}');
 INSERT INTO consign_attempt (event_id, lease_token, outcome) VALUES
     ('e-1', 'a', 'confirmed'), ('e-2', 'a', 'confirmed'), ('e-3', 'a', 'swept'), ('e-3', 'a', 'fenced'),
@@ -31,7 +33,7 @@ INSERT INTO effect (number, user_id, amount) VALUES (1, 1, 10), (2, 2, 10), (3, 
 
 /// Returns the findings after running the SQL `damage` on the healthy data.
 async fn findings(damage: &str) -> Findings {
-    findings_in(Mode::Competing, damage).await
+    findings_in(Mode::Ordered, damage).await
 }
 
 async fn findings_in(mode: Mode, damage: &str) -> Findings {
@@ -104,6 +106,8 @@ async fn every_kind_of_damage_is_found() {
         ("DELETE FROM copy WHERE event_id = 'e-2'", |found| found.sent_unseen, 1),
         ("INSERT INTO copy (event_id, body) VALUES ('e-9', '{\"n\": 9}')", |found| found.phantoms, 1),
         ("UPDATE copy SET body = '{\"n\": 7}' WHERE event_id = 'e-2'", |found| found.changed, 1),
+        ("UPDATE copy SET id = 9 WHERE event_id = 'e-2'", |found| found.out_of_order, 1),
+        ("UPDATE copy SET partition_number = 1 WHERE event_id = 'e-3'", |found| found.out_of_order, 1),
         ("DELETE FROM effect WHERE number = 1", |found| found.markers_alone, 1),
         ("DELETE FROM consumed_operation WHERE business_key = 'event:1'", |found| found.effects_alone, 1),
         ("UPDATE effect SET amount = 11 WHERE number = 1", |found| found.effects_changed, 1),

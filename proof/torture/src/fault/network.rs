@@ -41,6 +41,13 @@ pub enum NetworkFault {
     InboxAnswersLost,
 }
 
+impl NetworkFault {
+    pub fn is_of_database(self) -> bool {
+        use NetworkFault::{InboxAnswersLost, StoreAnswersLost, StoreDelay, StoreHalfOpen, StoreReset};
+        matches!(self, StoreReset | StoreHalfOpen | StoreAnswersLost | StoreDelay | InboxAnswersLost)
+    }
+}
+
 pub async fn inject(stage: &mut Stage, fault: NetworkFault) -> Result<()> {
     use Direction::{ToClient, ToServer};
     let network = &stage.network;

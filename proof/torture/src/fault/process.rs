@@ -14,7 +14,7 @@ const EFFECT_LIMIT: Duration = Duration::from_mins(1);
 /// Events to write per attempt to reach a failpoint. The number of attempts depends on chance and on the
 /// machine, so these events may exceed the round's total.
 const EVENTS_PER_ATTEMPT: u64 = 10;
-/// Longer than the row lease (2 s) and the leader lease (3 s).
+/// Longer than the row lease (2 s), the leader lease (3 s) and a Kafka consumer's session (3 s).
 const FROZEN: Duration = Duration::from_millis(3500);
 const STORM_KILLS: u64 = 60;
 /// Maximum pause between the kills of a storm, in milliseconds.
@@ -112,13 +112,40 @@ async fn feed(stage: &mut Stage, slot: usize, limit: Duration) -> Result<bool> {
 
 pub async fn terminate(stage: &mut Stage, role: Role) -> Result<()> {
     let slot = victim(stage, role).await;
+    shut_down(stage, slot).await?;
+    stage.fleet.restart(slot)
+}
+
+/// Starts as many consumers again, and then shuts the old ones down, all while the producers write. The round
+/// recovers only if the new consumers have taken over every partition.
+pub async fn replace_consumers(stage: &mut Stage) -> Result<()> {
+    const EVENTS_PER_STEP: u64 = 200;
+    /// Long enough for a rebalance.
+    const STEP: Duration = Duration::from_secs(5);
+    let old = stage.fleet.slots(Role::Consumer);
+    for _ in &old {
+        stage.load.grant(EVENTS_PER_STEP, STEP);
+        stage.fleet.add(Role::Consumer)?;
+        sleep(STEP).await;
+    }
+    for &slot in old.iter().rev() {
+        stage.load.grant(EVENTS_PER_STEP, STEP);
+        sleep(STEP / 2).await;
+        shut_down(stage, slot).await?;
+        stage.fleet.remove(slot);
+        sleep(STEP / 2).await;
+    }
+    Ok(())
+}
+
+async fn shut_down(stage: &mut Stage, slot: usize) -> Result<()> {
     // Wait for startup: SIGTERM would kill a process that has only just started.
     ensure!(
         stage.fleet.came_up(slot, EFFECT_LIMIT).await?,
         "the process did not start within {EFFECT_LIMIT:?}"
     );
     stage.fleet.signal(slot, Signal::TERM)?;
-    let status = stage.fleet.ended(slot, EFFECT_LIMIT).await?;
+    let status = stage.fleet.ended(slot, EFFECT_LIMIT).await;
     let status = status
         .ok_or_else(|| anyhow::anyhow!("the process is still running {EFFECT_LIMIT:?} after SIGTERM"))?;
     ensure!(status.success(), "the process did not shut down cleanly after SIGTERM: {status}");
