@@ -1,5 +1,7 @@
 //! Enums over the supported brokers, for choosing one at run time. Each variant requires its cargo feature.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 #[cfg(feature = "embedded")]
@@ -117,6 +119,10 @@ impl Source for AnySource {
         on_each!(self, source => source.holds_up_others(), [Self::Shared(source)] => source.holds_up_others())
     }
 
+    fn lost_ranges(&self) -> Option<Arc<AtomicU64>> {
+        on_each!(self, source => source.lost_ranges(), [Self::Shared(source)] => source.lost_ranges())
+    }
+
     async fn stop(&mut self) {
         on_each!(self, source => source.stop().await, [Self::Shared(source)] => source.stop().await);
     }
@@ -137,6 +143,10 @@ impl Receipt for AnyReceipt {
 
     async fn put_aside(self, permit: AckPermit) -> Result<(), ReceiptLost> {
         on_each!(self, receipt => receipt.put_aside(permit).await)
+    }
+
+    fn is_stale(&self) -> bool {
+        on_each!(self, receipt => receipt.is_stale())
     }
 
     fn stays_with_broker(&self) -> bool {

@@ -3,6 +3,7 @@
 //! [`consign_core::consumer`] makes the decisions. This module adds the tasks, timers and logging.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use consign_core::consumer::{AnyReceipt, Batch, Bounds, Report, Wait, Worker, WorkerQueues};
@@ -89,6 +90,11 @@ pub trait Observe: Send + Sync {
     fn started(&self, progress: Progress) {
         let _ = progress;
     }
+
+    /// Called when the consumer starts, with the live count of [`Source::lost_ranges`] if the source has one.
+    fn watch_losses(&self, lost_ranges: Arc<AtomicU64>) {
+        drop(lost_ranges);
+    }
 }
 
 /// An observer that does nothing.
@@ -148,6 +154,9 @@ where
         let lanes = WorkerQueues::new(self.settings.workers, bounds);
         let progress = Progress::default();
         self.observer.started(progress.clone());
+        if let Some(lost_ranges) = source.lost_ranges() {
+            self.observer.watch_losses(lost_ranges);
+        }
         let process = Process {
             progress,
             consumer: self.consumer.name().to_owned(),

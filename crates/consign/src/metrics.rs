@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 pub mod catalog;
@@ -49,17 +49,21 @@ pub struct Metric {
 
 /// A value that only increases.
 #[derive(Debug, Default)]
-pub struct Counter(AtomicU64);
+pub struct Counter {
+    own: AtomicU64,
+    /// A count that another crate maintains, and that replaces `own`.
+    followed: OnceLock<Arc<AtomicU64>>,
+}
 
 impl Counter {
     /// Increases the counter.
     pub fn add(&self, more: u64) {
-        self.0.fetch_add(more, Ordering::Relaxed);
+        self.own.fetch_add(more, Ordering::Relaxed);
     }
 
     /// Sets the counter to a total that is maintained elsewhere.
     pub fn set(&self, total: u64) {
-        self.0.store(total, Ordering::Relaxed);
+        self.own.store(total, Ordering::Relaxed);
     }
 }
 
@@ -183,7 +187,9 @@ impl Registry {
         let read = |number: &AtomicU64| number.load(Ordering::Relaxed);
         let values = all.iter().filter_map(|(series, instrument)| {
             let value = match instrument {
-                Instrument::Counter(counter) => Value::Counter(read(&counter.0)),
+                Instrument::Counter(counter) => {
+                    Value::Counter(read(counter.followed.get().map_or(&counter.own, Arc::as_ref)))
+                }
                 Instrument::Gauge(gauge) => Value::Gauge(gauge.get()?),
                 Instrument::Histogram(histogram) => {
                     let sum = Duration::from_micros(read(&histogram.micros));

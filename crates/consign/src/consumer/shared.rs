@@ -6,6 +6,7 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use consign_core::consumer::AnyReceipt;
@@ -88,6 +89,7 @@ pub struct SharedSource<R> {
     stage: watch::Receiver<Stage>,
     /// Dropped when the last delivery is finished.
     unfinished: oneshot::Sender<()>,
+    lost_ranges: Option<Arc<AtomicU64>>,
 }
 
 impl<Q, S> SharedQueue<Q, S>
@@ -116,7 +118,7 @@ where
         let (consumer, event_types) = (consumer.to_owned(), event_types.to_vec());
         self.subscribers.push(Subscriber { consumer, event_types, deliveries: sender, finished });
         let (stop, stage) = (Arc::clone(&self.stop), self.stage.subscribe());
-        SharedSource { deliveries, stop, stage, unfinished }
+        SharedSource { deliveries, stop, stage, unfinished, lost_ranges: self.source.lost_ranges() }
     }
 
     /// Dispatches deliveries until shutdown or until a consumer stops, then waits for all consumers to close.
@@ -308,6 +310,10 @@ impl<R: Receipt + 'static> Source for SharedSource<R> {
     /// All consumers of the queue share one limit on unacknowledged deliveries.
     fn holds_up_others(&self) -> bool {
         true
+    }
+
+    fn lost_ranges(&self) -> Option<Arc<AtomicU64>> {
+        self.lost_ranges.clone()
     }
 
     async fn stop(&mut self) {

@@ -38,6 +38,7 @@ catalog! {
     ACCEPTING = "consign_destination_accepting" "1 while the destination is connected, not blocked by its broker, and its circuit breaker is closed, else 0.";
     EVENT_DELAY = "consign_event_delay_seconds" "Time from the INSERT of an event to its confirmation by the destination.";
     DELIVERIES = "consign_deliveries_total" "Messages delivered to the consumer, by result.";
+    LOST_RANGES = "consign_lost_ranges_total" "Ranges of Kafka records that were deleted before the consumer read them.";
     DELIVERY_DELAY = "consign_delivery_delay_seconds" "Time from the INSERT of an event to the commit of the consumer's transaction.";
     UNIT_DURATION = "consign_unit_duration_seconds" "Time taken to process a batch of messages, from the first statement to the last acknowledgement.";
 }

@@ -1,5 +1,6 @@
 //! Metrics for consumers.
 
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -7,7 +8,7 @@ use consign_core::delivery::Message;
 use consign_core::inbox::Processed;
 use consign_core::inbox::cutoff::event_time;
 
-use super::catalog::{DELIVERIES, DELIVERY_DELAY, UNIT_DURATION};
+use super::catalog::{DELIVERIES, DELIVERY_DELAY, LOST_RANGES, UNIT_DURATION};
 use super::spans::{BEGUN, Span, Spans, Step, TraceContext};
 use super::{Counter, Histogram, Registry};
 use crate::consumer::{ConsumerTotals, Observation, Observe, Progress};
@@ -18,6 +19,7 @@ const RESULTS: [&str; 7] = ["applied", "duplicate", "conflict", "stale", "parked
 #[derive(Debug)]
 pub struct MeasuredConsumer {
     results: [Arc<Counter>; RESULTS.len()],
+    lost_ranges: Arc<Counter>,
     duration: Arc<Histogram>,
     delay: Arc<Histogram>,
     spans: Spans,
@@ -30,6 +32,7 @@ impl MeasuredConsumer {
         let own = ("consumer", consumer);
         Self {
             results: RESULTS.map(|result| registry.counter(DELIVERIES, &[own, ("result", result)])),
+            lost_ranges: registry.counter(LOST_RANGES, &[own]),
             duration: registry.histogram(UNIT_DURATION, &[own]),
             delay: registry.histogram(DELIVERY_DELAY, &[own]),
             spans: registry.spans.clone(),
@@ -70,6 +73,10 @@ impl Observe for MeasuredConsumer {
 
     fn started(&self, progress: Progress) {
         let _ = self.progress.set(progress);
+    }
+
+    fn watch_losses(&self, lost_ranges: Arc<AtomicU64>) {
+        let _ = self.lost_ranges.followed.set(lost_ranges);
     }
 
     fn finished(&self, totals: &ConsumerTotals, took: Duration) {
