@@ -79,6 +79,10 @@ pub struct BrokerCapabilities {
     pub empty_body: bool,
     /// A receipt stays valid after its connection is lost.
     pub receipts_outlive_connections: bool,
+    /// The broker flags a message that an earlier source received. A log knows only the committed offset.
+    pub remembers_deliveries: bool,
+    /// The client sends a message again after a reconnect, even if its publish has ended as unknown.
+    pub client_retries: bool,
 }
 
 /// A new queue, a destination that publishes to it, and methods that inject faults.

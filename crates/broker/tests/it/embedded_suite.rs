@@ -57,6 +57,8 @@ impl BrokerFixture for EmbeddedFixture {
             keeps_order: true,
             empty_body: true,
             receipts_outlive_connections: false,
+            remembers_deliveries: true,
+            client_retries: false,
         }
     }
 

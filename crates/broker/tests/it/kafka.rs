@@ -4,4 +4,5 @@
 mod destination;
 mod fixture;
 mod source;
+mod suite;
 mod topology;

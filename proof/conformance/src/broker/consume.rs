@@ -82,7 +82,7 @@ pub async fn a_dropped_source_requeues_its_unacknowledged_messages<F: BrokerFixt
     let mut seen = Vec::new();
     for _ in 0..2 {
         let message = take(&mut source).await;
-        if message.id == id {
+        if message.id == id && fixture.capabilities().remembers_deliveries {
             let flagged = message.redelivered || message.delivery_count > 1;
             assert!(flagged, "the message must be flagged as a redelivery: {message:?}");
         }

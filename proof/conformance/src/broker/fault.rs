@@ -159,6 +159,14 @@ pub async fn a_connection_cut_in_the_middle_of_a_message_is_never_confirmed<F: B
         // The deadline passed before the cut. Cut now, or the rest of the message would pass after healing.
         proxy.cut(Cut::Reset);
     }
+    if fixture.capabilities().client_retries {
+        // The client may complete the message after healing, so count before.
+        assert_eq!(fixture.ready().await, 0, "a partial message must not be queued");
+        proxy.heal();
+        publish_until_confirmed(&fixture, event("half", body.clone())).await;
+        assert!(take(&mut fixture.source().await).await.body == body, "the body was changed");
+        return;
+    }
     proxy.heal();
     assert_eq!(fixture.ready().await, 0, "a partial message must not be queued");
     publish_until_confirmed(&fixture, event("half", body)).await;

@@ -181,7 +181,7 @@ impl Shared {
     fn serve(&self, readiness: &watch::Sender<Readiness>) -> String {
         let producers = self.producers.read().unwrap_or_else(PoisonError::into_inner);
         let client = producers.as_ref().expect("the supervisor has installed them").window.client();
-        let mut silent_since = None;
+        let (mut silent_since, mut failed_reconnects) = (None, 0);
         while !self.is_stopped() {
             if let Some((_, cause)) = client.fatal_error() {
                 return format!("the Kafka producer failed and is being replaced: {cause}");
@@ -195,16 +195,17 @@ impl Shared {
             }
             let (topic, started) = (wanted.or_else(|| self.topics.any_known()), Instant::now());
             let Ok(metadata) = client.fetch_metadata(topic.as_deref(), REQUEST_TIMEOUT) else {
-                let patience = if down { TICK } else { self.options.delivery_timeout };
+                failed_reconnects += u32::from(down);
+                let silent = silent_since.get_or_insert_with(Instant::now).elapsed();
                 // One failure is not enough: a pause of this process could have caused it.
-                if silent_since.get_or_insert_with(Instant::now).elapsed() >= patience {
+                if failed_reconnects >= 2 || silent >= self.options.delivery_timeout {
                     let cause = self.log.take_error().unwrap_or_else(|| "no response".to_owned());
                     return format!("lost the connection to Kafka: {cause}; {CONNECT_ADVICE}");
                 }
                 thread::sleep(TICK / 10);
                 continue;
             };
-            silent_since = None;
+            (silent_since, failed_reconnects) = (None, 0);
             self.all_brokers_down.store(false, Ordering::Relaxed);
             if let Some(topic) = topic {
                 if let Some(partition) = self.topics.looked_up(&topic, started, &metadata).first() {

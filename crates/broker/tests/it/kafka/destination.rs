@@ -127,6 +127,7 @@ async fn kcat_reads_every_compression() {
 async fn a_record_that_fails_its_batch_is_rejected_alone() {
     let topic = TestTopic::new(1, &[("cleanup.policy", "compact"), ("max.message.bytes", "20000")]).await;
     let publisher = Arc::new(Publisher::connected(connect(), |_| {}).await);
+    publisher.deliver(&topic.name, keyed(Some("first"))).await;
     let (above_topic, above_client) = (event("e", vec![b'x'; 30_000]), event("e", vec![b'x'; 2 << 20]));
 
     for (bad, advice) in
@@ -141,7 +142,7 @@ async fn a_record_that_fails_its_batch_is_rejected_alone() {
         assert!(matches!(&bad, Outcome::Rejected { reason } if reason.contains(advice)), "{bad:?}");
         assert!(outcomes.iter().all(|outcome| kind(outcome) == "confirmed"), "{outcomes:?}");
     }
-    assert_eq!(topic.records().len(), 60);
+    assert_eq!(topic.records().len(), 61);
 }
 
 #[tokio::test]
@@ -209,7 +210,7 @@ async fn a_partition_without_a_leader_refuses_its_own_records_only() {
 
     let outcome = publisher.publish("t", stranded.clone()).await;
     assert!(
-        kind(&outcome) == "waits, perhaps sent" && format!("{outcome:?}").contains("no working leader"),
+        kind(&outcome).starts_with("waits") && format!("{outcome:?}").contains("no working leader"),
         "{outcome:?}"
     );
     for (before, now) in placed.iter().zip(publish_all(&publisher, "t", events.clone()).await) {

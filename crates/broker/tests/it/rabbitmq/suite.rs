@@ -38,6 +38,8 @@ impl BrokerFixture for RabbitMq {
             keeps_order: true,
             empty_body: true,
             receipts_outlive_connections: false,
+            remembers_deliveries: true,
+            client_retries: false,
         }
     }
 

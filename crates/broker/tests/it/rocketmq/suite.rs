@@ -52,6 +52,8 @@ impl BrokerFixture for RocketMq {
             keeps_order: false,
             empty_body: false,
             receipts_outlive_connections: true,
+            remembers_deliveries: true,
+            client_retries: false,
         }
     }
 
