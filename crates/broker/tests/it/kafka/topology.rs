@@ -1,7 +1,7 @@
 //! Topics, findings, lag and searches on a real cluster.
 
 use std::net::TcpListener;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 use consign_broker::kafka::{Admin, ConnectOptions, Group, Search, Topic, Topology};
 use consign_core::finding::{Finding, Severity};
@@ -75,7 +75,7 @@ async fn lag_and_search_follow_the_records_and_report_deleted_ones() {
     let topology = topology(&name, 2);
     topology.apply(&admin).await.unwrap();
     let producer: FutureProducer = client().create().unwrap();
-    let (now, hour) = (SystemTime::from(jiff::Timestamp::now()), Duration::from_hours(1));
+    let (now, hour) = (UNIX_EPOCH + UNIX_EPOCH.elapsed().unwrap(), Duration::from_hours(1));
     for (id, time) in [("e-0", now - hour), ("e-1", now - hour), ("e-2", now + hour / 2)] {
         let millis = time.duration_since(UNIX_EPOCH).unwrap().as_millis().try_into().unwrap();
         let headers = OwnedHeaders::new().insert(Header { key: "ce_id", value: Some(id) });
