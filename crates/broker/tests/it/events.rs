@@ -101,6 +101,11 @@ pub async fn restart(proxy: &Proxy, destination: &impl Destination) {
         std::future::ready(silent == 20)
     })
     .await;
+    interrupt(proxy, destination).await;
+}
+
+/// Closes the connections and refuses at least one reconnect.
+pub async fn interrupt(proxy: &Proxy, destination: &impl Destination) {
     proxy.refuse();
     proxy.cut(Cut::Close);
     eventually("a refused reconnect", || async { proxy.refused() > 0 }).await;

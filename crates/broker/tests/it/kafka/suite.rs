@@ -15,7 +15,7 @@ use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::{Offset, TopicPartitionList};
 
 use super::fixture::{ADMIN, Publisher, TestTopic, client};
-use crate::events::{PATIENCE, event, freeze, restart, route};
+use crate::events::{PATIENCE, event, freeze, interrupt, route};
 
 consign_conformance::broker_suite!(on_4, Kafka, ());
 
@@ -111,7 +111,8 @@ impl BrokerFixture for Kafka {
     }
 
     async fn restart(&self) {
-        restart(&self.proxy, self.destination()).await;
+        // A consumer's connection is never idle, and it repeats a lost commit.
+        interrupt(&self.proxy, self.destination()).await;
     }
 
     async fn freeze(&self) {
