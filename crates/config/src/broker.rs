@@ -25,6 +25,12 @@ use crate::{Config, Problem};
 
 pub mod embedded;
 pub mod http;
+#[cfg(feature = "kafka")]
+pub mod kafka;
+#[cfg(not(feature = "kafka"))]
+pub mod kafka {
+    pub mod keys;
+}
 pub mod rabbitmq;
 pub mod rocketmq;
 
@@ -114,6 +120,7 @@ macro_rules! brokers {
 brokers! {
     "rabbitmq" => RabbitMq(Box<rabbitmq::RabbitMqConfig>) in rabbitmq reads Queues,
     "rocketmq" => RocketMq(Box<rocketmq::RocketMqConfig>) in rocketmq reads Groups,
+    "kafka" => Kafka(Box<kafka::KafkaConfig>) in kafka reads Groups if "kafka",
     "embedded" => Embedded(embedded::EmbeddedConfig) in embedded reads Queues,
     "http" => Http(Box<consign::effects::Options>) in http reads Nothing,
 }

@@ -66,6 +66,8 @@ pub use checker::Environment;
 pub use consumer::{ConsumerConfig, OnConflict, unhandled_name};
 // An earlier name, kept so that existing programs compile.
 pub use broker::embedded::EmbeddedConfig;
+#[cfg(feature = "kafka")]
+pub use broker::kafka::KafkaConfig;
 pub use broker::rabbitmq::RabbitMqConfig;
 pub use broker::rocketmq::{GroupConfig, RocketMqConfig};
 pub use broker::{At, BrokerConfig, DestinationConfig, QueueInfo, Reach, Reads};

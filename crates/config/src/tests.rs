@@ -13,6 +13,7 @@ mod errors;
 mod event_ids;
 mod guards;
 mod http;
+mod kafka;
 mod limits;
 mod postgres;
 mod rabbitmq;

@@ -1,6 +1,7 @@
 //! Connection URLs in the config, with `${NAME}` replaced by environment variables.
 
 use std::fmt::{self, Write};
+use std::net::Ipv6Addr;
 
 use consign_socket::url::{self, Malformed, encode};
 
@@ -16,7 +17,7 @@ pub struct ConnectionUrl {
     pub user: Option<String>,
     /// The password, from the URL or from a password file.
     pub password: Option<Secret>,
-    /// Host name or address; IPv6 addresses without brackets.
+    /// Host name or address; IPv6 addresses without brackets. For Kafka, the whole list `host:port,host:port`.
     pub host: String,
     pub port: Option<u16>,
     /// The database or virtual host; `None` if the URL has no path.
@@ -103,7 +104,13 @@ impl ConnectionUrl {
             Malformed::Path => InvalidUrl::Path,
             Malformed::Encoding(_) => InvalidUrl::Encoding,
         })?;
-        let [(host, port)] = parts.addresses.try_into().map_err(|_| InvalidUrl::Host)?;
+        let (host, port) = match &parts.addresses[..] {
+            list if is_kafka(&parts.scheme) => {
+                (list.iter().map(|(host, port)| authority(host, *port)).collect::<Vec<_>>().join(","), None)
+            }
+            [address] => address.clone(),
+            _ => return Err(InvalidUrl::Host),
+        };
         let mut url = Self {
             scheme: parts.scheme,
             user: parts.user.filter(|user| !user.is_empty()),
@@ -155,10 +162,9 @@ impl ConnectionUrl {
             None if self.user.is_some() => format!("{user}@"),
             None => String::new(),
         };
-        let host = if self.host.contains(':') { &format!("[{}]", self.host) } else { &self.host };
-        let port = self.port.map(|port| format!(":{port}")).unwrap_or_default();
+        let host = authority(&self.host, self.port);
         let path = self.path.as_ref().map(|path| format!("/{}", encode(path))).unwrap_or_default();
-        format!("{}://{credentials}{host}{port}{path}", self.scheme)
+        format!("{}://{credentials}{host}{path}", self.scheme)
     }
 }
 
@@ -183,6 +189,16 @@ pub fn writes_password(text: &str) -> bool {
     in_query
         .chain(password.filter(|(_, password)| *password != "guest"))
         .any(|(_, password)| !password.is_empty() && !password.contains("${"))
+}
+
+pub fn is_kafka(scheme: &str) -> bool {
+    matches!(scheme, "kafka" | "kafkas")
+}
+
+fn authority(host: &str, port: Option<u16>) -> String {
+    let port = port.map(|port| format!(":{port}")).unwrap_or_default();
+    let address = host.split('%').next().unwrap_or_default();
+    if address.parse::<Ipv6Addr>().is_ok() { format!("[{host}]{port}") } else { format!("{host}{port}") }
 }
 
 fn whole_placeholder(text: &str) -> Option<&str> {

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 #[cfg(feature = "embedded")]
 use consign_broker::embedded::{EmbeddedDestination, EmbeddedReceipt, EmbeddedSource};
+#[cfg(feature = "kafka")]
+use consign_broker::kafka::{KafkaDestination, KafkaReceipt, KafkaSource};
 #[cfg(feature = "rabbitmq")]
 use consign_broker::rabbitmq::{RabbitMqDestination, RabbitMqReceipt, RabbitMqSource};
 #[cfg(feature = "rocketmq")]
@@ -33,6 +35,8 @@ macro_rules! on_each {
             Self::RabbitMq($adapter) => $call,
             #[cfg(feature = "rocketmq")]
             Self::RocketMq($adapter) => $call,
+            #[cfg(feature = "kafka")]
+            Self::Kafka($adapter) => $call,
             #[cfg(feature = "embedded")]
             Self::Embedded($adapter) => $call,
             $($(#[$only])? $arm => $other,)*
@@ -50,6 +54,9 @@ pub enum AnyDestination {
     /// RocketMQ topics.
     #[cfg(feature = "rocketmq")]
     RocketMq(Box<RocketMqDestination>),
+    /// Kafka topics.
+    #[cfg(feature = "kafka")]
+    Kafka(Box<KafkaDestination>),
     /// Queues in a SQLite file.
     #[cfg(feature = "embedded")]
     Embedded(EmbeddedDestination),
@@ -82,6 +89,9 @@ pub enum AnySource {
     /// A RocketMQ topic, read as a member of a consumer group.
     #[cfg(feature = "rocketmq")]
     RocketMq(Box<RocketMqSource>),
+    /// A Kafka topic, read as a member of a consumer group.
+    #[cfg(feature = "kafka")]
+    Kafka(KafkaSource),
     /// A queue in a SQLite file.
     #[cfg(feature = "embedded")]
     Embedded(Box<EmbeddedSource>),
@@ -99,6 +109,9 @@ pub enum AnyReceipt {
     /// A RocketMQ receipt handle.
     #[cfg(feature = "rocketmq")]
     RocketMq(RocketMqReceipt),
+    /// The partition and offset of a Kafka record.
+    #[cfg(feature = "kafka")]
+    Kafka(KafkaReceipt),
     /// A leased row of the embedded queue.
     #[cfg(feature = "embedded")]
     Embedded(EmbeddedReceipt),
@@ -152,6 +165,10 @@ impl Receipt for AnyReceipt {
     fn stays_with_broker(&self) -> bool {
         on_each!(self, receipt => receipt.stays_with_broker())
     }
+
+    fn is_stale(&self) -> bool {
+        on_each!(self, receipt => receipt.is_stale())
+    }
 }
 
 #[cfg(feature = "rabbitmq")]
@@ -165,6 +182,13 @@ impl From<RabbitMqReceipt> for AnyReceipt {
 impl From<RocketMqReceipt> for AnyReceipt {
     fn from(receipt: RocketMqReceipt) -> Self {
         Self::RocketMq(receipt)
+    }
+}
+
+#[cfg(feature = "kafka")]
+impl From<KafkaReceipt> for AnyReceipt {
+    fn from(receipt: KafkaReceipt) -> Self {
+        Self::Kafka(receipt)
     }
 }
 

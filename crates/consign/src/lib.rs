@@ -108,6 +108,7 @@
 //! | `mysql` | MySQL 8.0.17 or later, and MariaDB 10.6 or later |
 //! | `sqlite` | SQLite |
 //! | `rabbitmq`, `rocketmq` | The RabbitMQ and RocketMQ brokers |
+//! | `kafka` | Kafka. Not a default, because it compiles librdkafka and links OpenSSL |
 //! | `embedded` | A queue in a SQLite file, instead of a broker |
 //! | `http` | Delivering events as HTTP calls |
 //! | `api` | The tower layer for idempotent HTTP APIs |
@@ -136,7 +137,7 @@
 
 #![warn(missing_docs)]
 
-#[cfg(any(feature = "embedded", feature = "rabbitmq", feature = "rocketmq"))]
+#[cfg(any(feature = "embedded", feature = "kafka", feature = "rabbitmq", feature = "rocketmq"))]
 pub mod adapters;
 pub mod clock;
 pub mod consumer;
@@ -154,16 +155,18 @@ pub mod partitions;
 pub mod relay;
 pub mod reload;
 pub mod retention;
-#[cfg(any(feature = "embedded", feature = "rabbitmq", feature = "rocketmq"))]
+#[cfg(any(feature = "embedded", feature = "kafka", feature = "rabbitmq", feature = "rocketmq"))]
 pub mod service;
 pub mod shutdown;
-#[cfg(any(feature = "embedded", feature = "rabbitmq", feature = "rocketmq"))]
+#[cfg(any(feature = "embedded", feature = "kafka", feature = "rabbitmq", feature = "rocketmq"))]
 pub mod testing;
 pub mod transaction;
 pub mod wakeup;
 
 #[cfg(feature = "embedded")]
 pub use consign_broker::embedded;
+#[cfg(feature = "kafka")]
+pub use consign_broker::kafka;
 #[cfg(feature = "rabbitmq")]
 pub use consign_broker::rabbitmq;
 #[cfg(feature = "rocketmq")]
@@ -179,7 +182,7 @@ pub use {consign_broker, consign_core, consign_store, sqlx};
 pub use dialect::{Change, Dialect, Supported};
 pub use inbox::HandlerError;
 pub use outbox::NewEvent;
-#[cfg(any(feature = "embedded", feature = "rabbitmq", feature = "rocketmq"))]
+#[cfg(any(feature = "embedded", feature = "kafka", feature = "rabbitmq", feature = "rocketmq"))]
 pub use service::{Consign, Running};
 
 // The earlier name, kept so that existing programs compile.

@@ -83,7 +83,7 @@ pub enum StartError {
     #[error("{0}; alternatively, call `Consign::create_tables` to create what is missing")]
     Tables(StoreError),
     /// No broker was configured.
-    #[error("no broker is configured: call `Consign::rabbitmq`, `Consign::rocketmq` or `Consign::embedded`")]
+    #[error("no broker is configured: call `Consign::rabbitmq`, `kafka`, `rocketmq` or `embedded`")]
     NoBroker,
     /// Two consumers have the same name, so they would share deduplication records.
     #[error("two consumers are named {0:?}: give each a unique name")]
@@ -187,6 +187,20 @@ impl<DB: Supported> Consign<DB> {
         Self { broker: Some(Broker::RocketMq { url, name_servers, topic: topic.into() }), ..self }
     }
 
+    /// Uses Kafka at `url`, such as `kafka://localhost:9092`. Events go to `topic` with their aggregate id as the
+    /// key. A consumer's queue is a consumer group, which skips the event types that its consumers do not handle.
+    #[cfg(feature = "kafka")]
+    pub fn kafka(self, url: &str, topic: impl Into<String>) -> Self {
+        let options = crate::kafka::ConnectOptions::parse(url).map(crate::kafka::DestinationOptions::new);
+        Self { broker: Some(Broker::Kafka { options: options.map(Box::new), topic: topic.into() }), ..self }
+    }
+
+    /// Like [`kafka`](Self::kafka), with options such as TLS files, the SASL mechanism and compression.
+    #[cfg(feature = "kafka")]
+    pub fn kafka_with(self, options: crate::kafka::DestinationOptions, topic: impl Into<String>) -> Self {
+        Self { broker: Some(Broker::Kafka { options: Ok(Box::new(options)), topic: topic.into() }), ..self }
+    }
+
     /// Uses a queue in a SQLite file, which is created if needed. Any number of processes can share the file.
     #[cfg(feature = "embedded")]
     pub fn embedded(self, file: impl Into<std::path::PathBuf>) -> Self {
@@ -280,8 +294,7 @@ impl<DB: Supported> Consign<DB> {
         let open = || tables.open(&pool, &name, &relay, consumes);
         let (outbox, inbox) =
             patiently("store", shutdown.clone(), is_away, open).await?.expect(NO_SHUTDOWN_YET);
-        let ordered = relay.order != Order::Competing;
-        let needs = Needs { subscriptions: &subscriptions, declares, ordered, stop: shutdown.clone() };
+        let needs = Needs { subscriptions: &subscriptions, declares, relay: &relay, stop: shutdown.clone() };
         let (opened, (broker_name, key)) = (broker.open(needs).await?, broker.route());
         let destination = Arc::new(opened.destination(&name, clock).await?);
         let readers = readers(&subscriptions, broker_name, &opened);

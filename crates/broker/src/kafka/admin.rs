@@ -19,6 +19,8 @@ use super::{ConnectOptions, KafkaError};
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// A name with several addresses may refuse the first connection and accept the next.
 const REFUSALS_MAX: usize = 3;
+const UNREACHABLE_FIX: &str =
+    "start the cluster, or correct url: a TLS port needs kafkas://, and a SASL port needs a user";
 
 /// Inspects and changes a cluster. It never joins a consumer group, and only `Topology::apply` creates topics.
 #[derive(Clone, Debug)]
@@ -68,6 +70,13 @@ impl Drop for Idle {
 impl From<Finding> for KafkaError {
     fn from(Finding { subject, text, fix, .. }: Finding) -> Self {
         Self::new(format!("{subject}: {text}; {fix}"))
+    }
+}
+
+impl KafkaError {
+    /// Returns whether an [`Admin`] got no answer, which waiting may fix, unlike a wrong password or certificate.
+    pub fn is_unreachable(&self) -> bool {
+        self.0.ends_with(UNREACHABLE_FIX)
     }
 }
 
@@ -267,6 +276,5 @@ pub(super) fn cluster(connect: &ConnectOptions) -> String {
 }
 
 fn unreachable(connect: &ConnectOptions, text: String) -> Finding {
-    let fix = "start the cluster, or correct url: a TLS port needs kafkas://, and a SASL port needs a user";
-    Finding::error("broker-unreachable", cluster(connect), text, fix)
+    Finding::error("broker-unreachable", cluster(connect), text, UNREACHABLE_FIX)
 }

@@ -68,6 +68,11 @@ impl DestinationOptions {
             delivery_timeout: Duration::from_secs(12),
         }
     }
+
+    /// Sets `delivery_timeout` so that the client has stopped trying when the relay's publish deadline passes.
+    pub fn fit_deadline(&mut self, publish_deadline: Duration) {
+        self.delivery_timeout = publish_deadline * 4 / 5;
+    }
 }
 
 /// The compression of record batches. It parses from its name in Kafka's settings.

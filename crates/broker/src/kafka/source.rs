@@ -45,6 +45,9 @@ pub struct SourceOptions {
     pub topic: String,
     /// The consumer group. A partition without a committed offset is read from its beginning.
     pub group: String,
+    /// The event types to deliver, each exact or a prefix with `*`. Empty means all. A record of another type counts
+    /// as finished, but a record without a type is delivered.
+    pub event_types: Vec<String>,
     /// Maximum number of unacknowledged records. Default: 200.
     pub prefetch: NonZeroU16,
     /// Maximum size of the unacknowledged records, which one record may exceed. Default: 64 MiB.
@@ -62,11 +65,20 @@ impl SourceOptions {
             connect,
             topic: topic.into(),
             group: group.into(),
+            event_types: Vec::new(),
             prefetch: const { NonZeroU16::new(200).unwrap() },
             held_bytes: 64 << 20,
             on_lost_records: OnLostRecords::default(),
             session_timeout: Duration::from_secs(45),
         }
+    }
+
+    fn skips(&self, message: &Message) -> bool {
+        let Some(found) = &message.message_type else { return false };
+        let matches = |wanted: &String| {
+            wanted.strip_suffix(['*', '#']).map_or(wanted == found, |prefix| found.starts_with(prefix))
+        };
+        !self.event_types.is_empty() && !self.event_types.iter().any(matches)
     }
 }
 

@@ -73,6 +73,26 @@ impl Group {
     }
 }
 
+impl Admin {
+    /// Returns the topic as it exists, or else with 6 partitions and as many replicas, up to 3, as there are brokers.
+    pub async fn topic_or_default(&self, name: &str) -> Result<Topic, KafkaError> {
+        let name = name.to_owned();
+        let described = self.run("", move |session| {
+            let metadata = session.metadata(Some(&name))?;
+            let (partitions, replicas) = match partitions(&metadata)?.len() {
+                0 => (6, metadata.brokers().len().min(3)),
+                count => (count, metadata.topics()[0].partitions()[0].replicas().len()),
+            };
+            Ok(Topic::new(
+                name,
+                partitions.try_into().unwrap_or(u32::MAX),
+                replicas.try_into().unwrap_or(u16::MAX),
+            ))
+        });
+        Ok(described.await?)
+    }
+}
+
 impl Topology {
     /// Creates the missing topics, waits for their leaders, and returns their number. It is safe to repeat.
     ///

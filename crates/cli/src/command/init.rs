@@ -24,6 +24,7 @@ use draft::{Draft, Usage};
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples:\n  consign init\n  \
     consign init --database mysql://app@db/shop --broker amqp://app@mq/%2f --yes\n  \
+    consign init --database postgres://app@db/shop --broker kafka://kafka-1:9092,kafka-2:9092 --yes\n  \
     consign init --database sqlite:shop.db --broker embedded:queues.db --yes\n  \
     consign init --table outbox --column payload=body --status NEW=pending --status SENT=done\n\n\
     Writes only the config file, and no password into it. Exits with 2 if it needs an answer, and with 3 if it \
@@ -34,7 +35,7 @@ pub struct Arguments {
     /// The database: postgres://…, mysql://… or sqlite:FILE. JDBC and SQLAlchemy URLs work too.
     #[arg(long, env = "DATABASE_URL", hide_env_values = true, value_name = "URL")]
     database: Option<String>,
-    /// Where events go: amqp://…, rocketmq://…, https://… or embedded:FILE.
+    /// Where events go: amqp://…, kafka://…, rocketmq://…, https://… or embedded:FILE.
     #[arg(long, env = "AMQP_URL", hide_env_values = true, value_name = "URL")]
     broker: Option<String>,
     /// The name of the exchange or topic, and of the first queue [default: DATABASE-events].
@@ -55,6 +56,12 @@ pub struct Arguments {
     /// A name server of RocketMQ.
     #[arg(long, value_name = "HOST:PORT")]
     name_server: Option<String>,
+    /// Kafka's SASL mechanism [default: scram-sha-512].
+    #[arg(long, value_parser = ["scram-sha-512", "scram-sha-256", "plain"])]
+    sasl_mechanism: Option<String>,
+    /// The certificate authorities of the broker (PEM), relative to the config [default: the system's].
+    #[arg(long, value_name = "FILE")]
+    tls_ca_file: Option<String>,
     /// The network of an HTTP endpoint that is private or unencrypted, such as 10.1.0.0/16.
     #[arg(long, value_name = "CIDR")]
     allow_network: Option<String>,

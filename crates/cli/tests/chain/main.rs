@@ -9,7 +9,7 @@
 //! - Operator tools: `commands`, `operations`, `replaying`, `browser`, `metrics`, `telemetry`, `security`,
 //!   `lab`
 //! - PostgreSQL: `postgres` (poolers, TLS and notifications)
-//! - Brokers: `brokers` (the fixes of topology findings), `rocketmq`
+//! - Brokers: `brokers` (the fixes of topology findings), `kafka`, `rocketmq`
 //! - Documentation: `manual` (the README and the tutorial)
 //! - Fixtures: `harness`, `post` (queue access and configs), `web` (an HTTP client)
 
@@ -28,6 +28,8 @@ mod exclusive;
 mod harness;
 mod init;
 mod interop;
+#[cfg(feature = "kafka")]
+mod kafka;
 mod lab;
 mod languages;
 mod lost_confirms;

@@ -1,6 +1,6 @@
 //! Checks the config reference page against the code.
 
-use crate::broker::{embedded, http, rabbitmq, rocketmq};
+use crate::broker::{embedded, http, kafka, rabbitmq, rocketmq};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -39,6 +39,9 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
         ("bindings", shown::<rabbitmq::keys::RawBindingTable>()),
         ("[[destination.NAME.topic]]", shown::<rocketmq::keys::RawTopic>()),
         ("[[destination.NAME.group]]", required(&["topic"], shown::<rocketmq::keys::RawGroup>())),
+        ("type = \"kafka\"", shown::<kafka::keys::Keys>()),
+        ("topic", shown::<kafka::keys::RawTopic>()),
+        ("group", required(&["topic"], shown::<kafka::keys::RawGroup>())),
         ("type = \"http\"", required(&["second_copy"], shown::<http::keys::Keys>())),
         ("[[destination.NAME.answer]]", required(&["status", "outcome"], shown::<http::keys::RawAnswer>())),
         (
@@ -66,7 +69,7 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
     ] {
         assert_eq!(keys(section), expected, "section {section}");
     }
-    assert_eq!(documented.len(), 33, "the page has an unexpected section: {:?}", documented.keys());
+    assert_eq!(documented.len(), 36, "the page has an unexpected section: {:?}", documented.keys());
 }
 
 #[test]

@@ -8,6 +8,8 @@ use std::time::Duration;
 
 #[cfg(feature = "embedded")]
 use consign_broker::embedded;
+#[cfg(feature = "kafka")]
+use consign_broker::kafka::{self, KafkaDestination, KafkaSource};
 #[cfg(feature = "rabbitmq")]
 use consign_broker::rabbitmq::{self, RabbitMqDestination, RabbitMqSource};
 #[cfg(feature = "rocketmq")]
@@ -28,6 +30,9 @@ pub enum AnyBroker {
     /// A producer, the consumer groups, and the client that checks a group's members before a source joins.
     #[cfg(feature = "rocketmq")]
     RocketMq(Box<rocketmq::DestinationOptions>, Vec<rocketmq::SourceOptions>, Option<Box<rocketmq::Admin>>),
+    /// A producer and the consumer groups.
+    #[cfg(feature = "kafka")]
+    Kafka(Box<kafka::DestinationOptions>, Vec<kafka::SourceOptions>),
     /// An open queue file.
     #[cfg(feature = "embedded")]
     Embedded(embedded::Queue),
@@ -63,6 +68,14 @@ impl AnyBroker {
                 );
                 AnyDestination::RocketMq(Box::new(starting.await.map_err(OpenError::new)?))
             }
+            #[cfg(feature = "kafka")]
+            Self::Kafka(options, _) => {
+                let mut options = *options.clone();
+                options.source = source;
+                AnyDestination::Kafka(Box::new(
+                    KafkaDestination::new(options, origin).map_err(OpenError::new)?,
+                ))
+            }
             #[cfg(feature = "embedded")]
             Self::Embedded(file) => AnyDestination::Embedded(file.destination(origin, source)),
         })
@@ -96,6 +109,14 @@ impl AnyBroker {
                     admin.as_deref(),
                 );
                 AnySource::RocketMq(Box::new(joining.await.map_err(OpenError::new)?))
+            }
+            #[cfg(feature = "kafka")]
+            Self::Kafka(_, groups) => {
+                let group = groups.iter().find(|options| options.group == queue).cloned();
+                let mut group =
+                    group.ok_or_else(|| OpenError(format!("group {queue:?} is not configured")))?;
+                (group.prefetch, group.held_bytes) = (prefetch, held_bytes);
+                AnySource::Kafka(KafkaSource::new(group).map_err(OpenError::new)?)
             }
             #[cfg(feature = "embedded")]
             Self::Embedded(file) => {

@@ -2,14 +2,19 @@
 
 #[cfg(feature = "embedded")]
 use consign_broker::embedded;
+#[cfg(feature = "kafka")]
+use consign_broker::kafka::{DestinationOptions, KafkaError};
 #[cfg(feature = "rabbitmq")]
 use consign_broker::rabbitmq::{self, Exchange, ExchangeKind, Queue, QueueKind, Topology, TopologyError};
+use consign_core::relay::RelaySettings;
 
 use super::StartError;
 use super::subscription::Subscriptions;
 use crate::adapters::AnyBroker;
 use crate::shutdown::Shutdown;
 
+#[cfg(feature = "kafka")]
+mod kafka;
 #[cfg(feature = "rocketmq")]
 mod rocketmq;
 
@@ -19,6 +24,8 @@ pub(super) enum Broker {
     RabbitMq { url: String, exchange: String },
     #[cfg(feature = "rocketmq")]
     RocketMq { url: String, name_servers: Option<String>, topic: String },
+    #[cfg(feature = "kafka")]
+    Kafka { options: Result<Box<DestinationOptions>, KafkaError>, topic: String },
     #[cfg(feature = "embedded")]
     Embedded(std::path::PathBuf),
 }
@@ -29,8 +36,7 @@ pub(super) struct Needs<'a> {
     pub subscriptions: &'a Subscriptions,
     /// Whether to create the topology on a server, and to wait for the server.
     pub declares: bool,
-    /// Whether the relay keeps each aggregate's events in order.
-    pub ordered: bool,
+    pub relay: &'a RelaySettings,
     pub stop: Shutdown,
 }
 
@@ -42,6 +48,8 @@ impl Broker {
             Self::RabbitMq { .. } => ("rabbitmq", "{event_type}"),
             #[cfg(feature = "rocketmq")]
             Self::RocketMq { topic, .. } => ("rocketmq", topic),
+            #[cfg(feature = "kafka")]
+            Self::Kafka { topic, .. } => ("kafka", topic),
             #[cfg(feature = "embedded")]
             Self::Embedded(_) => ("embedded", "{event_type}"),
         }
@@ -66,6 +74,10 @@ impl Broker {
             Self::RocketMq { url, name_servers, topic } => {
                 Ok(rocketmq::open(url, name_servers.as_deref(), topic, needs).await?)
             }
+            #[cfg(feature = "kafka")]
+            Self::Kafka { options, topic } => Ok(kafka::open(options.clone(), topic, needs)
+                .await
+                .map_err(crate::adapters::OpenError::new)?),
             #[cfg(feature = "embedded")]
             Self::Embedded(path) => {
                 let file = embedded::Queue::open(path).await?;

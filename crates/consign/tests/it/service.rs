@@ -217,6 +217,36 @@ async fn a_service_on_rocketmq_declares_its_group_and_receives_only_its_event_ty
     admin.delete_group(&name).await.unwrap();
 }
 
+#[cfg(feature = "kafka")]
+#[tokio::test]
+async fn a_service_on_kafka_creates_its_topic_and_handles_only_its_event_types() {
+    let (_folder, pool) = files().await;
+    let (url, name) = (environment("CONSIGN_TEST_KAFKA_URL"), unique("service"));
+    let start = |url: &str, topic: &str| {
+        let consign = Consign::new(&pool).create_tables().declare_queues().kafka(url, topic);
+        consign.consumer(&name, "OrderP*", Paid::key, award).start()
+    };
+    for (url, topic, fix) in
+        [("amqp://127.0.0.1:1", "a", "must start with kafka://"), (&url, "{a", "use 1 to 249")]
+    {
+        assert!(start(url, topic).await.map(drop).unwrap_err().to_string().contains(fix), "{fix}");
+    }
+    let service = start(&url, &name).await.unwrap();
+
+    // Both events have one aggregate, so the second is behind the first in its partition.
+    let mut tx = pool.begin().await.unwrap();
+    let refunded = NewEvent::new("OrderRefunded", 7, r#"{"order":9,"amount":1}"#);
+    service.outbox().append(&mut tx, refunded).await.unwrap();
+    tx.commit().await.unwrap();
+    until(&pool, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+    pay(&pool, &service, 7, 100).await;
+    until(&pool, "SELECT COALESCE(SUM(amount), 0) FROM award", 100).await;
+
+    assert_eq!(within(service.drain()).await.consumers[&name].totals.applied, 1);
+    let admin = consign::kafka::Admin::new(consign::kafka::ConnectOptions::parse(&url).unwrap()).unwrap();
+    admin.within(PATIENCE).delete_topic(&name).await.unwrap();
+}
+
 #[tokio::test]
 async fn invalid_rocketmq_settings_fail_startup_and_name_the_fix() {
     let (_folder, pool) = files().await;

@@ -151,6 +151,13 @@ impl Member {
             return;
         }
         let message = record::message(record);
+        if self.shared.options.skips(&message) {
+            return self
+                .shared
+                .state()
+                .offsets
+                .advance(Position::new(record.partition(), record.offset() + 1));
+        }
         let headers: usize = message.headers.iter().map(|(name, value)| name.len() + value.len()).sum();
         let position = Position::new(record.partition(), record.offset());
         self.shared.state().offsets.receive(position, message.body.len() + headers, Arc::new(message));

@@ -15,7 +15,7 @@ use crate::command::doctor;
 
 pub const SECOND_COPIES: [&str; 2] = ["harmful", "harmless"];
 
-const KINDS: &str = "amqp://…, rocketmq://…, https://… or embedded:FILE";
+const KINDS: &str = "amqp://…, kafka://…, rocketmq://…, https://… or embedded:FILE";
 
 /// `database` is the database's name, from which the default names are made.
 pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -> anyhow::Result<()> {
@@ -33,6 +33,13 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
     let quoted = |text: &str| toml::Value::from(text).to_string();
     let mut topic = None;
     draft.add("\n[destination.main]");
+    for (key, value) in
+        [("sasl_mechanism", &arguments.sasl_mechanism), ("tls_ca_file", &arguments.tls_ca_file)]
+    {
+        if let Some(value) = value {
+            draft.set(key, value.as_str());
+        }
+    }
     match url.split_once(':').unwrap_or_default() {
         ("amqp" | "amqps", _) => {
             let name = ask_name(draft, "exchange and its first queue")?;
@@ -64,6 +71,15 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
             ));
             topic = Some(name);
         }
+        ("kafka" | "kafkas", _) => {
+            server(draft, "kafka", &given)?;
+            // This fails in a build without Kafka.
+            draft.config()?;
+            let name = ask_name(draft, "topic")?;
+            #[cfg(feature = "kafka")]
+            kafka_topic(draft, &name).await?;
+            topic = Some(name);
+        }
         ("http" | "https", _) => http(draft, arguments, &given, &url)?,
         ("embedded", path) => {
             let name = quoted(&ask_name(draft, "first queue")?);
@@ -84,6 +100,28 @@ fn server(draft: &mut Draft, kind: &str, url: &str) -> anyhow::Result<()> {
     let url = draft.url(url, "BROKER")?;
     draft.set("type", kind);
     draft.set("url", url);
+    Ok(())
+}
+
+/// Declares the topic as it exists, or as the cluster can create it.
+#[cfg(feature = "kafka")]
+async fn kafka_topic(draft: &mut Draft, name: &str) -> anyhow::Result<()> {
+    consign::kafka::check_topic_name(name).map_err(|error| usage(format!("--name: {error}")))?;
+    let Some((_, DestinationConfig::Kafka(cluster))) = draft.config()?.destinations.pop_first() else {
+        unreachable!("the section was just written");
+    };
+    let topic = cluster.admin()?.topic_or_default(name).await;
+    let topic = topic.context("cannot use the broker, so nothing was written. Check --broker")?;
+    let (partitions, replicas) = (topic.partitions, topic.replicas);
+    draft.add(&format!(
+        "topic = [{{ name = \"{name}\", partitions = {partitions}, replicas = {replicas} }}]\n\
+         # Give each consumer a group: group = [{{ name = \"billing\", topic = \"{name}\" }}]"
+    ));
+    if replicas < 3 {
+        draft.notes.push(format!(
+            "the topic has replicas = {replicas}. In production, use 3 brokers and 3 replicas."
+        ));
+    }
     Ok(())
 }
 
@@ -126,6 +164,7 @@ async fn check(draft: &mut Draft) -> anyhow::Result<()> {
     let (name, destination) = config.destinations.first_key_value().expect("the section was just written");
     let mut errors = match destination {
         DestinationConfig::RabbitMq(_) => topology::check(&config).await?,
+        _ if destination.kind() == "kafka" => topology::check(&config).await?,
         DestinationConfig::RocketMq(cluster) => {
             // The topology's check reaches only the name server and the brokers.
             let proxy = timeout(CONNECT_TIMEOUT, TcpStream::connect(cluster.proxies[0].to_string()));

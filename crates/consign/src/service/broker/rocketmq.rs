@@ -6,6 +6,7 @@ use consign_broker::rocketmq::{
     Admin, AdminError, AdminOptions, DestinationOptions, Filter, MessageType, Options, SourceOptions,
     Subscription, Topic, TopicKind, Topology, TopologyError,
 };
+use consign_core::relay::Order;
 
 use super::Needs;
 use crate::adapters::{AnyBroker, OpenError};
@@ -17,7 +18,8 @@ pub async fn open(
     topic: &str,
     needs: Needs<'_>,
 ) -> Result<AnyBroker, OpenError> {
-    let Needs { subscriptions, declares, ordered, stop } = needs;
+    let Needs { subscriptions, declares, relay, stop } = needs;
+    let ordered = relay.order != Order::Competing;
     let connect: Options = url.parse().map_err(OpenError::new)?;
     let admin = name_servers.map(AdminOptions::new).transpose().map_err(OpenError::new)?.map(|options| {
         let Options { credentials, tls, .. } = connect.clone();

@@ -1,0 +1,249 @@
+//! `examples/kafka` from end to end. The topics are read and written with `kcat`, not with consign's client.
+//!
+//! [`Shop`] is the fixture for all end-to-end tests on Kafka.
+
+use std::io::Write;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+use consign_broker::kafka::{Admin, ConnectOptions};
+use consign_stub::Stub;
+use consign_testkit::postgres::{LOCK_WAITS, TestDatabase};
+use consign_testkit::process::output;
+use consign_testkit::waiting::{PATIENCE, clean_up, wait_until};
+use serde_json::Value;
+
+use crate::commands::statements_of;
+use crate::harness::{Child, assert_contains, environment};
+use crate::post::{document, run};
+
+const EXAMPLE: &str = include_str!("../../../../examples/kafka/consign.toml");
+/// The example's topics and groups, without the prefix `points`.
+const NAMES: [&str; 4] = ["", "-dead", "-award", "-sms"];
+const POINTS: &str = "SELECT SUM(points) FROM points_account";
+
+/// The example in a database of its own. Its topics and groups begin with `name` instead of `points`, and so does
+/// the consumer `points-award`. `consign run` creates the tables and the topics.
+pub struct Shop {
+    database: TestDatabase,
+    pub config: PathBuf,
+    _folder: tempfile::TempDir,
+}
+
+consign_testkit::delegate!(Shop => database: TestDatabase);
+
+impl Shop {
+    /// Writes the example's config after replacing texts in it.
+    pub async fn new(changes: &[(&str, &str)]) -> Self {
+        // The lease and the deadline are long, because their expiry on a slow machine would publish duplicates.
+        const RELAY: &str = "[relay]\nlease_seconds = 60\npublish_deadline_seconds = 40\npoll_max_milliseconds = 100\n[setup]";
+        let (database, folder) = (TestDatabase::new().await, tempfile::tempdir().unwrap());
+        let text = changes.iter().fold(EXAMPLE.replace("[setup]", RELAY), |text, (from, to)| {
+            assert!(text.contains(from), "{from:?} is not in the example");
+            text.replace(from, to)
+        });
+        let text = text
+            .replace("postgres://postgres@127.0.0.1:23032/points_kafka", &database.url())
+            .replace("kafka://127.0.0.1:23092", &environment("CONSIGN_TEST_KAFKA_URL"))
+            .replace("\"../", concat!("\"", env!("CARGO_MANIFEST_DIR"), "/../../examples/"))
+            .replace(":9185", ":0")
+            .replace("\"points", &format!("\"{}", database.name))
+            .replace("destination.points", &format!("destination.{}", database.name));
+        let config = folder.path().join("consign.toml");
+        std::fs::write(&config, text).unwrap();
+        Self { database, config, _folder: folder }
+    }
+
+    pub async fn start(&self) -> Child {
+        let program = Child::start("run", &self.config, &[]);
+        program.until_logged(PATIENCE, " running ").await;
+        program
+    }
+
+    /// Publishes one `OrderPaid` record for each line `key|value`, with a header `origin`.
+    pub fn produce(&self, lines: &str) {
+        let mut command =
+            kcat(&["-P", "-t", &self.name, "-K|", "-H", "ce_type=OrderPaid", "-H", "origin=kcat"]);
+        let mut child = command.stdin(Stdio::piped()).spawn().unwrap();
+        child.stdin.take().unwrap().write_all(lines.as_bytes()).unwrap();
+        assert!(child.wait().unwrap().success());
+    }
+
+    /// Returns all records of the topic `name` + `suffix`, with `key`, `payload`, `partition` and `offset`.
+    pub fn records(&self, suffix: &str) -> Vec<Value> {
+        let topic = format!("{}{suffix}", self.name);
+        let lines =
+            output(&mut kcat(&["-C", "-t", &topic, "-e", "-J", "-X", "fetch.wait.max.ms=10"])).unwrap();
+        lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    }
+}
+
+impl Drop for Shop {
+    fn drop(&mut self) {
+        let names = NAMES.map(|suffix| format!("{}{suffix}", self.name));
+        clean_up(async || {
+            let connect = ConnectOptions::parse(&environment("CONSIGN_TEST_KAFKA_URL")).unwrap();
+            let admin = Admin::new(connect).unwrap();
+            // Deleting a topic also deletes its offsets, and Kafka then drops the empty groups.
+            for topic in &names[..2] {
+                let _ = admin.delete_topic(topic).await;
+            }
+        });
+    }
+}
+
+pub fn kcat(arguments: &[&str]) -> Command {
+    let url = environment("CONSIGN_TEST_KAFKA_URL");
+    let mut command = Command::new("kcat");
+    command.args(["-m", "60", "-b", url.trim_start_matches("kafka://")]).args(arguments);
+    command
+}
+
+/// Returns a header of one of [`Shop::records`]. `kcat` prints names and values in one list.
+pub fn header<'a>(record: &'a Value, name: &str) -> Option<&'a str> {
+    record["headers"].as_array()?.chunks(2).find(|pair| pair[0] == name)?[1].as_str()
+}
+
+/// Returns a line for [`Shop::produce`] that awards 10 points.
+pub fn paid(order: u32, user: u32) -> String {
+    format!("{order}|{{\"orderId\":{order},\"userId\":{user},\"amount\":10}}\n")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_example_awards_points_skips_other_types_and_moves_a_poison_record_aside() {
+    let shop = Shop::new(&[]).await;
+    let mut program = shop.start().await;
+
+    // All these records have the same key, so each is behind the earlier ones.
+    shop.run(
+        r#"INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload)
+           VALUES ('created', 1001, 'OrderCreated', '{"orderId":1001,"userId":7,"amount":5}')"#,
+    )
+    .await;
+    shop.until(PATIENCE, "SELECT COUNT(*) FROM sms_message", 1).await;
+    shop.produce("1001|not JSON\n");
+    shop.run(&statements_of("examples/kafka/README.md")).await;
+
+    shop.until(PATIENCE, "SELECT points FROM points_account WHERE user_id = 7", 100).await;
+    shop.until(PATIENCE, "SELECT COUNT(*) FROM sms_message", 2).await;
+    wait_until("the dead letter is in its topic", async || !shop.records("-dead").is_empty()).await;
+    program.drain(PATIENCE).await;
+    assert_eq!(shop.number("SELECT COUNT(*) FROM consign_parked_delivery").await, 0);
+    let poison = shop.records("").into_iter().find(|record| record["payload"] == "not JSON").unwrap();
+    let letter = &shop.records("-dead")[0];
+    assert_eq!((&letter["key"], &letter["payload"]), (&poison["key"], &poison["payload"]));
+    let (partition, offset) = (poison["partition"].to_string(), poison["offset"].to_string());
+    assert_eq!(
+        ["origin", "consign-dead-source", "consign-dead-partition", "consign-dead-offset"]
+            .map(|name| header(letter, name)),
+        ["kcat", &shop.name, &partition, &offset].map(Some)
+    );
+    run(&["doctor"], &shop.config).assert_stdout(0, &[]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ordered_mode_keeps_the_order_of_each_aggregate_in_its_partition() {
+    let consumers = &EXAMPLE[EXAMPLE.find("[[consumer]]").unwrap()..];
+    let shop = Shop::new(&[("[relay]", "[relay]\nmode = 'ordered'"), (consumers, "")]).await;
+    let mut program = shop.start().await;
+
+    // The later versions come first, in the table and by id.
+    shop.run(
+        "INSERT INTO outbox_event (event_id, aggregate_id, aggregate_version, event_type, payload)
+         SELECT 'e-' || 99 - version || '-' || id, id, version, 'Changed', to_json(version)
+         FROM generate_series(20, 1, -1) AS version, generate_series(1, 10) AS id",
+    )
+    .await;
+
+    shop.until(PATIENCE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 200).await;
+    program.drain(PATIENCE).await;
+    let records = shop.records("");
+    assert!(records.iter().any(|record| record["partition"] != records[0]["partition"]));
+    for aggregate in 1..=10 {
+        let own: Vec<_> = records.iter().filter(|record| record["key"] == aggregate.to_string()).collect();
+        let mut versions: Vec<u32> =
+            own.iter().map(|it| it["payload"].as_str().unwrap().parse().unwrap()).collect();
+        versions.dedup();
+        assert_eq!(versions, Vec::from_iter(1..=20), "aggregate {aggregate}");
+        assert!(own.iter().all(|record| record["partition"] == own[0]["partition"]));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_record_is_pushed_to_a_service_and_left_for_an_external_consumer() {
+    let folder = tempfile::tempdir().unwrap();
+    let stub = Stub::start(0, &folder.path().join("ledger.db")).await.unwrap();
+    let consumers = format!(
+        r#"[[consumer]]
+           name = "pushed"
+           source = "points"
+           group = "points-award"
+           push_to = "service"
+           [[consumer]]
+           name = "billing"
+           source = "points"
+           group = "points-sms"
+           external = true
+           [destination.service]
+           type = "http"
+           url = "http://{}/refunds"
+           allow_networks = ["127.0.0.1"]
+           second_copy = "recognised"
+           key_hours = 24"#,
+        stub.address
+    );
+    let shop = Shop::new(&[(&EXAMPLE[EXAMPLE.find("[[consumer]]").unwrap()..], &consumers)]).await;
+    let mut program = shop.start().await;
+
+    shop.run(r#"INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload) VALUES ('e-1', 1, 'Billed', '{"order":1}')"#).await;
+
+    shop.until(PATIENCE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 2).await;
+    program.drain(PATIENCE).await;
+    assert_eq!(stub.ledger("SELECT order_id FROM charge").await.unwrap(), [1]);
+    let group = format!("{}-sms", shop.name);
+    let read =
+        output(&mut kcat(&["-X", "auto.offset.reset=earliest", "-e", "-G", &group, &shop.name])).unwrap();
+    assert_eq!(read, "{\"order\":1}\n");
+    run(&["reconcile", "--check", "billing", "--grace", "0s"], &shop.config).assert_stdout(3, &["e-1"]);
+}
+
+/// <https://github.com/robinhood/faust/issues/682>: later records are done while the first is still running.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_consumer_that_is_killed_in_a_transaction_applies_each_record_once() {
+    let shop = Shop::new(&[
+        (&EXAMPLE[EXAMPLE.rfind("[[consumer]]").unwrap()..], ""),
+        ("partitions = 3", "partitions = 1"),
+        ("topic = \"points\"", "topic = \"points\"\nsession_timeout_seconds = 6"),
+        ("events = ", "batch = 1\nevents = "),
+    ])
+    .await;
+    let mut killed = shop.start().await;
+    let lock = shop.hold("SELECT * FROM points_account WHERE user_id = 8 FOR UPDATE").await;
+    shop.produce(&(1..=20).map(|order| paid(order, if order == 1 { 8 } else { 7 })).collect::<String>());
+    shop.until(PATIENCE, &format!("SELECT ({POINTS}) > 0 AND ({LOCK_WAITS}) > 0"), 1).await;
+
+    killed.kill();
+    drop(lock);
+    shop.produce(&paid(21, 9));
+    let mut program = shop.start().await;
+
+    shop.until(PATIENCE, "SELECT COUNT(*) FROM consumed_operation", 21).await;
+    program.drain(PATIENCE).await;
+    assert_eq!(shop.lines("SELECT points FROM points_account ORDER BY user_id").await, ["190", "10", "10"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn init_writes_a_config_that_works_on_a_single_node_and_has_no_password() {
+    let shop = Shop::new(&[]).await;
+    let url = environment("CONSIGN_TEST_KAFKA_URL");
+    let servers = format!("{url},{}", url.trim_start_matches("kafka://"));
+    let database = shop.url();
+    let init =
+        ["init", "--force", "--yes", "--database", &database, "--name", &shop.name, "--broker", &servers];
+
+    run(&init, &shop.config).assert_stdout(0, &["use 3 brokers"]);
+
+    assert_contains(&std::fs::read_to_string(&shop.config).unwrap(), &[&servers, "replicas = 1"]);
+    crate::post::set_up(&shop.config);
+    document(&["doctor"], &shop.config, 0);
+}

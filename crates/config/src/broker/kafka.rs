@@ -1,0 +1,157 @@
+//! `type = "kafka"`: the cluster, its topics and its consumer groups.
+
+use consign_broker::kafka::{
+    ConnectOptions, DestinationOptions, OnLostRecords, SaslMechanism, SourceOptions, Topic, check_topic_name,
+};
+use consign_core::relay::RelaySettings;
+
+use self::keys::{Keys, RawGroup, RawTopic};
+use crate::checker::Checker;
+use crate::destination::{TlsFiles, check_content_type, check_tls, tls_files};
+use crate::url::is_kafka;
+
+pub mod keys;
+mod open;
+mod routes;
+
+const GROUP_BYTES_MAX: usize = 255;
+const SYSTEM_TOPICS: [&str; 4] =
+    ["__cluster_metadata", "__consumer_offsets", "__share_group_state", "__transaction_state"];
+
+/// A Kafka cluster, and the topics and groups that it must have.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct KafkaConfig {
+    /// The producer's options, which include those for connecting.
+    pub options: DestinationOptions,
+    pub topics: Vec<Topic>,
+    /// The options of each consumer group, without the limits of the consumer that reads it.
+    pub groups: Vec<SourceOptions>,
+}
+
+impl KafkaConfig {
+    /// Returns the configured topic with this name.
+    pub fn topic(&self, name: &str) -> Option<&Topic> {
+        self.topics.iter().find(|topic| topic.name == name)
+    }
+
+    /// Returns the configured group with this name.
+    pub fn group(&self, name: &str) -> Option<&SourceOptions> {
+        self.groups.iter().find(|group| group.group == name)
+    }
+}
+
+pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettings) -> Option<KafkaConfig> {
+    let tls = tls_files(checker, key, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
+    // After an invalid URL, a stand-in lets the groups, routes and consumers be validated too.
+    let connect = connect(checker, key, raw.url, raw.password_file, &raw.sasl_mechanism, tls)
+        .or_else(|| ConnectOptions::parse(&format!("kafka://{key}")).ok())?;
+    let mut options = DestinationOptions::new(connect);
+    options.compression =
+        checker.valid(&format!("{key}.compression"), raw.compression.parse()).unwrap_or_default();
+    options.idempotence = raw.idempotence;
+    options.fit_deadline(relay.publish.deadline);
+    if let Some(bytes) = raw.message_bytes_max {
+        options.message_bytes_max =
+            checker.within(&format!("{key}.message_bytes_max"), bytes, 1000..=1_000_000_000);
+    }
+    check_content_type(checker, key, raw.content_type.as_deref());
+    let mut config = KafkaConfig { options, topics: Vec::new(), groups: Vec::new() };
+    for (index, raw) in raw.topic.into_iter().enumerate() {
+        config.topics.extend(topic(checker, &format!("{key}.topic[{index}]"), raw, &config.topics));
+    }
+    for (index, raw) in raw.group.into_iter().enumerate() {
+        config.groups.extend(group(checker, &format!("{key}.group[{index}]"), raw, &config));
+    }
+    Some(config)
+}
+
+fn connect(
+    checker: &mut Checker<'_>,
+    key: &str,
+    url: Option<String>,
+    password_file: Option<String>,
+    mechanism: &str,
+    files: TlsFiles,
+) -> Option<ConnectOptions> {
+    let [url_key, password_key, mechanism_key] =
+        ["url", "password_file", "sasl_mechanism"].map(|name| format!("{key}.{name}"));
+    let mechanism = checker.valid(&mechanism_key, mechanism.parse()).unwrap_or_default();
+    let url = checker.required(&url_key, url, "url = \"kafka://host:9092\"")?;
+    let url = checker.url(&url_key, &url, &["kafka", "kafkas"], (&password_key, password_file))?;
+    check_tls(checker, key, &url, "kafkas", &files);
+    let has_password = url.password.as_ref().is_some_and(|password| !password.expose().is_empty());
+    if url.user.is_some() != has_password && (has_password || !checker.has(&password_key)) {
+        let text = "SASL needs both a user and a password: write user:password@ before the hosts, or user@ and \
+                    password_file";
+        checker.reject(&url_key, text);
+        return None;
+    }
+    // `Checker::url` has reported any other scheme.
+    let mut connect =
+        checker.valid(&url_key, ConnectOptions::parse(&is_kafka(&url.scheme).then(|| url.expose())?))?;
+    if let Some(tls) = &mut connect.tls {
+        (tls.ca_file, tls.client_cert, tls.client_key) = (files.ca, files.client_cert, files.client_key);
+    }
+    match &mut connect.sasl {
+        Some(_) if mechanism == SaslMechanism::Plain && connect.tls.is_none() => checker.reject(
+            &mechanism_key,
+            "\"plain\" would send the password unencrypted: write kafkas:// in url, or use SCRAM",
+        ),
+        Some(sasl) => sasl.mechanism = mechanism,
+        None => checker.forbid(key, &["sasl_mechanism"], "has no effect without a login: add a user to url"),
+    }
+    Some(connect)
+}
+
+fn topic(checker: &mut Checker<'_>, key: &str, raw: RawTopic, earlier: &[Topic]) -> Option<Topic> {
+    let partitions = checker.within(&format!("{key}.partitions"), raw.partitions, 1..=10_000);
+    let replicas = checker.within(&format!("{key}.replicas"), raw.replicas, 1..=100);
+    let key = format!("{key}.name");
+    let name = checker.required(&key, raw.name, "name = \"orders\"")?;
+    checker.valid(&key, check_topic_name(&name));
+    if SYSTEM_TOPICS.contains(&name.as_str()) {
+        checker.reject(&key, format!("{name:?} is an internal topic of Kafka: choose another name"));
+    }
+    // Kafka refuses the second of two such topics, because their metrics would have the same name.
+    match earlier.iter().find(|other| other.name.replace('.', "_") == name.replace('.', "_")) {
+        Some(other) if other.name == name => {
+            checker.reject(&key, format!("{name:?} is used twice: remove one entry"))
+        }
+        Some(other) => checker.reject(
+            &key,
+            format!(
+                "{name:?} collides with {:?}, because Kafka treats . and _ alike: rename one topic",
+                other.name
+            ),
+        ),
+        None => {}
+    }
+    let mut topic = Topic::new(name, partitions, replicas);
+    topic.compacted = raw.compacted;
+    Some(topic)
+}
+
+fn group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, config: &KafkaConfig) -> Option<SourceOptions> {
+    let choices = [("stop", OnLostRecords::Stop), ("continue", OnLostRecords::Continue)];
+    let on_lost_records = checker.choice(&format!("{key}.on_lost_records"), &raw.on_lost_records, &choices);
+    let session_timeout =
+        checker.seconds(&format!("{key}.session_timeout_seconds"), raw.session_timeout_seconds, 1..=1800);
+    let (name_key, topic_key) = (format!("{key}.name"), format!("{key}.topic"));
+    let topic = checker.required(&topic_key, raw.topic, "topic = \"orders\"");
+    let topic = topic.inspect(|topic| routes::require_topic(checker, &topic_key, topic, config));
+    let name = checker.required(&name_key, raw.name, "name = \"points-award\"")?;
+    if name.len() > GROUP_BYTES_MAX || name.trim() != name || name.contains(char::is_control) {
+        let text = format!(
+            "{name:?} is not a valid group name: use at most {GROUP_BYTES_MAX} bytes, without control characters \
+             or surrounding spaces"
+        );
+        checker.reject(&name_key, text);
+    }
+    if config.group(&name).is_some() {
+        checker.reject(&name_key, format!("{name:?} is used twice: give each topic a group of its own"));
+    }
+    let mut group = SourceOptions::new(config.options.connect.clone(), topic.unwrap_or_default(), name);
+    (group.on_lost_records, group.session_timeout) = (on_lost_records.unwrap_or_default(), session_timeout);
+    Some(group)
+}

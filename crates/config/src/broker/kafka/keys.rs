@@ -1,0 +1,32 @@
+//! The unvalidated keys of a Kafka destination. Builds without Kafka have them too, for the JSON Schema.
+
+sections! {
+    pub struct Keys {
+        pub url: Option<String>,
+        pub password_file: Option<String>,
+        pub sasl_mechanism: String = "scram-sha-512".into(),
+        pub tls_ca_file: Option<String>,
+        pub tls_client_cert_file: Option<String>,
+        pub tls_client_key_file: Option<String>,
+        pub compression: String = "none".into(),
+        pub idempotence: bool = true,
+        pub message_bytes_max: Option<u64>,
+        pub content_type: Option<String>,
+        pub topic: Vec<RawTopic>,
+        pub group: Vec<RawGroup>,
+    }
+
+    pub struct RawTopic {
+        pub name: Option<String>,
+        pub partitions: u64 = 6,
+        pub replicas: u64 = 3,
+        pub compacted: bool,
+    }
+
+    pub struct RawGroup {
+        pub name: Option<String>,
+        pub topic: Option<String>,
+        pub on_lost_records: String = "stop".into(),
+        pub session_timeout_seconds: u64 = 45,
+    }
+}

@@ -1,0 +1,97 @@
+//! Kafka behind [`BrokerConfig`].
+
+use consign::adapters::AnyBroker;
+use consign_broker::kafka::{Admin, Group, Topology};
+use consign_core::finding::{Finding, Severity};
+use consign_core::relay::Order;
+use consign_core::route::{DestinationName, Route};
+use consign_store::diagnostic::counted;
+
+use super::{KafkaConfig, routes};
+use crate::broker::{At, BrokerConfig, Destinations, Target, Work};
+use crate::checker::Checker;
+
+impl KafkaConfig {
+    /// Returns a client for topics, groups and offsets. It does not connect yet.
+    pub fn admin(&self) -> anyhow::Result<Admin> {
+        Ok(Admin::new(self.options.connect.clone())?)
+    }
+
+    fn topology(&self, At { config, name }: At<'_>) -> Topology {
+        let groups = self.groups.iter().map(|options| {
+            let mut group = Group::new(&options.group, &options.topic);
+            if let Some(reader) =
+                config.consumers.iter().find(|it| it.source == *name && it.queue == group.name)
+            {
+                let letter = reader.dead_letter.as_ref().filter(|letter| letter.destination == *name);
+                group.dead_letter_topics.extend(letter.map(|letter| letter.key.clone()));
+                group.markers_kept = config.inbox.retention;
+            }
+            group
+        });
+        Topology { topics: self.topics.clone(), groups: groups.collect() }
+    }
+}
+
+impl BrokerConfig for KafkaConfig {
+    fn queue_names(&self) -> Vec<&str> {
+        self.groups.iter().map(|group| group.group.as_str()).collect()
+    }
+
+    fn topic_of(&self, group: &str) -> Option<&str> {
+        Some(&self.group(group)?.topic)
+    }
+
+    fn message_bytes_max(&self) -> Option<usize> {
+        Some(self.options.message_bytes_max)
+    }
+
+    fn check_routes(
+        &self,
+        checker: &mut Checker<'_>,
+        name: &DestinationName,
+        all: &Destinations,
+        _: Order,
+        targets: &[Target],
+    ) {
+        routes::check_groups(checker, name, all, self);
+        for target in targets {
+            routes::check_target(checker, target, self);
+        }
+    }
+
+    fn check_dead_letter(&self, checker: &mut Checker<'_>, key: &str, letter: &Route, queue: Option<&str>) {
+        routes::check_dead_letter(checker, key, letter, queue, self);
+    }
+
+    fn open<'a>(&'a self, At { config, name }: At<'a>) -> Work<'a, Option<AnyBroker>> {
+        let (mut options, mut groups) = (self.options.clone(), self.groups.clone());
+        options.content_type = config.written.content_type(name.as_str());
+        for group in &mut groups {
+            let reader = config.consumers.iter().find(|it| it.source == *name && it.queue == group.group);
+            group.event_types = reader.map(|reader| reader.events.clone()).unwrap_or_default();
+        }
+        Box::pin(async { Ok(Some(AnyBroker::Kafka(Box::new(options), groups))) })
+    }
+
+    fn check<'a>(&'a self, at: At<'a>) -> Work<'a, Vec<Finding>> {
+        Box::pin(async move { Ok(self.topology(at).check(&self.admin()?).await) })
+    }
+
+    fn unreachable<'a>(&'a self, _: At<'a>) -> Work<'a, Option<String>> {
+        Box::pin(async {
+            let findings = Topology::default().check(&self.admin()?).await;
+            Ok(findings
+                .into_iter()
+                .find(|finding| finding.severity == Severity::Error)
+                .map(|finding| finding.text))
+        })
+    }
+
+    fn apply<'a>(&'a self, at: At<'a>) -> Work<'a, Option<String>> {
+        Box::pin(async move {
+            let created = self.topology(at).apply(&self.admin()?).await?;
+            Ok(Some(format!("{} created, {} in all", counted(created, "topic"), self.topics.len())))
+        })
+    }
+}
