@@ -158,10 +158,6 @@ impl Receipt for AnyReceipt {
         on_each!(self, receipt => receipt.put_aside(permit).await)
     }
 
-    fn is_stale(&self) -> bool {
-        on_each!(self, receipt => receipt.is_stale())
-    }
-
     fn stays_with_broker(&self) -> bool {
         on_each!(self, receipt => receipt.stays_with_broker())
     }

@@ -116,7 +116,7 @@ fn topic(checker: &mut Checker<'_>, key: &str, raw: RawTopic, earlier: &[Topic])
     // Kafka refuses the second of two such topics, because their metrics would have the same name.
     match earlier.iter().find(|other| other.name.replace('.', "_") == name.replace('.', "_")) {
         Some(other) if other.name == name => {
-            checker.reject(&key, format!("{name:?} is used twice: remove one entry"))
+            checker.reject(&key, format!("{name:?} is used twice: remove one entry"));
         }
         Some(other) => checker.reject(
             &key,
