@@ -10,7 +10,7 @@ use consign_broker::kafka::{Admin, ConnectOptions};
 use consign_stub::Stub;
 use consign_testkit::postgres::{LOCK_WAITS, TestDatabase};
 use consign_testkit::process::output;
-use consign_testkit::waiting::{PATIENCE, clean_up, wait_until};
+use consign_testkit::waiting::{PATIENCE, clean_up};
 use serde_json::Value;
 
 use crate::commands::statements_of;
@@ -122,13 +122,14 @@ async fn the_example_awards_points_skips_other_types_and_moves_a_poison_record_a
     .await;
     shop.until(PATIENCE, "SELECT COUNT(*) FROM sms_message", 1).await;
     shop.produce("1001|not JSON\n");
+    // Both consumers park the record, and dead-letter it once they have applied another.
+    shop.until(PATIENCE, "SELECT COUNT(*) FROM consign_parked_delivery", 2).await;
     shop.run(&statements_of("examples/kafka/README.md")).await;
 
     shop.until(PATIENCE, "SELECT points FROM points_account WHERE user_id = 7", 100).await;
     shop.until(PATIENCE, "SELECT COUNT(*) FROM sms_message", 2).await;
-    wait_until("the dead letter is in its topic", async || !shop.records("-dead").is_empty()).await;
+    shop.until(PATIENCE, "SELECT COUNT(*) FROM consign_parked_delivery", 0).await;
     program.drain(PATIENCE).await;
-    assert_eq!(shop.number("SELECT COUNT(*) FROM consign_parked_delivery").await, 0);
     let poison = shop.records("").into_iter().find(|record| record["payload"] == "not JSON").unwrap();
     let letter = &shop.records("-dead")[0];
     assert_eq!((&letter["key"], &letter["payload"]), (&poison["key"], &poison["payload"]));
