@@ -106,7 +106,7 @@ macro_rules! brokers {
                     Self::$variant(_) => {
                         let text = concat!(
                             "this build of consign does not support ", $name, ": install a release package, or build ",
-                            "consign with --features ", $feature
+                            "it with `cargo install --locked --path crates/cli --features ", $feature, "`"
                         );
                         checker.reject(&format!("{key}.type"), text);
                         None

@@ -18,8 +18,6 @@ use crate::harness::{Child, assert_contains, environment};
 use crate::post::{document, run};
 
 const EXAMPLE: &str = include_str!("../../../../examples/kafka/consign.toml");
-/// The example's topics and groups, without the prefix `points`.
-const NAMES: [&str; 4] = ["", "-dead", "-award", "-sms"];
 const POINTS: &str = "SELECT SUM(points) FROM points_account";
 
 /// The example in a database of its own. Its topics and groups begin with `name` instead of `points`, and so does
@@ -80,12 +78,12 @@ impl Shop {
 
 impl Drop for Shop {
     fn drop(&mut self) {
-        let names = NAMES.map(|suffix| format!("{}{suffix}", self.name));
+        let topics = [self.name.clone(), format!("{}-dead", self.name)];
         clean_up(async || {
             let connect = ConnectOptions::parse(&environment("CONSIGN_TEST_KAFKA_URL")).unwrap();
             let admin = Admin::new(connect).unwrap();
             // Deleting a topic also deletes its offsets, and Kafka then drops the empty groups.
-            for topic in &names[..2] {
+            for topic in &topics {
                 let _ = admin.delete_topic(topic).await;
             }
         });
@@ -143,16 +141,23 @@ async fn the_example_awards_points_skips_other_types_and_moves_a_poison_record_a
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ordered_mode_keeps_the_order_of_each_aggregate_in_its_partition() {
+async fn ordered_mode_keeps_the_order_of_each_aggregate_over_tls_and_scram() {
+    let [url, authority] = ["URL", "CA"].map(|part| environment(&format!("CONSIGN_TEST_KAFKA_TLS_{part}")));
+    let secure = format!("url = '{url}'\ntls_ca_file = '{authority}'");
     let consumers = &EXAMPLE[EXAMPLE.find("[[consumer]]").unwrap()..];
-    let shop = Shop::new(&[("[relay]", "[relay]\nmode = 'ordered'"), (consumers, "")]).await;
+    let shop = Shop::new(&[
+        ("[relay]", "[relay]\nmode = 'ordered'"),
+        (consumers, ""),
+        ("url = \"kafka://127.0.0.1:23092\"", &secure),
+    ])
+    .await;
     let mut program = shop.start().await;
 
-    // The later versions come first, in the table and by id.
+    // The later versions have the lower ids, so a relay in competing mode would publish them first.
     shop.run(
-        "INSERT INTO outbox_event (event_id, aggregate_id, aggregate_version, event_type, payload)
-         SELECT 'e-' || 99 - version || '-' || id, id, version, 'Changed', to_json(version)
-         FROM generate_series(20, 1, -1) AS version, generate_series(1, 10) AS id",
+        "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, created_at)
+         SELECT 'e-' || 99 - version || '-' || id, id, 'Changed', to_json(version), now() - (21 - version) * interval '1 s'
+         FROM generate_series(1, 20) AS version, generate_series(1, 10) AS id ORDER BY version",
     )
     .await;
 
@@ -160,12 +165,12 @@ async fn ordered_mode_keeps_the_order_of_each_aggregate_in_its_partition() {
     program.drain(PATIENCE).await;
     let records = shop.records("");
     assert!(records.iter().any(|record| record["partition"] != records[0]["partition"]));
-    for aggregate in 1..=10 {
-        let own: Vec<_> = records.iter().filter(|record| record["key"] == aggregate.to_string()).collect();
+    for aggregate in (1..=10).map(|id| id.to_string()) {
+        let own: Vec<_> = records.iter().filter(|record| record["key"] == aggregate).collect();
         let mut versions: Vec<u32> =
             own.iter().map(|it| it["payload"].as_str().unwrap().parse().unwrap()).collect();
         versions.dedup();
-        assert_eq!(versions, Vec::from_iter(1..=20), "aggregate {aggregate}");
+        assert_eq!(versions, (1..=20).collect::<Vec<_>>(), "aggregate {aggregate}");
         assert!(own.iter().all(|record| record["partition"] == own[0]["partition"]));
     }
 }
@@ -234,7 +239,7 @@ async fn a_consumer_that_is_killed_in_a_transaction_applies_each_record_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn init_writes_a_config_that_works_on_a_single_node_and_has_no_password() {
+async fn init_writes_a_config_that_works_on_a_single_node() {
     let shop = Shop::new(&[]).await;
     let url = environment("CONSIGN_TEST_KAFKA_URL");
     let servers = format!("{url},{}", url.trim_start_matches("kafka://"));

@@ -222,7 +222,7 @@ fn invalid_destinations_are_rejected() {
             "type = \"rabbitmq\"\n",
             "",
             "5: destination.points.type: required key is missing: write type = \"rabbitmq\", \"rocketmq\", \
-             \"embedded\" or \"http\"",
+             \"kafka\", \"embedded\" or \"http\"",
         ),
         (
             "url = \"amqp:",

@@ -307,7 +307,7 @@ fn invalid_names_addresses_and_keys_are_rejected() {
         (
             "group = \"points-award\"",
             "queue = \"points-award\"",
-            "26: consumer[0].queue: does not apply to a source of type rocketmq: write group = \"NAME\"",
+            "26: consumer[0].queue: does not apply to a source of type rocketmq or kafka: write group = \"NAME\"",
         ),
         (
             "mq.example\"",
@@ -385,6 +385,6 @@ fn keys_of_another_broker_type_are_rejected() {
     let group = changed("queue = \"points-award\"", "group = \"points-award\"");
     assert_reports(
         &group,
-        "21: consumer[0].group: applies to a source of type rocketmq only: write queue = \"NAME\"",
+        "21: consumer[0].group: applies to a source of type rocketmq or kafka only: write queue = \"NAME\"",
     );
 }

@@ -33,18 +33,11 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
     let quoted = |text: &str| toml::Value::from(text).to_string();
     let mut topic = None;
     draft.add("\n[destination.main]");
-    for (key, value) in
-        [("sasl_mechanism", &arguments.sasl_mechanism), ("tls_ca_file", &arguments.tls_ca_file)]
-    {
-        if let Some(value) = value {
-            draft.set(key, value.as_str());
-        }
-    }
     match url.split_once(':').unwrap_or_default() {
         ("amqp" | "amqps", _) => {
             let name = ask_name(draft, "exchange and its first queue")?;
             let (name, dead) = (quoted(&name), quoted(&format!("{name}-dead")));
-            server(draft, "rabbitmq", &given)?;
+            server(draft, arguments, "rabbitmq", &given)?;
             draft.add(&format!(
                 "exchange = {{ name = {name}, type = \"topic\" }}\n\n\
                  # Keeps every event until a consumer takes it. Give each consuming service a queue like this one.\n\
@@ -57,7 +50,7 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
         }
         ("rocketmq" | "rocketmqs", _) => {
             let name = ask_name(draft, "topic and its first consumer group")?;
-            server(draft, "rocketmq", &given)?;
+            server(draft, arguments, "rocketmq", &given)?;
             let question = "What is the address of a name server? `consign topology apply` needs one.";
             let address =
                 draft.ask(arguments.name_server.as_deref(), question, "--name-server HOST:PORT", None)?;
@@ -72,7 +65,7 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
             topic = Some(name);
         }
         ("kafka" | "kafkas", _) => {
-            server(draft, "kafka", &given)?;
+            server(draft, arguments, "kafka", &given)?;
             // This fails in a build without Kafka.
             draft.config()?;
             let name = ask_name(draft, "topic")?;
@@ -96,10 +89,17 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
     check(draft).await
 }
 
-fn server(draft: &mut Draft, kind: &str, url: &str) -> anyhow::Result<()> {
+fn server(draft: &mut Draft, arguments: &Arguments, kind: &str, url: &str) -> anyhow::Result<()> {
     let url = draft.url(url, "BROKER")?;
     draft.set("type", kind);
     draft.set("url", url);
+    for (key, value) in
+        [("sasl_mechanism", &arguments.sasl_mechanism), ("tls_ca_file", &arguments.tls_ca_file)]
+    {
+        if let Some(value) = value {
+            draft.set(key, value.as_str());
+        }
+    }
     Ok(())
 }
 
@@ -111,7 +111,7 @@ async fn kafka_topic(draft: &mut Draft, name: &str) -> anyhow::Result<()> {
         unreachable!("the section was just written");
     };
     let topic = cluster.admin()?.topic_or_default(name).await;
-    let topic = topic.context("cannot use the broker, so nothing was written. Check --broker")?;
+    let topic = topic.context("cannot use --broker, so nothing was written")?;
     let (partitions, replicas) = (topic.partitions, topic.replicas);
     draft.add(&format!(
         "topic = [{{ name = \"{name}\", partitions = {partitions}, replicas = {replicas} }}]\n\
@@ -126,7 +126,7 @@ async fn kafka_topic(draft: &mut Draft, name: &str) -> anyhow::Result<()> {
 }
 
 fn http(draft: &mut Draft, arguments: &Arguments, given: &str, url: &str) -> anyhow::Result<()> {
-    server(draft, "http", given)?;
+    server(draft, arguments, "http", given)?;
     let origin: Vec<&str> = url.split(['/', '?']).take(3).collect();
     let host =
         ConnectionUrl::parse(&origin.join("/"), |_| None).map(|origin| origin.host).unwrap_or_default();
