@@ -2,6 +2,8 @@
 //!
 //! [`Shop`] is the fixture for all end-to-end tests on Kafka.
 
+mod publishing;
+
 use std::io::Write;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
