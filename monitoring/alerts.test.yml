@@ -187,6 +187,38 @@ tests:
               summary: "shop: consumer points is making no progress"
               runbook: docs/operations/monitoring.md#consumerstuck
 
+  - name: lost records alert at once, and a late partition after a while
+    interval: 1m
+    input_series:
+      - { series: 'consign_queue_partitions{job="shop",instance="a",consumer="points",state="late"}', values: "1x30" }
+      - { series: 'consign_queue_partitions{job="shop",instance="a",consumer="points",state="lost"}', values: "0x9 1x20" }
+      - { series: 'consign_lost_ranges_total{job="shop",instance="a",consumer="sms"}', values: "_x40 1x40" }
+    alert_rule_test:
+      - { alertname: PartitionLate, eval_time: 14m, exp_alerts: [] }
+      - alertname: PartitionLate
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop, consumer: points }
+            exp_annotations:
+              summary: "shop: consumer points is stuck or far behind in some partitions (1)"
+              runbook: docs/operations/monitoring.md#partitionlate
+      - { alertname: RecordsLost, eval_time: 9m, exp_alerts: [] }
+      - alertname: RecordsLost
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, consumer: points }
+            exp_annotations:
+              summary: "shop: records were deleted before consumer points read them"
+              runbook: docs/operations/monitoring.md#recordslost
+      - alertname: RecordsLost
+        eval_time: 45m
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, consumer: sms }
+            exp_annotations:
+              summary: "shop: records were deleted before consumer sms read them"
+              runbook: docs/operations/monitoring.md#recordslost
+      - { alertname: RecordsLost, eval_time: 70m, exp_alerts: [] }
+
   - name: consumers that have exited alert while a relay of the service still runs
     interval: 1m
     input_series:

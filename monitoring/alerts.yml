@@ -77,6 +77,27 @@ groups:
           summary: "{{ $labels.job }}: consumer {{ $labels.consumer }} is making no progress"
           runbook: docs/operations/monitoring.md#consumerstuck
 
+      - alert: PartitionLate
+        expr: max by (job, consumer) (consign_queue_partitions{state="late"}) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.job }}: consumer {{ $labels.consumer }} is stuck or far behind in some partitions ({{ $value }})"
+          runbook: docs/operations/monitoring.md#partitionlate
+
+      # A consumer that continues after a loss only counts it, often before the first scrape.
+      - alert: RecordsLost
+        expr: |
+          max by (job, consumer) (
+            consign_queue_partitions{state="lost"} > 0
+            or increase(consign_lost_ranges_total[15m]) > 0
+            or (consign_lost_ranges_total > 0 unless consign_lost_ranges_total offset 15m)
+          )
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.job }}: records were deleted before consumer {{ $labels.consumer }} read them"
+          runbook: docs/operations/monitoring.md#recordslost
+
       - alert: Unroutable
         expr: sum by (job, destination) (increase(consign_publishes_total{outcome="unroutable"}[10m])) > 0
         labels: { severity: ticket }

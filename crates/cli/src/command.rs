@@ -16,6 +16,8 @@ pub mod replay;
 pub mod run;
 #[cfg(feature = "tools")]
 pub mod sim;
+#[cfg(feature = "kafka")]
+pub mod skip;
 pub mod sql;
 pub mod status;
 #[cfg(feature = "tools")]

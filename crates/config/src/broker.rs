@@ -8,10 +8,11 @@
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use consign::adapters::AnyBroker;
 use consign_broker::embedded::Look;
+use consign_core::delivery::Position;
 use consign_core::finding::Finding;
 use consign_core::relay::{Order, RelaySettings};
 use consign_core::route::{DestinationName, Route};
@@ -226,6 +227,33 @@ pub trait BrokerConfig: Send + Sync + 'static {
     fn find<'a>(&'a self, _queue: &'a str, _event_id: &'a str) -> Work<'a, QueueInfo> {
         Box::pin(async { Ok(QueueInfo::Unknown("this type of destination cannot be searched")) })
     }
+
+    /// Returns this destination's entries for `groups` in `consign status`.
+    fn lag(&self) -> Work<'_, Vec<serde_json::Value>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Searches a topic near the time of sending, if the broker's records have positions. The inner error says
+    /// how far an unsuccessful search went.
+    fn locate<'a>(
+        &'a self,
+        _topic: &'a str,
+        _event_id: &'a str,
+        _sent: SystemTime,
+    ) -> Work<'a, Option<Result<Position, String>>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Returns whether a group has committed an offset beyond a position from `locate`.
+    fn has_passed<'a>(&'a self, _group: &'a str, _position: Position) -> Work<'a, bool> {
+        Box::pin(async { Ok(false) })
+    }
+
+    /// Returns the client with which `consign skip` moves a group, if the broker has offsets.
+    #[cfg(feature = "kafka")]
+    fn offsets(&self) -> Option<anyhow::Result<consign_broker::kafka::Admin>> {
+        None
+    }
 }
 
 /// Lets the list treat boxed and unboxed configs alike.
@@ -308,6 +336,8 @@ pub struct QueueNumbers {
     pub messages: u64,
     /// Number of consumers, if the broker reports it.
     pub consumers: Option<u64>,
+    /// The numbers of partitions that are late and that have lost records, if the broker has partitions.
+    pub partitions: Option<[u64; 2]>,
 }
 
 /// The information that a queue can give about a message.
@@ -315,6 +345,8 @@ pub struct QueueNumbers {
 pub enum QueueInfo {
     /// Only the numbers of waiting messages and connected consumers.
     Depth { messages: u32, consumers: u32 },
+    /// Only the number of offsets that the consumer group has not read.
+    Lag(u64),
     /// The queue does not exist, or this user cannot see it.
     Hidden,
     /// The result of searching the queue for the message.

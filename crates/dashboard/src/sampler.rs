@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use consign::metrics::catalog::{
     BLOCKED_AGGREGATES, EFFECTS_OPEN, EVENTS, FAILING_EVENTS, FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING,
-    QUEUE_CONSUMERS, QUEUE_MESSAGES, UNROUTED_EVENTS,
+    QUEUE_CONSUMERS, QUEUE_MESSAGES, QUEUE_PARTITIONS, UNROUTED_EVENTS,
 };
 use consign::metrics::{Gauge, Metric};
 use consign::partitions::RelayOutbox;
@@ -153,8 +153,13 @@ pub fn poll_brokers(
     for (source, queues) in queues {
         let Some(counter) = broker.queue_counter(config, source)? else { continue };
         let gauges = queues.iter().flat_map(|(consumer, _)| {
-            let own = [("consumer", consumer.as_str())];
-            [QUEUE_MESSAGES, QUEUE_CONSUMERS].map(|metric| dashboard.registry.gauge(metric, &own))
+            let (own, registry) = (("consumer", consumer.as_str()), &dashboard.registry);
+            let partitions =
+                ["late", "lost"].map(|state| registry.gauge(QUEUE_PARTITIONS, &[own, ("state", state)]));
+            [QUEUE_MESSAGES, QUEUE_CONSUMERS]
+                .map(|metric| registry.gauge(metric, &[own]))
+                .into_iter()
+                .chain(partitions)
         });
         let gauges = gauges.collect();
         let poll = Poll::new(Query::Queues(counter, queues), gauges);
@@ -268,6 +273,11 @@ impl Query {
                     let counted = counter.count(queue).await.map_err(|_| QueryError::Unavailable)?;
                     numbers.push(counted.and_then(|queue| number(queue.messages)));
                     numbers.push(counted.and_then(|queue| queue.consumers).and_then(number));
+                    numbers.extend(
+                        counted
+                            .and_then(|queue| queue.partitions)
+                            .map_or([None; 2], |counts| counts.map(number)),
+                    );
                 }
                 numbers
             }
@@ -286,10 +296,10 @@ impl Query {
             Self::Queues(_, consumers) => {
                 let numbers = answer.as_deref().unwrap_or_default();
                 let mut is_ready = true;
-                for ((consumer, _), numbers) in consumers.iter().zip(numbers.chunks(2)) {
+                for ((consumer, _), numbers) in consumers.iter().zip(numbers.chunks(4)) {
                     let problem = match numbers {
-                        [None, _] => Some("does not exist"),
-                        [_, Some(readers)] if *readers < 1.0 => Some("has no consumer"),
+                        [None, ..] => Some("does not exist"),
+                        [_, Some(readers), ..] if *readers < 1.0 => Some("has no consumer"),
                         _ => None,
                     };
                     health.report(&format!("queue of {consumer}"), problem);

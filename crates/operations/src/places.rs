@@ -9,7 +9,7 @@ use std::time::Duration;
 use consign_broker::envelope;
 pub use consign_config::QueueInfo;
 use consign_config::{Config, ConsumerConfig, OutboxConfig, parts};
-use consign_core::delivery::Message;
+use consign_core::delivery::{Message, Position};
 use consign_core::event::Event;
 use consign_core::operation::Operation;
 use consign_core::ports::StoreError;
@@ -150,6 +150,16 @@ impl Receiver {
     /// Looks up a business key in the consumer's tables.
     pub async fn key(&self, key: &str) -> Answer<TracedKey> {
         query(self.inbox.clone()?.trace_key(self.consumer.consumer.name(), key)).await
+    }
+
+    /// Looks up whether the consumer's group has passed a record.
+    pub async fn progress(&self, position: Position) -> Answer<QueueInfo> {
+        let is_passed = match self.config.destinations.get(&self.consumer.source) {
+            Some(source) => query(source.has_passed(&self.consumer.queue, position)).await?,
+            None => false,
+        };
+        let (queue, offset) = (position.partition.unsigned_abs(), position.offset.unsigned_abs());
+        Ok(QueueInfo::Stored { unit: "partition", queue, offset, is_passed })
     }
 
     /// Looks for an event in the consumer's queue.

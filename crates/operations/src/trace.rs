@@ -8,16 +8,17 @@
 //! `search` finds the events, `judge` and `provider` interpret the query results, and [`report`] formats
 //! them.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use consign_config::Config;
+use consign_core::delivery::Position;
 use consign_core::event::{Event, EventId};
 use consign_core::route::Route;
 use consign_store::Outbox;
 use consign_store::trace::TracedEvent;
 use futures_util::future::join_all;
 
-use crate::places::{Places, Receiver, Sender, TIMEOUT, query};
+use crate::places::{Places, Receiver, Sender, TIMEOUT, query, query_within};
 use crate::reach::{self, Reach};
 
 pub(crate) mod judge;
@@ -115,13 +116,19 @@ impl Tracer<'_> {
                 self.contents,
             );
         }
+        let position = match route {
+            Ok(route) if copies != Copies::None => {
+                locate(&mut lines, config, route, event_id, judge::since_sent(traced, &attempts)).await
+            }
+            Ok(_) | Err(_) => None,
+        };
         let mut asked = Vec::new();
         for receiver in &self.places.receivers {
             let is_old = traced.age >= markers_kept(&receiver.config);
             let journey = Journey { event_id, copies, is_old, contents: self.contents };
             match reach::of_consumer(config, event, receiver) {
                 Reach::Misses => {}
-                reach => asked.push(effect(receiver, reach, event, journey)),
+                reach => asked.push(effect(receiver, reach, event, journey, position)),
             }
         }
         let effects = join_all(asked).await;
@@ -166,12 +173,41 @@ impl Tracer<'_> {
     }
 }
 
+/// Reports and returns the position of an event's record, if its broker has positions.
+async fn locate(
+    lines: &mut Lines<'_>,
+    config: &Config,
+    route: &Route,
+    event_id: &str,
+    age: Duration,
+) -> Option<Position> {
+    #[expect(clippy::disallowed_methods, reason = "records are dated by wall clocks, and this only informs")]
+    let sent = SystemTime::now().checked_sub(age)?;
+    let search = config.destinations.get(&route.destination)?.locate(&route.key, event_id, sent);
+    // The search has its own, shorter limit, so that it can say how far it got.
+    let (reason, why) = match query_within(2 * TIMEOUT, search).await.transpose()? {
+        Ok(Ok(position @ Position { partition, offset, .. })) => {
+            let text =
+                format!("the record is in topic {}, partition {partition}, at offset {offset}", route.key);
+            lines.fact((Handoff::Broker, route.destination.as_str()), Evidence::Proved, None, text);
+            // An attempt without a confirmation is no longer in question.
+            lines.withdraw(Reason::NotQueryable);
+            return Some(position);
+        }
+        Ok(Err(why)) => (Reason::NotInTopic, why),
+        Err(failure) => (failure.reason, failure.text),
+    };
+    lines.gap("the record's partition and offset", reason, why);
+    None
+}
+
 /// Traces an event at one consumer. Also returns the id of the event that pushes it, if there is one.
 async fn effect(
     receiver: &Receiver,
     reach: Reach,
     event: &Event,
     journey: Journey<'_>,
+    position: Option<Position>,
 ) -> (Report, Option<String>) {
     let (message, operation) = receiver.read(event);
     let to = Addressee {
@@ -186,7 +222,11 @@ async fn effect(
     let mut lines = Lines::of(journey.event_id, &mut report);
     judge::effect(&mut lines, journey, to, &answer);
     if judge::should_query_queue(journey, to, &answer) {
-        judge::whereabouts(&mut lines, to, &receiver.queue(journey.event_id, TIMEOUT).await);
+        let look = match position {
+            Some(position) => receiver.progress(position).await,
+            None => receiver.queue(journey.event_id, TIMEOUT).await,
+        };
+        judge::whereabouts(&mut lines, to, &look);
     }
     let state =
         answer.as_ref().map(|found| judge::state_of(found, operation.as_ref().ok(), journey.event_id));

@@ -4,15 +4,17 @@ use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use consign_core::delivery::Message;
 use consign_core::finding::Finding;
 use rdkafka::consumer::{CommitMode, Consumer};
 use rdkafka::error::{KafkaError as Error, RDKafkaErrorCode as Code};
-use rdkafka::message::{BorrowedMessage, Headers};
+use rdkafka::message::BorrowedMessage;
 use rdkafka::metadata::Metadata;
 use rdkafka::{Message as _, Offset, TopicPartitionList};
 
 use super::KafkaError;
-use super::admin::{Admin, Session, denied, is_denial};
+use super::admin::{Admin, Session, client, denied, is_denial};
+use super::source::record::message;
 
 /// A partition is late if its next record has waited for this long.
 pub const LATE: Duration = Duration::from_mins(1);
@@ -47,7 +49,6 @@ pub struct PartitionLag {
 
 /// The result of searching a topic for an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Search {
     Found {
         partition: i32,
@@ -110,6 +111,30 @@ impl Admin {
         let (topic, event_id) = (topic.to_owned(), event_id.to_owned());
         // librdkafka reads only with a group's name. Nothing is committed for it, so the group never exists.
         Ok(self.run("consign.trace", move |session| session.find(&topic, &event_id, sent)).await?)
+    }
+
+    /// Returns the first committed record at or after an offset, as a consumer of the group would receive it.
+    pub async fn record(
+        &self,
+        group: &str,
+        topic: &str,
+        partition: i32,
+        offset: i64,
+    ) -> Result<Option<Message>, KafkaError> {
+        let (group, topic) = (group.to_owned(), topic.to_owned());
+        let read = self.run("", move |Session { deadline, connect, .. }| {
+            // The record of an aborted transaction must never reach a handler, not even as a requeued dead letter.
+            let consumer = client(connect, &group, "read_committed")?;
+            let session = Session { consumer, deadline: *deadline, connect: connect.clone() };
+            session.read(&topic, [(partition, offset..i64::MAX)].into(), |record| Some(message(record)))
+        });
+        match read.await? {
+            ControlFlow::Continue(()) => Ok(None),
+            ControlFlow::Break(None) => {
+                Err(KafkaError::new("the record did not arrive in time; run `consign doctor`"))
+            }
+            ControlFlow::Break(message) => Ok(message),
+        }
     }
 
     /// Sets the next offset that a group reads. Fails while the group has members.
@@ -226,8 +251,7 @@ impl Session {
                 from.into_iter().map(|(id, from)| (id, from..to.get(&id).copied().unwrap_or(i64::MAX)));
             let read = self.read(topic, ranges.collect(), |record| {
                 records += 1;
-                let mut headers = record.headers().into_iter().flat_map(Headers::iter);
-                if headers.any(|header| header.key == "ce_id" && header.value == Some(event_id.as_bytes())) {
+                if message(record).id.as_deref() == Some(event_id) {
                     return Some(Search::Found { partition: record.partition(), offset: record.offset() });
                 }
                 (records >= SEARCHED_RECORDS_MAX).then_some(Search::GaveUp { records })

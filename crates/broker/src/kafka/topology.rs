@@ -155,7 +155,9 @@ impl Topology {
         let names: BTreeSet<&str> =
             self.topics.iter().map(|topic| &topic.name).chain(read).map(String::as_str).collect();
         let brokers = session.metadata(names.first().copied())?;
-        check_addresses(&brokers, session)?;
+        for broker in brokers.brokers() {
+            check_address(broker.host(), u16::try_from(broker.port()).unwrap_or(0), session.remaining())?;
+        }
         let (mut findings, mut topics) = (Vec::new(), BTreeMap::new());
         for name in names {
             let metadata = session.metadata(Some(name))?;
@@ -204,22 +206,26 @@ fn found(metadata: &Metadata) -> Found {
     Found { partitions: partitions.collect(), settings: Settings::new() }
 }
 
-/// Connects to the address that each broker advertises. Clients use the URL only to learn these addresses.
-fn check_addresses(metadata: &Metadata, session: &Session) -> Result<(), Finding> {
-    for broker in metadata.brokers() {
-        let (host, port) = (broker.host(), u16::try_from(broker.port()).unwrap_or(0));
-        let connects = |address| TcpStream::connect_timeout(&address, session.remaining()).is_ok();
-        if !(host, port).to_socket_addrs().is_ok_and(|mut addresses| addresses.any(connects)) {
-            return Err(Finding::error(
-                "broker-address",
-                cluster(&session.connect),
-                format!(
-                    "broker {} advertises {host}:{port}, which accepts no connection from here",
-                    broker.id()
-                ),
-                "start that broker, or set its advertised.listeners to an address that this machine can reach",
-            ));
-        }
+/// Connects to the address that a broker advertises. Clients use the URL only to learn these addresses.
+fn check_address(host: &str, port: u16, timeout: Duration) -> Result<(), Finding> {
+    let connects = |address| TcpStream::connect_timeout(&address, timeout).is_ok();
+    if (host, port).to_socket_addrs().is_ok_and(|mut addresses| addresses.any(connects)) {
+        return Ok(());
     }
-    Ok(())
+    let text = "the cluster advertises this address, but it accepts no connection from here";
+    let fix = "start that broker, or set its advertised.listeners to an address that this machine can reach";
+    Err(Finding::error("broker-address", format!("broker {host}:{port}"), text, fix))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn an_advertised_address_must_accept_connections() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let ports = [consign_testkit::servers::closed_port(), listener.local_addr().unwrap().port()];
+
+        let checked = ports.map(|port| super::check_address("127.0.0.1", port, crate::kafka::LATE).is_ok());
+
+        assert_eq!(checked, [false, true]);
+    }
 }

@@ -132,9 +132,15 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
             "oldest_unconfirmed_seconds": standing.oldest_unconfirmed.map(|age| age.as_secs_f64()),
         }));
     }
-    let mut queues = Vec::new();
+    let (mut queues, mut groups) = (Vec::new(), Vec::new());
     for (name, destination) in &config.destinations {
         queues.extend(destination.status(At { config, name }).await?);
+        for mut group in destination.lag().await? {
+            group["destination"] = name.as_str().into();
+            let texts = group["notes"].as_array().into_iter().flatten().filter_map(Value::as_str);
+            notes.extend(texts.map(|text| format!("group {}: {text}", group["group"])));
+            groups.push(group);
+        }
     }
     Ok(json!({
         "consumers": config.consumers.iter().map(consumer_document).collect::<Vec<_>>(),
@@ -151,6 +157,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         },
         "transactions": transactions,
         "queues": queues,
+        "groups": groups,
         "notes": notes,
     }))
 }
@@ -294,6 +301,18 @@ fn print(document: &Value) -> anyhow::Result<()> {
     print_rows(&["store", "unconfirmed", "oldest_unconfirmed_seconds"], &document["transactions"])?;
     print_rows(&["consumer", "queue", "handling"], &document["consumers"])?;
     print_rows(&["destination", "queue", "ready", "delayed", "leased"], &document["queues"])?;
+    print_rows(&["destination", "group", "topic", "lag", "lost"], &document["groups"])?;
+    for group in document["groups"].as_array().into_iter().flatten() {
+        let mut partitions = group["partitions"].as_array().cloned().unwrap_or_default();
+        partitions.retain(|partition| partition["late"] == true || partition["outside"] == true);
+        for partition in &mut partitions {
+            partition["group"] = group["group"].clone();
+        }
+        print_rows(
+            &["group", "partition", "committed", "first", "end", "lag", "lost", "late"],
+            &partitions.into(),
+        )?;
+    }
     for note in document["notes"].as_array().into_iter().flatten().filter_map(Value::as_str) {
         output::print(format!("note: {}\n", output::printable(note)))?;
     }
@@ -314,7 +333,7 @@ fn print_rows(columns: &[&str], rows: &Value) -> anyhow::Result<()> {
         output::print(table.styled(|heading, cell| match heading {
             _ if cell == heading => Some(Style::Bold),
             _ if matches!(cell, "0" | "-") => None,
-            "dead" | "dead_deliveries" | "conflicts" | "doubled" | "error" => Some(Style::Red),
+            "dead" | "dead_deliveries" | "conflicts" | "doubled" | "error" | "lost" => Some(Style::Red),
             "expired" | "parked_deliveries" | "doubtful" | "reason" => Some(Style::Yellow),
             _ => None,
         }))?;

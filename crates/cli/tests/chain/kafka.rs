@@ -19,6 +19,8 @@ use crate::commands::statements_of;
 use crate::harness::{Child, assert_contains, environment};
 use crate::post::{document, run};
 
+mod operations;
+
 const EXAMPLE: &str = include_str!("../../../../examples/kafka/consign.toml");
 const POINTS: &str = "SELECT SUM(points) FROM points_account";
 

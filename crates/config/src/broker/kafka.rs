@@ -10,6 +10,7 @@ use crate::checker::Checker;
 use crate::destination::{TlsFiles, check_content_type, check_tls, tls_files};
 use crate::url::is_kafka;
 
+mod inspect;
 pub mod keys;
 mod open;
 mod routes;

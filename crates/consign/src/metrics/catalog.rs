@@ -25,6 +25,7 @@ catalog! {
     EFFECTS_OPEN = "consign_effects_open" "HTTP calls whose outcome is unknown, or that the provider executed twice.";
     QUEUE_MESSAGES = "consign_queue_messages" "Messages waiting in the consumer's queue at the broker.";
     QUEUE_CONSUMERS = "consign_queue_consumers" "Consumers connected to the queue, across all processes.";
+    QUEUE_PARTITIONS = "consign_queue_partitions" "Partitions in which the consumer's group is late, or has lost records.";
     DISCREPANCIES = "consign_reconcile_discrepancies" "Discrepancies found by the last complete run of a reconciliation check.";
     RECONCILED = "consign_reconcile_finished_timestamp_seconds" "Unix time at which the last complete run of a reconciliation check ended; 0 before the first.";
     RECONCILE_INTERVAL = "consign_reconcile_interval_seconds" "Configured interval between runs of a reconciliation check.";

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use consign::metrics::catalog::{
     ACCEPTING, BLOCKED_AGGREGATES, DELIVERIES, DELIVERY_DELAY, DISCREPANCIES, EFFECTS_OPEN, EVENTS,
     FAILING_EVENTS, FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING, PUBLISH_DURATION, PUBLISHES,
-    QUEUE_CONSUMERS, QUEUE_MESSAGES, UNROUTED_EVENTS,
+    QUEUE_CONSUMERS, QUEUE_MESSAGES, QUEUE_PARTITIONS, UNROUTED_EVENTS,
 };
 use hyper::StatusCode;
 use maud::{Markup, html};
@@ -72,6 +72,8 @@ fn problems(visit: &Visit<'_>, figures: &Figures) -> BTreeMap<(Level, String), (
         (Warning, DISCREPANCIES, &[], any, "reconcile", "discrepancies: ", "对账差异："),
         (Bad, EFFECTS_OPEN, &["*", "doubled"], any, "effects", "HTTP calls executed twice: ", "重复执行的 HTTP 调用："),
         (Warning, EFFECTS_OPEN, &["*", "doubtful"], any, "effects", "HTTP calls in doubt: ", "结果存疑的 HTTP 调用："),
+        (Bad, QUEUE_PARTITIONS, &["*", "lost"], any, "doctor", "partitions with lost records: ", "丢失记录的分区："),
+        (Warning, QUEUE_PARTITIONS, &["*", "late"], any, "flow", "partitions that are stuck or far behind: ", "停滞或严重滞后的分区："),
     ];
     let mut problems = BTreeMap::new();
     for (rule, (level, metric, labels, judge, page, english, chinese)) in rules.into_iter().enumerate() {

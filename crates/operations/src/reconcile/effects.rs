@@ -396,11 +396,12 @@ pub async fn may_be_queued(receiver: &Receiver, event_id: &str) -> Option<String
             QueueInfo::Depth { messages: 0, .. }
             | QueueInfo::Searched(Look { messages: 0, .. })
             | QueueInfo::Stored { is_passed: true, .. }
+            | QueueInfo::Lag(0)
             | QueueInfo::Unknown(_),
         ) => None,
-        Ok(QueueInfo::Depth { .. } | QueueInfo::Searched(_) | QueueInfo::Stored { .. }) => {
-            Some(format!("the message may still be waiting in queue {queue}"))
-        }
+        Ok(
+            QueueInfo::Depth { .. } | QueueInfo::Lag(_) | QueueInfo::Searched(_) | QueueInfo::Stored { .. },
+        ) => Some(format!("the message may still be waiting in queue {queue}")),
         Ok(QueueInfo::Hidden) => {
             Some(format!("the broker shows no queue {queue}: see `consign topology check`"))
         }

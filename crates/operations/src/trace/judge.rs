@@ -1,8 +1,11 @@
 //! Turns query results into the lines of a trace. This module does no I/O.
 
+use std::time::Duration;
+
 use consign_broker::embedded::Look;
 use consign_core::guard::Verdict;
 use consign_core::operation::Operation;
+use consign_core::value::Timestamp;
 use consign_store::diagnostic::counted;
 use consign_store::trace::{TracedAttempt, TracedDelivery, TracedEvent, TracedRecord};
 
@@ -97,6 +100,15 @@ pub fn broker(
         _ if copies == Copies::None && known.is_empty() && traced.attempts > 0 => Copies::Perhaps,
         _ => copies,
     }
+}
+
+/// Returns how long ago the event was sent or last tried, or else created. It subtracts two times of one database,
+/// so the database's time zone does not matter.
+pub fn since_sent(traced: &TracedEvent, attempts: &Answer<Option<Vec<TracedAttempt>>>) -> Duration {
+    let time = |text: Option<&String>| Timestamp::parse_stored(text?)?.since_unix_epoch();
+    let tried = attempts.iter().flatten().flatten().find_map(|attempt| attempt.recorded_at.as_ref());
+    let sent = time(traced.sent_at.as_ref().or(tried)).zip(time(traced.created_at.as_ref()));
+    sent.map_or(traced.age, |(sent, created)| (traced.age + created).saturating_sub(sent))
 }
 
 /// Reports publish attempts, given newest first. Consecutive identical failures share one line, which has the
@@ -367,6 +379,13 @@ pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, look: &Answer<Queue
                 "the message is in the topic's {unit} {queue} at offset {offset}, and the group {group}"
             );
             lines.fact(here, Evidence::Proved, None, text);
+        }
+        Ok(QueueInfo::Lag(0)) => {
+            lines.fact(here, Evidence::Missing, None, "the group has read the whole topic");
+        }
+        Ok(QueueInfo::Lag(lag)) => {
+            let text = format!("the message may be among the {lag} that the group has not read yet");
+            lines.fact(here, Evidence::Inferred, None, text);
         }
         Ok(QueueInfo::Hidden) => {
             let text =

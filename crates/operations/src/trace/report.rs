@@ -62,6 +62,8 @@ pub enum Reason {
     InDoubt,
     /// Older rows were not searched.
     NotSearched,
+    /// The search of a topic gave up, or found no record.
+    NotInTopic,
 }
 
 /// One line of a trace.
@@ -133,6 +135,7 @@ impl Reason {
             Self::NotQueryable => "unaskable",
             Self::InDoubt => "doubtful",
             Self::NotSearched => "not_searched",
+            Self::NotInTopic => "not_in_topic",
         }
     }
 
@@ -167,6 +170,7 @@ impl Reason {
             }
             Self::InDoubt => "look up that key at the provider",
             Self::NotSearched => "trace the event's id, or create an index on the column",
+            Self::NotInTopic => "read the topic with kcat, and look for the id in the header ce_id",
         }
     }
 }

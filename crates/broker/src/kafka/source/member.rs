@@ -226,7 +226,8 @@ impl Member {
             let action = match on_lost_records {
                 OnLostRecords::Continue => format!("the consumer continues at offset {first}"),
                 OnLostRecords::Stop => {
-                    "this partition is stopped until you restart with on_lost_records = \"continue\"".into()
+                    "this partition is stopped until you accept the loss with `consign skip --lost`, or restart with \
+                     on_lost_records = \"continue\"".into()
                 }
             };
             tracing::error!(topic, group, partition, "records are lost: {cause}; {action}");

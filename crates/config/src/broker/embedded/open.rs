@@ -81,7 +81,11 @@ impl Counter for embedded::Queue {
     fn count<'a>(&'a mut self, queue: &'a str) -> Work<'a, Option<QueueNumbers>> {
         Box::pin(async move {
             let counts = self.counts().await?.into_iter().find(|counts| counts.queue == queue);
-            Ok(counts.map(|counts| QueueNumbers { messages: counts.ready, consumers: None }))
+            Ok(counts.map(|counts| QueueNumbers {
+                messages: counts.ready,
+                consumers: None,
+                partitions: None,
+            }))
         })
     }
 }

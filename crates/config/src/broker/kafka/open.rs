@@ -1,14 +1,18 @@
 //! Kafka behind [`BrokerConfig`].
 
+use std::time::SystemTime;
+
 use consign::adapters::AnyBroker;
 use consign_broker::kafka::{Admin, Group, Topology};
+use consign_core::delivery::Position;
 use consign_core::finding::{Finding, Severity};
 use consign_core::relay::Order;
 use consign_core::route::{DestinationName, Route};
 use consign_store::diagnostic::counted;
 
+use super::inspect::Groups;
 use super::{KafkaConfig, routes};
-use crate::broker::{At, BrokerConfig, Destinations, Target, Work};
+use crate::broker::{At, BrokerConfig, Counter, Destinations, QueueInfo, Target, Work};
 use crate::checker::Checker;
 
 impl KafkaConfig {
@@ -86,6 +90,43 @@ impl BrokerConfig for KafkaConfig {
                 .find(|finding| finding.severity == Severity::Error)
                 .map(|finding| finding.text))
         })
+    }
+
+    fn counter(&self, _: &AnyBroker) -> anyhow::Result<Option<Box<dyn Counter>>> {
+        Ok(Some(Box::new(Groups(self.clone(), self.admin()?))))
+    }
+
+    fn lag(&self) -> Work<'_, Vec<serde_json::Value>> {
+        Box::pin(self.group_documents())
+    }
+
+    fn find<'a>(&'a self, group: &'a str, _: &'a str) -> Work<'a, QueueInfo> {
+        Box::pin(async {
+            let lag = self.lag_of(group).await?;
+            Ok(if lag.partitions.is_empty() { QueueInfo::Hidden } else { QueueInfo::Lag(lag.total) })
+        })
+    }
+
+    fn locate<'a>(
+        &'a self,
+        topic: &'a str,
+        event_id: &'a str,
+        sent: SystemTime,
+    ) -> Work<'a, Option<Result<Position, String>>> {
+        Box::pin(async move { self.search(topic, event_id, sent).await.map(Some) })
+    }
+
+    fn has_passed<'a>(&'a self, group: &'a str, position: Position) -> Work<'a, bool> {
+        Box::pin(async move {
+            let partitions = self.lag_of(group).await?.partitions;
+            Ok(partitions
+                .iter()
+                .any(|lag| lag.partition == position.partition && lag.committed > Some(position.offset)))
+        })
+    }
+
+    fn offsets(&self) -> Option<anyhow::Result<Admin>> {
+        Some(self.admin())
     }
 
     fn apply<'a>(&'a self, at: At<'a>) -> Work<'a, Option<String>> {

@@ -143,6 +143,7 @@ impl Counter for QueueCounter {
             Ok(status.map(|it| QueueNumbers {
                 messages: it.messages.into(),
                 consumers: Some(it.consumers.into()),
+                partitions: None,
             }))
         })
     }

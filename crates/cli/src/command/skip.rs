@@ -1,0 +1,172 @@
+//! `consign skip`: moves a Kafka group past one record, or past records that retention has deleted.
+//!
+//! The dead letter and the audit record are durable before the offset moves, so a killed command loses nothing.
+
+use anyhow::{Context, bail, ensure};
+use consign_broker::kafka::{Admin, PartitionLag};
+use consign_config::{Config, ConfigArguments, ConsumerConfig, parts, unhandled_name};
+use consign_core::delivery::Message;
+use consign_core::ports::{DeadDelivery, InboxStore};
+use consign_operations::output::{self, Decisions, Exit, Form};
+
+use crate::actor::ActorArguments;
+
+#[derive(Debug, clap::Args)]
+#[command(
+    after_help = "Examples:\n  consign skip --consumer points --partition 3 --offset 1207 --reason \"out of memory\" \
+         --dry-run\n  consign skip --consumer points --partition 3 --offset 1207 --reason \"out of memory\"\n  \
+         consign skip --consumer points --partition 3 --lost --reason TICKET-812\n\nStop all consumers of the \
+         group first. `consign status` shows each partition's next offset. The record is stored as a dead letter, \
+         which `consign dead` can show and requeue. The command is safe to repeat."
+)]
+pub struct Arguments {
+    #[command(flatten)]
+    config: ConfigArguments,
+    /// The consumer whose group moves on.
+    #[arg(long, value_name = "NAME")]
+    consumer: String,
+    /// The partition of the group's topic.
+    #[arg(long, value_name = "P", value_parser = clap::value_parser!(i32).range(0..))]
+    partition: i32,
+    /// The offset of the record to skip. It must be the group's next record in the partition.
+    #[arg(long, value_name = "O", required_unless_present = "lost", value_parser = clap::value_parser!(i64).range(0..))]
+    offset: Option<i64>,
+    /// Accept that unread records were deleted, and continue at the partition's oldest record.
+    #[arg(long, conflicts_with = "offset")]
+    lost: bool,
+    /// The reason to record in the dead letter and the audit log, of at most 500 bytes.
+    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    reason: String,
+    /// Print what would be skipped, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    actor: ActorArguments,
+    /// Print one JSON document.
+    #[arg(long)]
+    json: bool,
+}
+
+/// The change that moves the group on.
+struct Step {
+    /// The record to store, and the consumer that gets the dead letter. `None` accepts a loss.
+    letter: Option<(Message, String)>,
+    next: i64,
+    text: String,
+}
+
+fn reason(text: &str) -> Result<String, &'static str> {
+    (text.len() <= 500 && !text.trim().is_empty()).then(|| text.to_owned()).ok_or("use 1 to 500 bytes")
+}
+
+pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
+    let config = arguments.config.load()?;
+    let on_kafka = config.consumers.iter().filter_map(|consumer| {
+        let source = config.destinations.get(&consumer.source)?;
+        Some((consumer, source.offsets()?, source.topic_of(&consumer.queue)?))
+    });
+    let Some((consumer, admin, topic)) =
+        on_kafka.clone().find(|(it, ..)| it.consumer.name() == arguments.consumer)
+    else {
+        let names: Vec<&str> = on_kafka.map(|(it, ..)| it.consumer.name()).collect();
+        output::print_error(format_args!(
+            "--consumer must be one of the consumers that read from Kafka: {names:?}"
+        ));
+        return Ok(Exit::Usage);
+    };
+    let id = format!("group {:?}, topic {topic:?}, partition {}", consumer.queue, arguments.partition);
+    let mut decisions = Decisions::new(Form::of(arguments.json));
+    match skip(&config, consumer, &admin?, (topic, &id), &arguments).await {
+        Ok((word, text)) => decisions.done(id, word, &text)?,
+        Err(error) => decisions.failed(id, &error),
+    }
+    Ok(decisions.end("skipped", serde_json::Map::new())?)
+}
+
+/// Returns a word for the result, and its description.
+async fn skip(
+    config: &Config,
+    consumer: &ConsumerConfig,
+    admin: &Admin,
+    (topic, id): (&str, &str),
+    arguments: &Arguments,
+) -> anyhow::Result<(&'static str, String)> {
+    let (group, partition) = (&consumer.queue, arguments.partition);
+    let partitions = admin.lag(group, topic).await?.partitions;
+    let lag = partitions.iter().find(|lag| lag.partition == partition);
+    let lag =
+        lag.context("there is no such partition; `consign status --json` lists the topic's partitions")?;
+    let step = match (arguments.offset, lag.loss()) {
+        (None, None) => return Ok(("unchanged", "no records are lost".into())),
+        (None, Some(loss)) => Step { letter: None, next: lag.first, text: loss },
+        (Some(_), Some(loss)) => bail!("{loss}; accept that first, with --lost instead of --offset"),
+        (Some(offset), None) if offset < lag.next() => {
+            return Ok((
+                "unchanged",
+                format!("the group has passed offset {offset}; its next offset is {}", lag.next()),
+            ));
+        }
+        (Some(offset), None) => record(config, consumer, admin, (topic, lag), offset).await?,
+    };
+    let Step { letter, next, text } = step;
+    if arguments.dry_run {
+        return Ok(("planned", format!("{text}; without --dry-run, the group continues at offset {next}")));
+    }
+    let store = parts::open_store(config).await?;
+    // This commit moves nothing. It fails while the group has members, before anything is recorded.
+    admin.commit(group, topic, partition, lag.committed.unwrap_or(lag.first)).await?;
+    let mut audit = arguments.actor.audit();
+    let note = audit.detail.map(|note| format!("; {note}")).unwrap_or_default();
+    audit.detail = Some(format!("{text}: {}{note}", arguments.reason));
+    let (action, see) = if let Some((message, consumer)) = &letter {
+        let reason = format!("skipped by {}: {}", audit.actor, arguments.reason);
+        store
+            .inbox(config)?
+            .record_dead(&DeadDelivery { consumer, business_key: None, message, reason: &reason })
+            .await?;
+        ("record_skip", format!("`consign dead list --consumer {consumer}` shows the dead letter"))
+    } else {
+        ("lost_records_accept", "`consign replay` can send the lost events again".into())
+    };
+    store.home.note(&audit, action, id).await?;
+    admin
+        .commit(group, topic, partition, next)
+        .await
+        .context("the skip is recorded, but the group has not moved")?;
+    Ok(("skipped", format!("{text}; the group continues at offset {next}, and {see}")))
+}
+
+/// Reads the group's next record, which must be the one at `offset`.
+async fn record(
+    config: &Config,
+    consumer: &ConsumerConfig,
+    admin: &Admin,
+    (topic, lag): (&str, &PartitionLag),
+    offset: i64,
+) -> anyhow::Result<Step> {
+    let message = admin.record(&consumer.queue, topic, lag.partition, lag.next()).await?;
+    let message = message.context("the group has no unread record in this partition")?;
+    let next = message.position().context("the record has no position")?.offset;
+    ensure!(
+        next == offset,
+        "the group's next record is at offset {next}, and only that one can be skipped: use --offset {next}, or run \
+         the consumer with prefetch = 1 until it stops at the record"
+    );
+    // Consumers that share a group each take their own event types.
+    let takes = |other: &&ConsumerConfig| {
+        (&other.source, &other.queue) == (&consumer.source, &consumer.queue)
+            && (other.events.is_empty()
+                || message.message_type.as_ref().is_some_and(|it| other.events.contains(it)))
+    };
+    let taker = std::iter::once(consumer).chain(&config.consumers).find(takes);
+    let owner = taker.map_or_else(
+        || unhandled_name(&consumer.source, &consumer.queue),
+        |it| it.consumer.name().to_owned(),
+    );
+    let text = format!(
+        "offset {offset} holds message {:?} of {} bytes",
+        message.id.as_deref().unwrap_or_default(),
+        message.body.len()
+    );
+    Ok(Step { letter: Some((message, owner)), next: offset + 1, text })
+}

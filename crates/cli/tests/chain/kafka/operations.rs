@@ -1,0 +1,77 @@
+//! `status`, the metrics, `trace`, `doctor` and `skip` on Kafka.
+
+use consign_broker::kafka::{Admin, ConnectOptions};
+use consign_testkit::postgres::LOCK_WAITS;
+use consign_testkit::waiting::{PATIENCE, wait_until};
+
+use super::{EXAMPLE, POINTS, Shop, paid};
+use crate::harness::environment;
+use crate::post::run;
+use crate::web::Client;
+
+const EXTERNAL: &str =
+    "[[consumer]]\nname = 'billing'\nsource = \"points\"\ngroup = \"points-sms\"\nexternal = true";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_sees_the_lag_finds_a_record_skips_it_and_accepts_a_loss() {
+    let second = &EXAMPLE[EXAMPLE.rfind("[[consumer]]").unwrap()..];
+    let shop = Shop::new(&[(second, EXTERNAL), ("partitions = 3", "partitions = 1")]).await;
+    let (topic, award, sms) = (&shop.name, format!("{}-award", shop.name), format!("{}-sms", shop.name));
+    let admin = Admin::new(ConnectOptions::parse(&environment("CONSIGN_TEST_KAFKA_URL")).unwrap()).unwrap();
+    let skip = |consumer: &str, more: &[&str]| {
+        let arguments =
+            ["skip", "--consumer", consumer, "--partition", "0", "--reason", "too big", "--actor", "ana"];
+        run(&[&arguments, more].concat(), &shop.config)
+    };
+    // These commands give the cluster only seconds, so repeat them.
+    let shows = async |arguments: &[&str], parts: &[&str]| {
+        let output = || run(arguments, &shop.config).stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+        let has_all = |text: String| parts.iter().all(|part| text.contains(part));
+        wait_until(&format!("{arguments:?} shows {parts:?}"), async || has_all(output())).await;
+    };
+    let mut program = shop.start().await;
+    let lock = shop.hold("SELECT * FROM points_account WHERE user_id = 7 FOR UPDATE").await;
+    shop.run(
+        r#"INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, created_at)
+           VALUES ('e-1', 1, 'OrderPaid', '{"orderId":1,"userId":7,"amount":10}', now() - interval '1 day')"#,
+    )
+    .await;
+    shop.until(PATIENCE, &format!("SELECT ({LOCK_WAITS}) > 0"), 1).await;
+
+    shows(&["trace", "e-1"], &["partition 0, at offset 0", "the group has not reached it yet"]).await;
+    skip(&award, &["--offset", "0"]).assert_stderr(1, &["stop all its consumers"]);
+    drop(lock);
+    let lag = "consign_queue_messages{consumer=\"billing\"} 1";
+    let metrics = Client::of(&program).await.until("/metrics", lag).await;
+    assert!(metrics.contains("consign_queue_partitions{consumer=\"billing\",state=\"lost\"}"), "{metrics}");
+    shop.until(PATIENCE, POINTS, 10).await;
+    program.drain(PATIENCE).await;
+    wait_until("the group is empty", async || admin.commit(&award, topic, 0, 1).await.is_ok()).await;
+
+    shop.produce(&(paid(2, 7) + &paid(3, 7)));
+    skip(&award, &["--offset", "2"]).assert_stderr(1, &["next record is at offset 1"]);
+    skip(&award, &["--offset", "1", "--dry-run"]).assert_stdout(0, &["planned"]);
+    assert_eq!(shop.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
+    // Interrupt the command between the dead letter and the commit.
+    shop.run("ALTER TABLE consign_audit RENAME TO hidden").await;
+    skip(&award, &["--offset", "1"]).assert_stderr(1, &["consign_audit"]);
+    shop.run("ALTER TABLE hidden RENAME TO consign_audit").await;
+    skip(&award, &["--offset", "1"]).assert_stdout(0, &["continues at offset 2"]);
+    skip(&award, &["--offset", "1", "--json"]).assert_stdout(0, &["unchanged"]);
+    run(&["dead", "show", "delivery:1"], &shop.config)
+        .assert_stdout(0, &["skipped by ana: too big", "consign-record-offset"]);
+
+    admin.commit(&sms, topic, 0, 99).await.unwrap();
+    shows(&["status"], &[&format!("{award} {topic} 1 0"), &format!("{sms} 0 99 0 3"), "recreated"]).await;
+    run(&["doctor"], &shop.config).assert_stdout(1, &["--partition 0 --lost"]);
+    skip("billing", &["--lost"]).assert_stdout(0, &["continues at offset 0"]);
+    let audit = shop.lines("SELECT action FROM consign_audit WHERE detail LIKE '%too big' ORDER BY id").await;
+    assert_eq!(audit, ["record_skip", "lost_records_accept"]);
+
+    let _program = shop.start().await;
+    shop.until(PATIENCE, "SELECT COUNT(*) FROM consumed_operation WHERE business_key = 'order:3:paid'", 1)
+        .await;
+    assert_eq!(shop.number(POINTS).await, 20);
+    run(&["dead", "requeue", "delivery:1"], &shop.config).assert_stdout(0, &[]);
+    shop.until(PATIENCE, POINTS, 30).await;
+}
