@@ -40,9 +40,7 @@ pub use step::Action;
 
 use state::{Broken, EVENTS, Status};
 
-/// A guard that mutation testing can disable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Guard {
+crate::guards::guards! {
     /// A SENDING row blocks its aggregate.
     HeldAggregate,
     /// With the policy `block`, a DEAD row blocks later events.
@@ -71,25 +69,6 @@ pub enum Guard {
     PartitionLock,
     /// A partition can be taken only after its lease has expired.
     PartitionLease,
-}
-
-impl Guard {
-    pub const ALL: [Self; 14] = [
-        Self::HeldAggregate,
-        Self::DeadBlocks,
-        Self::HeadFirst,
-        Self::LockedRowsAreNew,
-        Self::UnbrokenChain,
-        Self::FollowAfterSettle,
-        Self::FailureCuts,
-        Self::DeathCuts,
-        Self::HeadOfThisClaim,
-        Self::LeaseCheck,
-        Self::SettleToken,
-        Self::PartitionFence,
-        Self::PartitionLock,
-        Self::PartitionLease,
-    ];
 }
 
 /// Whether a DEAD row blocks later events or is skipped.

@@ -79,8 +79,7 @@ where
     M::State: Clone + Hash + Eq,
     M::Action: Clone + Debug,
 {
-    let trace = search::shortest(model).map(|found| to_trace(&found.actions, found.property));
-    MutantReport { model: model_id, guard, trace }
+    MutantReport { model: model_id, guard, trace: shortest_trace(model) }
 }
 
 /// Returns the shortest counterexample, if the model has one.

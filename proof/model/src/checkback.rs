@@ -37,9 +37,7 @@ pub use step::Action;
 
 use state::{AGAIN, Age, Answer, Broken, FIRST, Half, HalfState, Marker, Member, Producer};
 
-/// A guard that mutation testing can disable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Guard {
+crate::guards::guards! {
     /// The marker is written in the business transaction.
     MarkerInTransaction,
     /// The business change is made in the marker's transaction.
@@ -70,26 +68,6 @@ pub enum Guard {
     KeptBeyondHorizon,
     /// Only messages of committed transactions are resent.
     RepairsCommitted,
-}
-
-impl Guard {
-    pub const ALL: [Self; 15] = [
-        Self::MarkerInTransaction,
-        Self::ChangeInTransaction,
-        Self::OneKey,
-        Self::AnswersNeedMarkers,
-        Self::RollbackIsFenced,
-        Self::TakenIsReadAgain,
-        Self::ReadsCommitted,
-        Self::ForeignIsUnknown,
-        Self::Patience,
-        Self::UnsureSendsNothing,
-        Self::EndIsNoProof,
-        Self::MarkInTime,
-        Self::ForgottenIsUnknown,
-        Self::KeptBeyondHorizon,
-        Self::RepairsCommitted,
-    ];
 }
 
 /// The limits of the state space. There is always one transaction and at most two concurrent check-backs.

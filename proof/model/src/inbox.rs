@@ -39,9 +39,7 @@ pub use step::Action;
 
 use state::{Broken, Key, Phase, Processed, Worker};
 
-/// A guard that mutation testing can disable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Guard {
+crate::guards::guards! {
     /// The marker is written in the business transaction.
     MarkerInTransaction,
     /// The business change is made in the marker's transaction.
@@ -70,25 +68,6 @@ pub enum Guard {
     CutoffBeforeDelete,
     /// The cut-off is read after the marker is inserted.
     CutoffAfterMarker,
-}
-
-impl Guard {
-    pub const ALL: [Self; 14] = [
-        Self::MarkerInTransaction,
-        Self::ChangeInTransaction,
-        Self::UniqueKey,
-        Self::TakenRollsBack,
-        Self::SameKeyIsCompared,
-        Self::LookReadsCommitted,
-        Self::ConflictIsRecorded,
-        Self::DeadIsRecorded,
-        Self::AckAfterCommit,
-        Self::UnansweredCommitIsNotAcked,
-        Self::FilterIsAHint,
-        Self::ReceiptOfItsChannel,
-        Self::CutoffBeforeDelete,
-        Self::CutoffAfterMarker,
-    ];
 }
 
 /// The limits of the state space.

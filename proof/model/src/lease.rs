@@ -64,9 +64,7 @@ pub use step::Action;
 
 use state::{Event, Faults, State};
 
-/// A guard that mutation testing can disable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Guard {
+crate::guards::guards! {
     /// A claim takes NEW rows only.
     ClaimStatus,
     /// A relay does not use a claim whose COMMIT reply was lost.
@@ -103,29 +101,6 @@ pub enum Guard {
     DiscardStatus,
     /// Only SENT events are replayed.
     ReplayStatus,
-}
-
-impl Guard {
-    pub const ALL: [Self; 18] = [
-        Self::ClaimStatus,
-        Self::UnansweredClaimIsNotOwned,
-        Self::LeaseFromBeforeTheClaim,
-        Self::LeaseCheck,
-        Self::SettleToken,
-        Self::SettleTokenAndStatus,
-        Self::TokenPerClaim,
-        Self::UnknownIsNotSent,
-        Self::ReturnBeforeAck,
-        Self::OneLayerRetries,
-        Self::ReleaseRefunds,
-        Self::JudgeCap,
-        Self::SweepStatus,
-        Self::SweepLeaseEnd,
-        Self::SweepCap,
-        Self::RequeueStatus,
-        Self::DiscardStatus,
-        Self::ReplayStatus,
-    ];
 }
 
 /// The granularity of the model's steps.

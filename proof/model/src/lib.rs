@@ -11,6 +11,7 @@
 mod chain;
 mod check;
 mod checkback;
+mod guards;
 mod inbox;
 mod lease;
 mod owner;

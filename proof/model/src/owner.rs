@@ -25,9 +25,7 @@ use step::Action;
 /// The index of the relay in competing mode. Relays 0 and 1 run in exclusive mode.
 const COMPETING: usize = 2;
 
-/// A guard that mutation testing can disable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Guard {
+crate::guards::guards! {
     /// A valid lease cannot be taken over.
     LeaseIsFree,
     /// A settle checks that its relay is still the leader.
@@ -46,20 +44,6 @@ pub enum Guard {
     Admits,
     /// A leader releases its lease only when it holds no rows.
     LeavesIdle,
-}
-
-impl Guard {
-    pub const ALL: [Self; 9] = [
-        Self::LeaseIsFree,
-        Self::Fence,
-        Self::FenceAfterLock,
-        Self::SkipsLocked,
-        Self::StillNew,
-        Self::Checksum,
-        Self::FirstClaims,
-        Self::Admits,
-        Self::LeavesIdle,
-    ];
 }
 
 /// The number of times each fault or event may occur.

@@ -62,18 +62,18 @@ pub fn mutants(mut done: impl FnMut(&MutantReport)) -> Vec<MutantReport> {
         done(&report);
         reports.push(report);
     };
-    for guard in lease::Guard::ALL {
+    for &guard in lease::Guard::ALL {
         // Using the relay's name as the token fails only if one relay has two attempts at an event.
         let two = guard == lease::Guard::TokenPerClaim;
         let bounds = if two { LEASE_TWO_ATTEMPTS } else { LEASE_ONE };
         let bounds = lease::Bounds { symmetry: false, ..bounds };
         add(mutant("lease", format!("{guard:?}"), &Lease { bounds, removed: Some(guard) }));
     }
-    for guard in inbox::Guard::ALL {
+    for &guard in inbox::Guard::ALL {
         let bounds = inbox::Bounds { keys: 1, faults: INBOX_PURGE, symmetry: false };
         add(mutant("inbox", format!("{guard:?}"), &Inbox { bounds, removed: Some(guard) }));
     }
-    for guard in chain::Guard::ALL {
+    for &guard in chain::Guard::ALL {
         // These guards matter only without partitions, where another relay can run between plan and lock.
         let alone = matches!(guard, chain::Guard::LockedRowsAreNew | chain::Guard::UnbrokenChain);
         // This violation needs a requeue, so that an event is claimed while its settle reply is pending.
@@ -82,11 +82,11 @@ pub fn mutants(mut done: impl FnMut(&MutantReport)) -> Vec<MutantReport> {
         let bounds = chain::Bounds { symmetry: false, ..bounds };
         add(mutant("chain", format!("{guard:?}"), &Chain { bounds, removed: Some(guard) }));
     }
-    for guard in checkback::Guard::ALL {
+    for &guard in checkback::Guard::ALL {
         let bounds = checkback::Bounds { faults: CHECK_BACK_UNGUARDED };
         add(mutant("check-back", format!("{guard:?}"), &CheckBack { bounds, removed: Some(guard) }));
     }
-    for guard in owner::Guard::ALL {
+    for &guard in owner::Guard::ALL {
         add(mutant("owner", format!("{guard:?}"), &Ownership { faults: OWNER_TEST, removed: Some(guard) }));
     }
     reports
