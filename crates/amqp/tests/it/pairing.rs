@@ -41,12 +41,6 @@ async fn return_before_a_multiple_ack_belongs_to_its_message() {
 }
 
 #[tokio::test]
-async fn return_before_single_acks_belongs_to_its_message() {
-    let answers = [returned(1, "m2"), ack(1, 1, false), ack(1, 2, false), ack(1, 3, false)];
-    assert_eq!(three(&answers, false).await, [acked(1), unroutable(), acked(3)]);
-}
-
-#[tokio::test]
 async fn two_returns_are_matched_when_acks_arrive_out_of_order() {
     let answers =
         [returned(1, "m3"), returned(1, "m1"), ack(1, 2, false), ack(1, 3, false), ack(1, 1, false)];
@@ -176,32 +170,27 @@ async fn assert_aborted(frames: Vec<u8>, complaint: &str) {
 }
 
 #[tokio::test]
-async fn unknown_return_aborts_the_channel() {
-    assert_aborted(returned(1, "unknown"), "returned a message that is not outstanding").await;
-    assert_aborted(returned(1, "m1"), "returned a message that is not outstanding").await;
-}
-
-#[tokio::test]
-async fn confirm_of_an_unknown_tag_aborts_the_channel() {
+async fn an_answer_to_no_outstanding_publish_aborts_the_channel() {
+    let without_id = [return_start(), crate::peer::content(1, &[0, 0], b"", 1)].concat();
+    for frames in [returned(1, "unknown"), returned(1, "m1"), without_id] {
+        assert_aborted(frames, "returned a message that is not outstanding").await;
+    }
     assert_aborted(ack(1, 4, true), "confirmed tag 4").await;
     assert_aborted(ack(1, 1, false), "confirmed tag 1").await;
     assert_aborted(nack(1, 1, true), "confirmed tag 1").await;
     assert_aborted(ack(1, 0, false), "confirmed tag 0").await;
 }
 
-#[tokio::test]
-async fn return_without_a_message_id_aborts_the_channel() {
-    let start = method(1, 60, 50, &[&312_u16.to_be_bytes(), &short_text("NO_ROUTE"), &[0, 0]]);
-    let frames = [start, crate::peer::content(1, &[0, 0], b"", 1)].concat();
-    assert_aborted(frames, "returned a message that is not outstanding").await;
+/// Encodes `basic.return` without the content that must follow it.
+fn return_start() -> Vec<u8> {
+    method(1, 60, 50, &[&312_u16.to_be_bytes(), &short_text("NO_ROUTE"), &[0, 0]])
 }
 
 #[tokio::test]
 async fn return_with_undecodable_headers_still_finds_its_message() {
     let headers = crate::peer::table(&[("odd", b"Z???")]);
     let properties = [&0x2080_u16.to_be_bytes()[..], &headers, &short_text("m2")].concat();
-    let start = method(1, 60, 50, &[&312_u16.to_be_bytes(), &short_text("NO_ROUTE"), &[0, 0]]);
-    let frames = [start, crate::peer::content(1, &properties, b"", 1), ack(1, 3, true)].concat();
+    let frames = [return_start(), crate::peer::content(1, &properties, b"", 1), ack(1, 3, true)].concat();
     assert_eq!(three(&[frames], false).await, [acked(1), unroutable(), acked(3)]);
 }
 
@@ -210,8 +199,7 @@ async fn confirm_in_the_middle_of_a_return_ends_the_connection() {
     let (connection, publisher, mut peer) = publishing().await;
     let waiting = publish(&publisher, 2);
     peer.published_ids(2).await;
-    let start = method(1, 60, 50, &[&312_u16.to_be_bytes(), &short_text("NO_ROUTE"), &[0, 0]]);
-    peer.send(&[start, ack(1, 2, true)].concat()).await;
+    peer.send(&[return_start(), ack(1, 2, true)].concat()).await;
     for verdict in verdicts(waiting).await {
         assert!(matches!(verdict, Verdict::ConnectionLost { in_flight: 2, .. }), "{verdict:?}");
     }

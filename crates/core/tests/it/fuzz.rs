@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use crate::harness::event;
 use consign_core::declared::{Binding, BindingSource, Bindings, ExpectRows, KeyTemplate, Statement};
 use consign_core::delivery::Message;
-use consign_core::event::{Aggregate, Event, EventId};
+use consign_core::event::{Aggregate, Event};
 use consign_core::json::Json;
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_core::value::{Timestamp, Value, ValueType};
@@ -218,19 +219,13 @@ fn route_templates() {
         let Ok(template) = Template::parse(&text) else { return };
         let values: Vec<String> = NAMES.iter().map(|_| source.text(3, &words)).collect();
         let event = Event {
-            id: EventId::stored("e"),
             aggregate: Aggregate {
                 kind: Some(values[1].clone()),
                 id: Some(values[2].clone()),
                 version: None,
             },
-            event_type: values[0].clone(),
             business_key: Some(values[3].clone()),
-            payload: None,
-            headers: Vec::new(),
-            destination: None,
-            route_key: None,
-            created_at_micros: None,
+            ..event("e", &values[0], 0)
         };
         let name = DestinationName::new("main");
         let rule = Rule { event_type: "*".into(), destination: name.clone(), key: template, retry: None };

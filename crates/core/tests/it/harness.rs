@@ -85,17 +85,19 @@ pub fn event(id: &str, event_type: &str, payload_bytes: usize) -> Event {
     }
 }
 
+pub fn rule(event_type: &str, destination: &str, key: &str) -> Rule {
+    Rule {
+        event_type: event_type.into(),
+        destination: DestinationName::new(destination),
+        key: Template::parse(key).unwrap(),
+        retry: None,
+    }
+}
+
 /// Routes that send each event to the destination its type names.
 pub fn routes(destinations: &[&str]) -> RouteTable {
-    let names: Vec<DestinationName> = destinations.iter().copied().map(DestinationName::new).collect();
-    let key = Template::parse("{event_type}").unwrap();
-    let rule = |name: &DestinationName| Rule {
-        event_type: name.as_str().into(),
-        destination: name.clone(),
-        key: key.clone(),
-        retry: None,
-    };
-    RouteTable::new(names.iter().map(rule).collect(), names.clone())
+    let rules = destinations.iter().map(|name| rule(name, name, "{event_type}")).collect();
+    RouteTable::new(rules, destinations.iter().copied().map(DestinationName::new).collect())
 }
 
 pub fn confirmed() -> Outcome {

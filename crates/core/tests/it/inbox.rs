@@ -75,24 +75,18 @@ fn a_first_delivery_is_marked_applied_committed_and_then_acknowledged() {
 }
 
 #[test]
-fn a_duplicate_is_detected_by_rolling_back_and_reading_the_marker() {
-    let memory = Memory::default();
-    run(applied(&memory, &operation("order:1:paid", 100)));
+fn a_duplicate_is_detected_by_rolling_back_and_reading_the_marker_whatever_its_event_id() {
+    for event_id in ["e1", "e2"] {
+        let memory = Memory::default();
+        run(applied(&memory, &operation("order:1:paid", 100)));
+        let again = Operation { event_id: Some(EventId::stored(event_id)), ..operation("order:1:paid", 100) };
 
-    let processed = run(applied(&memory, &operation("order:1:paid", 100)));
+        let processed = run(applied(&memory, &again));
 
-    assert_eq!(processed, Processed::Duplicate);
-    assert_eq!(memory.effects().len(), 1);
-    assert_eq!(memory.steps()[5..], [Step::Begin, Step::Mark, Step::Rollback, Step::ReadMarker, Step::Ack]);
-}
-
-#[test]
-fn the_same_fact_under_another_event_id_is_a_duplicate() {
-    let memory = Memory::default();
-    run(applied(&memory, &operation("order:1:paid", 100)));
-    let wrapped = Operation { event_id: Some(EventId::stored("e2")), ..operation("order:1:paid", 100) };
-
-    assert_eq!(run(applied(&memory, &wrapped)), Processed::Duplicate);
+        assert_eq!((processed, memory.effects().len()), (Processed::Duplicate, 1), "{event_id}");
+        let steps = [Step::Begin, Step::Mark, Step::Rollback, Step::ReadMarker, Step::Ack];
+        assert_eq!(memory.steps()[5..], steps, "{event_id}");
+    }
 }
 
 #[test]

@@ -31,7 +31,9 @@ fn delays_double_up_to_the_cap_with_full_jitter_over_a_floor() {
     assert_eq!(bounds(&policy, 1), (millis(100), millis(1_100)));
     assert_eq!(bounds(&policy, 2), (millis(100), millis(2_100)));
     assert_eq!(bounds(&policy, 9), (millis(100), millis(256_100)));
+    assert_eq!(bounds(&policy, 5), (millis(100), millis(16_100)));
     assert_eq!(bounds(&policy, 10), (millis(100), millis(300_100)));
+    assert_eq!(bounds(&policy, 30), (millis(100), millis(300_100)));
 }
 
 #[test]

@@ -3,16 +3,7 @@
 use consign_core::event::{Aggregate, Event};
 use consign_core::route::{DestinationName, InvalidTemplate, NoRoute, RouteTable, Rule, Template};
 
-use crate::harness::event;
-
-fn rule(event_type: &str, destination: &str, key: &str) -> Rule {
-    Rule {
-        event_type: event_type.into(),
-        destination: DestinationName::new(destination),
-        key: Template::parse(key).unwrap(),
-        retry: None,
-    }
-}
+use crate::harness::{event, rule};
 
 fn table(rules: Vec<Rule>) -> RouteTable {
     RouteTable::new(rules, vec![DestinationName::new("a"), DestinationName::new("b")])

@@ -57,28 +57,20 @@ fn markers_are_taken_in_the_order_of_their_keys_and_changes_made_in_the_order_of
     assert_eq!(memory.effects(), ["c", "a", "b"]);
 }
 
+/// Without reading the markers first, a duplicate costs a rollback and one more transaction.
 #[test]
-fn a_duplicate_in_a_batch_costs_one_read_and_one_more_transaction() {
-    let memory = Memory::default();
-    process_all(&memory, vec![applies(&memory, "k3", 1)], false);
+fn a_duplicate_in_a_batch_does_not_keep_the_others_from_being_applied() {
+    for (look_first, transactions) in [(false, (3, 1)), (true, (2, 0))] {
+        let memory = Memory::default();
+        process_all(&memory, vec![applies(&memory, "k3", 1)], false);
 
-    let results = process_all(&memory, numbered(&memory, 8), false);
+        let results = process_all(&memory, numbered(&memory, 8), look_first);
 
-    let duplicates = results.iter().filter(|result| **result == Ok(Processed::Duplicate)).count();
-    assert_eq!((duplicates, results[3].clone()), (1, Ok(Processed::Duplicate)));
-    assert_eq!(memory.count(&Step::Begin), 3);
-    assert_eq!(memory.effects().len(), 8);
-}
-
-#[test]
-fn reading_markers_first_avoids_the_rollback_for_a_duplicate() {
-    let memory = Memory::default();
-    process_all(&memory, vec![applies(&memory, "k3", 1)], false);
-
-    let results = process_all(&memory, numbered(&memory, 8), true);
-
-    assert_eq!(results[3], Ok(Processed::Duplicate));
-    assert_eq!((memory.count(&Step::Begin), memory.count(&Step::Rollback)), (2, 0));
+        let mut expected = vec![Ok(Processed::Applied); 8];
+        expected[3] = Ok(Processed::Duplicate);
+        assert_eq!((results, memory.effects().len()), (expected, 8), "look first: {look_first}");
+        assert_eq!((memory.count(&Step::Begin), memory.count(&Step::Rollback)), transactions);
+    }
 }
 
 #[test]

@@ -63,25 +63,17 @@ fn a_failed_ordered_delivery_returns_to_the_broker_and_is_never_parked() {
     assert!(!consumer.halted(), "{:?}", consumer.log());
 }
 
-/// A parked delivery has left the broker, so the broker's ordering no longer applies.
+/// A parked delivery has left the broker, so it is parked again even if the broker orders its deliveries.
 #[test]
-fn a_parked_delivery_that_fails_is_parked_again() {
-    let memory = Memory::default();
+fn a_parked_delivery_is_removed_within_its_lease_when_it_is_applied_or_parked_again() {
+    for (late, handler, expected) in [(9, Award(Ok(())), (1, 0, 0)), (1, refused(), (0, 0, 1))] {
+        let memory = Memory::default();
 
-    let totals = process_parked(&memory, 1, refused());
+        let totals = process_parked(&memory, late, handler);
 
-    assert_eq!((totals.retried, totals.parked), (0, 1));
-    assert_eq!(memory.steps().last(), Some(&Step::Unpark));
-}
-
-#[test]
-fn a_parked_delivery_is_processed_and_removed_within_its_lease() {
-    let memory = Memory::default();
-
-    let totals = process_parked(&memory, 9, Award(Ok(())));
-
-    assert_eq!(totals.applied, 1);
-    assert_eq!(memory.steps().last(), Some(&Step::Unpark));
+        assert_eq!((totals.applied, totals.retried, totals.parked), expected);
+        assert_eq!(memory.steps().last(), Some(&Step::Unpark), "{expected:?}");
+    }
 }
 
 /// The store leases such a delivery again, so processing the expired lease too would loop forever.

@@ -62,23 +62,15 @@ fn a_row_for_an_unavailable_destination_comes_back_within_seconds() {
 }
 
 #[test]
-fn other_destinations_flow_while_one_is_unavailable() {
-    let mut harness = Harness::new(RelaySettings::default(), &["a", "b"]);
-    harness.unavailable("a");
+fn other_destinations_flow_while_one_is_unavailable_or_its_breaker_is_open() {
+    let mut unavailable = Harness::new(RelaySettings::default(), &["a", "b"]);
+    unavailable.unavailable("a");
+    for (case, mut harness) in [("unavailable", unavailable), ("open", with_open_breaker(&["a", "b"]))] {
+        harness.claimed_of_more([row("stuck", "a"), row("free", "b")]);
 
-    harness.claimed_of_more([row("stuck", "a"), row("free", "b")]);
-
-    assert_eq!(harness.in_flight_ids(), ["free"]);
-    assert_eq!(harness.claim_request().limit, 500);
-}
-
-#[test]
-fn other_destinations_flow_while_a_breaker_is_open() {
-    let mut harness = with_open_breaker(&["a", "b"]);
-
-    harness.claimed([row("stuck", "a"), row("free", "b")]);
-
-    assert_eq!(harness.in_flight_ids(), ["free"]);
+        assert_eq!(harness.in_flight_ids(), ["free"], "{case}");
+        assert_eq!(harness.claim_request().limit, 500, "{case}");
+    }
 }
 
 #[test]

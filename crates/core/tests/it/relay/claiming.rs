@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use consign_core::ports::{Claimed, StoreError};
 use consign_core::relay::{Input, Relay, RelaySettings, Report};
-use consign_core::route::{DestinationName, RouteTable, Rule, Template};
+use consign_core::route::{DestinationName, RouteTable};
 use consign_core::settle::{Settled, Transition};
 
-use crate::harness::{Harness, confirmed, down, millis, release_delay, row, rows, seconds};
+use crate::harness::{Harness, confirmed, down, millis, release_delay, row, rows, rule, seconds};
 
 fn small() -> RelaySettings {
     RelaySettings { batch_rows: 4, window: 2, held_rows: 0, ..RelaySettings::default() }
@@ -280,14 +280,8 @@ fn a_young_event_without_a_route_is_soon_offered_to_other_relays() {
 
 #[test]
 fn a_rule_that_leads_to_an_unconfigured_destination_is_reported_too() {
-    let rule = Rule {
-        event_type: "*".into(),
-        destination: DestinationName::new("gone"),
-        key: Template::parse("k").unwrap(),
-        retry: None,
-    };
     let mut harness = Harness::with_defaults();
-    let routes = RouteTable::new(vec![rule], vec![DestinationName::new("a")]);
+    let routes = RouteTable::new(vec![rule("*", "gone", "k")], vec![DestinationName::new("a")]);
     harness.relay = Relay::new(RelaySettings::default(), routes, crate::draw::Seeded::new(1), harness.now);
     harness.claims.clear();
     harness.sweeps.clear();

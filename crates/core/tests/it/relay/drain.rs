@@ -34,14 +34,6 @@ fn released(settled: &[(String, Transition)]) -> Vec<&str> {
 }
 
 #[test]
-fn an_idle_relay_stops_at_once() {
-    let harness = draining(RelaySettings::default(), []);
-
-    assert_eq!(harness.stops, 1);
-    assert_eq!(harness.relay.next_timer(), None);
-}
-
-#[test]
 fn a_drain_releases_queued_rows_and_stops_when_all_publishes_are_settled() {
     let mut harness = draining(RelaySettings { window: 1, ..RelaySettings::default() }, rows("e", 3, "a"));
     assert_eq!(released(&harness.settle_all()), ["e1", "e2"]);
@@ -184,9 +176,9 @@ fn a_settle_that_fails_past_the_deadline_takes_no_other_with_it() {
 }
 
 #[test]
-fn a_second_drain_and_everything_after_the_stop_are_ignored() {
+fn an_idle_relay_stops_at_once_and_ignores_everything_after_the_stop() {
     let mut harness = draining(RelaySettings::default(), []);
-    assert_eq!(harness.stops, 1);
+    assert_eq!((harness.stops, harness.relay.next_timer()), (1, None));
 
     harness.feed(Input::Drain);
     harness.feed(Input::Wakeup);

@@ -66,20 +66,18 @@ fn a_rejected_message_does_not_affect_other_messages() {
     assert_eq!(sent, 2, "{settled:?}");
 }
 
-#[test]
-fn refused_gives_the_attempt_back() {
-    let mut harness = Harness::with_defaults();
-
-    let to = harness.publish_one(row("e", "a").attempt(50).age(Duration::from_hours(24)), refused());
-
-    assert!(matches!(to, Transition::Release { .. }), "{to:?}");
-}
-
 /// One full queue does not open the breaker while other queues work, so its rows must back off on their own.
 #[test]
 fn a_refused_row_waits_longer_with_its_attempts_and_its_age() {
     let retry = RetryPolicy { jitter: 0.0, ..RetryPolicy::default() };
-    let cases = [(1, 0, 1_100), (2, 0, 2_100), (4, 0, 8_100), (1, 40, 40_100), (1, 3_600, 300_100)];
+    let cases = [
+        (1, 0, 1_100),
+        (2, 0, 2_100),
+        (4, 0, 8_100),
+        (1, 40, 40_100),
+        (1, 3_600, 300_100),
+        (50, 86_400, 300_100),
+    ];
     for (attempt, age, delay) in cases {
         let row = row("e", "a").attempt(attempt).age(seconds(age));
 
@@ -179,35 +177,8 @@ fn dead_lettering_needs_the_attempt_limit_and_the_minimum_age() {
 
         let to = harness.publish_one(bad, unroutable());
 
-        let dead = matches!(to, Transition::Dead { .. });
-        assert_eq!(dead, expected, "attempt {attempt} at age {age:?} led to {to:?}");
+        let reason = "given up after 20 attempts: unroutable: 312 NO_ROUTE (route key \"a\")";
+        let recorded = if let Transition::Dead { reason } = &to { Some(reason.as_str()) } else { None };
+        assert_eq!(recorded, expected.then_some(reason), "attempt {attempt} at age {age:?} led to {to:?}");
     }
-}
-
-#[test]
-fn a_dead_row_records_its_attempts_and_last_error() {
-    let mut harness = Harness::with_defaults();
-    let bad = harness.suspected(row("e", "a").attempt(20).age(Duration::from_hours(1)));
-
-    let to = harness.publish_one(bad, unroutable());
-
-    let reason = "given up after 20 attempts: unroutable: 312 NO_ROUTE (route key \"a\")".into();
-    assert_eq!(to, Transition::Dead { reason });
-}
-
-#[test]
-fn a_retry_waits_longer_with_every_attempt_up_to_the_cap() {
-    let longest = |attempt: u32| {
-        (0..200)
-            .map(|seed| {
-                let policy = RetryPolicy::default();
-                policy.delay(attempt, &mut crate::draw::Seeded::new(seed))
-            })
-            .max()
-            .unwrap()
-    };
-
-    assert!(longest(1) <= Duration::from_millis(1_100));
-    assert!(longest(5) > seconds(10) && longest(5) <= seconds(17));
-    assert!(longest(30) > seconds(200) && longest(30) <= seconds(301));
 }

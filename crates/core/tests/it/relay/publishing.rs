@@ -155,19 +155,6 @@ fn a_failing_store_does_not_keep_claimed_rows_from_being_published() {
 }
 
 #[test]
-fn held_rows_are_counted_until_they_are_settled() {
-    let mut harness = Harness::with_defaults();
-    harness.claimed([row("e", "a")]);
-    assert_eq!(harness.relay.held(), 1);
-
-    harness.complete("e", confirmed());
-    assert_eq!(harness.relay.held(), 1);
-
-    harness.settle_all();
-    assert_eq!(harness.relay.held(), 0);
-}
-
-#[test]
 fn totals_count_what_happened() {
     let mut harness = Harness::publishing(3);
     harness.complete("e0", confirmed());

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use consign_core::relay::{Input, RelaySettings};
 use consign_core::retry::{RetryPolicy, UnroutablePolicy};
-use consign_core::route::{DestinationName, RouteTable, Rule, Template};
+use consign_core::route::{DestinationName, RouteTable, Rule};
 use consign_core::settle::Transition;
 
 use crate::harness::{Harness, confirmed, release_delay, routes, row, rows, seconds, unroutable};
@@ -14,8 +14,7 @@ fn dead_at_once() -> RetryPolicy {
 }
 
 fn rule(event_type: &str, retry: Option<RetryPolicy>) -> Rule {
-    let key = Template::parse("k").unwrap();
-    Rule { event_type: event_type.into(), destination: DestinationName::new("a"), key, retry }
+    Rule { retry, ..crate::harness::rule(event_type, "a", "k") }
 }
 
 fn table(rules: Vec<Rule>) -> RouteTable {
