@@ -46,6 +46,9 @@ pub(super) struct Session {
 pub(super) struct Failures(Mutex<Vec<(Code, String)>>);
 
 impl ClientContext for Failures {
+    /// The finding reports the same failures.
+    fn log(&self, _: RDKafkaLogLevel, _: &str, _: &str) {}
+
     fn error(&self, error: rdkafka::error::KafkaError, reason: &str) {
         lock(&self.0).push((error.rdkafka_error_code().unwrap_or(Code::Fail), reason.to_owned()));
     }
@@ -204,10 +207,9 @@ impl Session {
             let refusals = failures.iter().filter(|(code, _)| *code == Code::AllBrokersDown).count();
             if refusals >= REFUSALS_MAX || self.remaining().is_zero() {
                 let cause = find(&|code| code != Code::AllBrokersDown).map(|(_, reason)| reason.clone());
-                return Err(unreachable(
-                    &self.connect,
-                    cause.unwrap_or_else(|| format!("no answer in time ({error})")),
-                ));
+                let sign =
+                    if refusals > 0 { "the server closed the connection" } else { "no answer in time" };
+                return Err(unreachable(&self.connect, cause.unwrap_or_else(|| format!("{sign} ({error})"))));
             }
             timeout = (timeout * 2).min(TIMEOUT);
         }

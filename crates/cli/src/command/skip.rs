@@ -145,7 +145,7 @@ async fn record(
     offset: i64,
 ) -> anyhow::Result<Step> {
     let message = admin.record(&consumer.queue, topic, lag.partition, lag.next()).await?;
-    let message = message.context("the group has no unread record in this partition")?;
+    let message = message.context("the group has no unread record here, or an open transaction blocks it")?;
     let next = message.position().context("the record has no position")?.offset;
     ensure!(
         next == offset,
