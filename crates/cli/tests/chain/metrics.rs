@@ -27,7 +27,7 @@ async fn metrics_count_sent_applied_and_dead_lettered_events() {
     let config = world.prepare(world.config().raw(LISTEN).set("consumer.0.attempts_max", "1"));
     // This user has no account, so the order fails and is dead-lettered after other orders are applied.
     let lost = r#"{"orderId":5000,"userId":1,"amount":10}"#;
-    world.insert("lost", "OrderPaid", lost).await;
+    world.insert("orphan", "OrderPaid", lost).await;
     // This event is scheduled for next year.
     world.insert("later", "OrderPaid", lost).await;
     world
@@ -76,7 +76,7 @@ async fn metrics_count_sent_applied_and_dead_lettered_events() {
     }
     assert!(number(&metrics, "consign_claims_total{outbox=\"outbox\"}") > Some(0.0), "{metrics}");
     assert!(
-        !metrics.contains("lost") && !metrics.contains("OrderPaid"),
+        !metrics.contains("orphan") && !metrics.contains("OrderPaid"),
         "labels come from the config: {metrics}"
     );
 }
