@@ -52,7 +52,8 @@ impl fmt::Display for InvalidUrl {
             Self::Scheme => "does not begin with scheme://: write scheme://user@host:port/name",
             Self::Host => {
                 "has an invalid host: write scheme://user@host:port/name with one host, put IPv6 addresses in \
-                 brackets, and percent-encode special characters in the password"
+                 brackets, and percent-encode special characters in the password; only Kafka takes a list, as in \
+                 kafka://one:9092,two:9092"
             }
             Self::Port => "has a port that is not a number from 1 to 65535",
             Self::Encoding => "is not valid percent-encoded UTF-8: write % itself as %25",

@@ -234,6 +234,8 @@ async fn a_consumer_that_is_killed_in_a_transaction_applies_each_record_once() {
 
     killed.kill();
     drop(lock);
+    // On a slow machine, the first record was parked after its lock timeout, and leased again.
+    shop.run("UPDATE consign_parked_delivery SET locked_until = now(), due_at = now()").await;
     shop.produce(&paid(21, 9));
     let mut program = shop.start().await;
 
