@@ -18,9 +18,10 @@ pub enum Format {
 }
 
 impl Format {
-    /// Starts logging with the filter in `CONSIGN_LOG`.
-    pub fn start(self) {
-        let filter = filter(std::env::var("CONSIGN_LOG").ok()) + ",consign::fatal=error";
+    /// Starts logging with the filter in `CONSIGN_LOG`, or else with the command's own default.
+    pub fn start(self, default: Option<&str>) {
+        let filter =
+            filter(std::env::var("CONSIGN_LOG").ok().or(default.map(Into::into))) + ",consign::fatal=error";
         let log = tracing_subscriber::fmt().with_env_filter(EnvFilter::new(filter));
         if self == Self::Json {
             log.json().flatten_event(true).with_writer(|| JsonLines).init();

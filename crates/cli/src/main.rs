@@ -128,7 +128,12 @@ fn main() -> ExitCode {
             return exit.into();
         }
     };
-    cli.log_format.start();
+    cli.log_format.start(match cli.command {
+        // These commands open many clients, and each would log that it has connected.
+        #[cfg(feature = "tools")]
+        Command::Bench(_) | Command::Lab(_) => Some("warn"),
+        _ => None,
+    });
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {

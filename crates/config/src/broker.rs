@@ -20,6 +20,7 @@ use toml::Spanned;
 use toml::de::DeValue;
 
 use crate::checker::Checker;
+use crate::scratch::Scratch;
 use crate::shape::{Shape, Shaped};
 use crate::source::Source;
 use crate::{Config, Problem};
@@ -134,6 +135,16 @@ pub trait BrokerConfig: Send + Sync + 'static {
     /// Returns the topic that a consumer group reads.
     fn topic_of(&self, _group: &str) -> Option<&str> {
         None
+    }
+
+    /// Describes a temporary queue or topic on the same broker, for `bench` and `lab`.
+    fn scratch(&self, _name: &str, _partitions: Option<u32>) -> Option<Scratch> {
+        None
+    }
+
+    /// Deletes everything that the result of `scratch` declares under this name.
+    fn delete_scratch<'a>(&'a self, _name: &'a str) -> Work<'a, ()> {
+        Box::pin(async { Ok(()) })
     }
 
     /// Returns the configured limit on payload bytes.

@@ -10,7 +10,7 @@
 //! - `editor`: the JSON Schema of the file. `url`: connection URLs, also as JDBC and SQLAlchemy write them.
 //! - [`parts`]: opens the configured stores, destinations, sources and duplicate filter.
 //! - [`setup`]: creates databases and tables. [`topology`]: checks and creates exchanges, queues, topics and
-//!   groups.
+//!   groups. [`scratch`]: temporary queues and topics.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -48,6 +48,7 @@ mod relay;
 mod retry;
 mod route;
 mod schema;
+pub mod scratch;
 mod secret;
 mod server;
 pub mod setup;

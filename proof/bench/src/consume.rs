@@ -7,16 +7,18 @@ use consign_config::Config;
 
 use super::{median, median_ratio, rounded};
 
+use crate::queue::Against;
 use crate::runner::{Report, interruptible};
 use measure::Figures;
 use scratch::Scratch;
 
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  consign bench consume --messages 100000 --repeats 0.3 --config consign.toml \
-         --json\n\nNeeds a MySQL or PostgreSQL store and a RabbitMQ destination. Creates its own tables, \
-         exchange and queue (consign_bench_*, bench_points_account) and removes them \
-         afterwards.\n\nThe baseline of each \
+    after_help = "Examples:\n  consign bench consume --messages 100000 --repeats 0.3 --config consign.toml \
+         --json\n  consign bench consume --config kafka.toml --against amqp://127.0.0.1/\n\nNeeds a MySQL or \
+         PostgreSQL store and a RabbitMQ or Kafka destination. Creates its own tables and queue or topic \
+         (consign_bench_*, bench_points_account) and removes them afterwards.\n\nTimes start at the first \
+         delivery. --against compares the batched consumer. The baseline of each other \
          ratio is one transaction per delivery on one connection, measured in the same round. Effects are \
          counted in the database. If the config has a [filter], the run with duplicates is repeated with \
          the filter enabled."
@@ -34,6 +36,8 @@ pub struct Arguments {
     /// Number of concurrent transactions.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=64))]
     workers: u16,
+    #[command(flatten)]
+    against: Against,
 }
 
 fn share(text: &str) -> Result<f64, String> {
@@ -42,9 +46,13 @@ fn share(text: &str) -> Result<f64, String> {
 }
 
 pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Report> {
+    let against = arguments.against.queue(scratch::NAME).await?;
     let scratch = Scratch::create(config).await?;
-    let figures = interruptible(measure::consume(config, &scratch, arguments)).await;
-    scratch.remove().await?;
+    let against = against.map(|queue| Scratch { database: scratch.database.clone(), queue });
+    let figures = interruptible(measure::consume(config, &scratch, against.as_ref(), arguments)).await;
+    for scratch in std::iter::once(&scratch).chain(&against) {
+        scratch.remove().await?;
+    }
     Ok(report(arguments, &figures?))
 }
 
@@ -64,6 +72,7 @@ fn report(arguments: &Arguments, figures: &Figures) -> Report {
         .ratio("ratio_batched", batched, single)
         .ratio("ratio_batched_with_repeats", repeats, single)
         .ratio("ratio_handler", handler, single)
+        .against("batched", batched, &figures.against)
         .figure("effects_expected", figures.expected)
         .figure("effects_found", figures.found)
         .figure("lost", figures.lost)

@@ -13,7 +13,7 @@ pub use measure::run;
          event is committed in its own transaction on a fixed schedule, so a stalled relay delays all later \
          events. Latency is measured from the return of COMMIT to the delivery. The first two seconds are a \
          warm-up and count only towards lost events.\n\nNeeds a MySQL or PostgreSQL store and a RabbitMQ \
-         destination. Creates its own tables, exchange and queue (consign_bench_latency, \
+         or Kafka destination. Creates its own tables and queue or topic (consign_bench_latency, \
          bench_purchase_order) and removes them afterwards."
 )]
 pub struct Arguments {

@@ -70,7 +70,7 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Repor
     let address = TcpListener::bind("127.0.0.1:0").await?.local_addr()?.to_string();
     let mut bench = Bench {
         config,
-        queue: Queue::of(config, NAME, "bench operations")?,
+        queue: Queue::of(config, NAME, "bench operations", &["RabbitMQ"])?,
         database: Database::open(config, 2, "bench operations").await?,
         address,
         report: Report::default(),
@@ -189,11 +189,7 @@ impl Bench<'_> {
 
     fn start(&self, command: &str, arguments: &[&str]) -> anyhow::Result<(Child, TempDir)> {
         let sections = format!(
-            r##"[[destination.{NAME}.queue]]
-            name = "{NAME}"
-            type = "quorum"
-            bindings = ["#"]
-            [inbox]
+            r#"[inbox]
             table = "{NAME}"
             [dashboard]
             listen = "{}"
@@ -210,10 +206,10 @@ impl Bench<'_> {
             bind.id = {{ pointer = "/orderId", type = "integer" }}
             bind.amount = {{ pointer = "/amount", type = "integer" }}
             statement = [{{ sql = "UPDATE never_consumed SET points = :amount" }}]
-            "##,
+            "#,
             self.address
         );
-        let task = Task { table: SENT, key: "{event_type}", relay: "" };
+        let task = Task { table: SENT, relay: "" };
         let (mut command, folder) = program(command, self.config, &self.queue, task, &sections)?;
         Ok((command.args(arguments).stdout(Stdio::piped()).spawn()?, folder))
     }

@@ -17,8 +17,8 @@ use scratch::Scratch;
     after_help = "Example:\n  consign bench order --aggregates 10000 --events 200000 --kill --json\n\nA consumer \
          checks the version of every event. A version that is neither the next one nor a duplicate is a \
          violation. takeover_*_ms is how long the aggregates of a killed relay made no progress.\n\nNeeds a \
-         MySQL or PostgreSQL store and a RabbitMQ destination. Creates its own table, exchange and queue \
-         (consign_bench_*) and removes them afterwards."
+         MySQL or PostgreSQL store and a RabbitMQ or Kafka destination. Creates its own table and queue \
+         or topic (consign_bench_*) and removes them afterwards."
 )]
 pub struct Arguments {
     /// Number of aggregates to spread the events over.

@@ -1,6 +1,5 @@
 //! `consign bench relay`: measures how fast a relay drains a backlog to the broker.
 
-mod broker;
 mod drain;
 mod measure;
 mod scratch;
@@ -12,6 +11,7 @@ use serde_json::json;
 
 use super::{median, median_ratio, rounded};
 
+use crate::queue::Against;
 use crate::runner::{Report, interruptible};
 use drain::{MODES, cost};
 use measure::Figures;
@@ -19,14 +19,15 @@ use scratch::Scratch;
 
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  consign bench relay --rows 100000 --config consign.toml --json\n\nstore_limit is the rate \
+    after_help = "Examples:\n  consign bench relay --rows 100000 --config consign.toml --json\n  consign bench relay \
+     --config kafka.toml --against amqp://127.0.0.1/\n\n--against compares exclusive mode. store_limit is the rate \
      of claiming rows and marking them SENT in sequence, with no other work. pipelined is the rate of the \
      whole relay engine without a broker, which a machine with few cores cannot reach with one. \
      attempt_log_cost is the fraction of that rate lost to attempt_log = \"all\".\n\nCosts per event cover \
      the whole database server, and CPU covers all brokers and all databases of the store's kind on this \
      machine, so measure on an otherwise idle machine. Costs that only MySQL reports are null on \
-     PostgreSQL.\n\nNeeds a MySQL or PostgreSQL store and a RabbitMQ or RocketMQ destination, and uses the \
-     first by name. Creates its own tables and queue or topic (consign_bench*) and removes them afterwards."
+     PostgreSQL.\n\nNeeds a MySQL or PostgreSQL store and a RabbitMQ, RocketMQ or Kafka destination, and uses \
+     the first by name. Creates its own tables and queue or topic (consign_bench*) and removes them afterwards."
 )]
 pub struct Arguments {
     /// Total number of rows to drain, over five rounds.
@@ -38,12 +39,25 @@ pub struct Arguments {
     /// Number of SENT rows in the table that measures how history slows down claims.
     #[arg(long, default_value_t = 1_000_000)]
     sent_rows: u32,
+    #[command(flatten)]
+    against: Against,
 }
 
 pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Report> {
+    let against = arguments.against.queue(scratch::NAME).await?;
     let scratch = Scratch::create(config, arguments.payload_bytes).await?;
-    let figures = interruptible(measure::relay(config, &scratch, arguments.rows, arguments.sent_rows)).await;
-    scratch.remove().await?;
+    let against = against.map(|queue| scratch.with_queue(queue));
+    let figures = interruptible(measure::relay(
+        config,
+        &scratch,
+        against.as_ref(),
+        arguments.rows,
+        arguments.sent_rows,
+    ))
+    .await;
+    for scratch in std::iter::once(&scratch).chain(&against) {
+        scratch.remove().await?;
+    }
     Ok(report(arguments, &figures?))
 }
 
@@ -70,7 +84,8 @@ fn report(arguments: &Arguments, figures: &Figures) -> Report {
         .figure("ratio_to_one_by_one", rounded(median(&competing) / median(&figures.one_by_one_per_second)))
         .figure("claim_ratio_with_1m_sent", rounded(figures.claim_ratio))
         .figure("attempt_log_cost", rounded(1.0 - median_ratio(logged, unlogged)))
-        .figure("relay_peak_rss_mib", rounded(memory));
+        .figure("relay_peak_rss_mib", rounded(memory))
+        .against("exclusive", &exclusive, &figures.against_per_second);
     let mut costs = Table::new(std::iter::once("per event").chain(MODES.map(|(name, ..)| name)));
     for &name in figures.drains[0].iter().take(1).flat_map(|drain| drain.per_event.keys()) {
         let each = figures.drains.each_ref().map(|drains| cost(drains, name));

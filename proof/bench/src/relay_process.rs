@@ -4,7 +4,8 @@ use std::fmt::Write;
 use std::process::Stdio;
 
 use anyhow::{Context, bail, ensure};
-use consign_config::{Config, Database, TlsFiles};
+use consign_config::scratch::Scratch;
+use consign_config::{Config, Database};
 use tokio::process::{Child, Command};
 
 use crate::queue::Queue;
@@ -13,9 +14,6 @@ use crate::queue::Queue;
 #[derive(Clone, Copy, Debug)]
 pub struct Task<'a> {
     pub table: &'a str,
-
-    /// The route key template.
-    pub key: &'a str,
     /// Additional lines for `[relay]`.
     pub relay: &'a str,
 }
@@ -88,11 +86,12 @@ pub fn program(
     task: Task<'_>,
     sections: &str,
 ) -> anyhow::Result<(Command, tempfile::TempDir)> {
-    let Task { table, key, relay } = task;
-    let outbox = format!("[[outbox]]\nname = \"{}\"\ntable = \"{table}\"\n[relay]\n{relay}\n", queue.name);
-    let sections = outbox + &numbers(config) + &queue.sections(key) + sections;
+    let Task { table, relay } = task;
+    let outbox =
+        format!("[[outbox]]\nname = \"{}\"\ntable = \"{table}\"\n[relay]\n{relay}\n", queue.scratch.name);
+    let sections = outbox + &numbers(config) + &queue.sections() + sections;
     let (mut command, folder) = on_store(name, config, &sections)?;
-    command.env("CONSIGN_BENCH_BROKER_URL", queue.broker.url.expose());
+    command.env(Scratch::URL, &queue.scratch.url);
     Ok((command, folder))
 }
 
@@ -105,8 +104,10 @@ pub fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(
         }
         Database::Sqlite { path } => (format!("sqlite:{}", path.display()), String::new(), None),
     };
-    let mut text = String::from("[store]\n");
-    text_keys(&mut text, [("url", Some(url)), ("time_zone", time_zone)]);
+    let mut text = format!("[store]\nurl = {}\n", toml::Value::String(url));
+    if let Some(time_zone) = time_zone {
+        let _ = writeln!(text, "time_zone = {}", toml::Value::String(time_zone));
+    }
     let folder = tempfile::tempdir()?;
     let file = folder.path().join("consign.toml");
     std::fs::write(&file, text + sections)?;
@@ -123,30 +124,6 @@ pub fn on_store(name: &str, config: &Config, sections: &str) -> anyhow::Result<(
         .stdin(Stdio::null())
         .kill_on_drop(true);
     Ok((command, folder))
-}
-
-/// Returns a `[destination]` with these `settings`, and a `[[route]]` that sends all events to it.
-pub fn destination_sections(name: &str, tls: &TlsFiles, settings: &str, key: &str) -> String {
-    let mut text = format!("[destination.{name}]\nurl = \"${{CONSIGN_BENCH_BROKER_URL}}\"\n{settings}\n");
-    let files = [
-        ("tls_ca_file", &tls.ca),
-        ("tls_client_cert_file", &tls.client_cert),
-        ("tls_client_key_file", &tls.client_key),
-    ];
-    text_keys(
-        &mut text,
-        files.map(|(key, path)| (key, path.as_ref().map(|path| path.display().to_string()))),
-    );
-    let _ = write!(text, "[[route]]\nevent_type = \"*\"\ndestination = \"{name}\"\nkey = \"{key}\"\n");
-    text
-}
-
-fn text_keys<const N: usize>(text: &mut String, keys: [(&str, Option<String>); N]) {
-    for (key, value) in keys {
-        if let Some(value) = value {
-            let _ = writeln!(text, "{key} = {}", toml::Value::String(value));
-        }
-    }
 }
 
 /// Returns the configured limits and timeouts as lines for `[relay]`.

@@ -52,6 +52,18 @@ impl Report {
         self.figure(key, rounded(median_ratio(measured, baseline)))
     }
 
+    /// Adds RabbitMQ's rate and the ratio to it, if `--against` measured one.
+    pub fn against(self, name: &str, measured: &[f64], rabbitmq: &[f64]) -> Self {
+        if rabbitmq.is_empty() {
+            return self;
+        }
+        self.rate(&format!("rabbitmq_{name}_per_second"), rabbitmq).ratio(
+            &format!("ratio_{name}_to_rabbitmq"),
+            measured,
+            rabbitmq,
+        )
+    }
+
     pub fn print(&self, json: bool) -> anyhow::Result<()> {
         if json {
             return Ok(output::print_json(&self.document)?);

@@ -29,7 +29,7 @@ impl Cache {
                     .await?;
                 Ok(Self::File(pool))
             }
-            (None, Broker::RabbitMq(_) | Broker::RocketMq(_)) => bail!("this scenario needs Redis"),
+            (None, _) => bail!("this scenario needs Redis"),
         }
     }
 

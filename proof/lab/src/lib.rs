@@ -52,14 +52,15 @@ use text::Language;
          lab.html --language zh\n  consign lab --mysql 'mysql://root:${PASSWORD}@127.0.0.1:3306/mysql' \
          --rabbitmq amqp://127.0.0.1/ --only rabbitmq\n  consign lab --only rocketmq --mysql \
          mysql://root@127.0.0.1:3306/mysql --rocketmq rocketmq://127.0.0.1:8081 --rocketmq-name-servers \
-         127.0.0.1:9876\n\nEach scenario runs twice: with naive code and with consign. Without server \
+         127.0.0.1:9876\n  consign lab --only kafka --postgres postgres://postgres@127.0.0.1/postgres --kafka \
+         kafka://127.0.0.1:9092\n\nEach scenario runs twice: with naive code and with consign. Without server \
          options, the lab uses SQLite and the embedded queue.\n\nExits with code 1 if the naive code did \
          not show the expected defect, or if consign showed any defect."
 )]
 pub struct Arguments {
     /// Run only this scenario or backend. May be repeated. The backends are embedded, effects (HTTP calls and
-    /// APIs), rabbitmq and rocketmq (each with MySQL or PostgreSQL), and redis (also with RabbitMQ). If you
-    /// name no servers, those from `cargo xtask services urls` are used.
+    /// APIs), rabbitmq, rocketmq and kafka (each with MySQL or PostgreSQL), and redis (also with RabbitMQ).
+    /// If you name no servers, those from `cargo xtask services urls` are used.
     #[arg(long, value_name = "ID|BACKEND")]
     only: Vec<String>,
     #[command(flatten)]
@@ -77,9 +78,9 @@ pub struct Arguments {
 
 /// Number of scenarios that run concurrently.
 const CONCURRENCY: usize = 4;
-/// Higher on RocketMQ, where sides mostly wait for invisible times to expire. Each has its own topic and
-/// group.
-const ROCKETMQ_CONCURRENCY: usize = 8;
+/// Higher on RocketMQ and Kafka, where sides mostly wait for invisible times and sessions to expire. Each has
+/// its own topic and group.
+const WAITING_CONCURRENCY: usize = 8;
 
 /// The results of both sides of a scenario on one backend.
 struct Comparison {
@@ -129,14 +130,13 @@ async fn compare(arguments: &Arguments) -> anyhow::Result<Vec<Comparison>> {
     let chosen = choose(&arguments.only, &servers)?;
     let provisioner = &Provisioner::new(servers)?;
     provisioner.reach(&chosen.iter().map(|(_, backend)| *backend).collect::<Vec<_>>()).await?;
-    let (mut waiting, busy): (Vec<_>, Vec<_>) =
-        chosen.into_iter().partition(|(_, backend)| *backend == Backend::RocketMq);
+    let (mut waiting, busy): (Vec<_>, Vec<_>) = chosen.into_iter().partition(|(_, backend)| backend.waits());
     // Every crash adds a wait, so start the scenarios with the most crashes first.
     waiting.sort_by_key(|(id, _)| Reverse(id.crashes(Side::Naive)));
     let running = async {
         let (mut compared, waited) = tokio::try_join!(
             compare_all(provisioner, busy, CONCURRENCY),
-            compare_all(provisioner, waiting, ROCKETMQ_CONCURRENCY)
+            compare_all(provisioner, waiting, WAITING_CONCURRENCY)
         )?;
         compared.extend(waited);
         compared.sort_by_key(|compared| {
@@ -164,7 +164,7 @@ async fn compare_all(
             runner::run(provisioner, backend, id, Side::Naive),
             runner::run(provisioner, backend, id, Side::Consign),
         );
-        let (naive, consign) = if backend == Backend::RocketMq {
+        let (naive, consign) = if backend.waits() {
             tokio::try_join!(sides.0, sides.1)?
         } else {
             (sides.0.await?, sides.1.await?)
@@ -187,8 +187,8 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Scenario, B
             (Err(_), None) => {
                 let known: Vec<&str> = Scenario::ALL.iter().map(|id| id.name()).collect();
                 let text = format!(
-                    "{word:?} is not a backend (embedded, effects, rabbitmq, redis, rocketmq) or a scenario \
-                     ({})",
+                    "{word:?} is not a backend (embedded, effects, rabbitmq, redis, rocketmq, kafka) or a \
+                     scenario ({})",
                     known.join(", ")
                 );
                 return Err(usage_error("--only", text));
@@ -200,6 +200,7 @@ fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Scenario, B
         let needs = match missing {
             Backend::Redis => "--mysql, --rabbitmq and --redis",
             Backend::RocketMq => "--mysql, --rocketmq and --rocketmq-name-servers",
+            Backend::Kafka => "--mysql and --kafka",
             Backend::RabbitMq | Backend::Embedded | Backend::Effects => "--mysql and --rabbitmq",
         };
         return Err(usage_error(

@@ -38,6 +38,7 @@ impl<'a> Link<'a> {
                 let (host, port) = cluster.first_proxy()?;
                 Kind::Proxy(Proxy::start(host, port).await?)
             }
+            Broker::Kafka(_) => anyhow::bail!("Kafka's clients would bypass a proxy"),
         };
         Ok(Self { process, kind })
     }

@@ -77,6 +77,12 @@ impl IdleTiming {
                 },
                 poll_interval: Duration::from_millis(150),
             },
+            // The lag includes the records of a crashed consumer.
+            Broker::Kafka(_) => Self {
+                longest: Duration::from_secs(90),
+                redelivery_time: Duration::ZERO,
+                poll_interval: Duration::from_millis(300),
+            },
         }
     }
 }

@@ -12,6 +12,7 @@ use consign_amqp::Connection;
 use consign_broker::embedded;
 use consign_broker::rabbitmq::{Binding, Exchange, ExchangeKind, Queue, QueueKind, Topology};
 use consign_config::ConnectionUrl;
+use consign_config::scratch::Scratch;
 use consign_core::time::Draw;
 use consign_core::value::ValueType;
 use consign_store::mapping::{ComparisonColumn, Identifier, MarkerMapping, OutboxMapping};
@@ -20,7 +21,7 @@ use sqlx::{AssertSqlSafe, ConnectOptions, Connection as _};
 
 use super::database::Database;
 use super::queue::ROUTE;
-use super::sandbox::{Address, Backend, Broker, Cluster, Messages, Sandbox, Store};
+use super::sandbox::{Address, Backend, Broker, Cluster, Sandbox, Store};
 use super::scenario::Scenario;
 use super::servers::Servers;
 
@@ -89,6 +90,11 @@ impl Provisioner {
                 )
             })?;
         }
+        if backends.contains(&Backend::Kafka)
+            && let Some(reason) = self.kafka(&self.name, 1)?.unreachable().await?
+        {
+            bail!("cannot reach Kafka: check --kafka: {reason}");
+        }
         if backends.contains(&Backend::Redis) {
             let address = needed(self.servers.redis.as_ref(), "Redis")?;
             super::cache::connect(address).await.context("cannot reach Redis: check --redis")?;
@@ -98,6 +104,11 @@ impl Provisioner {
 
     fn cluster(&self) -> anyhow::Result<&Cluster> {
         self.servers.rocketmq.as_ref().context("no RocketMQ URL was given: pass --rocketmq")
+    }
+
+    fn kafka(&self, name: &str, partitions: u32) -> anyhow::Result<Scratch> {
+        let topic = self.servers.kafka.as_ref().and_then(|cluster| cluster.scratch(name, Some(partitions)));
+        topic.context("no Kafka URL was given: pass --kafka")
     }
 
     fn server(&self) -> anyhow::Result<&Address> {
@@ -141,8 +152,8 @@ impl Provisioner {
                 name,
                 messages,
             },
-            Backend::RabbitMq | Backend::Redis | Backend::RocketMq => {
-                self.on_servers(backend, name, messages)?
+            Backend::RabbitMq | Backend::Redis | Backend::RocketMq | Backend::Kafka => {
+                self.on_servers(backend, name, id)?
             }
         };
         if let Store::Server(_) = &sandbox.store {
@@ -154,7 +165,7 @@ impl Provisioner {
         Ok(sandbox)
     }
 
-    fn on_servers(&self, backend: Backend, name: String, messages: Messages) -> anyhow::Result<Sandbox> {
+    fn on_servers(&self, backend: Backend, name: String, id: Scenario) -> anyhow::Result<Sandbox> {
         let address = self.server()?;
         let mut url = database_url(address)?;
         url.path = Some(name.clone());
@@ -162,13 +173,14 @@ impl Provisioner {
             store: Store::Server(Address { url: url.expose(), ..address.clone() }),
             broker: match backend {
                 Backend::RocketMq => Broker::RocketMq(self.cluster()?.clone()),
+                Backend::Kafka => Broker::Kafka(self.kafka(&name, id.partitions())?),
                 Backend::Embedded | Backend::Effects | Backend::RabbitMq | Backend::Redis => {
                     Broker::RabbitMq(needed(self.servers.rabbitmq.as_ref(), "RabbitMQ")?.clone())
                 }
             },
             redis: self.servers.redis.clone().filter(|_| backend == Backend::Redis),
             name,
-            messages,
+            messages: id.messages(),
         })
     }
 
@@ -205,7 +217,7 @@ impl Provisioner {
                 topology(&sandbox.name, Bindings::Missing).apply(&sandbox.rabbitmq()?).await?;
             }
             // A topic has no separate bindings, so `bind` creates all of it.
-            Broker::RocketMq(_) => {}
+            Broker::RocketMq(_) | Broker::Kafka(_) => {}
         }
         if bindings == Bindings::Present {
             bind(sandbox).await?;
@@ -218,15 +230,17 @@ impl Provisioner {
             let force = if address.is_postgres() { "WITH (FORCE)" } else { "" };
             self.execute(format!("DROP DATABASE IF EXISTS {} {force}", sandbox.name)).await?;
         }
-        if let Broker::RabbitMq(_) = &sandbox.broker {
-            let connection = Connection::open(&sandbox.rabbitmq()?).await?;
-            let channel = connection.open_channel().await?;
-            channel.queue_delete(&sandbox.name, false, false).await?;
-            channel.exchange_delete(&sandbox.name, false).await?;
-            connection.close(Duration::from_secs(5)).await;
-        }
-        if let Broker::RocketMq(cluster) = &sandbox.broker {
-            topic::remove(sandbox, cluster).await?;
+        match &sandbox.broker {
+            Broker::File(_) => {}
+            Broker::RabbitMq(_) => {
+                let connection = Connection::open(&sandbox.rabbitmq()?).await?;
+                let channel = connection.open_channel().await?;
+                channel.queue_delete(&sandbox.name, false, false).await?;
+                channel.exchange_delete(&sandbox.name, false).await?;
+                connection.close(Duration::from_secs(5)).await;
+            }
+            Broker::RocketMq(cluster) => topic::remove(sandbox, cluster).await?,
+            Broker::Kafka(topic) => topic.delete().await?,
         }
         let mut remaining = self.remaining.lock().unwrap_or_else(PoisonError::into_inner);
         remaining.retain(|other| other.name != sandbox.name);
@@ -240,6 +254,7 @@ pub async fn bind(sandbox: &Sandbox) -> anyhow::Result<()> {
         Broker::File(path) => embedded::Queue::open(path).await?.declare(&sandbox.name, &[ROUTE]).await?,
         Broker::RabbitMq(_) => topology(&sandbox.name, Bindings::Present).apply(&sandbox.rabbitmq()?).await?,
         Broker::RocketMq(cluster) => topic::make(sandbox, cluster).await?,
+        Broker::Kafka(topic) => topic.create().await?,
     }
     Ok(())
 }

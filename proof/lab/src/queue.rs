@@ -1,10 +1,12 @@
 //! A minimal queue client for the naive code: publish, receive, acknowledge and requeue.
 
+mod log;
 mod topic;
 
 use std::time::Duration;
 
 use anyhow::{Context, bail};
+use consign::adapters::AnyReceipt;
 use consign_amqp::{Channel, Connection, DeliveryHandle, Properties, Publication, Publisher, Verdict};
 use sqlx::SqlitePool;
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePoolOptions};
@@ -34,6 +36,7 @@ enum Kind {
     File(SqlitePool),
     RabbitMq { channel: Channel, publisher: Publisher, _connection: Connection },
     RocketMq(Box<Topic>),
+    Kafka(Box<log::Log>),
 }
 
 /// A received message that is not yet acknowledged or requeued.
@@ -47,6 +50,7 @@ enum Handle {
     Row(i64),
     Delivery(DeliveryHandle),
     Receipt(consign_rocketmq::Handle),
+    Record(Box<consign_core::delivery::Delivery<AnyReceipt>>),
 }
 
 /// The broker's reply to a publish.
@@ -86,6 +90,7 @@ impl QueueClient {
             Broker::RocketMq(_) => {
                 Kind::RocketMq(Box::new(Topic::open(sandbox, database, proxy_port).await?))
             }
+            Broker::Kafka(topic) => Kind::Kafka(Box::new(log::Log::open(topic).await?)),
         };
         Ok(Self { name: sandbox.name.clone(), kind })
     }
@@ -123,6 +128,7 @@ impl QueueClient {
                 }
             }
             Kind::RocketMq(topic) => topic.publish(topic.message(id, body), within).await,
+            Kind::Kafka(log) => log.publish(id, body).await,
         }
     }
 
@@ -150,6 +156,7 @@ impl QueueClient {
                 drop(publisher.publish(self.publication(id, body), Instant::now() + REPLY_TIMEOUT));
             }
             Kind::RocketMq(topic) => topic.send_blindly(topic.message(id, body)),
+            Kind::Kafka(_) => unreachable!("no scenario on Kafka ignores the reply"),
         }
     }
 
@@ -195,6 +202,11 @@ impl QueueClient {
                 body: received.body.to_vec(),
                 handle: Handle::Receipt(received.handle),
             })),
+            Kind::Kafka(log) => Ok(log.receive().await?.map(|record| Delivery {
+                id: record.message.id.clone().unwrap_or_default(),
+                body: record.message.body.to_vec(),
+                handle: Handle::Record(Box::new(record)),
+            })),
         }
     }
 
@@ -204,13 +216,15 @@ impl QueueClient {
         let deadline = Instant::now() + TIMEOUT;
         while Instant::now() < deadline {
             // Skip the long poll if the topic has nothing left.
-            let nothing_there = matches!(self.kind, Kind::RocketMq(_)) && self.left().await? == 0;
+            let nothing_there =
+                matches!(self.kind, Kind::RocketMq(_) | Kind::Kafka(_)) && self.left().await? == 0;
             if !nothing_there && let Some(delivery) = self.receive().await? {
                 return Ok(Some(delivery));
             }
             // Remaining messages are leased to a consumer that may have crashed.
             empty_since = (self.left().await? == 0).then(|| empty_since.unwrap_or_else(Instant::now));
-            let quiet_time = if matches!(self.kind, Kind::File(_)) { Duration::ZERO } else { QUIET };
+            let quiet_time =
+                if matches!(self.kind, Kind::File(_) | Kind::Kafka(_)) { Duration::ZERO } else { QUIET };
             if empty_since.is_some_and(|since| since.elapsed() >= quiet_time) {
                 return Ok(None);
             }
@@ -222,7 +236,7 @@ impl QueueClient {
     const fn poll_interval(&self) -> Duration {
         match self.kind {
             Kind::File(_) | Kind::RabbitMq { .. } => POLL_INTERVAL,
-            Kind::RocketMq(_) => topic::POLL_INTERVAL,
+            Kind::RocketMq(_) | Kind::Kafka(_) => topic::POLL_INTERVAL,
         }
     }
 
@@ -241,6 +255,7 @@ impl QueueClient {
                 Ok(channel.queue_declare_passive(&self.name).await?.messages.into())
             }
             Kind::RocketMq(topic) => topic.left().await,
+            Kind::Kafka(log) => log.left().await,
         }
     }
 
@@ -248,7 +263,9 @@ impl QueueClient {
     pub fn topic(self) -> anyhow::Result<Topic> {
         match self.kind {
             Kind::RocketMq(topic) => Ok(*topic),
-            Kind::File(_) | Kind::RabbitMq { .. } => bail!("this scenario is not running on RocketMQ"),
+            Kind::File(_) | Kind::RabbitMq { .. } | Kind::Kafka(_) => {
+                bail!("this scenario is not running on RocketMQ")
+            }
         }
     }
 
@@ -264,9 +281,8 @@ impl QueueClient {
                 self.left().await?;
             }
             (Kind::RocketMq(topic), Handle::Receipt(handle)) => topic.ack(&delivery.id, handle).await?,
-            (Kind::File(_) | Kind::RabbitMq { .. } | Kind::RocketMq(_), _) => {
-                unreachable!("the delivery came from another kind of broker")
-            }
+            (Kind::Kafka(log), Handle::Record(record)) => log.ack(*record).await?,
+            _ => unreachable!("the delivery came from another kind of broker"),
         }
         Ok(())
     }
@@ -284,9 +300,7 @@ impl QueueClient {
                 self.left().await?;
             }
             (Kind::RocketMq(topic), Handle::Receipt(handle)) => topic.requeue(handle).await?,
-            (Kind::File(_) | Kind::RabbitMq { .. } | Kind::RocketMq(_), _) => {
-                unreachable!("the delivery came from another kind of broker")
-            }
+            _ => unreachable!("no scenario requeues such a delivery"),
         }
         Ok(())
     }

@@ -110,6 +110,7 @@ actions! {
     DatabaseDown: Bad,
     DatabaseBack: Plain,
     StillAtWork: Bad,
+    JoinedGroup: Plain,
     KeyFenced: Good,
     LocalRolledBack: Plain,
     HalfDiscarded: Bad,

@@ -13,6 +13,7 @@ use consign::adapters::{AnyDestination, AnySource};
 use consign::clock::ProcessClock;
 use consign_broker::{embedded, rabbitmq, rocketmq};
 use consign_config::parts::{self, AnyFilter};
+use consign_config::scratch::Scratch;
 use consign_config::{ConnectionUrl, TlsFiles};
 use consign_filter::{FilterOptions, RedisFilter};
 use consign_stub::Stub;
@@ -35,13 +36,21 @@ pub enum Backend {
     Redis,
     /// A database server and RocketMQ.
     RocketMq,
+    /// A database server and Kafka.
+    Kafka,
 }
 
 impl Backend {
-    pub const ALL: [Self; 5] = [Self::Embedded, Self::Effects, Self::RabbitMq, Self::Redis, Self::RocketMq];
+    pub const ALL: [Self; 6] =
+        [Self::Embedded, Self::Effects, Self::RabbitMq, Self::Redis, Self::RocketMq, Self::Kafka];
 
     pub const fn needs_servers(self) -> bool {
         !matches!(self, Self::Embedded | Self::Effects)
+    }
+
+    /// Returns true if the messages of a crashed consumer return only after many seconds.
+    pub const fn waits(self) -> bool {
+        matches!(self, Self::RocketMq | Self::Kafka)
     }
 
     /// Returns the name used on the command line and in reports.
@@ -52,6 +61,7 @@ impl Backend {
             Self::RabbitMq => "rabbitmq",
             Self::Redis => "redis",
             Self::RocketMq => "rocketmq",
+            Self::Kafka => "kafka",
         }
     }
 }
@@ -79,6 +89,7 @@ pub enum Broker {
     File(PathBuf),
     RabbitMq(Address),
     RocketMq(Cluster),
+    Kafka(Scratch),
 }
 
 /// The message type of a side's RocketMQ topic. It also determines whether the group consumes in order.
@@ -127,11 +138,11 @@ impl Sandbox {
         Ok(cluster)
     }
 
-    /// Returns the route key, which on RocketMQ is the topic name.
+    /// Returns the route key, which on RocketMQ and Kafka is the topic name.
     pub fn route(&self) -> &str {
         match &self.broker {
             Broker::File(_) | Broker::RabbitMq(_) => ROUTE,
-            Broker::RocketMq(_) => &self.name,
+            Broker::RocketMq(_) | Broker::Kafka(_) => &self.name,
         }
     }
 
@@ -176,6 +187,7 @@ impl Sandbox {
                 let destination = rocketmq::RocketMqDestination::start(options, clock.origin()).await?;
                 AnyDestination::RocketMq(Box::new(destination))
             }
+            Broker::Kafka(topic) => topic.open().await?.destination("consign/lab", clock).await?,
         })
     }
 
@@ -209,6 +221,7 @@ impl Sandbox {
                 };
                 AnySource::RocketMq(Box::new(rocketmq::RocketMqSource::start(options).await?))
             }
+            Broker::Kafka(topic) => topic.open().await?.source(&self.name, prefetch, 1 << 20).await?,
         })
     }
 

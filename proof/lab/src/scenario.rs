@@ -77,11 +77,16 @@ macro_rules! scenarios {
     };
 }
 
-const BROKERS: &[Backend] = &[Backend::Embedded, Backend::RabbitMq, Backend::RocketMq];
+const BROKERS: &[Backend] = &[Backend::Embedded, Backend::RabbitMq, Backend::RocketMq, Backend::Kafka];
+/// Kafka has offsets instead of acks, gives a partition to one consumer at a time, and tells its clients
+/// addresses that bypass the lab's proxy.
+const NOT_KAFKA: &[Backend] = &[Backend::Embedded, Backend::RabbitMq, Backend::RocketMq];
 /// RocketMQ has its own versions of these scenarios: it has send statuses and topics instead of confirms and
 /// bindings, and a failing message blocks only its message group.
 const QUEUES: &[Backend] = &[Backend::Embedded, Backend::RabbitMq];
 const ROCKETMQ: &[Backend] = &[Backend::RocketMq];
+const KAFKA: &[Backend] = &[Backend::Kafka];
+const TOPICS: &[Backend] = &[Backend::RocketMq, Backend::Kafka];
 const REDIS: &[Backend] = &[Backend::Embedded, Backend::Redis];
 const HTTP: &[Backend] = &[Backend::Effects];
 
@@ -93,8 +98,8 @@ scenarios! {
     DurableWithoutConfirms, durable_without_confirms, "durable-without-confirms", Messages, Lost, QUEUES, [1, 0];
     SendStatusIgnored, send_status_ignored, "send-status-ignored", Messages, Lost, ROCKETMQ, [1, 0];
     ConfirmWithoutMandatory, confirm_without_mandatory, "confirm-without-mandatory", Messages, Lost, QUEUES, [0, 0];
-    MissingTopic, missing_topic, "missing-topic", Messages, Lost, ROCKETMQ, [0, 0];
-    TimeoutMarkedSent, timeout_marked_sent, "timeout-marked-sent", Messages, Lost, BROKERS, [0, 0];
+    MissingTopic, missing_topic, "missing-topic", Messages, Lost, TOPICS, [0, 0];
+    TimeoutMarkedSent, timeout_marked_sent, "timeout-marked-sent", Messages, Lost, NOT_KAFKA, [0, 0];
     SettleWithoutToken, settle_without_token, "settle-without-token", Messages, Doubled, BROKERS, [0, 0];
     HalfThenDied, half_then_died, "half-then-died", Effects, Wrong, ROCKETMQ, [1, 1];
     DiedBeforeFinalCommit, died_before_final_commit, "died-before-final-commit", Effects, Lost, ROCKETMQ, [1, 1];
@@ -102,17 +107,19 @@ scenarios! {
     CheckBackGivenUp, check_back_given_up, "check-back-given-up", Effects, Lost, ROCKETMQ, [1, 1];
     CheckBackWithoutDatabase, check_back_without_database, "check-back-without-database", Effects, Lost, ROCKETMQ, [1, 1];
     RetryWithNewId, retry_with_new_id, "retry-with-new-id", Effects, Doubled, BROKERS, [1, 1];
-    AckBeforeCommit, ack_before_commit, "ack-before-commit", Effects, Lost, BROKERS, [1, 1];
+    AckBeforeCommit, ack_before_commit, "ack-before-commit", Effects, Lost, NOT_KAFKA, [1, 1];
+    OffsetBeforeTransaction, offset_before_transaction, "offset-before-transaction", Effects, Lost, KAFKA, [1, 1];
     LostAckWithoutMarker, lost_ack_without_marker, "lost-ack-without-marker", Effects, Doubled, BROKERS, [1, 1];
     MarkerOutsideTransaction, marker_outside_transaction, "marker-outside-transaction", Effects, Lost, BROKERS, [1, 1];
     RedisSetnxAlone, redis_setnx_alone, "redis-setnx-alone", Effects, Lost, REDIS, [1, 1];
-    SelectThenInsert, select_then_insert, "select-then-insert", Effects, Doubled, BROKERS, [0, 0];
+    SelectThenInsert, select_then_insert, "select-then-insert", Effects, Doubled, NOT_KAFKA, [0, 0];
     IdOnlyDedup, id_only_dedup, "id-only-dedup", Effects, Lost, BROKERS, [0, 0];
     BatchAckOverUnfinished, batch_ack_over_unfinished, "batch-ack-over-unfinished", Effects, Lost, BROKERS, [1, 1];
     RedeliveryStorm, redelivery_storm, "redelivery-storm", Effects, Doubled, BROKERS, [3, 3];
     PoisonAtTheHead, poison_at_the_head, "poison-at-the-head", Effects, Lost, QUEUES, [0, 0];
     PoisonInAMessageGroup, poison_in_a_message_group, "poison-in-a-message-group", Effects, Lost, ROCKETMQ, [0, 0];
     HandleExpired, handle_expired, "handle-expired", Effects, Doubled, ROCKETMQ, [0, 0];
+    RebalanceInTransaction, rebalance_in_transaction, "rebalance-in-transaction", Effects, Doubled, KAFKA, [0, 0];
     StaleOverwrite, stale_overwrite, "stale-overwrite", Copies, Wrong, BROKERS, [0, 0];
     PurgeBeforeHorizon, purge_before_horizon, "purge-before-horizon", Effects, Doubled, BROKERS, [0, 0];
     ChargeInsideTransaction, charge_inside_transaction, "charge-inside-transaction", Charges, Wrong, HTTP, [1, 1];
@@ -135,6 +142,11 @@ impl Scenario {
             Self::ConfirmWithoutMandatory | Self::MissingTopic => Bindings::Missing,
             _ => Bindings::Present,
         }
+    }
+
+    /// Returns the partition count of the scenario's Kafka topic. One partition keeps all messages in order.
+    pub const fn partitions(self) -> u32 {
+        if matches!(self, Self::RebalanceInTransaction) { 2 } else { 1 }
     }
 
     /// Returns the message type of the scenario's RocketMQ topic.

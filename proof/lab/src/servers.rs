@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use consign_config::scratch::Scratch;
 use consign_config::{
     Config, ConnectionUrl, Database, DestinationConfig, Environment, parts, writes_password,
 };
@@ -11,7 +12,7 @@ use super::sandbox::{Address, Backend, Cluster};
 
 #[derive(Debug, clap::Args)]
 pub struct ServerArguments {
-    /// Use the store, the RabbitMQ and RocketMQ destinations, and the filter of this config file.
+    /// Use the store, the RabbitMQ, RocketMQ and Kafka destinations, and the filter of this config file.
     #[arg(long, value_name = "FILE")]
     config: Option<std::path::PathBuf>,
     /// MySQL URL, such as mysql://root:${PASSWORD}@127.0.0.1:3306/mysql. The lab creates and drops its own
@@ -34,6 +35,9 @@ pub struct ServerArguments {
     /// RocketMQ name servers, such as 127.0.0.1:9876.
     #[arg(long, value_name = "HOST:PORT,...")]
     rocketmq_name_servers: Option<String>,
+    /// Kafka URL, such as kafka://127.0.0.1:9092. The lab creates and deletes its own topics and groups.
+    #[arg(long, value_name = "URL")]
+    kafka: Option<String>,
 }
 
 #[derive(Clone, Default)]
@@ -42,6 +46,7 @@ pub struct Servers {
     pub rabbitmq: Option<Address>,
     pub redis: Option<Address>,
     pub rocketmq: Option<Cluster>,
+    pub kafka: Option<DestinationConfig>,
 }
 
 impl Servers {
@@ -50,14 +55,22 @@ impl Servers {
     pub fn of(arguments: &ServerArguments, asked: bool) -> anyhow::Result<Self> {
         let environment = Environment::of_process();
         let variable = |name: &str| environment.variables.get(name).cloned();
-        let ServerArguments { config, mysql, postgres, rabbitmq, redis, rocketmq, rocketmq_name_servers } =
-            arguments;
+        let ServerArguments {
+            config,
+            mysql,
+            postgres,
+            rabbitmq,
+            redis,
+            rocketmq,
+            rocketmq_name_servers,
+            kafka,
+        } = arguments;
         let mut servers = match config {
             Some(file) => Self::of_config(&Config::load(file, &environment)?, file)?,
             None => Self::default(),
         };
-        let named =
-            [mysql, postgres, rabbitmq, redis, rocketmq].iter().any(|url| url.is_some()) || config.is_some();
+        let named = [mysql, postgres, rabbitmq, redis, rocketmq, kafka].iter().any(|url| url.is_some())
+            || config.is_some();
         let test_server = |name: &str| if asked && !named { variable(name) } else { None };
         let (flag, given, schemes) = match postgres {
             Some(_) => ("--postgres", postgres, ["postgres", "postgresql"]),
@@ -76,12 +89,7 @@ impl Servers {
         ];
         for (flag, given, test_variable, address, schemes) in flags {
             let Some(text) = given.clone().or_else(|| test_server(test_variable)) else { continue };
-            if given.as_deref().is_some_and(writes_password) {
-                eprintln!(
-                    "note: other users on this machine can see the password of {flag} in the process list: \
-                     replace it with ${{PASSWORD}}, put the URL in single quotes, and set that variable"
-                );
-            }
+            warn_of_password(flag, given.as_deref());
             *address = Some(Address::plain(checked(flag, &text, schemes, variable)?));
         }
         let flag = "--rocketmq";
@@ -94,17 +102,27 @@ impl Servers {
                 .ok_or_else(|| usage_error("--rocketmq-name-servers", "is needed with --rocketmq"))?;
             servers.rocketmq = Some(Cluster::new(options, name_servers));
         }
+        if let Some(text) = kafka.clone().or_else(|| test_server("CONSIGN_TEST_KAFKA_URL")) {
+            warn_of_password("--kafka", kafka.as_deref());
+            match Scratch::server("kafka", checked("--kafka", &text, &["kafka", "kafkas"], variable)?) {
+                Ok(cluster) => servers.kafka = Some(cluster),
+                // A build without Kafka still runs on the other test servers.
+                Err(_) if kafka.is_none() => {}
+                Err(error) => return Err(usage_error("--kafka", error.to_string())),
+            }
+        }
         servers.validate()
     }
 
     fn validate(self) -> anyhow::Result<Self> {
-        let brokers = self.rabbitmq.is_some() || self.rocketmq.is_some();
+        let brokers = self.rabbitmq.is_some() || self.rocketmq.is_some() || self.kafka.is_some();
         match (&self.database, brokers, &self.rabbitmq, &self.redis) {
-            (Some(_), false, ..) => {
-                Err(usage_error("--rabbitmq", "or --rocketmq is needed with --mysql or --postgres"))
-            }
+            (Some(_), false, ..) => Err(usage_error(
+                "--rabbitmq",
+                "or --rocketmq or --kafka is needed with --mysql or --postgres",
+            )),
             (None, true, ..) => {
-                Err(usage_error("--mysql", "or --postgres is needed with --rabbitmq or --rocketmq"))
+                Err(usage_error("--mysql", "or --postgres is needed with --rabbitmq, --rocketmq or --kafka"))
             }
             (None, false, _, Some(_)) | (Some(_), true, None, Some(_)) => {
                 Err(usage_error("--mysql", "(or --postgres) and --rabbitmq are needed with --redis"))
@@ -146,7 +164,8 @@ impl Servers {
             let name_servers: Vec<String> = cluster.name_servers.iter().map(ToString::to_string).collect();
             anyhow::Ok(Cluster::new(parts::rocketmq::connect_options(&cluster)?, name_servers.join(";")))
         });
-        Ok(Self { database, rabbitmq, redis, rocketmq: rocketmq.transpose()? })
+        let kafka = config.destinations.values().find(|destination| destination.kind() == "kafka").cloned();
+        Ok(Self { database, rabbitmq, redis, rocketmq: rocketmq.transpose()?, kafka })
     }
 
     /// Returns the backends that these servers support.
@@ -157,8 +176,18 @@ impl Servers {
             Backend::RabbitMq => both,
             Backend::Redis => both && self.redis.is_some(),
             Backend::RocketMq => self.database.is_some() && self.rocketmq.is_some(),
+            Backend::Kafka => self.database.is_some() && self.kafka.is_some(),
         };
         Backend::ALL.into_iter().filter(available).collect()
+    }
+}
+
+fn warn_of_password(flag: &str, url: Option<&str>) {
+    if url.is_some_and(writes_password) {
+        eprintln!(
+            "note: other users on this machine can see the password of {flag} in the process list: replace it \
+             with ${{PASSWORD}}, put the URL in single quotes, and set that variable"
+        );
     }
 }
 

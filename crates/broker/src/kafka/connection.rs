@@ -85,7 +85,8 @@ impl fmt::Debug for Sasl {
 }
 
 impl SaslMechanism {
-    fn name(self) -> &'static str {
+    /// Returns the standard name.
+    pub fn name(self) -> &'static str {
         match self {
             Self::Plain => "PLAIN",
             Self::ScramSha256 => "SCRAM-SHA-256",

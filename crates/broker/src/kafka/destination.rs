@@ -93,7 +93,8 @@ pub enum Compression {
 }
 
 impl Compression {
-    fn name(self) -> &'static str {
+    /// Returns the name in Kafka's settings.
+    pub fn name(self) -> &'static str {
         match self {
             Self::None => "none",
             Self::Gzip => "gzip",

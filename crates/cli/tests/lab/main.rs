@@ -1,5 +1,7 @@
-//! Runs `consign lab` on SQLite and the embedded queue. The `rocketmq` module runs it on MySQL and RocketMQ.
+//! Runs `consign lab` on SQLite and the embedded queue. The modules run it on servers.
 
+#[cfg(feature = "kafka")]
+mod kafka;
 mod rocketmq;
 
 use std::path::Path;
@@ -47,7 +49,8 @@ const EFFECTS: [&str; 11] = [
 ];
 
 /// Environment variables that supply servers when no flag names them.
-const SERVERS: [&str; 5] = [
+const SERVERS: [&str; 6] = [
+    "CONSIGN_TEST_KAFKA_URL",
     "CONSIGN_TEST_MYSQL_URL",
     "CONSIGN_TEST_RABBITMQ_URL",
     "CONSIGN_TEST_REDIS_URL",
@@ -156,6 +159,7 @@ fn an_unknown_name_is_a_usage_error_that_lists_the_choices() {
 fn a_backend_without_its_servers_is_a_usage_error() {
     for (arguments, missing) in [
         (&["--only", "rabbitmq"][..], "--mysql and --rabbitmq"),
+        (&["--only", "kafka"], "--mysql and --kafka"),
         (&["--only", "redis"], "--mysql, --rabbitmq and --redis"),
         (&["--only", "rocketmq"], "--mysql, --rocketmq and --rocketmq-name-servers"),
         (
@@ -163,7 +167,7 @@ fn a_backend_without_its_servers_is_a_usage_error() {
             "--rocketmq-name-servers: is needed",
         ),
         (&["--only", "handle-expired"], "other backends"),
-        (&["--mysql", "mysql://root@127.0.0.1/x"], "--rabbitmq: or --rocketmq is needed"),
+        (&["--mysql", "mysql://root@127.0.0.1/x"], "--rabbitmq: or --rocketmq or --kafka is needed"),
         (
             &["--mysql", "postgres://root@127.0.0.1/x", "--rabbitmq", "amqp://127.0.0.1/"],
             "--mysql: must begin with mysql://",

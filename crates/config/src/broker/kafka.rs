@@ -14,6 +14,7 @@ mod inspect;
 pub mod keys;
 mod open;
 mod routes;
+mod scratch;
 
 const GROUP_BYTES_MAX: usize = 255;
 const SYSTEM_TOPICS: [&str; 4] =

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
-use consign::adapters::AnyDestination;
+use consign::adapters::{AnyDestination, AnyReceipt, AnySource};
 use consign::clock::ProcessClock;
 use consign::consumer::{
     ConflictPolicy, ConsumerRuntime, ConsumerSettings, DeadLetters, Interpret, Observation, Observe,
@@ -19,12 +19,13 @@ use consign_core::declared::{
     Binding, BindingSource, Bindings, ComparedBinding, DeclaredComparison, DeclaredConsumer, ExpectRows,
     KeyTemplate, Statement,
 };
+use consign_core::delivery::Delivery;
 use consign_core::event::{Aggregate, Event, EventId};
 use consign_core::filter::NoFilter;
 use consign_core::inbox::{HandlerError, Inbox};
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, InboxTransaction, PublishMode};
+use consign_core::ports::{Destination, InboxTransaction, PublishMode, Source};
 use consign_core::route::{DestinationName, Route};
 use consign_core::value::ValueType;
 use consign_store::Transaction;
@@ -33,7 +34,6 @@ use tokio::sync::Notify;
 
 use super::Arguments;
 use super::scratch::{ACCOUNT_COUNT, AWARD, NAME, Scratch};
-use crate::queue::wait_until_ready;
 
 const ROUNDS: u32 = 3;
 /// Points awarded per order.
@@ -47,6 +47,8 @@ pub struct Figures {
     pub single: Vec<f64>,
     /// Deliveries per second of a declared consumer with batching.
     pub batched: Vec<f64>,
+    /// Like `batched`, from the RabbitMQ of `--against`.
+    pub against: Vec<f64>,
     /// Like `batched`, with duplicates among the deliveries.
     pub repeats: Vec<f64>,
     /// Like `repeats`, with the configured filter. Empty if the config has no filter.
@@ -70,7 +72,12 @@ struct Batching {
     prefetch: u16,
 }
 
-pub async fn consume(config: &Config, scratch: &Scratch, arguments: &Arguments) -> anyhow::Result<Figures> {
+pub async fn consume(
+    config: &Config,
+    scratch: &Scratch,
+    against: Option<&Scratch>,
+    arguments: &Arguments,
+) -> anyhow::Result<Figures> {
     let mut figures = Figures::default();
     let plain = Arc::new(AnyFilter::None(NoFilter));
     let filter = config.filter.as_ref().map(|_| AnyFilter::open(config).map(Arc::new)).transpose()?;
@@ -82,14 +89,27 @@ pub async fn consume(config: &Config, scratch: &Scratch, arguments: &Arguments) 
     let per_round = arguments.messages / ROUNDS;
     // Use fewer deliveries for the slow configurations.
     let (few, some) = ((per_round / 10).max(500), (per_round / 4).max(500));
+    if let Some(against) = against {
+        against.queue.create().await?;
+    }
+    if scratch.queue.is_kafka {
+        eprintln!("bench: warming up the broker");
+        for scratch in against.into_iter().chain([scratch; 2]) {
+            run(scratch, &declared("bench")?, &plain, batched, (per_round, 0.0), &mut figures).await?;
+        }
+    }
     for round in 1..=ROUNDS {
         eprintln!("bench: round {round} of {ROUNDS}: {few} deliveries, one transaction each");
         let speed = run(scratch, &declared("bench")?, &plain, single, (few, 0.0), &mut figures).await?;
         figures.single.push(speed);
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} deliveries in batches");
-        let speed =
-            run(scratch, &declared("bench")?, &plain, batched, (per_round, 0.0), &mut figures).await?;
-        figures.batched.push(speed);
+        let mut sides = [Some((true, scratch)), against.map(|it| (false, it))];
+        sides.rotate_left(round as usize % 2);
+        for (is_configured, scratch) in sides.into_iter().flatten() {
+            let speed =
+                run(scratch, &declared("bench")?, &plain, batched, (per_round, 0.0), &mut figures).await?;
+            if is_configured { &mut figures.batched } else { &mut figures.against }.push(speed);
+        }
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} deliveries in batches, with duplicates");
         let speed =
             run(scratch, &declared("bench")?, &plain, batched, (per_round, arguments.repeats), &mut figures)
@@ -145,8 +165,7 @@ where
 async fn publish(scratch: &Scratch, deliveries: u32, repeats: f64) -> anyhow::Result<u64> {
     const IN_FLIGHT: usize = 256;
     let clock = ProcessClock::start();
-    let destination = scratch.queue.destination(clock);
-    wait_until_ready(&destination).await?;
+    let destination = scratch.queue.destination(clock).await?;
     let mut distinct = 0_u32;
     let mut owed = 0.0;
     let orders: Vec<u32> = (0..deliveries)
@@ -163,7 +182,7 @@ async fn publish(scratch: &Scratch, deliveries: u32, repeats: f64) -> anyhow::Re
         .collect();
     let outcomes = stream::iter(orders).map(|order| {
         let deadline = clock.now().plus(Duration::from_mins(1));
-        let route = Route { destination: DestinationName::new(NAME), key: "OrderPaid".into() };
+        let route = Route { destination: DestinationName::new(NAME), key: NAME.into() };
         destination.publish(PublishMode::Window, Publish { event: Arc::new(paid(order)), route, deadline })
     });
     let mut outcomes = outcomes.buffer_unordered(IN_FLIGHT);
@@ -208,6 +227,28 @@ impl Observe for Counter {
     }
 }
 
+/// A source whose first delivery has arrived, so that connecting and joining a group are not measured.
+struct Joined {
+    first: Option<Delivery<AnyReceipt>>,
+    source: AnySource,
+}
+
+impl Source for Joined {
+    type Receipt = AnyReceipt;
+
+    async fn next(&mut self) -> Option<Delivery<AnyReceipt>> {
+        if self.first.is_some() { self.first.take() } else { self.source.next().await }
+    }
+
+    async fn stop(&mut self) {
+        self.source.stop().await;
+    }
+
+    async fn close(self) {
+        self.source.close().await;
+    }
+}
+
 /// Consumes all deliveries and returns the elapsed time.
 async fn drain<C>(
     scratch: &Scratch,
@@ -231,7 +272,9 @@ where
         settings: settings(batching),
         clock: ProcessClock::start(),
     };
-    let source = scratch.queue.source(batching.prefetch)?;
+    let mut source = scratch.queue.source(batching.prefetch).await?;
+    let first = tokio::time::timeout(DEADLINE, source.next()).await.context("no message was delivered")?;
+    let source = Joined { first, source };
     let (trigger, asked) = shutdown();
     let started = Instant::now();
     let running = tokio::spawn(runtime.run(source, asked));

@@ -1,4 +1,4 @@
-//! The temporary tables, exchange and queue of `bench consume`.
+//! The temporary tables and queue or topic of `bench consume`.
 
 use anyhow::ensure;
 use consign_config::Config;
@@ -6,10 +6,10 @@ use consign_core::value::ValueType;
 use consign_store::mapping::{ComparisonColumn, Identifier, MarkerMapping};
 
 use crate::database::Database;
-use crate::queue::Queue;
+use crate::queue::{Queue, READABLE};
 use consign_store::{Inbox, Schema};
 
-/// Name of the exchange and the queue.
+/// Name of the queue, or of the topic and the group.
 pub const NAME: &str = "consign_bench_consume";
 const MARKERS: &str = "consign_bench_consumed";
 /// The name has no `consign` prefix, because statements that mention such a name are executed one by one.
@@ -18,7 +18,7 @@ pub const ACCOUNT_COUNT: u32 = 10_000;
 pub const AWARD: &str = "UPDATE bench_points_account SET points = points + :amount WHERE user_id = :user_id";
 
 pub struct Scratch {
-    database: Database,
+    pub database: Database,
     pub queue: Queue,
 }
 
@@ -33,7 +33,7 @@ pub struct Effects {
 impl Scratch {
     /// Creates the tables and the queue, replacing any left by an interrupted run.
     pub async fn create(config: &Config) -> anyhow::Result<Self> {
-        let queue = Queue::of(config, NAME, "bench consume")?;
+        let queue = Queue::of(config, NAME, "bench consume", READABLE)?;
         let database = Database::open(config, config.store.connections, "bench consume").await?;
         let scratch = Self { database, queue };
         scratch.remove().await?;

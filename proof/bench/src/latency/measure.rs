@@ -10,18 +10,18 @@ use consign_config::Config;
 use consign_core::event::NewEvent;
 use consign_store::Outbox;
 use sqlx::{AssertSqlSafe, Connection};
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::database::{Database, mapping, on_server};
-use crate::queue::Queue;
+use crate::queue::{Queue, READABLE};
 use crate::relay_process::{RelayProcess, Task};
 use crate::runner::{Report, interruptible};
 
 use super::Arguments;
 use super::timeline::Timeline;
 
-/// Name of the exchange, the queue and the outbox table.
+/// Name of the queue or topic, and of the outbox table.
 const NAME: &str = "consign_bench_latency";
 /// The business table.
 const ORDERS: &str = "bench_purchase_order";
@@ -33,7 +33,7 @@ const QUIET: Duration = Duration::from_secs(15);
 const START_DEADLINE: Duration = Duration::from_mins(1);
 
 pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Report> {
-    let queue = Queue::of(config, NAME, "bench latency")?;
+    let queue = Queue::of(config, NAME, "bench latency", READABLE)?;
     let database = Database::open(config, arguments.connections + 2, "bench latency").await?;
     let remove = async || {
         database.drop_tables(&[NAME, ORDERS]).await?;
@@ -70,7 +70,7 @@ async fn measure(
         (format!("wakeup = {text}"), Some(Notifier::new(address)?))
     };
     let line = if arguments.is_exclusive(config) { line + "\nmode = \"exclusive\"" } else { line };
-    let task = Task { table: NAME, key: "{event_type}", relay: &line };
+    let task = Task { table: NAME, relay: &line };
 
     let producers = Arc::new(Producers { database: database.clone(), notifier });
     let rate = match arguments.load {
@@ -78,17 +78,22 @@ async fn measure(
         None => arguments.rate,
     };
     let mut relay = RelayProcess::start(config, queue, task)?;
-    start_up(&mut relay, queue, &producers).await?;
+    // One consumer serves both timelines, because joining a Kafka group can outlast the warm-up.
+    let first = Arc::new(Timeline::start(1, 1));
+    let (switch, current) = tokio::sync::watch::channel(Arc::clone(&first));
+    let record = move |payload: Payload| _ = current.borrow().delivered(payload.event);
+    let mut consuming = JoinSet::new();
+    consuming.spawn(queue.clone().read(2000, record));
+    start_up(&mut relay, &first, &producers).await?;
     let warm_up = rate * WARM_UP;
     let events = rate.checked_mul(arguments.seconds).context("too many events: lower --rate or --seconds")?;
     let all = warm_up.checked_add(events).context("too many events: lower --rate or --seconds")?;
     eprintln!("bench: {events} events at {rate} per second, after a warm-up of {WARM_UP} s");
     let timeline = Arc::new(Timeline::start(all, rate));
-    let consuming = consume(queue, Arc::clone(&timeline));
+    switch.send_replace(Arc::clone(&timeline));
     produce(&producers, &timeline, arguments.connections, all).await?;
     await_deliveries(&mut relay, &timeline).await?;
-    ensure!(!consuming.is_finished(), "the consumer stopped unexpectedly");
-    consuming.abort();
+    ensure!(consuming.try_join_next().is_none(), "the consumer stopped unexpectedly");
     relay.stop().await?;
     let (latency, commit) = (timeline.latencies(warm_up), timeline.commits(warm_up));
     Ok(Report::default()
@@ -119,17 +124,18 @@ async fn rate_at(load: f64, producers: &Arc<Producers>, connections: u32) -> any
 }
 
 /// Waits until one event has been committed, relayed and delivered.
-async fn start_up(relay: &mut RelayProcess, queue: &Queue, producers: &Producers) -> anyhow::Result<()> {
-    let timeline = Arc::new(Timeline::start(1, 1));
-    let consuming = consume(queue, Arc::clone(&timeline));
-    producers.produce(&timeline, &AtomicU32::new(0), 1, u32::MAX).await?;
+async fn start_up(
+    relay: &mut RelayProcess,
+    timeline: &Timeline,
+    producers: &Producers,
+) -> anyhow::Result<()> {
+    producers.produce(timeline, &AtomicU32::new(0), 1, u32::MAX).await?;
     let end = Instant::now() + START_DEADLINE;
     while timeline.missing() > 0 {
         relay.check()?;
         ensure!(Instant::now() < end, "no event was delivered within {START_DEADLINE:?}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    consuming.abort();
     Ok(())
 }
 
@@ -205,10 +211,4 @@ async fn await_deliveries(relay: &mut RelayProcess, timeline: &Timeline) -> anyh
 #[derive(serde::Deserialize)]
 struct Payload {
     event: u32,
-}
-
-fn consume(queue: &Queue, timeline: Arc<Timeline>) -> JoinHandle<anyhow::Result<()>> {
-    tokio::spawn(queue.clone().read(2000, move |payload: Payload| {
-        timeline.delivered(payload.event);
-    }))
 }

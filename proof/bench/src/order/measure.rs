@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, ensure};
 use consign_config::Config;
 use consign_core::relay::{DeadHead, RelaySettings};
-use tokio::task::JoinHandle;
+use tokio::task::JoinSet;
 
 use crate::relay_process::{RelayProcess, Task};
 
@@ -144,7 +144,7 @@ fn start(config: &Config, scratch: &Scratch, relay: &str) -> anyhow::Result<Rela
         let ordered = RelaySettings::ordered(DeadHead::default());
         config.relay.settings.held_rows = config.relay.settings.held_rows.max(ordered.held_rows);
     }
-    let task = Task { table: TABLE, key: "order.{aggregate_id}", relay };
+    let task = Task { table: TABLE, relay };
     RelayProcess::start(&config, &scratch.queue, task)
 }
 
@@ -162,7 +162,8 @@ async fn drained(scratch: &Scratch, relay: &mut RelayProcess) -> anyhow::Result<
 /// Reads the queue continuously, because a growing queue would slow the broker down.
 struct Consumer {
     audit: Arc<Mutex<Audit>>,
-    reading: JoinHandle<anyhow::Result<()>>,
+    /// Dropping the set stops the task, also after Ctrl-C. A Kafka group can be deleted only without members.
+    reading: JoinSet<anyhow::Result<()>>,
 }
 
 #[derive(serde::Deserialize)]
@@ -175,15 +176,15 @@ impl Consumer {
     fn start(scratch: &Scratch) -> Self {
         let audit = Arc::new(Mutex::new(Audit::default()));
         let shared = Arc::clone(&audit);
-        let reading =
-            tokio::spawn(scratch.queue.clone().read(1000, move |Payload { aggregate, version }| {
-                shared.lock().unwrap_or_else(PoisonError::into_inner).delivered(aggregate, version);
-            }));
+        let mut reading = JoinSet::new();
+        reading.spawn(scratch.queue.clone().read(1000, move |Payload { aggregate, version }| {
+            shared.lock().unwrap_or_else(PoisonError::into_inner).delivered(aggregate, version);
+        }));
         Self { audit, reading }
     }
 
     /// Waits until `events` distinct events have arrived or deliveries stop, and returns the audit.
-    async fn finish(self, events: u64) -> anyhow::Result<Audit> {
+    async fn finish(mut self, events: u64) -> anyhow::Result<Audit> {
         const QUIET: Duration = Duration::from_secs(10);
         let lock = || self.audit.lock().unwrap_or_else(PoisonError::into_inner);
         let seen = || {
@@ -192,14 +193,13 @@ impl Consumer {
         };
         let (mut last, mut since) = (seen(), Instant::now());
         while lock().events < events && since.elapsed() < QUIET {
-            ensure!(!self.reading.is_finished(), "the consumer stopped unexpectedly");
+            ensure!(self.reading.try_join_next().is_none(), "the consumer stopped unexpectedly");
             tokio::time::sleep(Duration::from_millis(20)).await;
             let now = seen();
             if now != last {
                 (last, since) = (now, Instant::now());
             }
         }
-        self.reading.abort();
         let audit = std::mem::take(&mut *lock());
         Ok(audit)
     }

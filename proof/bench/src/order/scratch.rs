@@ -1,13 +1,13 @@
-//! The temporary table, exchange and queue of `bench order`.
+//! The temporary table and queue or topic of `bench order`.
 
 use anyhow::Context;
 use consign_config::Config;
 use consign_store::{PayloadColumn, Schema};
 
 use crate::database::{Database, mapping};
-use crate::queue::Queue;
+use crate::queue::{Queue, READABLE};
 
-/// Name of the exchange and the queue.
+/// Name of the queue or topic.
 pub const NAME: &str = "consign_bench_order";
 pub const TABLE: &str = "consign_bench_order";
 /// Consecutive events per aggregate. Real orders do not advance in strict rotation.
@@ -30,7 +30,7 @@ pub struct Scratch {
 impl Scratch {
     /// Creates the table, replacing anything left by an interrupted run.
     pub async fn create(config: &Config) -> anyhow::Result<Self> {
-        let queue = Queue::of(config, NAME, "bench order")?;
+        let queue = Queue::of(config, NAME, "bench order", READABLE)?;
         let database = Database::open(config, config.store.connections, "bench order").await?;
         let scratch = Self { database, queue };
         scratch.remove().await?;
@@ -53,8 +53,7 @@ impl Scratch {
     pub async fn fill(&self, aggregates: u32, events: u32) -> anyhow::Result<()> {
         const CHUNK: u32 = 50_000;
         // Discard duplicates left by the previous round.
-        self.queue.delete().await?;
-        self.queue.create().await?;
+        self.queue.renew().await?;
         self.database.sql(format!("TRUNCATE TABLE {TABLE}")).await?;
         let cycle = u64::from(aggregates) * u64::from(RUN);
         let (object, by) = self.database.either(("JSON_OBJECT", "DIV"), ("jsonb_build_object", "/"));

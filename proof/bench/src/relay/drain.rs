@@ -40,7 +40,7 @@ pub struct Drain {
 /// Drains `rows` from each shard with `relays` relays per shard. Server counters come from the first shard.
 pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> anyhow::Result<Drain> {
     let first = shards.first().context("there is no database to drain")?;
-    first.broker.renew().await?;
+    first.queue.renew().await?;
     let mut backlogs = Vec::new();
     for scratch in shards {
         scratch.database.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
@@ -71,6 +71,9 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
         ensure!(unsent == 0, "the relay did not send {unsent} of {rows} rows");
         events += f64::from(rows);
     }
+    if first.queue.is_kafka {
+        first.queue.expect(shards.len() * rows as usize).await?;
+    }
     let (_, polls) = drained[0];
     per_event.entry("statements").and_modify(|statements| *statements -= f64::from(polls));
     for (name, count) in &mut per_event {
@@ -83,9 +86,9 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
 fn start(scratch: &Scratch, (_, mode, on_sent): Mode) -> anyhow::Result<RelayProcess> {
     let sections =
         format!("[[outbox]]\ntable = \"{OUTBOX}\"\non_sent = \"{on_sent}\"\n[relay]\nmode = \"{mode}\"\n");
-    let sections = sections + &numbers(&scratch.config) + &scratch.broker.sections();
+    let sections = sections + &numbers(&scratch.config) + &scratch.queue.sections();
     let (mut command, folder) = on_store("relay", &scratch.config, &sections)?;
-    command.env("CONSIGN_BENCH_BROKER_URL", scratch.broker.url());
+    command.env(consign_config::scratch::Scratch::URL, &scratch.queue.scratch.url);
     RelayProcess::spawn(command, folder)
 }
 

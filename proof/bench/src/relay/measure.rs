@@ -23,13 +23,13 @@ use consign_core::time::Draw;
 use consign_store::Outbox;
 use consign_store::retention::AttemptLog;
 
-use super::broker::NAME;
 use super::drain::{Drain, MODES, drain};
-use super::scratch::{Backlog, FRESH, HISTORY, OUTBOX, Scratch};
+use super::scratch::{Backlog, FRESH, HISTORY, NAME, OUTBOX, Scratch};
 use crate::database::{CLAIM_ROWS, Fill, timed_claim};
-use crate::queue::wait_until_ready;
 
 pub const ROUNDS: u32 = 5;
+/// The index of exclusive mode in [`MODES`].
+const EXCLUSIVE: usize = 1;
 /// Rows per round for the row-by-row relay, which is too slow for a full backlog.
 const ONE_BY_ONE_ROWS: u32 = 300;
 /// Time limit for draining the backlog.
@@ -39,6 +39,8 @@ const DEADLINE: Duration = Duration::from_mins(10);
 pub struct Figures {
     /// Drains through a relay process to the broker, for each of [`MODES`] and per round.
     pub drains: [Vec<Drain>; MODES.len()],
+    /// Rows per second in exclusive mode to the RabbitMQ of `--against`, per round.
+    pub against_per_second: Vec<f64>,
     /// Rows per second of claiming and settling in sequence, without engine or broker, per round.
     pub store_limit_per_second: Vec<f64>,
     /// Rows per second of the relay's engine without a broker, per round.
@@ -53,9 +55,22 @@ pub struct Figures {
     pub claim_ratio: f64,
 }
 
-pub async fn relay(config: &Config, scratch: &Scratch, rows: u32, sent_rows: u32) -> anyhow::Result<Figures> {
+pub async fn relay(
+    config: &Config,
+    scratch: &Scratch,
+    against: Option<&Scratch>,
+    rows: u32,
+    sent_rows: u32,
+) -> anyhow::Result<Figures> {
     let mut figures = Figures::default();
     let per_round = rows / ROUNDS;
+    let drain = |scratch, mode| drain(std::slice::from_ref(scratch), 1, mode, per_round);
+    if scratch.queue.is_kafka {
+        eprintln!("bench: warming up the broker");
+        for scratch in against.into_iter().chain([scratch; 3]) {
+            drain(scratch, MODES[EXCLUSIVE]).await?;
+        }
+    }
     for round in 1..=ROUNDS {
         eprintln!(
             "bench: round {round} of {ROUNDS}: {per_round} rows without a broker, in sequence and pipelined"
@@ -68,12 +83,22 @@ pub async fn relay(config: &Config, scratch: &Scratch, rows: u32, sent_rows: u32
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} rows through a relay process to the broker");
         for turn in 0..MODES.len() {
             let mode = (turn + round as usize) % MODES.len();
-            figures.drains[mode].push(drain(std::slice::from_ref(scratch), 1, MODES[mode], per_round).await?);
+            let mut sides =
+                [Some((true, scratch)), against.filter(|_| mode == EXCLUSIVE).map(|it| (false, it))];
+            sides.rotate_left(round as usize % 2);
+            for (is_configured, scratch) in sides.into_iter().flatten() {
+                let drain = drain(scratch, MODES[mode]).await?;
+                if is_configured {
+                    figures.drains[mode].push(drain);
+                } else {
+                    figures.against_per_second.push(drain.per_second);
+                }
+            }
         }
         eprintln!("bench: round {round} of {ROUNDS}: {ONE_BY_ONE_ROWS} rows one by one");
         scratch.fill(OUTBOX, ONE_BY_ONE_ROWS).await?;
         figures.one_by_one_per_second.push(one_by_one(scratch).await?);
-        scratch.broker.renew().await?;
+        scratch.queue.renew().await?;
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} rows with and without the attempt log");
         // Alternate the order, because the second run benefits from warm caches.
         let logs = [AttemptLog::All, AttemptLog::Off];
@@ -201,16 +226,14 @@ pub async fn draining(
 async fn one_by_one(scratch: &Scratch) -> anyhow::Result<f64> {
     let clock = ProcessClock::start();
     let store = scratch.database.outbox(OUTBOX)?;
-    let destination = scratch.broker.destination(clock).await?;
-    wait_until_ready(&destination).await?;
+    let destination = scratch.queue.destination(clock).await?;
     let limits = RelaySettings::default();
     let started = Instant::now();
     let mut rows = 0_u32;
     let one_row =
         || ClaimRequest::new(1, usize::MAX, Duration::from_secs(30), SystemDraw.bits(), clock.now());
     while let Some(claim) = store.claim(one_row()).await?.claims.pop() {
-        let key = scratch.broker.key(&claim.event().event_type);
-        let route = Route { destination: DestinationName::new(NAME), key };
+        let route = Route { destination: DestinationName::new(NAME), key: NAME.into() };
         let Ok((publish, pending)) = claim.start(clock.now(), limits.publish, route) else {
             bail!("the lease expired before the row was published")
         };

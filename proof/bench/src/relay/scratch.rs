@@ -6,10 +6,11 @@ use consign_core::event::{EventId, NewEvent};
 use consign_store::Outbox;
 use consign_store::retention::{AttemptLog, Keeping};
 
-use super::broker::Broker;
-
 use crate::database::{Database, mapping, on_server};
+use crate::queue::Queue;
 
+/// Name of the queue or topic.
+pub const NAME: &str = "consign_bench";
 /// The table that is drained.
 pub const OUTBOX: &str = "consign_bench_outbox";
 /// An outbox table with many SENT rows.
@@ -23,11 +24,12 @@ pub struct Backlog {
     pub last: EventId,
 }
 
+#[derive(Clone)]
 pub struct Scratch {
     /// The config whose `[store]` holds the tables.
     pub config: Config,
     pub database: Database,
-    pub broker: Broker,
+    pub queue: Queue,
     payload_bytes: u32,
 }
 
@@ -35,16 +37,22 @@ impl Scratch {
     /// Creates the tables and the queue or topic, replacing any left by an interrupted run.
     pub async fn create(config: &Config, payload_bytes: u32) -> anyhow::Result<Self> {
         let database = Database::open(config, config.store.connections, "bench relay").await?;
-        let scratch = Self { config: config.clone(), database, broker: Broker::of(config)?, payload_bytes };
+        let queue = Queue::of(config, NAME, "bench relay", &["RabbitMQ", "RocketMQ", "Kafka"])?;
+        let scratch = Self { config: config.clone(), database, queue, payload_bytes };
         scratch.remove().await?;
         scratch.database.create_outboxes(&[OUTBOX, HISTORY, FRESH]).await?;
-        scratch.broker.create().await?;
+        scratch.queue.create().await?;
         Ok(scratch)
+    }
+
+    /// Returns the same tables with another broker.
+    pub fn with_queue(&self, queue: Queue) -> Self {
+        Self { queue, ..self.clone() }
     }
 
     pub async fn remove(&self) -> anyhow::Result<()> {
         self.database.drop_tables(&[OUTBOX, HISTORY, FRESH]).await?;
-        self.broker.remove().await
+        self.queue.delete().await
     }
 
     pub fn outbox_with_log(&self, table: &str, attempts: AttemptLog) -> anyhow::Result<Outbox> {

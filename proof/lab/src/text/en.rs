@@ -100,6 +100,7 @@ pub const fn action(action: Action) -> &'static str {
         Action::DatabaseDown => "database becomes unreachable",
         Action::DatabaseBack => "database recovers",
         Action::StillAtWork => "is still working when the invisible time ends",
+        Action::JoinedGroup => "joins the group; a rebalance starts",
         Action::KeyFenced => "commits a rollback marker, blocking a late commit",
         Action::LocalRolledBack => "cannot insert its marker and rolls back",
         Action::HalfDiscarded => "broker discards the half message",
@@ -240,6 +241,15 @@ pub const fn story(id: Scenario) -> Story {
             naive: "Acknowledges on receipt, as auto-ack does. Crashes at the third message.",
             consign: "Acknowledges only after the commit, so the broker redelivers the message.",
         },
+        Scenario::OffsetBeforeTransaction => Story {
+            title: "offset committed too early",
+            failure: "The consumer commits a record's offset and crashes before it commits the effect. After \
+                      the restart, the group continues with the next record.",
+            naive: "Commits the offset on receipt, as auto-commit may do when other threads handle the records. \
+                    Crashes at the third record.",
+            consign: "Commits an offset only after the transactions of that record and of all earlier ones, \
+                      so the group reads the record again.",
+        },
         Scenario::LostAckWithoutMarker => Story {
             title: "lost ack, no deduplication",
             failure: "The consumer commits the effect and crashes before it acknowledges. The broker \
@@ -320,6 +330,15 @@ pub const fn story(id: Scenario) -> Story {
             naive: "Both consumers award the points. The broker silently ignores the late ack.",
             consign: "Extends the invisible time while the handler runs. A second consumer would also find \
                       the deduplication record.",
+        },
+        Scenario::RebalanceInTransaction => Story {
+            title: "rebalance during a transaction",
+            failure: "A second consumer joins the group while the first has an open transaction. A partition \
+                      moves, and its new owner receives the unfinished record too.",
+            naive: "Relies on one owner per partition and keeps no deduplication record. Both consumers award \
+                    the points.",
+            consign: "Both transactions insert the same marker, so only one applies the effect. The former \
+                      owner commits no further offset for that partition.",
         },
         Scenario::StaleOverwrite => Story {
             title: "an old version overwrites a new one",
@@ -432,7 +451,7 @@ pub const fn backends(id: Scenario) -> &'static str {
             "RabbitMQ confirms and returns the message. Embedded: the INSERT into the bound queues \
              adds no row, and the row count is not checked."
         }
-        Scenario::MissingTopic => "RocketMQ with autoCreateTopicEnable=false.",
+        Scenario::MissingTopic => "RocketMQ with autoCreateTopicEnable=false, or Kafka.",
         Scenario::TimeoutMarkedSent => {
             "RabbitMQ and RocketMQ: the connection drops the message. Embedded: another writer \
              locks the queue file."
@@ -457,9 +476,11 @@ pub const fn backends(id: Scenario) -> &'static str {
              not block."
         }
         Scenario::HandleExpired => "RocketMQ: an invisible time of 10 s.",
+        Scenario::OffsetBeforeTransaction => "Kafka: a topic with one partition.",
+        Scenario::RebalanceInTransaction => "Kafka: a topic with two partitions and one record in each.",
         _ if matches!(id.backends(), [Backend::Effects]) => {
             "Any database. The lab uses SQLite and a local stub provider."
         }
-        _ => "Any database and broker: embedded, or MySQL or PostgreSQL with RabbitMQ or RocketMQ.",
+        _ => "Any database and broker: embedded, or MySQL or PostgreSQL with a broker server.",
     }
 }

@@ -98,6 +98,7 @@ pub const fn action(action: Action) -> &'static str {
         Action::DatabaseDown => "数据库没有回答",
         Action::DatabaseBack => "数据库恢复",
         Action::StillAtWork => "处理时间超过消息的不可见时间",
+        Action::JoinedGroup => "加入消费组，再均衡开始",
         Action::KeyFenced => "回滚标记已提交：谁也不能再提交",
         Action::LocalRolledBack => "标记被拒绝，本地事务回滚",
         Action::HalfDiscarded => "broker 问满次数，放弃了这条消息",
@@ -205,6 +206,12 @@ pub const fn story(id: Scenario) -> Story {
             naive: "收到即确认（自动确认也一样），然后处理；在第三条消息处崩溃。",
             consign: "确认需要许可，而只有提交才给出许可；消息会再次投递。",
         },
+        Scenario::OffsetBeforeTransaction => Story {
+            title: "位点提交得太早",
+            failure: "消费者先提交了记录的位点（offset），在提交业务事务之前崩溃。重启后，消费组从下一条记录继续。",
+            naive: "收到记录就提交位点；由其他线程处理记录时，自动提交也可能如此。在第三条记录处崩溃。",
+            consign: "这条记录及其之前所有记录的事务都提交之后才提交位点，因此消费组会再次读到它。",
+        },
         Scenario::LostAckWithoutMarker => Story {
             title: "确认丢失，又没有去重",
             failure: "效果已提交，消费者在确认前崩溃。消息理所当然地再次到来。",
@@ -264,6 +271,12 @@ pub const fn story(id: Scenario) -> Story {
             failure: "收到的消息在一段时间内对别人不可见。处理用了更久，第一个消费者还在工作，另一个消费者又收到了它。",
             naive: "两个消费者都发放积分。迟到的确认被忽略，也不报错。",
             consign: "处理期间延长不可见时间；后到者会找到标记。",
+        },
+        Scenario::RebalanceInTransaction => Story {
+            title: "事务进行中发生再均衡",
+            failure: "第一个消费者的事务尚未提交，第二个消费者加入了消费组。一个分区被转移，新的持有者也收到了尚未处理完的记录。",
+            naive: "以为每个分区只有一个持有者，因此不保存去重记录。两个消费者都发放了积分。",
+            consign: "两个事务插入同一个标记，只有一个生效。原持有者不再为该分区提交位点。",
         },
         Scenario::StaleOverwrite => Story {
             title: "旧版本覆盖新版本",
@@ -355,7 +368,7 @@ pub const fn backends(id: Scenario) -> &'static str {
         Scenario::ConfirmWithoutMandatory => {
             "RabbitMQ 会确认并退回。内嵌队列：向主题绑定的队列插入了零行，而没有人检查行数。"
         }
-        Scenario::MissingTopic => "RocketMQ，autoCreateTopicEnable=false。",
+        Scenario::MissingTopic => "RocketMQ（autoCreateTopicEnable=false）或 Kafka。",
         Scenario::TimeoutMarkedSent => "RabbitMQ 和 RocketMQ：连接丢弃消息。内嵌队列：队列文件被他人锁住。",
         Scenario::HalfThenDied | Scenario::DiedBeforeFinalCommit | Scenario::CheckBackWhileOpen => {
             "RocketMQ：事务消息主题。"
@@ -369,9 +382,11 @@ pub const fn backends(id: Scenario) -> &'static str {
             "RocketMQ：FIFO 主题和 consumeMessageOrderly 的消费组；其他主题不会阻塞别的消息。"
         }
         Scenario::HandleExpired => "RocketMQ：不可见时间 10 秒。",
+        Scenario::OffsetBeforeTransaction => "Kafka：只有一个分区的主题。",
+        Scenario::RebalanceInTransaction => "Kafka：有两个分区的主题，每个分区一条记录。",
         _ if matches!(id.backends(), [Backend::Effects]) => {
             "任何数据库：此处为 SQLite 和本机上的模拟服务商。"
         }
-        _ => "任何数据库和任何中间件：内嵌队列，以及 MySQL（或 PostgreSQL）加 RabbitMQ 或 RocketMQ。",
+        _ => "任何数据库和任何中间件：内嵌队列，以及 MySQL（或 PostgreSQL）加独立部署的中间件。",
     }
 }

@@ -74,15 +74,16 @@ async fn the_transaction_bench_reports_missing_prerequisites() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rabbitmq_only_benches_reject_rocketmq() {
+async fn benches_that_consume_reject_rocketmq() {
     let site = Site::new().await;
 
     for what in ["consume", "latency", "order"] {
         let ended = run(&["bench", what], &site.config);
 
         assert_eq!((ended.code, ended.stdout.as_str()), (1, ""), "{}", ended.stderr);
-        let words =
-            format!("destination points is of type rocketmq, and bench {what} measures RabbitMQ only");
+        let words = format!(
+            "destination points is of type rocketmq, and bench {what} measures RabbitMQ and Kafka only"
+        );
         assert!(ended.stderr.contains(&words), "{words:?} is not in {}", ended.stderr);
         assert!(ended.stderr.contains("bench relay and bench transaction measure RocketMQ"));
     }

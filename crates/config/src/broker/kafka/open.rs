@@ -46,6 +46,14 @@ impl BrokerConfig for KafkaConfig {
         Some(&self.group(group)?.topic)
     }
 
+    fn scratch(&self, name: &str, partitions: Option<u32>) -> Option<crate::scratch::Scratch> {
+        Some(super::scratch::describe(self, name, partitions))
+    }
+
+    fn delete_scratch<'a>(&'a self, name: &'a str) -> Work<'a, ()> {
+        Box::pin(super::scratch::delete(self, name))
+    }
+
     fn message_bytes_max(&self) -> Option<usize> {
         Some(self.options.message_bytes_max)
     }

@@ -8,6 +8,7 @@ use consign_store::diagnostic::counted;
 use super::{RabbitMqConfig, connect_options, errors, order, reach, timeout_in_milliseconds, topology};
 use crate::broker::{At, BrokerConfig, Counter, QueueInfo, QueueNumbers, Reach, Reader, Work};
 use crate::checker::Checker;
+use crate::scratch::Scratch;
 
 impl RabbitMqConfig {
     fn connect(&self) -> anyhow::Result<ConnectOptions> {
@@ -18,6 +19,26 @@ impl RabbitMqConfig {
 impl BrokerConfig for RabbitMqConfig {
     fn queue_names(&self) -> Vec<&str> {
         self.topology.queues.iter().map(|queue| queue.name.as_str()).collect()
+    }
+
+    fn scratch(&self, name: &str, _: Option<u32>) -> Option<Scratch> {
+        let keys = format!(
+            "type = \"rabbitmq\"\nchannels = {}\nexchange = {{ name = {name:?} }}\n\
+             queue = [{{ name = {name:?}, type = \"quorum\", bindings = [\"#\"] }}]",
+            self.channels
+        );
+        Some(Scratch::new(name, self.url.expose(), &self.tls, keys))
+    }
+
+    fn delete_scratch<'a>(&'a self, name: &'a str) -> Work<'a, ()> {
+        Box::pin(async {
+            let connection = consign_amqp::Connection::open(&self.connect()?).await?;
+            let channel = connection.open_channel().await?;
+            channel.queue_delete(name, false, false).await?;
+            channel.exchange_delete(name, false).await?;
+            connection.close(std::time::Duration::from_secs(5)).await;
+            Ok(())
+        })
     }
 
     fn message_bytes_max(&self) -> Option<usize> {

@@ -1,0 +1,51 @@
+//! A temporary topic and group on a configured cluster.
+
+use std::time::{Duration, Instant};
+
+use consign_socket::url::encode;
+
+use super::KafkaConfig;
+use crate::TlsFiles;
+use crate::scratch::Scratch;
+
+/// Short, because the lab waits this long after each crash, but long enough for a stall on a busy machine.
+const SESSION_SECONDS: u64 = 15;
+
+/// The topic has the partitions and replicas of the first configured topic, unless `partitions` is set.
+pub fn describe(
+    KafkaConfig { options, topics, .. }: &KafkaConfig,
+    name: &str,
+    partitions: Option<u32>,
+) -> Scratch {
+    let (connect, first) = (&options.connect, topics.first());
+    let partitions = partitions.or(first.map(|topic| topic.partitions)).unwrap_or(6);
+    let (login, mechanism) = connect.sasl.as_ref().map_or_else(Default::default, |sasl| {
+        let login = format!("{}:{}@", encode(&sasl.user), encode(&sasl.password));
+        (login, format!("\nsasl_mechanism = {:?}", sasl.mechanism.name()))
+    });
+    let keys = format!(
+        "type = \"kafka\"\ncompression = {:?}\nidempotence = {}\nmessage_bytes_max = {}\n\
+         topic = [{{ name = {name:?}, partitions = {partitions}, replicas = {} }}]\n\
+         group = [{{ name = {name:?}, topic = {name:?}, session_timeout_seconds = {SESSION_SECONDS} }}]{mechanism}",
+        options.compression.name(),
+        options.idempotence,
+        options.message_bytes_max,
+        first.map_or(1, |topic| topic.replicas),
+    );
+    let scheme = if connect.tls.is_some() { "kafkas" } else { "kafka" };
+    let tls = connect.tls.clone().unwrap_or_default();
+    let files = TlsFiles { ca: tls.ca_file, client_cert: tls.client_cert, client_key: tls.client_key };
+    Scratch::new(name, format!("{scheme}://{login}{}", connect.servers.join(",")), &files, keys)
+}
+
+pub async fn delete(cluster: &KafkaConfig, name: &str) -> anyhow::Result<()> {
+    let (admin, deadline) = (cluster.admin()?, Instant::now() + Duration::from_secs(3 * SESSION_SECONDS));
+    admin.delete_topic(name).await?;
+    // The group keeps a killed member until its session has expired.
+    loop {
+        match admin.delete_group(name).await {
+            Err(_) if Instant::now() < deadline => tokio::time::sleep(Duration::from_millis(500)).await,
+            result => return Ok(result?),
+        }
+    }
+}

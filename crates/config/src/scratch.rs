@@ -1,0 +1,90 @@
+//! Temporary queues and topics, which `consign bench` and `consign lab` create and delete.
+
+use std::fmt::Write;
+use std::path::Path;
+
+use anyhow::{Context, anyhow};
+use consign::adapters::AnyBroker;
+use serde::{Deserialize, Serialize};
+
+use crate::{At, Config, DestinationConfig, Environment, TlsFiles};
+
+/// A destination with one queue, or one topic and group, all called `name`. Contains secrets: never print it.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Scratch {
+    pub name: String,
+    /// The URL, including its password.
+    pub url: String,
+    /// The other keys of the destination, as lines of TOML.
+    keys: String,
+}
+
+impl Scratch {
+    /// The environment variable from which [`Self::section`] reads the URL.
+    pub const URL: &str = "CONSIGN_SCRATCH_URL";
+
+    pub fn new(name: &str, url: String, tls: &TlsFiles, mut keys: String) -> Self {
+        for (key, file) in
+            [("ca", &tls.ca), ("client_cert", &tls.client_cert), ("client_key", &tls.client_key)]
+        {
+            if let Some(file) = file {
+                let _ =
+                    write!(keys, "\ntls_{key}_file = {}", toml::Value::String(file.display().to_string()));
+            }
+        }
+        Self { name: name.into(), url, keys }
+    }
+
+    /// Validates the URL from a command line, and returns a destination of this type that declares nothing.
+    pub fn server(kind: &str, url: String) -> anyhow::Result<DestinationConfig> {
+        let config = Self::new(kind, url, &TlsFiles::default(), format!("type = {kind:?}")).config()?;
+        config.destinations.into_values().next().context("the config has no destination")
+    }
+
+    /// Returns the destination's section of a config file.
+    pub fn section(&self) -> String {
+        format!("[destination.{}]\nurl = \"${{{}}}\"\n{}\n", self.name, Self::URL, self.keys)
+    }
+
+    fn config(&self) -> anyhow::Result<Config> {
+        let environment = Environment { variables: [(Self::URL.into(), self.url.clone())].into() };
+        let text = format!("[store]\nurl = \"sqlite:unused\"\n{}", self.section());
+        Config::read("", &text, Path::new(""), &environment)
+            .map_err(|error| anyhow!("{}", error.problems[0].text))
+    }
+
+    async fn with<T>(
+        &self,
+        work: impl for<'a> FnOnce(&'a DestinationConfig, At<'a>) -> crate::broker::Work<'a, T>,
+    ) -> anyhow::Result<T> {
+        let config = &self.config()?;
+        let (name, destination) =
+            config.destinations.first_key_value().context("the config has no destination")?;
+        work(destination, At { config, name }).await
+    }
+
+    pub async fn open(&self) -> anyhow::Result<AnyBroker> {
+        self.with(|destination, at| destination.open(at)).await?.context("the destination is not a broker")
+    }
+
+    /// Returns a client that counts the waiting messages.
+    pub async fn counter(&self) -> anyhow::Result<Box<dyn crate::broker::Counter>> {
+        let opened = self.open().await?;
+        let counter = self.with(|destination, _| Box::pin(std::future::ready(destination.counter(&opened))));
+        counter.await?.context("the broker does not count messages")
+    }
+
+    /// Returns the reason if the broker is unreachable.
+    pub async fn unreachable(&self) -> anyhow::Result<Option<String>> {
+        self.with(|destination, at| destination.unreachable(at)).await
+    }
+
+    pub async fn create(&self) -> anyhow::Result<()> {
+        self.with(|destination, at| destination.apply(at)).await.map(drop)
+    }
+
+    /// Deletes what [`Self::create`] created, if it exists.
+    pub async fn delete(&self) -> anyhow::Result<()> {
+        self.with(|destination, at| destination.delete_scratch(at.name.as_str())).await
+    }
+}
