@@ -218,7 +218,9 @@ impl<D: Draw> Relay<D> {
     fn wait_for_partition(&mut self, now: Monotonic, publish: InFlight, name: &DestinationName, why: String) {
         let destination = self.destination(name);
         destination.circuit.probe_withdrawn(now);
-        let delay = destination.return_delay(now, PARTITION_RETRY);
+        // Whole seconds, because the store updates rows with equal delays in one statement.
+        let delay = Duration::from_secs(destination.return_delay(now, PARTITION_RETRY).as_secs())
+            .max(PARTITION_RETRY);
         self.push_settlement(now, publish.pending.settle(Transition::Release { delay, why }));
     }
 

@@ -41,10 +41,13 @@ fn an_unavailable_partition_counts_no_attempts_and_leaves_the_circuit_closed() {
         harness.complete("e0", confirmed());
         harness.settle_all();
 
-        harness.complete_all("e", 1..10, &outcome);
+        harness.complete_all("e", 1..5, &outcome);
+        harness.pass(Duration::from_micros(10));
+        harness.complete_all("e", 5..10, &outcome);
 
         let settled = harness.settle_all();
         assert!(settled.len() == 9 && settled.iter().all(|(_, to)| !counted(to)), "{settled:?}");
+        assert!(settled.iter().all(|(_, to)| *to == settled[0].1), "one statement must release them all");
         assert_eq!(harness.breakers_opened(), 0);
     }
 }
