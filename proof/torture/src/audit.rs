@@ -22,6 +22,8 @@ pub struct Received {
     /// Whether the message has the header `consign-repeat`.
     pub marked: bool,
     pub partition: i32,
+    /// Whether Kafka's client stored this copy by repeating a send of its own.
+    pub resent: bool,
 }
 
 /// The audit result of a round. [`Findings::is_clean`] lists the counts that must be 0.
@@ -57,6 +59,8 @@ pub struct Findings {
     pub copies: u64,
     /// All duplicates, explained or not.
     pub duplicates: u64,
+    /// The duplicates that Kafka's client caused within one attempt.
+    pub client_duplicates: u64,
     /// Attempts that did not end with a confirm.
     pub unclear_attempts: u64,
 }
@@ -99,7 +103,7 @@ const DOUBLED: &str =
 const UNEXPLAINED: &str = "
 SELECT COALESCE(SUM(GREATEST(seen.copies - 1 - COALESCE(unclear.attempts, 0) - ? * seen.marked, 0)), 0)
 FROM (SELECT event_id, COUNT(*) AS copies, MAX(CASE WHEN marked THEN 1 ELSE 0 END) AS marked
-      FROM copy GROUP BY event_id) AS seen
+      FROM copy WHERE NOT resent GROUP BY event_id) AS seen
 LEFT JOIN (
     SELECT event_id, COUNT(DISTINCT lease_token) AS attempts FROM consign_attempt
     WHERE outcome NOT IN ('confirmed', 'released') OR detail LIKE 'unknown: %' OR detail LIKE '%(basic.nack)%'
@@ -136,6 +140,7 @@ const PUT_ASIDE: &str =
     "SELECT (SELECT COUNT(*) FROM consign_dead_delivery) + (SELECT COUNT(*) FROM consign_conflict)";
 const COPIES: &str = "SELECT COUNT(*) FROM copy";
 const DUPLICATES: &str = "SELECT COUNT(*) - COUNT(DISTINCT event_id) FROM copy";
+const RESENT: &str = "SELECT COUNT(*) FROM copy WHERE resent";
 const UNCLEAR: &str = "
 SELECT COUNT(*) FROM (SELECT DISTINCT event_id, lease_token FROM consign_attempt WHERE outcome <> 'confirmed') AS unclear";
 
@@ -149,12 +154,13 @@ pub async fn audit(
     for copies in copies.chunks(ROWS_PER_INSERT) {
         on_pool!(database, |pool| {
             let mut insert =
-                QueryBuilder::new("INSERT INTO copy (event_id, body, marked, partition_number) ");
+                QueryBuilder::new("INSERT INTO copy (event_id, body, marked, partition_number, resent) ");
             insert.push_values(copies, |mut row, copy| {
                 row.push_bind(&copy.event_id)
                     .push_bind(&copy.body)
                     .push_bind(copy.marked)
-                    .push_bind(copy.partition);
+                    .push_bind(copy.partition)
+                    .push_bind(copy.resent);
             });
             insert.build().execute(pool).await?;
         });
@@ -185,6 +191,7 @@ pub async fn query_findings(database: &Database, mode: Mode) -> Result<Findings>
         put_aside: number(PUT_ASIDE).await?,
         copies: number(COPIES).await?,
         duplicates: number(DUPLICATES).await?,
+        client_duplicates: number(RESENT).await?,
         unclear_attempts: number(UNCLEAR).await?,
     })
 }
@@ -223,7 +230,7 @@ pub async fn read_queue(broker_url: &str, queue: &str) -> Result<Vec<Received>> 
             return Ok(copies);
         }
         let body = String::from_utf8(delivery.body.to_vec())?;
-        copies.push(Received { event_id, body, marked, partition: 0 });
+        copies.push(Received { event_id, body, marked, partition: 0, resent: false });
     }
 }
 

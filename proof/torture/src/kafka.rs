@@ -1,5 +1,6 @@
 //! Inspects the Kafka cluster with `kcat`, a client that shares no code with consign's adapter.
 
+use std::collections::HashSet;
 use std::process::Command;
 use std::time::Duration;
 
@@ -76,15 +77,27 @@ impl Cluster {
         #[derive(Deserialize)]
         struct Record {
             partition: i32,
+            /// The time at which the relay handed the record to its client.
+            ts: i64,
             /// Names and values in turn.
             headers: Vec<String>,
             payload: String,
         }
+        // When one record times out, librdkafka starts a new producer epoch, and the brokers no longer recognise
+        // its retries of other records. Such a copy has the timestamp of the original.
+        let mut sends = HashSet::new();
         let received = |line| {
-            let Record { partition, headers, payload } = serde_json::from_str(line)?;
+            let Record { partition, ts, headers, payload } = serde_json::from_str(line)?;
             let header = |name: &str| headers.chunks(2).find(|pair| pair[0] == name)?.last().cloned();
             let event_id = header("ce_id").context("a record has no header ce_id")?;
-            Ok(Received { event_id, body: payload, marked: header("consign-repeat").is_some(), partition })
+            let resent = !sends.insert((event_id.clone(), ts));
+            Ok(Received {
+                event_id,
+                body: payload,
+                marked: header("consign-repeat").is_some(),
+                partition,
+                resent,
+            })
         };
         let text = kcat(&self.addresses(), topic, &["-C", "-o", "beginning", "-e"]).await?;
         text.lines().map(received).collect()

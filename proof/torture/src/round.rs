@@ -81,7 +81,7 @@ pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Repor
     };
     let kills = stage.fleet.kills() + stage.server_kills;
     let (rolled_back, unknown_commits) = (stage.load.rolled_back(), stage.load.unknown());
-    let findings = match conclude(&mut stage, plan.broker).await {
+    let findings = match conclude(&mut stage).await {
         Ok(findings) => findings,
         Err(error) => return Err(abandon(stage, error)),
     };
@@ -154,12 +154,12 @@ fn spread(events: u64) -> Duration {
 }
 
 /// Waits until all events are processed, stops the processes and runs the audit.
-async fn conclude(stage: &mut Stage, broker: Broker) -> Result<Findings> {
+async fn conclude(stage: &mut Stage) -> Result<Findings> {
     let acknowledged = stage.load.finish(FINISH_LIMIT).await?;
     stage.recovered().await?;
     stage.fleet.stop()?;
     let reading = async {
-        match broker {
+        match stage.broker {
             Broker::Rabbitmq => audit::read_queue(&stage.broker_url, &format!("{}-audit", stage.name)).await,
             Broker::Kafka => Cluster::of(&stage.scenery.broker).await?.read(&stage.name).await,
         }

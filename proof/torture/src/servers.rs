@@ -26,6 +26,13 @@ pub enum Broker {
     Kafka,
 }
 
+impl Broker {
+    /// The factor for the relays' deadline and leases. Three JVMs on one machine can need over a second for a write.
+    pub fn slowness(self) -> u32 {
+        if self == Self::Kafka { 3 } else { 1 }
+    }
+}
+
 const PORT_BASE: &str = "CONSIGN_SERVICES_PORT_BASE";
 /// The distance between the port ranges of two sets of servers.
 const PORT_OFFSET: u16 = 500;

@@ -39,7 +39,7 @@ CREATE TABLE acknowledged (number BIGINT PRIMARY KEY);
 CREATE TABLE effect (id SERIAL, number BIGINT NOT NULL, user_id BIGINT NOT NULL, amount BIGINT NOT NULL);
 CREATE INDEX idx_number ON effect (number);
 CREATE TABLE copy (id SERIAL, event_id VARCHAR(64) NOT NULL, body TEXT NOT NULL, marked BOOL NOT NULL DEFAULT FALSE,
-    partition_number INT NOT NULL DEFAULT 0);
+    partition_number INT NOT NULL DEFAULT 0, resent BOOL NOT NULL DEFAULT FALSE);
 CREATE INDEX idx_event ON copy (event_id);";
 
 /// Counts, by outbox status, the events in a range of numbers that are not yet both sent and applied. A count under SENT
@@ -94,6 +94,7 @@ pub struct Stage {
     pub server: Database,
     pub scenery: Scenery,
     pub mode: Mode,
+    pub broker: Broker,
     pub broker_url: String,
     pub network: Network,
     pub fleet: Fleet,
@@ -139,7 +140,7 @@ impl Stage {
                 Some(cluster) => kafka(&name, &cluster.addresses(), plan.place),
             };
             let path = folder.path().join(file);
-            let text = config(&name, &store, &broker, mode);
+            let text = config(&name, &store, &broker, plan);
             std::fs::write(&path, text).map(|()| path)
         };
         let paths = Paths {
@@ -159,6 +160,7 @@ impl Stage {
             server,
             scenery: scenery.clone(),
             mode,
+            broker: plan.broker,
             broker_url,
             network,
             fleet,
@@ -234,8 +236,10 @@ async fn run(program: &Path, words: &[&str], config: &Path) -> Result<()> {
     Ok(())
 }
 
-fn config(name: &str, store: &str, broker: &str, mode: Mode) -> String {
-    let mode = format!("{mode:?}").to_lowercase();
+fn config(name: &str, store: &str, broker: &str, plan: &Plan) -> String {
+    let mode = format!("{:?}", plan.mode).to_lowercase();
+    let slowness = plan.broker.slowness();
+    let (lease, partition_lease) = (2 * slowness, 3 * slowness);
     let store = with_database(store, name);
     format!(
         r#"[store]
@@ -243,11 +247,11 @@ url = "{store}"
 
 [relay]
 mode = "{mode}"
-partition_lease_seconds = 3
+partition_lease_seconds = {partition_lease}
 batch_rows = 200
-lease_seconds = 2
-publish_deadline_seconds = 1
-margin_seconds = 1
+lease_seconds = {lease}
+publish_deadline_seconds = {slowness}
+margin_seconds = {slowness}
 sweep_seconds = 1
 sweep_delay_seconds = 0
 poll_max_milliseconds = 100
@@ -311,7 +315,7 @@ fn kafka(name: &str, addresses: &str, place: Setup) -> String {
         r#"type = "kafka"
 url = "kafka://{addresses}"
 topic = [{{ name = "{name}", partitions = 6, replicas = {replicas} }}]
-group = [{{ name = "{name}", topic = "{name}", session_timeout_seconds = 3 }}]
+group = [{{ name = "{name}", topic = "{name}", session_timeout_seconds = 6 }}]
 
 [[route]]
 event_type = "*"

@@ -14,7 +14,7 @@ const EFFECT_LIMIT: Duration = Duration::from_mins(1);
 /// Events to write per attempt to reach a failpoint. The number of attempts depends on chance and on the
 /// machine, so these events may exceed the round's total.
 const EVENTS_PER_ATTEMPT: u64 = 10;
-/// Longer than the row lease (2 s), the leader lease (3 s) and a Kafka consumer's session (3 s).
+/// Longer than the row lease (2 s) and the leader lease (3 s). Scaled for Kafka, it also outlasts a consumer's session.
 const FROZEN: Duration = Duration::from_millis(3500);
 const STORM_KILLS: u64 = 60;
 /// Maximum pause between the kills of a storm, in milliseconds.
@@ -79,7 +79,7 @@ async fn leave_rows_to_sweep(stage: &mut Stage, slot: usize) -> Result<bool> {
             let aborted = feed_until_aborted(stage, other, EFFECT_LIMIT).await?;
             ensure!(aborted, "the relay did not complete a publish within {EFFECT_LIMIT:?}");
         }
-        if feed_until_aborted(stage, slot, SWEPT_WITHIN).await? {
+        if feed_until_aborted(stage, slot, SWEPT_WITHIN * stage.broker.slowness()).await? {
             return Ok(true);
         }
     }
@@ -155,6 +155,6 @@ async fn shut_down(stage: &mut Stage, slot: usize) -> Result<()> {
 pub async fn freeze(stage: &mut Stage, role: Role) -> Result<()> {
     let slot = victim(stage, role).await;
     stage.fleet.signal(slot, Signal::STOP)?;
-    sleep(FROZEN).await;
+    sleep(FROZEN * stage.broker.slowness()).await;
     stage.fleet.signal(slot, Signal::CONT)
 }
