@@ -308,7 +308,7 @@ queue = "{name}-effects""##
     )
 }
 
-/// Like [`rabbitmq`]. The cluster sets `min.insync.replicas` to 2.
+/// Like [`rabbitmq`]. A topic with two replicas has the cluster's `min.insync.replicas`, which is 2.
 fn kafka(name: &str, addresses: &str, place: Setup) -> String {
     let replicas = if place == Setup::TwoReplicas { 2 } else { 3 };
     format!(

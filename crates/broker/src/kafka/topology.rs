@@ -59,10 +59,14 @@ impl Topic {
 
     fn to_create(&self) -> NewTopic<'_> {
         let partitions = i32::try_from(self.partitions).unwrap_or(i32::MAX);
-        NewTopic::new(&self.name, partitions, TopicReplication::Fixed(self.replicas.into()))
+        let topic = NewTopic::new(&self.name, partitions, TopicReplication::Fixed(self.replicas.into()))
             .set("cleanup.policy", if self.compacted { "compact" } else { "delete" })
-            .set("min.insync.replicas", if self.replicas >= 3 { "2" } else { "1" })
-            .set("unclean.leader.election.enable", "false")
+            .set("unclean.leader.election.enable", "false");
+        match self.replicas {
+            // The cluster's setting decides between durability and availability, and must not be weakened.
+            2 => topic,
+            replicas => topic.set("min.insync.replicas", if replicas >= 3 { "2" } else { "1" }),
+        }
     }
 }
 
