@@ -260,26 +260,12 @@ async fn suggested_config_changes_fix_their_findings(place: Place) {
 fn suggested_table_definitions_fix_their_findings() {
     consign_conformance::waiting::run(async {
         let doctor = Doctor::of(Place::SQLITE).await;
+        let markers = "consumed_operation";
         for (table, right, wrong, code) in [
-            (
-                "consumed_operation",
-                r#""business_key" VARCHAR(128)"#,
-                r#""business_key" BIGINT"#,
-                "marker-key-type",
-            ),
-            (
-                "consumed_operation",
-                "VARCHAR(128) NOT NULL",
-                "VARCHAR(128) NOT NULL COLLATE NOCASE",
-                "marker-key",
-            ),
-            ("consumed_operation", "VARCHAR(255) NULL", "VARCHAR(255) UNIQUE", "marker-key"),
-            (
-                "consumed_operation",
-                "PRIMARY KEY (",
-                r#""price" REAL, PRIMARY KEY ("#,
-                "marker-comparison-float",
-            ),
+            (markers, r#""business_key" VARCHAR(128)"#, r#""business_key" BIGINT"#, "marker-key-type"),
+            (markers, "VARCHAR(128) NOT NULL", "VARCHAR(128) NOT NULL COLLATE NOCASE", "marker-key"),
+            (markers, "VARCHAR(255) NULL", "VARCHAR(255) UNIQUE", "marker-key"),
+            (markers, "PRIMARY KEY (", r#""price" REAL, PRIMARY KEY ("#, "marker-comparison-float"),
             ("outbox_event", r#""payload" BLOB"#, r#""payload" JSON"#, "outbox-payload-json"),
         ] {
             declare(&doctor, table, right, wrong).await;

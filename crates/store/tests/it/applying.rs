@@ -18,8 +18,7 @@ on_every_server!(
     a_concurrent_duplicate_waits_and_is_applied_when_the_first_rolls_back,
     two_first_versions_of_an_aggregate_are_never_both_applied,
 );
-on_every_database!(@ only_mysql, MYSQL, a_session_that_truncates_values_is_rejected);
-on_every_database!(@ only_mariadb, MARIADB, a_session_that_truncates_values_is_rejected);
+on!(mysql, mariadb: a_session_that_truncates_values_is_rejected);
 
 /// Under REPEATABLE READ a plain read would find no marker, although the key is taken. PostgreSQL cannot
 /// read past the snapshot, so it reports a serialization failure, and the caller receives the message again.
@@ -46,11 +45,8 @@ async fn an_old_snapshot_does_not_hide_a_marker(place: Place) {
             assert!(results[..2].iter().all(is_contended), "{level}: {results:?}");
             assert!(matches!(results[2], Err(ProcessError::Gap { .. })), "{level}: {results:?}");
         } else {
-            assert_eq!(
-                results,
-                [Processed::Duplicate, Processed::Conflict, Processed::Applied].map(Ok),
-                "{level}"
-            );
+            let expected = [Processed::Duplicate, Processed::Conflict, Processed::Applied];
+            assert_eq!(results, expected.map(Ok), "{level}");
         }
     }
 }

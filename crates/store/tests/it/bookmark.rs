@@ -9,7 +9,7 @@ use consign_core::ports::OutboxStore;
 use consign_store::Outbox;
 
 use crate::mysql::server::{claim, ids, request};
-use crate::site::{Place, Site, in_parallel};
+use crate::site::{NUMBERS, Place, Site, in_parallel};
 
 on_every_server!(
     a_backlog_is_claimed_in_order_and_once,
@@ -30,15 +30,20 @@ pub async fn backlog(site: &Site, prefix: &str, count: usize, seconds: u32, apar
         Site::Postgres(_) => format!("number * INTERVAL '{} microsecond'", u8::from(apart)),
         _ => format!("INTERVAL number * {} MICROSECOND", u8::from(apart)),
     };
-    let digits = "WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
-                  SELECT a.n + 10 * b.n + 100 * c.n + 1000 * d.n AS number FROM ten a, ten b, ten c, ten d";
     site.run(&format!(
         "INSERT INTO outbox_event (event_id, event_type, payload, status, attempts, available_at, created_at)
              SELECT CONCAT('{prefix}', LPAD(CONCAT(number), 5, '0')), 'T', '{{}}', 'NEW', 0,
                  CURRENT_TIMESTAMP(6) - INTERVAL '{seconds}' SECOND + {step}, CURRENT_TIMESTAMP(6)
-             FROM ({digits}) AS numbers WHERE number < {count}"
+             FROM ({NUMBERS}) AS numbers WHERE number < {count}"
     ))
     .await;
+}
+/// Creates the minimal tables with a backlog of `count` rows that have been due for an hour.
+pub async fn with_backlog(place: Place, count: usize) -> (Site, Outbox) {
+    let site = Site::contract(place).await;
+    backlog(&site, "e", count, 3_600, true).await;
+    let outbox = site.outbox().await;
+    (site, outbox)
 }
 
 async fn insert_old(site: &Site, id: &str) {
@@ -63,10 +68,8 @@ async fn taken(outbox: &Outbox, claims: usize, limit: u32) -> Vec<String> {
 }
 
 async fn a_backlog_is_claimed_in_order_and_once(place: Place) {
-    let site = Site::contract(place).await;
-    backlog(&site, "e", 700, 3_600, true).await;
+    let (_site, outbox) = with_backlog(place, 700).await;
 
-    let outbox = site.outbox().await;
     let taken = taken(&outbox, 100, 7).await;
 
     let expected = (0..700).map(|number| format!("e{number:05}")).collect::<Vec<_>>();
@@ -87,9 +90,7 @@ async fn rows_with_equal_timestamps_are_claimed_once(place: Place) {
 }
 
 async fn an_old_row_before_the_bookmark_is_found_during_a_backlog(place: Place) {
-    let site = Site::contract(place).await;
-    backlog(&site, "e", 5_000, 3_600, true).await;
-    let outbox = site.outbox().await;
+    let (site, outbox) = with_backlog(place, 5_000).await;
     assert_eq!(ids(&claim(&outbox, 1).await), ["e00000"]);
     insert_old(&site, "late").await;
 
@@ -107,9 +108,7 @@ async fn an_old_row_before_the_bookmark_is_found_during_a_backlog(place: Place) 
 }
 
 async fn an_old_row_before_the_bookmark_is_found_when_claims_run_empty(place: Place) {
-    let site = Site::contract(place).await;
-    backlog(&site, "e", 20, 3_600, true).await;
-    let outbox = site.outbox().await;
+    let (site, outbox) = with_backlog(place, 20).await;
     for _ in 0..2 {
         assert_eq!(claim(&outbox, 10).await.claims.len(), 10);
     }
@@ -140,10 +139,8 @@ async fn unlocked_rows_before_the_bookmark_are_found(place: Place) {
     backlog(&site, "b", 2_000, 1_800, true).await;
     let outbox = site.outbox().await;
     let mut holder = site.begin().await;
-    assert_eq!(
-        holder.count("SELECT event_id FROM outbox_event WHERE event_id LIKE 'a%' FOR UPDATE").await,
-        50
-    );
+    let locked = holder.count("SELECT event_id FROM outbox_event WHERE event_id LIKE 'a%' FOR UPDATE").await;
+    assert_eq!(locked, 50);
     for _ in 0..40 {
         let claimed = claim(&outbox, 10).await;
         assert!(ids(&claimed).iter().all(|id| id.starts_with('b')));
@@ -165,9 +162,7 @@ async fn unlocked_rows_before_the_bookmark_are_found(place: Place) {
 }
 
 async fn two_claimers_with_one_bookmark_take_everything_once(place: Place) {
-    let site = Site::contract(place).await;
-    backlog(&site, "e", 2_000, 3_600, true).await;
-    let outbox = site.outbox().await;
+    let (site, outbox) = with_backlog(place, 2_000).await;
     let claimers = (0..2).map(|_| {
         let outbox = outbox.clone();
         async move {
@@ -207,9 +202,7 @@ mod on_mysql {
     );
 
     async fn a_claim_from_a_bookmark_reads_two_index_ranges(server: Server) {
-        let site = Site::contract(Place::Server(server)).await;
-        backlog(&site, "e", 5_000, 3_600, true).await;
-        let bench = site.into_bench();
+        let bench = with_backlog(Place::Server(server), 5_000).await.0.into_bench();
         bench.run("ANALYZE TABLE outbox_event").await;
         let middle = "SELECT DATE_FORMAT(available_at, '%Y-%m-%d %H:%i:%s.%f') FROM outbox_event WHERE event_id = 'e02500'";
         let statements = bench.outbox().statements(&MarkerMapping::default(), &[]).await.unwrap();

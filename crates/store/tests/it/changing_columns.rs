@@ -93,7 +93,7 @@ mod on_update {
             settle(&outbox, vec![retry(first, Duration::from_hours(1))]).await;
 
             assert!(claim(&outbox, 4).await.claims.is_empty(), "later events must wait for the first");
-            site.run("UPDATE outbox_event SET available_at = NOW(6), created_at = created_at").await;
+            site.update("available_at = NOW(6), created_at = created_at").await;
             assert_eq!(ids(&claim(&outbox, 4).await), ["1", "2", "3", "4"]);
         }
     }
@@ -115,8 +115,7 @@ mod on_update {
         settle(&outbox, vec![next().await.dead("bad")]).await;
         outbox.requeue_dead(&id, &audit).await.unwrap();
         drop(next().await);
-        site.run("UPDATE outbox_event SET locked_until = NULL, created_at = created_at, sent_at = sent_at")
-            .await;
+        site.update("locked_until = NULL, created_at = created_at, sent_at = sent_at").await;
         assert_eq!(outbox.sweep(sweeping(1, Duration::ZERO)).await.unwrap().returned, 1);
         assert_eq!(site.rows(dates).await, before);
         settle(&outbox, vec![sent(next().await)]).await;

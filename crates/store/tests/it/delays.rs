@@ -20,10 +20,7 @@ const HOUR: Duration = Duration::from_hours(1);
 async fn insert_delayed(site: &Site, id: &str) {
     site.insert(id).await;
     let (created, due) = (site.ago(24 * HOUR), site.ago(HOUR));
-    site.run(&format!(
-        "UPDATE outbox_event SET created_at = {created}, available_at = {due} WHERE event_id = '{id}'"
-    ))
-    .await;
+    site.update(&format!("created_at = {created}, available_at = {due} WHERE event_id = '{id}'")).await;
 }
 
 fn hours(age: Duration) -> u64 {
@@ -32,8 +29,9 @@ fn hours(age: Duration) -> u64 {
 
 /// `laravel/framework#29185`.
 async fn the_age_starts_when_the_event_first_became_due(place: Place) {
+    let site = Site::migrated(place).await;
     for first_end in ["retry", "release", "sweep"] {
-        let site = Site::migrated(place).await;
+        site.run("DELETE FROM outbox_event").await;
         insert_delayed(&site, "e").await;
         let outbox = site.outbox().await;
         for attempt in 1..=3 {
@@ -49,11 +47,11 @@ async fn the_age_starts_when_the_event_first_became_due(place: Place) {
                 "retry" => drop(settle(&outbox, vec![retry(claim, HOUR)]).await),
                 "release" => drop(settle(&outbox, vec![claim.release(HOUR, "later")]).await),
                 _ => {
-                    site.run("UPDATE outbox_event SET locked_until = NULL").await;
+                    site.update("locked_until = NULL").await;
                     outbox.sweep(sweeping(1, HOUR)).await.unwrap();
                 }
             }
-            site.run(&format!("UPDATE outbox_event SET available_at = {}", site.at(-1000))).await;
+            site.update(&format!("available_at = {}", site.at(-1000))).await;
         }
     }
 }
@@ -62,11 +60,11 @@ async fn waiting_behind_another_event_is_not_a_delay(place: Place) {
     let site = Site::migrated(place).await;
     insert_delayed(&site, "head").await;
     insert_delayed(&site, "next").await;
-    site.run("UPDATE outbox_event SET status = 'DEAD' WHERE event_id = 'head'").await;
+    site.update("status = 'DEAD' WHERE event_id = 'head'").await;
     let outbox = site.outbox().await;
     assert_eq!(claim(&outbox.ordered(BLOCK), 2).await.deferred, 1);
 
-    site.run(&format!("UPDATE outbox_event SET available_at = {}", site.at(-1000))).await;
+    site.update(&format!("available_at = {}", site.at(-1000))).await;
 
     assert_eq!(outbox.oldest_pending().await.unwrap().map(hours), Some(1));
 }

@@ -10,6 +10,7 @@ use consign_store::mapping::OutboxMapping;
 use consign_store::{ExclusiveOutbox, OrderedOutbox, Outbox, PayloadColumn, Schema};
 
 use crate::ordered::BLOCK;
+use crate::postgres::server::CREATE_NOCASE;
 use crate::site::{Place, Site};
 
 on_every_database!(
@@ -29,11 +30,8 @@ impl Relay {
         let mut relays =
             vec![Self::Competing(site.outbox().await), Self::Ordered(site.outbox().await.ordered(BLOCK))];
         if !matches!(site, Site::File(_)) {
-            relays.push(Self::Exclusive(site.outbox().await.exclusive(
-                "ada".into(),
-                Duration::from_hours(1),
-                500,
-            )));
+            let leader = site.outbox().await.exclusive("ada".into(), Duration::from_hours(1), 500);
+            relays.push(Self::Exclusive(leader));
         }
         relays
     }
@@ -72,10 +70,7 @@ impl Relay {
 async fn site(place: Place) -> Site {
     let site = Site::empty(place).await;
     if place == Place::Postgres {
-        site.run(
-            "CREATE COLLATION nocase (provider = icu, locale = 'und-u-ks-level2', deterministic = false)",
-        )
-        .await;
+        site.run(CREATE_NOCASE).await;
     }
     let collation = if let Place::Server(_) = place { "latin1_swedish_ci" } else { "NOCASE" };
     site.run(&format!(
@@ -142,7 +137,7 @@ async fn rows_that_share_an_id_wait_and_all_others_are_sent(place: Place) {
     assert_eq!((key.code, waiting), ("outbox-key", &untaken.finding));
     assert!(key.text.contains("\"e-3\""), "the finding must include sent rows: {key:?}");
 
-    site.run("UPDATE outbox_event SET event_id = payload, available_at = created_at").await;
+    site.update("event_id = payload, available_at = created_at").await;
     let [key] = &about_the_key().await[..] else { panic!("expected only the finding about the missing key") };
     site.run(key.fix.rsplit(": ").next().unwrap()).await;
     assert_eq!(about_the_key().await, []);
@@ -162,11 +157,8 @@ async fn any_number_of_duplicate_ids_delays_no_other_event(place: Place) {
 
 async fn later_events_of_the_aggregate_wait_behind_a_duplicate_id(place: Place) {
     let site = site(place).await;
-    fill(
-        &site,
-        &["x twin b NEW", "a-1 first a NEW", "x second a NEW", "a-3 third a NEW", "b-2 behind b NEW"],
-    )
-    .await;
+    let rows = ["x twin b NEW", "a-1 first a NEW", "x second a NEW", "a-3 third a NEW", "b-2 behind b NEW"];
+    fill(&site, &rows).await;
 
     assert_eq!(Relay::Ordered(site.outbox().await.ordered(BLOCK)).drain(100).await, "first");
 }

@@ -24,6 +24,7 @@ on_every_database!(
     only_one_of_many_concurrent_calls_is_recorded_as_the_first,
     result_and_follow_up_are_written_under_the_lease_token_or_not_at_all
 );
+on_every_server!(a_locked_in_doubt_record_does_not_block_calls_for_other_ids);
 
 const HOUR: Duration = Duration::from_hours(1);
 
@@ -63,25 +64,19 @@ async fn only_one_of_many_concurrent_calls_is_recorded_as_the_first(place: Place
 }
 
 /// The locking read names only the first column of the key, and must not reach the next row.
-#[test]
-fn a_locked_in_doubt_record_does_not_block_calls_for_other_ids() {
-    consign_conformance::waiting::run(async {
-        for place in [Place::MYSQL, Place::MARIADB, Place::POSTGRES] {
-            let (site, outbox) = site(place).await;
-            let doubts = outbox.doubts();
-            let held = site
-                .hold("INSERT INTO consign_effect_doubt (event_id, outbox, destination) VALUES ('b', 'outbox_event', ''), ('d', 'outbox_event', '')")
-                .await;
+async fn a_locked_in_doubt_record_does_not_block_calls_for_other_ids(place: Place) {
+    let (site, outbox) = site(place).await;
+    let doubts = outbox.doubts();
+    let insert = "INSERT INTO consign_effect_doubt (event_id, outbox, destination)
+                  VALUES ('b', 'outbox_event', ''), ('d', 'outbox_event', '')";
+    let held = site.hold(insert).await;
 
-            for ids in [&["a"][..], &["a", "c", "e"]] {
-                let copies: Vec<_> =
-                    ids.iter().map(|id| Departure { id: EventId::stored(*id), ..copy(1) }).collect();
-                let departed = join_all(copies.iter().map(|copy| doubts.depart(copy))).await;
-                assert!(departed.iter().all(Result::is_ok), "{place:?}: {departed:?}");
-            }
-            held.release().await;
-        }
-    });
+    for ids in [&["a"][..], &["a", "c", "e"]] {
+        let copies: Vec<_> = ids.iter().map(|id| Departure { id: EventId::stored(*id), ..copy(1) }).collect();
+        let departed = join_all(copies.iter().map(|copy| doubts.depart(copy))).await;
+        assert!(departed.iter().all(Result::is_ok), "{departed:?}");
+    }
+    held.release().await;
 }
 
 /// Claims the event and builds a provider response with this reference and a body that is invalid JSON.
@@ -124,14 +119,10 @@ async fn result_and_follow_up_are_written_under_the_lease_token_or_not_at_all(pl
     site.run(SWEEP).await;
     let timely = answered(&outbox, 3, "Done").await;
     assert_eq!(outbox.settle(&timely).await, Ok(vec![Settled::Applied]));
-    assert_eq!(
-        outbox.settle(&SettleBatch { repeat: true, ..timely }).await,
-        Ok(vec![Settled::AlreadyApplied])
-    );
+    let repeated = outbox.settle(&SettleBatch { repeat: true, ..timely }).await;
+    assert_eq!(repeated, Ok(vec![Settled::AlreadyApplied]));
     assert_eq!(results().await, ["re_3|re_1|1"]);
     assert_eq!(events().await, ["NEW", "SENT"]);
-    assert_eq!(
-        outbox.open_effects("pay", Duration::ZERO, 9).await.unwrap().doubles[0].answer.status,
-        Some(200)
-    );
+    let open = outbox.open_effects("pay", Duration::ZERO, 9).await.unwrap();
+    assert_eq!(open.doubles[0].answer.status, Some(200));
 }

@@ -30,9 +30,7 @@ const HOUR: Duration = Duration::from_hours(1);
 
 async fn site(place: Place, ids: &str) -> Site {
     let site = Site::migrated(place).await;
-    for id in ids.split(' ') {
-        site.insert(id).await;
-    }
+    site.insert_all(&ids.split(' ').collect::<Vec<_>>()).await;
     site
 }
 
@@ -126,7 +124,7 @@ async fn a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_du
 
 async fn a_row_that_was_changed_while_it_was_held_is_not_settled(place: Place) {
     let site = site(place, "a b c d e f g h i j k").await;
-    site.run("UPDATE outbox_event SET destination = 'x', route_key = 'y' WHERE event_id = 'h'").await;
+    site.update("destination = 'x', route_key = 'y' WHERE event_id = 'h'").await;
     site.run("ALTER TABLE outbox_event ADD note INT").await;
     let owner = relay(&site, OnSent::Delete).await;
     let held = all_sent(take(&owner, 11).await);
@@ -144,7 +142,7 @@ async fn a_row_that_was_changed_while_it_was_held_is_not_settled(place: Place) {
         // A column of the application is not part of the message.
         ("k", "note = 1"),
     ] {
-        site.run(&format!("UPDATE outbox_event SET {change} WHERE event_id = '{id}'")).await;
+        site.update(&format!("{change} WHERE event_id = '{id}'")).await;
     }
 
     assert_eq!(owner.settle(&held).await.unwrap(), [&[Fenced; 10][..], &[Applied]].concat());

@@ -17,13 +17,12 @@ use crate::site::{Place, Site, inbox_on};
 on_every_server!(
     a_handler_that_uses_the_transaction_or_its_own_savepoint_is_committed,
     a_handler_that_commits_is_detected,
-    a_handler_that_rolls_back_saves_no_progress,
     a_statement_that_ends_the_transaction_is_detected_through_execute,
 );
-on_every_database!(@ only_mysql, MYSQL, a_handler_that_changes_the_schema_is_detected, a_handler_that_continues_after_a_deadlock_commits_nothing);
-on_every_database!(@ only_mariadb, MARIADB, a_handler_that_changes_the_schema_is_detected, a_handler_that_continues_after_a_deadlock_commits_nothing);
-on_every_database!(@ only_postgres, POSTGRES, a_handler_that_ignores_an_error_commits_nothing);
-on_every_database!(@ sqlite, SQLITE, a_handler_that_rolls_back_saves_no_progress);
+on_every_database!(a_handler_that_rolls_back_saves_no_progress);
+on!(mysql, mariadb: a_handler_that_changes_the_schema_is_detected);
+on!(mysql, mariadb: a_handler_that_continues_after_a_deadlock_commits_nothing);
+on!(postgres: a_handler_that_ignores_an_error_commits_nothing);
 
 /// Runs these statements on the raw transaction and ignores all errors.
 struct IgnoresErrors(&'static [&'static str]);
@@ -73,16 +72,9 @@ async fn a_handler_that_uses_the_transaction_or_its_own_savepoint_is_committed(p
         &["SAVEPOINT mine", AWARD, "ROLLBACK TO SAVEPOINT mine", "RELEASE SAVEPOINT mine", AWARD];
     let site = Site::with_account(place).await;
     for (key, statements, total) in [("plain", &[AWARD][..], 100), ("savepoint", SAVEPOINT, 200)] {
-        assert_eq!(
-            process(&site, &award(key), &IgnoresErrors(statements)).await,
-            Ok(Processed::Applied),
-            "{key}"
-        );
-        assert_eq!(
-            process(&site, &award(key), &IgnoresErrors(statements)).await,
-            Ok(Processed::Duplicate),
-            "{key}"
-        );
+        for expected in [Processed::Applied, Processed::Duplicate] {
+            assert_eq!(process(&site, &award(key), &IgnoresErrors(statements)).await, Ok(expected), "{key}");
+        }
 
         assert_eq!(points(&site).await, total, "{key}");
     }
@@ -129,11 +121,8 @@ async fn a_handler_that_ignores_an_error_commits_nothing(place: Place) {
             let _ = tx.execute(sql, &[]).await;
         }
 
-        assert_eq!(
-            (tx.commit().await.is_ok(), points(&site).await),
-            (commits, 100 * i64::from(commits)),
-            "{next}"
-        );
+        assert_eq!(tx.commit().await.is_ok(), commits, "{next}");
+        assert_eq!(points(&site).await, 100 * i64::from(commits), "{next}");
     }
 }
 

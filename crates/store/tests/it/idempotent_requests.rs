@@ -85,10 +85,8 @@ async fn only_one_of_many_requests_with_the_same_token_runs(place: Place) {
 async fn an_unfinished_request_runs_again(place: Place) {
     let (site, settings) = site(place).await;
     let key = || call("ada", "k", "");
-    assert_eq!(
-        statuses(&site, settings, vec![key()], "INSERT INTO api_order VALUES (1); SELECT nothing_").await,
-        [500]
-    );
+    let failing = "INSERT INTO api_order VALUES (1); SELECT nothing_";
+    assert_eq!(statuses(&site, settings, vec![key()], failing).await, [500]);
     let mut hanging = None;
     // SQLite has no deadlocks or sessions, and its writers take turns.
     if place != Place::SQLITE {
@@ -103,10 +101,8 @@ async fn an_unfinished_request_runs_again(place: Place) {
         let mut hasty = settings;
         (hasty.wait, hasty.silent_max) = (Duration::ZERO, Duration::from_mins(5));
         let running = Once::new(server.clone(), settings).begin(key()).await.unwrap();
-        assert!(matches!(
-            Once::new(server.clone(), hasty).begin(key()).await,
-            Ok(Begun::Refused(Refusal::Running))
-        ));
+        let begun = Once::new(server.clone(), hasty).begin(key()).await;
+        assert!(matches!(begun, Ok(Begun::Refused(Refusal::Running))));
         drop(running);
         (hasty.wait, hasty.silent_max) = (settings.wait, Duration::from_secs(3));
         macro_rules! hang {
@@ -138,11 +134,8 @@ async fn an_expired_timestamped_token_never_runs_again(place: Place) {
     let old = || vec![call("ada", "017f22e2-79b0-7cc3-98c4-dc0c0c07398f", "")];
     let once = Once::new(site.database().await, settings);
     let age = async |days: u64| {
-        site.run(&format!(
-            "UPDATE consign_idempotency SET created_at = {}",
-            site.ago(Duration::from_hours(24 * days))
-        ))
-        .await;
+        let created = site.ago(Duration::from_hours(24 * days));
+        site.run(&format!("UPDATE consign_idempotency SET created_at = {created}")).await;
         let old = once.old().await.unwrap();
         assert_eq!(once.forget(10).await, Ok(old));
         old
@@ -158,10 +151,8 @@ async fn an_expired_timestamped_token_never_runs_again(place: Place) {
     assert_eq!(statuses(&site, settings, old(), ORDER).await, [410]);
     let [dated, undated] = [uuid::Uuid::now_v7(), uuid::Uuid::new_v4()].map(|uuid| uuid.to_string());
     let tokens = [&*dated, &*undated, "ff7f22e2-79b0-7cc3-98c4-dc0c0c07398f"];
-    assert_eq!(
-        statuses(&site, settings, tokens.map(|token| call("ada", token, "")).into(), ORDER).await,
-        [201, 400, 400]
-    );
+    let calls = tokens.map(|token| call("ada", token, ""));
+    assert_eq!(statuses(&site, settings, calls.into(), ORDER).await, [201, 400, 400]);
     assert_eq!(site.number(ORDERS).await, 2);
 }
 

@@ -18,19 +18,16 @@ use crate::operators::parked::{self, advance, parked};
 use crate::site::{Place, Site};
 
 on_every_server!(
-    a_duplicate_marker_cannot_be_committed,
     values_a_column_would_change_are_rejected,
-    a_fingerprint_without_its_column_names_the_fix,
     the_marker_keeps_event_version_and_date,
     payloads_of_conflicts_are_bounded_and_their_length_is_kept,
-    records_without_their_tables_name_the_fix,
+    missing_columns_and_tables_name_the_fix,
     a_recurring_conflict_is_counted_and_reopened,
     long_and_unusual_texts_are_recorded,
     locked_rows_are_skipped,
 );
-on_every_database!(@ sqlite, SQLITE, a_duplicate_marker_cannot_be_committed);
-on_every_database!(@ only_mysql, MYSQL, values_are_bound_exactly, a_rejected_value_leaves_the_transaction_usable);
-on_every_database!(@ only_mariadb, MARIADB, values_are_bound_exactly, a_rejected_value_leaves_the_transaction_usable);
+on_every_database!(a_duplicate_marker_cannot_be_committed);
+on!(mysql, mariadb: values_are_bound_exactly, a_rejected_value_leaves_the_transaction_usable);
 
 fn operation(key: &str, columns: &[(&str, Value)]) -> Operation {
     Operation { aggregate_version: Some(3), ..of_event("event-1", compared_by(key, columns)) }
@@ -113,16 +110,6 @@ async fn values_a_column_would_change_are_rejected(place: Place) {
     assert_eq!(site.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
 }
 
-async fn a_fingerprint_without_its_column_names_the_fix(place: Place) {
-    let site = Site::contract(place).await;
-    let operation = Operation { comparison: Comparison::Fingerprint("f".repeat(64)), ..award("k") };
-
-    let refused = mark(&site.inbox().await, &operation).await;
-
-    let Err(StoreError::Schema(text)) = refused else { panic!("{refused:?}") };
-    assert!(text.contains("consign migrate"), "{text}");
-}
-
 async fn the_marker_keeps_event_version_and_date(place: Place) {
     let site = Site::migrated(place).await;
     let fingerprint = Operation { comparison: Comparison::Fingerprint("f".repeat(64)), ..award("k") };
@@ -161,20 +148,20 @@ async fn payloads_of_conflicts_are_bounded_and_their_length_is_kept(place: Place
     }
 }
 
-async fn records_without_their_tables_name_the_fix(place: Place) {
+async fn missing_columns_and_tables_name_the_fix(place: Place) {
     let site = Site::contract(place).await;
     let inbox = site.inbox().await;
     let message = message(Vec::new());
     let dead = DeadDelivery { consumer: "c", business_key: None, message: &message, reason: "r" };
+    let fingerprint = Operation { comparison: Comparison::Fingerprint("f".repeat(64)), ..award("k") };
 
-    let refused = [
-        inbox.record_dead(&dead).await,
-        inbox.record_conflict(&award("k"), &message, &StoredMarker::default()).await,
-    ];
-
-    for refused in refused {
-        let Err(StoreError::Schema(text)) = refused else { panic!("{refused:?}") };
-        assert!(text.contains("consign migrate"), "{text}");
+    for (case, refused) in [
+        ("fingerprint", mark(&inbox, &fingerprint).await.map(drop)),
+        ("dead letter", inbox.record_dead(&dead).await),
+        ("conflict", inbox.record_conflict(&award("k"), &message, &StoredMarker::default()).await),
+    ] {
+        let Err(StoreError::Schema(text)) = refused else { panic!("{case}: {refused:?}") };
+        assert!(text.contains("consign migrate"), "{case}: {text}");
     }
     assert_eq!(inbox.status().await.expect("a status").conflicts, None);
 }

@@ -62,7 +62,7 @@ async fn a_claim_with_an_unknown_commit_is_recovered_by_a_sweep(place: Place) {
         }
         eventually(Duration::from_secs(20), || async { site.open_transactions().await == 0 }).await;
         applied += i32::from(site.lines("SELECT status FROM outbox_event").await[0] == "SENDING");
-        site.run("UPDATE outbox_event SET locked_until = CURRENT_TIMESTAMP(6) - INTERVAL '1' SECOND").await;
+        site.update("locked_until = CURRENT_TIMESTAMP(6) - INTERVAL '1' SECOND").await;
         direct.sweep(sweeping(10, Duration::ZERO)).await.expect("the sweep succeeds");
         assert_eq!(ids(&claim(&direct, 10).await), [id.as_str()]);
         site.run("DELETE FROM outbox_event").await;

@@ -1,29 +1,29 @@
 //! Integration tests of the stores, against real servers and SQLite files.
 
-/// Expands behaviours that take a [`Place`](crate::site::Place) into one test for each database.
-macro_rules! on_every_database {
-    ($($behaviour:ident),* $(,)?) => {
-        on_every_database!(@ mysql, MYSQL, $($behaviour),*);
-        on_every_database!(@ mariadb, MARIADB, $($behaviour),*);
-        on_every_database!(@ postgres, POSTGRES, $($behaviour),*);
-        on_every_database!(@ sqlite, SQLITE, $($behaviour),*);
-    };
-    (@ $name:ident, $place:ident, $($behaviour:ident),*) => {
-        mod $name {
-            $(#[test] fn $behaviour() {
-                consign_conformance::waiting::run(super::$behaviour(crate::site::Place::$place));
-            })*
+/// Expands behaviours that take a [`Place`](crate::site::Place) into one test for each of the named databases.
+macro_rules! on {
+    (@place mysql) => { crate::site::Place::MYSQL };
+    (@place mariadb) => { crate::site::Place::MARIADB };
+    (@place postgres) => { crate::site::Place::POSTGRES };
+    (@place sqlite) => { crate::site::Place::SQLITE };
+    (@tests [$($database:ident),+] $behaviour:ident) => {
+        mod $behaviour {
+            $(#[test] fn $database() {
+                consign_conformance::waiting::run(super::$behaviour(on!(@place $database)));
+            })+
         }
     };
+    (@each $databases:tt $($behaviour:ident)+) => { $(on!(@tests $databases $behaviour);)+ };
+    ($($database:ident),+: $($behaviour:ident),+ $(,)?) => { on!(@each [$($database),+] $($behaviour)+); };
 }
 
-/// Like `on_every_database`, for the databases that lock rows and so support several relays.
+macro_rules! on_every_database {
+    ($($behaviours:tt)+) => { on!(mysql, mariadb, postgres, sqlite: $($behaviours)+); };
+}
+
+/// Runs behaviours on the databases that lock rows and so support several relays.
 macro_rules! on_every_server {
-    ($($behaviour:ident),* $(,)?) => {
-        on_every_database!(@ mysql, MYSQL, $($behaviour),*);
-        on_every_database!(@ mariadb, MARIADB, $($behaviour),*);
-        on_every_database!(@ postgres, POSTGRES, $($behaviour),*);
-    };
+    ($($behaviours:tt)+) => { on!(mysql, mariadb, postgres: $($behaviours)+); };
 }
 
 /// Expands behaviours that take a [`Server`](mysql::server::Server) into one test for each server.

@@ -12,15 +12,10 @@ use crate::mysql::server::settle;
 use crate::site::{Place, Site};
 
 on_every_database!(the_requirements_of_ordering_are_reported, blocked_aggregates_are_reported);
-
-mod on_servers {
-    use super::*;
-
-    on_every_server!(
-        a_locked_row_blocks_only_later_rows_of_its_aggregate,
-        a_row_that_commits_late_waits_for_its_aggregate_and_is_not_lost
-    );
-}
+on_every_server!(
+    a_locked_row_blocks_only_later_rows_of_its_aggregate,
+    a_row_that_commits_late_waits_for_its_aggregate_and_is_not_lost,
+);
 
 pub const BLOCK: OrderSettings = OrderSettings { partitions: 0, dead: DeadHead::Block };
 

@@ -27,7 +27,7 @@ async fn site(place: Place) -> Site {
         Place::File => format!("CAST(hex(zeroblob({})) AS BLOB)", LONG / 2),
         Place::Postgres => format!("CAST(REPEAT('x', {LONG}) AS BYTEA)"),
     };
-    site.run(&format!("UPDATE outbox_event SET payload = {text} WHERE event_id = 'b'")).await;
+    site.update(&format!("payload = {text} WHERE event_id = 'b'")).await;
     site
 }
 

@@ -68,12 +68,8 @@ async fn two_relays_claim_only_from_their_own_partitions(place: Place) {
     let (mine, theirs): (BTreeSet<_>, BTreeSet<_>) =
         (ids(&mine).into_iter().collect(), ids(&theirs).into_iter().collect());
     assert_eq!(mine.len() + theirs.len(), 200);
-    assert!(
-        mine.is_disjoint(&theirs) && mine.len() > 50 && theirs.len() > 50,
-        "{} {}",
-        mine.len(),
-        theirs.len()
-    );
+    let counts = (mine.len(), theirs.len());
+    assert!(mine.is_disjoint(&theirs) && counts.0 > 50 && counts.1 > 50, "{counts:?}");
     let status = first.order_status().await.expect("a status");
     let shares: Vec<_> = status.relays.iter().map(|share| (share.relay.as_str(), share.partitions)).collect();
     assert_eq!((shares, status.free), (vec![("a", 8), ("b", 8)], 0));
@@ -123,11 +119,7 @@ async fn a_relay_claims_nothing_from_partitions_it_has_lost(place: Place) {
     site.run("UPDATE consign_partition SET relay = 'paused' WHERE partition_number < 15").await;
     assert!(ids(&claim(&paused, 100).await).is_empty(), "the lease token differs");
     let held = paused.hold_partitions("paused", LONG).await.expect("the query succeeds");
-    assert_eq!(
-        (held.gone, held.taken),
-        (8, 8),
-        "the relay must take half of the partitions again, with a new token"
-    );
+    assert_eq!((held.gone, held.taken), (8, 8), "the relay must take half again, with a new token");
 }
 
 async fn a_killed_relays_partitions_are_taken_when_its_lease_ends(place: Place) {
@@ -195,10 +187,7 @@ async fn missing_partition_tables_suggest_a_migration(place: Place) {
     let Err(StoreError::Schema(text)) = refused else { panic!("{refused:?}") };
     assert!(text.contains("consign migrate"), "{text}");
     let without = site.outbox().await.ordered(OrderSettings { partitions: 0, dead: DeadHead::Block });
-    assert_eq!(
-        without.hold_partitions("a", LONG).await.expect("the call succeeds without partitions").partitions,
-        Vec::<u16>::new()
-    );
+    assert!(without.hold_partitions("a", LONG).await.unwrap().partitions.is_empty());
     site.insert("event").await;
     assert_eq!(without.claim(request::request(1)).await.expect("the claim succeeds").claims.len(), 1);
 }

@@ -11,7 +11,7 @@ use consign_core::value::Value;
 use consign_store::mapping::MarkerMapping;
 use futures_util::future::join_all;
 
-use crate::bookmark::backlog;
+use crate::bookmark::with_backlog;
 use crate::deliveries::mark;
 use crate::mysql::server::{claim, dead, ids, released, request, settle};
 use crate::operation::{award, of_event};
@@ -30,8 +30,7 @@ on_every_server!(
 
 /// `dotnetcore/CAP#1257`: instances that start together must not take the same rows.
 async fn eight_claimers_take_two_hundred_rows_once(place: Place) {
-    let site = Site::contract(place).await;
-    backlog(&site, "e", 200, 1, true).await;
+    let (site, outbox) = with_backlog(place, 200).await;
     let claimers = join_all((0..8).map(|_| site.outbox())).await.into_iter().map(|outbox| async move {
         let mut taken = Vec::new();
         loop {
@@ -48,16 +47,15 @@ async fn eight_claimers_take_two_hundred_rows_once(place: Place) {
     let claimed_once = taken.windows(2).all(|pair| pair[0] != pair[1]);
     assert!(claimed_once, "a row was claimed twice");
     // A claimer that found only locked rows stopped early, so claim the rest.
-    let left = site.outbox().await.claim(request(200)).await.expect("the claim succeeds").claims.len();
+    let left = claim(&outbox, 200).await.claims.len();
     assert_eq!(taken.len() + left, 200);
     assert!(taken.len() > 100, "the claimers took only {}", taken.len());
 }
 
 /// `cockroachdb/cockroach#121917`: sorting after locking locks more rows than the query returns.
 async fn every_worker_gets_its_share_in_one_round(place: Place) {
-    let site = Site::contract(place).await;
-    backlog(&site, "e", 40, 1, true).await;
-    let statements = site.outbox().await.statements(&MarkerMapping::default(), &[]).await.unwrap();
+    let (site, outbox) = with_backlog(place, 40).await;
+    let statements = outbox.statements(&MarkerMapping::default(), &[]).await.unwrap();
     let select = statements["claim_select"].sql.replace("$1", "?").replace('?', "10");
     let mut open = Vec::new();
     for _ in 0..4 {
@@ -70,8 +68,7 @@ async fn every_worker_gets_its_share_in_one_round(place: Place) {
 
 /// `cenkalti/dalga#25`: rows locked in different orders.
 async fn shuffled_settles_of_eight_relays_never_deadlock(place: Place) {
-    let site = Site::contract(place).await;
-    backlog(&site, "e", 320, 1, true).await;
+    let (site, _) = with_backlog(place, 320).await;
     let relays = join_all((0..8).map(|_| site.outbox())).await.into_iter().enumerate().map(
         |(relay, outbox)| async move {
             let mut settled = 0;
@@ -154,8 +151,7 @@ async fn a_lock_wait_timeout_prevents_a_partial_commit(place: Place) {
 /// `transact-rs/sqlx#4385`: a cancelled BEGIN leaves its transaction open on a pooled connection, and the next
 /// user's writes are lost in it.
 async fn cancelled_calls_leave_no_transaction_open(place: Place) {
-    let site = Site::contract(place).await;
-    backlog(&site, "e", 60, 1, true).await;
+    let (site, _) = with_backlog(place, 60).await;
     let (proxy, open) = site.behind_proxy().await;
     let database = open(1);
     let outbox = outbox_on(database.clone());
@@ -216,9 +212,7 @@ async fn settles_do_not_starve_behind_claims(place: Place) {
 /// settles must still lock in key order. A call that loses a race reports contention and succeeds later.
 async fn claimers_settlers_and_producers_never_fail_each_other(place: Place) {
     const ROWS: usize = 600;
-    let site = Site::contract(place).await;
-    backlog(&site, "e", ROWS, 1, true).await;
-    let outbox = site.outbox().await;
+    let (site, outbox) = with_backlog(place, ROWS).await;
     let workers = (0..8).map(|_| {
         let outbox = outbox.clone();
         async move {

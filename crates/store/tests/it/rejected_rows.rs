@@ -165,7 +165,7 @@ async fn rows_that_cannot_be_claimed_do_not_block_the_others(place: Place) {
 async fn an_event_that_cannot_be_claimed_blocks_only_its_aggregate(place: Place) {
     let site = Site::ordered(place, PayloadColumn::LongBlob).await;
     site.insert_all(&["x1", "x2", "x3", "y1"]).await;
-    site.run("UPDATE outbox_event SET aggregate_id = SUBSTR(event_id, 1, 1)").await;
+    site.update("aggregate_id = SUBSTR(event_id, 1, 1)").await;
     site.run(&rejections(place, "event_id <> 'x2' OR attempts = 0", "OLD.event_id = 'x2'")[0]).await;
 
     let claimed = claim(&site.outbox().await.ordered(BLOCK), 10).await;
@@ -181,7 +181,7 @@ async fn rows_that_cannot_be_swept_do_not_block_the_others(place: Place) {
         let site = rejecting(place, &["a1", "a2", "a3", "b1", "b2"], &rejection).await;
         let outbox = site.outbox().await;
         assert_eq!(claim(&outbox, 5).await.claims.len(), 5);
-        site.run(&format!("UPDATE outbox_event SET locked_until = {}", site.at(-1000))).await;
+        site.update(&format!("locked_until = {}", site.at(-1000))).await;
 
         let swept = outbox.sweep(sweeping(2, Duration::ZERO)).await;
 

@@ -24,6 +24,9 @@ use crate::sqlite::file::{CONTRACT, File};
 
 pub const POINTS_ACCOUNT: &str =
     "CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)";
+/// A query for the numbers from 0 to 9,999, in the column `number`.
+pub const NUMBERS: &str = "WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
+    SELECT a.n + 10 * b.n + 100 * c.n + 1000 * d.n AS number FROM ten a, ten b, ten c, ten d";
 
 /// Returns a store for the outbox table with the default names.
 pub fn outbox_on<D: Backend>(database: D) -> Outbox<D> {
@@ -122,12 +125,25 @@ impl Held {
 
     /// Appends events, as a producer would.
     pub async fn append(&mut self, site: &Site, events: Vec<NewEvent>) -> Result<Vec<EventId>, AppendError> {
-        match (self, site) {
-            (Self::Server(held), Site::Server(bench)) => bench.outbox().append_all(held, events).await,
-            (Self::Postgres(held), Site::Postgres(scratch)) => {
-                outbox_on(postgres::open(scratch)).append_all(held, events).await
+        self.append_to(site, OutboxMapping::default(), events).await
+    }
+
+    pub async fn append_to(
+        &mut self,
+        site: &Site,
+        mapping: OutboxMapping,
+        events: Vec<NewEvent>,
+    ) -> Result<Vec<EventId>, AppendError> {
+        match (self, site.database().await) {
+            (Self::Server(tx), Database::MySql(own)) => {
+                Outbox::new(own, mapping, "app").append_all(tx, events).await
             }
-            (Self::File(held), Site::File(file)) => file.outbox().await.append_all(held, events).await,
+            (Self::Postgres(tx), Database::Postgres(own)) => {
+                Outbox::new(own, mapping, "app").append_all(tx, events).await
+            }
+            (Self::File(tx), Database::Sqlite(own)) => {
+                Outbox::new(own, mapping, "app").append_all(tx, events).await
+            }
             _ => panic!("the transaction belongs to another database"),
         }
     }
@@ -143,12 +159,12 @@ impl Held {
         operation: &Operation,
         message: &Message,
     ) -> Result<Processed, ProcessError> {
-        match (self, site) {
-            (Self::Server(held), Site::Server(bench)) => bench.inbox().apply(held, operation, message).await,
-            (Self::Postgres(held), Site::Postgres(scratch)) => {
-                inbox_on(postgres::open(scratch)).apply(held, operation, message).await
+        match (self, site.database().await) {
+            (Self::Server(tx), Database::MySql(own)) => inbox_on(own).apply(tx, operation, message).await,
+            (Self::Postgres(tx), Database::Postgres(own)) => {
+                inbox_on(own).apply(tx, operation, message).await
             }
-            (Self::File(held), Site::File(file)) => file.inbox().await.apply(held, operation, message).await,
+            (Self::File(tx), Database::Sqlite(own)) => inbox_on(own).apply(tx, operation, message).await,
             _ => panic!("the transaction belongs to another database"),
         }
     }
@@ -165,20 +181,13 @@ impl Site {
 
     /// Creates all of consign's tables. Duplicates are compared by `user_id` and `amount`.
     pub async fn migrated(place: Place) -> Self {
-        match place {
-            Place::Server(server) => {
-                let bench = Bench::migrated(server, PayloadColumn::Json).await;
-                bench.run("ALTER TABLE consumed_operation ADD user_id BIGINT, ADD amount BIGINT").await;
-                Self::Server(bench)
-            }
-            Place::Postgres => {
-                let site = Self::empty(place).await;
-                site.schema(PayloadColumn::Json).await.apply().await.expect("the migration failed");
-                site.run("ALTER TABLE consumed_operation ADD user_id BIGINT, ADD amount BIGINT").await;
-                site
-            }
-            Place::File => Self::File(File::migrated().await),
+        if place == Place::File {
+            return Self::File(File::migrated().await);
         }
+        let site = Self::empty(place).await;
+        site.schema(PayloadColumn::Json).await.apply().await.expect("the migration failed");
+        site.run("ALTER TABLE consumed_operation ADD user_id BIGINT, ADD amount BIGINT").await;
+        site
     }
 
     /// Creates all of consign's tables, and the index that ordered relays need.
@@ -397,6 +406,11 @@ impl Site {
              available_at{kind}) VALUES {values}"
         ))
         .await;
+    }
+
+    /// Changes outbox rows. `change` is the part of the statement after `SET`.
+    pub async fn update(&self, change: &str) {
+        self.run(&format!("UPDATE outbox_event SET {change}")).await;
     }
 
     pub async fn insert_all(&self, ids: &[&str]) {

@@ -2,13 +2,13 @@
 
 use consign_core::event::EventId;
 use consign_core::inbox::Processed;
-use consign_core::operation::{Compared, Comparison, Operation};
-use consign_core::value::Value;
+use consign_core::operation::Operation;
 use consign_store::PayloadColumn;
 use consign_store::record::{ConflictFilter, DeadFilter};
 use consign_store::replay::ReplayFilter;
 
-use crate::deliveries::{award, process};
+use crate::deliveries::process;
+use crate::operation::{of_event, paid};
 use crate::site::{Place, Site};
 
 on_every_database!(
@@ -36,8 +36,8 @@ async fn a_filter_containing_sql_matches_only_its_own_events(place: Place) {
             let id = format!("{status}-{number}");
             site.insert(&id).await;
             let text = site.text(text);
-            site.run(&format!(
-                "UPDATE outbox_event SET status = '{status}', event_type = {text}, last_error = {text} \
+            site.update(&format!(
+                "status = '{status}', event_type = {text}, last_error = {text} \
                  WHERE event_id = '{id}'"
             ))
             .await;
@@ -59,11 +59,8 @@ async fn a_filter_containing_sql_matches_only_its_own_events(place: Place) {
 
         assert_eq!(by_type, [format!("DEAD-{number}")], "{text}");
         let holding = TEXTS.iter().enumerate().filter(|(_, other)| other.contains(text));
-        assert_eq!(
-            by_reason,
-            holding.map(|(other, _)| format!("DEAD-{other}")).collect::<Vec<_>>(),
-            "{text}"
-        );
+        let holding: Vec<_> = holding.map(|(other, _)| format!("DEAD-{other}")).collect();
+        assert_eq!(by_reason, holding, "{text}");
         let sent: Vec<&EventId> = sent.chosen.iter().map(|event| &event.event_id).collect();
         assert!(matches!(sent[..], [id] if id.as_str() == format!("SENT-{number}")), "{text}: {sent:?}");
     }
@@ -71,10 +68,7 @@ async fn a_filter_containing_sql_matches_only_its_own_events(place: Place) {
 
 async fn a_key_containing_sql_matches_only_its_own_conflict(place: Place) {
     let site = Site::migrated(place).await;
-    let worth = |key: &str, amount: i128| {
-        let amount = Compared { column: "amount".into(), value: Value::Integer(amount) };
-        Operation { comparison: Comparison::Columns(vec![amount]), ..award(key, key, "e") }
-    };
+    let worth = |key: &str, amount| Operation { consumer: key.into(), ..of_event("e", paid(key, amount)) };
     for text in TEXTS {
         let results = process(site.inbox().await, vec![worth(text, 1), worth(text, 2)]).await;
         assert_eq!(results, [Ok(Processed::Applied), Ok(Processed::Conflict)], "{text}");

@@ -14,13 +14,8 @@ on_every_database!(every_statement_has_a_purpose_and_can_be_prepared);
 /// Creates all tables and indexes.
 pub async fn complete(place: Place) -> Site {
     let site = Site::ordered(place, PayloadColumn::Json).await;
-    Schema::new(site.database().await)
-        .with_operations()
-        .with_effects()
-        .with_requests()
-        .apply()
-        .await
-        .unwrap();
+    let schema = Schema::new(site.database().await).with_operations().with_effects().with_requests();
+    schema.apply().await.unwrap();
     site
 }
 

@@ -25,15 +25,10 @@ on_every_database!(
     a_broken_row_does_not_block_other_transactions,
     markers_that_the_broker_may_still_check_are_not_purged,
 );
-
-mod on_servers {
-    use super::*;
-
-    on_every_server!(
-        an_old_snapshot_does_not_hide_the_rollback_marker,
-        an_unresponsive_server_makes_the_answer_unknown
-    );
-}
+on_every_server!(
+    an_old_snapshot_does_not_hide_the_rollback_marker,
+    an_unresponsive_server_makes_the_answer_unknown
+);
 
 const HOUR: Duration = Duration::from_hours(1);
 const PAUSE: Pause = Pause { first: HOUR, longest: Duration::from_hours(24) };
@@ -269,11 +264,7 @@ async fn a_broken_row_does_not_block_other_transactions(place: Place) {
         matches!(problems[..], [StoreError::Data(text)] if text.contains(broken.as_str()) && text.contains("headers")),
         "{problems:?}"
     );
-    assert_eq!(
-        markers.unconfirmed(10, PAUSE).await,
-        Ok(Vec::new()),
-        "the broken row must be postponed with the others"
-    );
+    assert_eq!(markers.unconfirmed(10, PAUSE).await, Ok(Vec::new()), "the broken row must be postponed too");
     assert_eq!(markers.standing().await.expect("counts").unconfirmed, 3);
 }
 
@@ -309,8 +300,6 @@ async fn markers_that_the_broker_may_still_check_are_not_purged(place: Place) {
 
     assert_eq!((ended, unconfirmed), (2, 1));
     let old = "SELECT COUNT(*) FROM consign_transaction WHERE transaction_key LIKE '%-old'";
-    assert_eq!(
-        (site.number(old).await, site.number("SELECT COUNT(*) FROM consign_transaction").await),
-        (0, 4)
-    );
+    assert_eq!(site.number(old).await, 0);
+    assert_eq!(site.number("SELECT COUNT(*) FROM consign_transaction").await, 4);
 }

@@ -40,12 +40,8 @@ pub fn done(reference: &str) -> Reply {
 pub async fn open(site: &Site, table: &str, on_sent: OnSent) -> Outbox {
     let ids = IdSettings { prefix: (table == "numbered").then(|| "n-".into()), ..IdSettings::default() };
     let mapping = OutboxMapping::new(Identifier::table(table).unwrap()).with_ids(ids);
-    Outbox::with_keeping(
-        site.database().await,
-        mapping,
-        "relay-test",
-        Keeping { on_sent, ..Keeping::default() },
-    )
+    let keeping = Keeping { on_sent, ..Keeping::default() };
+    Outbox::with_keeping(site.database().await, mapping, "relay-test", keeping)
 }
 
 /// Creates an outbox table, and no effect tables.

@@ -4,24 +4,17 @@ use std::time::Duration;
 
 use consign_core::effect::{Answer, Reply, SecondCopy};
 use consign_core::json::Json;
-use consign_core::lease::ClaimRequest;
 use consign_core::ports::{OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, SweepRequest};
-use consign_core::time::Monotonic;
 use consign_store::retention::OnSent;
 
 use super::HOUR;
 use super::calls::{call, confirmation, create, migrate, write};
-use crate::mysql::server::Server;
+use crate::mysql::server::{claim, dead};
 use crate::site::{Place, Site};
 
 on_every_database!(a_call_is_recorded_whatever_the_response_contains);
-
-mod on_servers {
-    use super::an_error_caused_by_one_row_is_never_treated_as_an_outage;
-
-    on_both_servers!(an_error_caused_by_one_row_is_never_treated_as_an_outage);
-}
+on!(mysql, mariadb: an_error_caused_by_one_row_is_never_treated_as_an_outage);
 
 /// A trigger or constraint that rejects the INSERT of rows which meet `condition`.
 fn rejecting(site: &Site, table: &str, condition: &str) -> String {
@@ -86,17 +79,11 @@ async fn a_call_is_recorded_whatever_the_response_contains(place: Place) {
     }
 }
 
-async fn an_error_caused_by_one_row_is_never_treated_as_an_outage(server: Server) {
-    let site = Site::empty(Place::Server(server)).await;
+async fn an_error_caused_by_one_row_is_never_treated_as_an_outage(place: Place) {
+    let site = Site::empty(place).await;
     let outbox = create(&site, "outbox_event", OnSent::Keep).await;
-    let claim = async || {
-        let request = ClaimRequest::new(9, 1 << 20, HOUR, [1; 16], Monotonic::new(HOUR));
-        outbox.claim(request).await.unwrap().claims
-    };
-    let dead = |claims: Vec<consign_core::lease::Claim>| SettleBatch {
-        settlements: claims.into_iter().map(|claim| claim.dead("given up")).collect(),
-        repeat: false,
-    };
+    let claim = async || claim(&outbox, 9).await.claims;
+    let dead = |claims| SettleBatch { settlements: dead(claims, "given up"), repeat: false };
     for failure in [
         "SIGNAL SQLSTATE '42000'",
         "SIGNAL SQLSTATE '42S22' SET MYSQL_ERRNO = 1054",
@@ -131,8 +118,5 @@ async fn an_error_caused_by_one_row_is_never_treated_as_an_outage(server: Server
     let claims = claim().await;
     site.run("ALTER TABLE outbox_event DROP COLUMN last_error").await;
     let settled = outbox.settle(&dead(claims)).await;
-    assert!(
-        matches!(settled, Err(StoreError::Schema(_))),
-        "expected a schema error, not a row error: {settled:?}"
-    );
+    assert!(matches!(settled, Err(StoreError::Schema(_))), "expected a schema error: {settled:?}");
 }

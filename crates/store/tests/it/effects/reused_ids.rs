@@ -7,6 +7,7 @@ use consign_core::outcome::Outcome;
 use consign_store::retention::OnSent::{Delete, Keep};
 
 use super::calls::{NO_ANSWER, RECOGNISED, call, create, done, migrate, open, write};
+use crate::findings::with_code;
 use crate::operators::ada;
 use crate::site::{Place, Site};
 
@@ -17,14 +18,9 @@ on_every_database!(
     records_follow_an_outbox_that_is_renamed_or_spelled_differently,
 );
 
-/// PostgreSQL never had the old layout.
-mod outdated {
-    use super::*;
-
-    on_every_database!(@ mysql, MYSQL, records_without_a_digest_guard_their_events_before_and_after_the_migration);
-    on_every_database!(@ mariadb, MARIADB, records_without_a_digest_guard_their_events_before_and_after_the_migration);
-    on_every_database!(@ sqlite, SQLITE, records_without_a_digest_guard_their_events_before_and_after_the_migration);
-}
+// PostgreSQL never had the old layout.
+on!(mysql, mariadb, sqlite: records_without_a_digest_guard_their_events_before_and_after_the_migration);
+on!(sqlite: an_integer_key_of_sqlite_needs_autoincrement);
 
 const RESULTS: &str =
     "SELECT CONCAT_WS('|', outbox, event_id, reference) FROM consign_effect_result ORDER BY 1";
@@ -80,7 +76,7 @@ async fn a_reused_id_with_different_content_is_not_marked_sent_from_the_old_resp
             (Harmful, "aggregate_id = 43"),
         ] {
             write(&site, &outbox, id, "1").await;
-            site.run(&format!("UPDATE outbox_event SET {change}")).await;
+            site.update(change).await;
             let called = call(&outbox, second_copy, done("new")).await;
             assert!(called.is_dead("with other content"), "{id}, {change}: {called:?}");
         }
@@ -92,7 +88,7 @@ async fn a_reused_id_with_different_content_is_not_marked_sent_from_the_old_resp
     assert!(call(&outbox, Harmful, done("new")).await.is_replayed(), "the same content is a duplicate");
 
     write(&site, &outbox, "in-doubt", "2").await;
-    site.run("UPDATE outbox_event SET status = 'DEAD'").await;
+    site.update("status = 'DEAD'").await;
     outbox.renew_effects(&[EventId::stored("in-doubt")], &ada()).await.unwrap();
     assert!(call(&outbox, Harmful, done("renewed")).await.has_new_key("in-doubt"));
     write(&site, &outbox, "confirmed", "2").await;
@@ -215,23 +211,14 @@ async fn records_without_a_digest_guard_their_events_before_and_after_the_migrat
     assert_eq!(site.lines(RESULTS).await, ["one|confirmed|a", "two|in-doubt|b"]);
 }
 
-#[test]
-fn an_integer_key_of_sqlite_needs_autoincrement() {
-    consign_conformance::waiting::run(async {
-        let site = Site::empty(Place::SQLITE).await;
-        for (table, key, reported) in
-            [("plain", "-- no AUTOINCREMENT\n", true), ("counted", "autoincrement", false)]
-        {
-            site.run(&format!(
-                "CREATE TABLE {table} (event_id INTEGER PRIMARY KEY {key}, event_type TEXT, payload TEXT)"
-            ))
-            .await;
-            let findings = create(&site, table, Delete).await.findings().await.unwrap();
-            assert_eq!(
-                findings.iter().any(|finding| finding.code == "outbox-id-reused"),
-                reported,
-                "{findings:?}"
-            );
-        }
-    });
+async fn an_integer_key_of_sqlite_needs_autoincrement(place: Place) {
+    let site = Site::empty(place).await;
+    for (table, key, reported) in
+        [("plain", "-- no AUTOINCREMENT\n", true), ("counted", "autoincrement", false)]
+    {
+        let columns = format!("event_id INTEGER PRIMARY KEY {key}, event_type TEXT, payload TEXT");
+        site.run(&format!("CREATE TABLE {table} ({columns})")).await;
+        let findings = with_code(create(&site, table, Delete).await.findings().await, "outbox-id-reused");
+        assert_eq!(!findings.is_empty(), reported, "{table}: {findings:?}");
+    }
 }

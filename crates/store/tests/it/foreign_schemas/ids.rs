@@ -22,7 +22,7 @@ use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Row};
 
 use crate::findings::{errors, with_code};
-use crate::site::{Held, Place, Site};
+use crate::site::{Place, Site};
 
 mod exclusive;
 
@@ -33,14 +33,8 @@ on_every_database!(
     numeric_ids_need_a_prefix_and_other_types_need_a_text_column,
 );
 
-/// PostgreSQL has a UUID type instead of byte orders, and its plans are tested in `postgres/outbox.rs`.
-mod without_postgres {
-    use super::{a_wrong_uuid_byte_order_is_reported, ids_are_found_by_their_index};
-
-    on_every_database!(@ mysql, MYSQL, a_wrong_uuid_byte_order_is_reported, ids_are_found_by_their_index);
-    on_every_database!(@ mariadb, MARIADB, a_wrong_uuid_byte_order_is_reported, ids_are_found_by_their_index);
-    on_every_database!(@ sqlite, SQLITE, a_wrong_uuid_byte_order_is_reported, ids_are_found_by_their_index);
-}
+// PostgreSQL has a UUID type instead of byte orders, and its plans are tested in `postgres/outbox.rs`.
+on!(mysql, mariadb, sqlite: a_wrong_uuid_byte_order_is_reported, ids_are_found_by_their_index);
 
 /// More events than fit into one statement.
 const EVENTS: usize = 300;
@@ -286,11 +280,8 @@ async fn the_event_lifecycle_works_with_every_id_type(place: Place) {
         let shown = outbox.dead_event(&EventId::stored(listed[0].as_str())).await.unwrap().unwrap();
         assert_eq!((shown.event_id.as_str(), shown.status.as_str()), (listed[0].as_str(), "DEAD"));
         for malformed in ["4", "e-1", "", "orders-", "orders-x", "0190a1b2-c3d4-7e5f-8000"] {
-            assert_eq!(
-                outbox.dead_event(&EventId::stored(malformed)).await,
-                Ok(None),
-                "{form:?} {malformed:?}"
-            );
+            let found = outbox.dead_event(&EventId::stored(malformed)).await;
+            assert_eq!(found, Ok(None), "{form:?} {malformed:?}");
         }
         let ids = events(&listed);
         assert_eq!(outbox.requeue_dead(&ids[..1], &audit).await, Ok(ids[..1].to_vec()), "{form:?}");
@@ -387,21 +378,7 @@ async fn producers_append_under_any_kind_of_id(place: Place) {
 
 async fn append(shop: &Shop, events: Vec<NewEvent>) -> Result<Vec<EventId>, AppendError> {
     let mut held = shop.site.begin().await;
-    let mapping = shop.mapping.clone();
-    let appended = match (&mut held, &shop.site) {
-        (Held::Server(tx), Site::Server(bench)) => {
-            Outbox::new(bench.database(), mapping, "producer").append_all(tx, events).await
-        }
-        (Held::File(tx), Site::File(file)) => {
-            Outbox::new(file.database().await, mapping, "producer").append_all(tx, events).await
-        }
-        (Held::Postgres(tx), Site::Postgres(scratch)) => {
-            Outbox::new(crate::postgres::server::open(scratch), mapping, "producer")
-                .append_all(tx, events)
-                .await
-        }
-        _ => panic!("the transaction and the site use different databases"),
-    };
+    let appended = held.append_to(&shop.site, shop.mapping.clone(), events).await;
     match &appended {
         Ok(_) => held.commit().await,
         Err(_) => held.release().await,
@@ -425,10 +402,8 @@ async fn numeric_ids_need_a_prefix_and_other_types_need_a_text_column(place: Pla
     };
     assert_eq!(severity(&unsaid).await, Some(Severity::Error));
     let bare = with_prefix(Some("")).await;
-    assert_eq!(
-        (names(&claim(&bare, 1).await), severity(&bare).await),
-        (vec!["1".into()], Some(Severity::Warning))
-    );
+    assert_eq!(names(&claim(&bare, 1).await), ["1"]);
+    assert_eq!(severity(&bare).await, Some(Severity::Warning));
     assert_eq!(severity(&shop.outbox).await, None);
 
     let Site::Server(bench) = &shop.site else { return };
@@ -474,10 +449,7 @@ async fn a_wrong_uuid_byte_order_is_reported(place: Place) {
         }
         let noticed = async |bytes| {
             let outbox = shop.with_ids(IdSettings { bytes, ..IdSettings::default() }).await;
-            with_code(outbox.findings().await, "outbox-id-bytes")
-                .into_iter()
-                .next()
-                .map(|finding| finding.fix)
+            with_code(outbox.findings().await, "outbox-id-bytes").first().map(|finding| finding.fix.clone())
         };
 
         assert_eq!(noticed(order).await, None, "{order:?}");

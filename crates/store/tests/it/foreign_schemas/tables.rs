@@ -21,6 +21,7 @@ on_every_database!(
     missing_columns_are_added,
     a_table_with_other_column_names_is_mapped_not_extended,
 );
+on!(sqlite: the_count_of_unclaimable_rows_is_capped);
 
 async fn outbox(site: &Site, words: &[(&str, &str)]) -> Outbox {
     let statuses = Statuses::new(words.iter().copied()).expect("valid statuses");
@@ -48,8 +49,8 @@ async fn claimed(outbox: &Outbox) -> Vec<String> {
 async fn rows_with_an_unknown_status_are_reported_until_it_is_mapped(place: Place) {
     let site = Site::migrated(place).await;
     site.insert_all(&["m-1", "m-2", "m-3"]).await;
-    site.run("UPDATE outbox_event SET status = 'pending' WHERE event_id <> 'm-3'").await;
-    site.run("UPDATE outbox_event SET status = 'new' WHERE event_id = 'm-3'").await;
+    site.update("status = 'pending' WHERE event_id <> 'm-3'").await;
+    site.update("status = 'new' WHERE event_id = 'm-3'").await;
     let plain = outbox(&site, &[]).await;
 
     let found = untaken(&plain).await;
@@ -64,7 +65,7 @@ async fn rows_with_an_unknown_status_are_reported_until_it_is_mapped(place: Plac
     assert_eq!(claimed(&plain).await, Vec::<String>::new());
 
     let mapped = outbox(&site, &[("NEW", "pending")]).await;
-    site.run("UPDATE outbox_event SET status = 'pending' WHERE status = 'new'").await;
+    site.update("status = 'pending' WHERE status = 'new'").await;
     assert_eq!(named(&mapped).await, []);
     assert_eq!(claimed(&mapped).await, ["m-1", "m-2", "m-3"]);
 }
@@ -110,7 +111,7 @@ async fn unclaimable_rows_are_reported_and_the_fix_works(place: Place) {
         let id = format!("e-{number}");
         site.insert(&id).await;
         site.insert("other").await;
-        site.run(&format!("UPDATE outbox_event SET {broken} WHERE event_id = '{id}'")).await;
+        site.update(&format!("{broken} WHERE event_id = '{id}'")).await;
 
         let found = named(&outbox).await;
 
@@ -176,8 +177,7 @@ async fn operator_commands_work_with_mapped_statuses(place: Place) {
             (status.new, status.dead, status.discarded, status.untaken.len()),
             (Some(3), Some(0), Some(1), 0)
         );
-        site.run(&format!("UPDATE outbox_event SET status = '{}' WHERE event_id = 'new'", word("SENT")))
-            .await;
+        site.update(&format!("status = '{}' WHERE event_id = 'new'", word("SENT"))).await;
         let before = outbox.before(Duration::from_hours(1)).await.expect("a date");
         let purged = outbox.purge_sent(&before, None, 100).await.expect("a purge");
         assert_eq!((purged.purged, claimed(&outbox).await), (1, vec!["dead".to_owned(), "sent".to_owned()]));
@@ -232,19 +232,14 @@ async fn a_table_with_other_column_names_is_mapped_not_extended(place: Place) {
     assert!(Outbox::new(site.database().await, mapping, "relay-test").status().await.is_ok());
 }
 
-#[test]
-fn the_count_of_unclaimable_rows_is_capped() {
-    consign_conformance::waiting::run(async {
-        let site = Site::migrated(Place::SQLITE).await;
-        site.run(
-            "INSERT INTO outbox_event (event_id, event_type, status)
-             WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000) SELECT 'e-' || i, 'T', 'pending' FROM n",
-        )
-        .await;
+async fn the_count_of_unclaimable_rows_is_capped(place: Place) {
+    let site = Site::migrated(place).await;
+    let numbers = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)";
+    let insert = "INSERT INTO outbox_event (event_id, event_type, status)";
+    site.run(&format!("{insert} {numbers} SELECT 'e-' || i, 'T', 'pending' FROM n")).await;
 
-        let [rows] = &untaken(&site.outbox().await).await[..] else { panic!("expected one reason") };
+    let [rows] = &untaken(&site.outbox().await).await[..] else { panic!("expected one reason") };
 
-        assert_eq!(rows.rows, u64::from(UNTAKEN_MAX));
-        assert!(rows.finding.text.contains("1000 rows or more"), "{rows:#?}");
-    });
+    assert_eq!(rows.rows, u64::from(UNTAKEN_MAX));
+    assert!(rows.finding.text.contains("1000 rows or more"), "{rows:#?}");
 }

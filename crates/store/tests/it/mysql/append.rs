@@ -23,19 +23,14 @@ fn paid() -> NewEvent {
 async fn values_that_do_not_fit_are_rejected_not_truncated(server: Server) {
     let bench = Bench::contract(server).await;
     let outbox = bench.outbox();
-    let long_id = paid().with_id(EventId::new("x".repeat(65)).expect("a valid id"));
-    let long_type = NewEvent { event_type: "t".repeat(65), ..paid() };
-    let endless_type = NewEvent { event_type: "t".repeat(256), ..paid() };
-    let wrong_aggregate = NewEvent::new("T", "order-1", "{}");
-    let no_json = NewEvent::new("T", 1, "{");
-    let no_text = NewEvent::new("T", 1, vec![0xff]);
+    let with_id = |id: String| paid().with_id(EventId::new(id).expect("a valid id"));
     for (event, field) in [
-        (long_id, "event_id"),
-        (long_type, "event_type"),
-        (endless_type, "event_type"),
-        (wrong_aggregate, "aggregate_id"),
-        (no_json, "payload"),
-        (no_text, "payload"),
+        (with_id("x".repeat(65)), "event_id"),
+        (NewEvent { event_type: "t".repeat(65), ..paid() }, "event_type"),
+        (NewEvent { event_type: "t".repeat(256), ..paid() }, "event_type"),
+        (NewEvent::new("T", "order-1", "{}"), "aggregate_id"),
+        (NewEvent::new("T", 1, "{"), "payload"),
+        (NewEvent::new("T", 1, vec![0xff]), "payload"),
     ] {
         let mut tx = bench.begin().await;
         sqlx::raw_sql("SET SESSION sql_mode = ''").execute(&mut *tx).await.expect("a lenient session");

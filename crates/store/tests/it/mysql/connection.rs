@@ -14,7 +14,7 @@ use sqlx::{AssertSqlSafe, Row, raw_sql};
 use crate::deliveries::mark;
 use crate::mysql::server::{Bench, PATIENCE, Server, claim, dead, released, request, settle};
 use crate::operation::award;
-use crate::site::inbox_on;
+use crate::site::{Place, Site, inbox_on};
 
 on_both_servers!(
     sessions_are_read_committed_strict_and_in_the_servers_zone,
@@ -27,6 +27,7 @@ on_both_servers!(
     a_wrong_password_is_reported_without_revealing_it,
     encryption_can_be_required_or_switched_off,
 );
+on!(mysql: prepared_statements_stay_few_whatever_the_batch_sizes);
 
 fn with_one_connection(bench: &Bench) -> Inbox {
     let options = Options { connections_max: 1, ..bench.options() };
@@ -133,13 +134,10 @@ async fn the_first_connection_uses_the_configured_timeout(server: Server) {
     let (proxy, options) = bench.proxied().await;
     proxy.set(Direction::ToClient, Flow::Swallow);
 
-    let connected =
-        Database::connect(&Options { connect_timeout: Duration::from_millis(50), ..options }).await;
+    let options = Options { connect_timeout: Duration::from_millis(50), ..options };
+    let error = Database::connect(&options).await.err();
 
-    assert_eq!(
-        connected.err(),
-        Some(StoreError::Unavailable("cannot connect to the server within 50ms".into()))
-    );
+    assert_eq!(error, Some(StoreError::Unavailable("cannot connect to the server within 50ms".into())));
 }
 
 async fn the_store_reconnects_after_an_outage(server: Server) {
@@ -215,27 +213,24 @@ async fn encryption_can_be_required_or_switched_off(server: Server) {
 
 /// `zio/zio-quill#1862`: one prepared statement per list length would exhaust the server's limit. MariaDB
 /// does not show other sessions' statements, but it receives the same SQL.
-#[test]
-fn prepared_statements_stay_few_whatever_the_batch_sizes() {
-    consign_conformance::waiting::run(async {
-        let bench = Bench::contract(Server::MySql).await;
-        let outbox = bench.outbox();
-        for size in [1, 2, 3, 5, 7, 9, 12, 17, 23, 31, 33, 40, 50, 63, 65, 70] {
-            for number in 0..size {
-                bench.insert(&format!("event-{size}-{number}")).await;
-            }
-            let claims = claim(&outbox, 512).await.claims;
-            assert_eq!(claims.len(), size);
-            settle(&outbox, dead(claims, "over")).await;
+async fn prepared_statements_stay_few_whatever_the_batch_sizes(place: Place) {
+    let bench = Site::contract(place).await.into_bench();
+    let outbox = bench.outbox();
+    for size in [1, 2, 3, 5, 7, 9, 12, 17, 23, 31, 33, 40, 50, 63, 65, 70] {
+        for number in 0..size {
+            bench.insert(&format!("event-{size}-{number}")).await;
         }
+        let claims = claim(&outbox, 512).await.claims;
+        assert_eq!(claims.len(), size);
+        settle(&outbox, dead(claims, "over")).await;
+    }
 
-        let count = format!(
+    let count = format!(
             "SELECT COALESCE(MAX(c), 0) FROM (SELECT COUNT(*) AS c FROM performance_schema.prepared_statements_instances s
              JOIN performance_schema.threads t ON t.thread_id = s.owner_thread_id
              WHERE t.processlist_db = '{}' GROUP BY s.owner_thread_id) counts",
             bench.name
         );
-        let most = bench.number(&count).await;
-        assert!((1..=30).contains(&most), "{most} statements on one connection");
-    });
+    let most = bench.number(&count).await;
+    assert!((1..=30).contains(&most), "{most} statements on one connection");
 }

@@ -7,7 +7,7 @@ use sqlx::query::Query;
 use sqlx::{AssertSqlSafe, MySql, Row, raw_sql};
 
 use crate::mysql::server::{Bench, Server};
-use crate::site::Place;
+use crate::site::{NUMBERS, Place};
 use crate::statements::{complete, listed};
 
 on_both_servers!(
@@ -75,11 +75,15 @@ pub fn plan_cell(row: &MySqlRow, column: &str) -> String {
     row.try_get_unchecked::<Option<String>, _>(column).unwrap().unwrap_or_default()
 }
 
+/// Returns the plan of a statement whose parameters are replaced by SQL literals.
+pub async fn explain(bench: &Bench, sql: &str, values: &[&str]) -> Vec<MySqlRow> {
+    let sql = values.iter().fold(format!("{EXPLAIN}{sql}"), |sql, value| sql.replacen('?', value, 1));
+    raw_sql(AssertSqlSafe(sql)).fetch_all(&bench.pool).await.unwrap()
+}
+
 async fn filled(server: Server) -> Bench {
     let bench = complete(Place::Server(server)).await.into_bench();
-    let numbers = "WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
-                   SELECT a.n + 10 * b.n + 100 * c.n + 1000 * d.n AS number FROM ten a, ten b, ten c, ten d";
-    bench.run(&format!("CREATE TABLE numbers AS {numbers}")).await;
+    bench.run(&format!("CREATE TABLE numbers AS {NUMBERS}")).await;
     for (status, count) in [("NEW", 10_000), ("SENDING", 1_000), ("SENT", 10_000)] {
         bench
             .run(&format!(
@@ -91,18 +95,11 @@ async fn filled(server: Server) -> Bench {
             ))
             .await;
     }
-    bench
-        .run(
-            "INSERT INTO consumed_operation (consumer_name, business_key)
-             SELECT 'c', number FROM numbers WHERE number < 1000",
-        )
-        .await;
-    bench
-        .run(
-            "INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome)
-             SELECT 'e', 't', 'r', NOW(6), IF(number < 5, 'fenced', 'other') FROM numbers WHERE number < 1000",
-        )
-        .await;
+    let others = "INSERT INTO consumed_operation (consumer_name, business_key)
+                  SELECT 'c', number FROM numbers WHERE number < 1000;
+                  INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome)
+                  SELECT 'e', 't', 'r', NOW(6), IF(number < 5, 'fenced', 'other') FROM numbers WHERE number < 1000";
+    bench.run(others).await;
     bench.run("ANALYZE TABLE outbox_event, consumed_operation, consign_attempt").await;
     bench
 }
@@ -145,10 +142,7 @@ async fn the_claim_locks_one_row_for_a_limit_of_one(server: Server) {
     let held = bound("", claim, "", 1).fetch_all(&mut *first).await;
     let rest = bound("", claim, "", 20_000).fetch_all(&mut *second).await;
 
-    assert_eq!(
-        (held.expect("the query succeeds").len(), rest.expect("the query succeeds").len()),
-        (1, 9_999)
-    );
+    assert_eq!((held.unwrap().len(), rest.unwrap().len()), (1, 9_999));
     second.rollback().await.expect("the rollback succeeds");
     if server == Server::MySql {
         let locks = format!(
@@ -170,14 +164,11 @@ async fn an_ordered_claim_reads_a_bounded_number_of_rows(server: Server) {
         .await;
     let columns = "event_id, aggregate_id, event_type, payload, status, available_at, created_at";
     for (first, status, aggregate) in [(0, "NEW", 1), (LONG, "SENT", 1), (2 * LONG, "SENDING", 2)] {
-        bench
-            .run(&format!(
-                "INSERT INTO outbox_event ({columns})
-                 WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
-                 SELECT {first} + a.n + 10 * b.n + 100 * c.n + 1000 * d.n, {aggregate}, 'T', '{{}}', '{status}',
-                     NOW(6) - INTERVAL 1 SECOND, NOW(6) FROM ten a, ten b, ten c, ten d WHERE d.n < 5"
-            ))
-            .await;
+        let values = format!(
+            "{first} + number, {aggregate}, 'T', '{{}}', '{status}', NOW(6) - INTERVAL 1 SECOND, NOW(6)"
+        );
+        let select = format!("SELECT {values} FROM ({NUMBERS}) AS numbers WHERE number < {LONG}");
+        bench.run(&format!("INSERT INTO outbox_event ({columns}) {select}")).await;
     }
     bench.run("ANALYZE TABLE outbox_event").await;
     let statements = listed(bench.outbox()).await;

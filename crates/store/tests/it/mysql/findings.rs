@@ -9,15 +9,14 @@ use consign_core::ports::OutboxStore;
 use consign_core::systemic::SystemicFailureNote;
 use consign_store::mysql::PayloadColumn;
 
-use crate::mysql::server::{Bench, Server};
+use crate::mysql::server::{Bench, CONTRACT_MARKERS, CONTRACT_OUTBOX, Server};
 
 on_both_servers!(
     consigns_own_tables_have_no_errors,
     the_minimal_tables_are_usable_and_their_weaknesses_are_reported,
     missing_tables_are_errors,
-    each_broken_part_of_an_outbox_is_named_with_its_fix,
+    each_broken_part_of_a_table_is_named,
     a_missing_index_is_seen_in_the_claims_plan,
-    each_broken_part_of_a_marker_table_is_named,
     rows_due_far_ahead_are_reported,
     a_failing_event_stays_visible_while_it_is_claimed_and_released,
     the_server_is_described,
@@ -79,26 +78,42 @@ async fn missing_tables_are_errors(server: Server) {
     assert_eq!(errors(&inbox(&bench).await), ["inbox-table-missing", "marker-table-missing"]);
 }
 
-async fn each_broken_part_of_an_outbox_is_named_with_its_fix(server: Server) {
-    for (break_it, code, severity) in [
-        ("DROP COLUMN lease_token", "outbox-column-missing", Severity::Error),
-        ("MODIFY available_at DATETIME(0)", "outbox-date-precision", Severity::Error),
-        ("MODIFY locked_until VARCHAR(40)", "outbox-date-type", Severity::Error),
-        ("MODIFY lease_token VARCHAR(16)", "outbox-column-short", Severity::Error),
-        ("MODIFY status VARCHAR(7)", "outbox-column-short", Severity::Error),
-        ("MODIFY event_id DECIMAL(20, 0)", "outbox-key-type", Severity::Error),
-        ("MODIFY event_id BIGINT", "outbox-id-prefix", Severity::Error),
-        ("MODIFY event_id VARCHAR(64) COLLATE utf8mb4_bin", "outbox-key-collation", Severity::Warning),
-        ("MODIFY attempts TINYINT", "outbox-attempts-type", Severity::Warning),
-        ("MODIFY payload BLOB", "outbox-payload-small", Severity::Warning),
-        ("ENGINE = MyISAM", "table-engine", Severity::Error),
+async fn each_broken_part_of_a_table_is_named(server: Server) {
+    use Severity::{Error, Warning};
+    let of_the_outbox = [
+        ("DROP COLUMN lease_token", "outbox-column-missing", Error),
+        ("MODIFY available_at DATETIME(0)", "outbox-date-precision", Error),
+        ("MODIFY locked_until VARCHAR(40)", "outbox-date-type", Error),
+        ("MODIFY lease_token VARCHAR(16)", "outbox-column-short", Error),
+        ("MODIFY status VARCHAR(7)", "outbox-column-short", Error),
+        ("MODIFY event_id DECIMAL(20, 0)", "outbox-key-type", Error),
+        ("MODIFY event_id BIGINT", "outbox-id-prefix", Error),
+        ("MODIFY event_id VARCHAR(64) COLLATE utf8mb4_bin", "outbox-key-collation", Warning),
+        ("MODIFY attempts TINYINT", "outbox-attempts-type", Warning),
+        ("MODIFY payload BLOB", "outbox-payload-small", Warning),
+        ("ENGINE = MyISAM", "table-engine", Error),
+    ];
+    let of_the_markers = [
+        ("DROP PRIMARY KEY, ADD KEY (consumer_name, business_key)", "marker-key", Error),
+        ("DROP PRIMARY KEY, ADD PRIMARY KEY (consumer_name, business_key, event_id)", "marker-key", Error),
+        ("DROP PRIMARY KEY, DROP COLUMN business_key", "marker-column-missing", Error),
+        ("MODIFY user_id DOUBLE", "marker-comparison-float", Warning),
+        ("MODIFY business_key VARCHAR(128) COLLATE utf8mb4_bin", "marker-key-collation", Warning),
+    ];
+    let bench = Bench::new(server).await;
+    for (table, create, cases) in [
+        ("outbox_event", CONTRACT_OUTBOX, &of_the_outbox[..]),
+        ("consumed_operation", CONTRACT_MARKERS, &of_the_markers),
     ] {
-        let bench = Bench::contract(server).await;
-        bench.run(&format!("ALTER TABLE outbox_event {break_it}")).await;
+        for &(break_it, code, severity) in cases {
+            bench
+                .run(&format!("DROP TABLE IF EXISTS {table}; {create}; ALTER TABLE {table} {break_it}"))
+                .await;
 
-        let findings = outbox(&bench).await;
+            let findings = if table == "outbox_event" { outbox(&bench).await } else { inbox(&bench).await };
 
-        assert!(has(&findings, code, severity), "{break_it}: {findings:#?}");
+            assert!(has(&findings, code, severity), "{break_it}: {findings:#?}");
+        }
     }
 }
 
@@ -111,27 +126,6 @@ async fn a_missing_index_is_seen_in_the_claims_plan(server: Server) {
     let findings = outbox(&bench).await;
 
     assert_eq!(errors(&findings), ["outbox-claim-plan", "outbox-index"]);
-}
-
-async fn each_broken_part_of_a_marker_table_is_named(server: Server) {
-    for (break_it, code, severity) in [
-        ("DROP PRIMARY KEY, ADD KEY (consumer_name, business_key)", "marker-key", Severity::Error),
-        (
-            "DROP PRIMARY KEY, ADD PRIMARY KEY (consumer_name, business_key, event_id)",
-            "marker-key",
-            Severity::Error,
-        ),
-        ("DROP PRIMARY KEY, DROP COLUMN business_key", "marker-column-missing", Severity::Error),
-        ("MODIFY user_id DOUBLE", "marker-comparison-float", Severity::Warning),
-        ("MODIFY business_key VARCHAR(128) COLLATE utf8mb4_bin", "marker-key-collation", Severity::Warning),
-    ] {
-        let bench = Bench::contract(server).await;
-        bench.run(&format!("ALTER TABLE consumed_operation {break_it}")).await;
-
-        let findings = inbox(&bench).await;
-
-        assert!(has(&findings, code, severity), "{break_it}: {findings:#?}");
-    }
 }
 
 async fn rows_due_far_ahead_are_reported(server: Server) {

@@ -29,22 +29,23 @@ async fn marker_table_findings_disappear_after_their_fix(server: Server) {
             "MODIFY consumer_name VARCHAR(64) COLLATE {collation}, MODIFY business_key VARCHAR(128) COLLATE {collation}"
         )
     };
+    let (loose, padded, strict) = (keys("utf8mb4_general_ci"), keys("utf8mb4_bin"), keys(exact));
     for (unusual, code, fix, followed) in [
         (
-            "DROP PRIMARY KEY, ADD KEY (consumer_name, business_key)".to_owned(),
+            "DROP PRIMARY KEY, ADD KEY (consumer_name, business_key)",
             "marker-key",
             "business_key the primary key",
-            "ADD PRIMARY KEY (consumer_name, business_key)".to_owned(),
+            "ADD PRIMARY KEY (consumer_name, business_key)",
         ),
-        (keys("utf8mb4_general_ci"), "marker-key-collation", exact, keys(exact)),
-        (keys("utf8mb4_bin"), "marker-key-collation", exact, keys(exact)),
+        (&loose, "marker-key-collation", exact, &strict),
+        (&padded, "marker-key-collation", exact, &strict),
         (
-            "ADD price DOUBLE".to_owned(),
+            "ADD price DOUBLE",
             "marker-comparison-float",
             "change it to DECIMAL",
-            "MODIFY price DECIMAL(20, 4)".to_owned(),
+            "MODIFY price DECIMAL(20, 4)",
         ),
-        ("ENGINE = MyISAM".to_owned(), "table-engine", "ENGINE = InnoDB", "ENGINE = InnoDB".to_owned()),
+        ("ENGINE = MyISAM", "table-engine", "ENGINE = InnoDB", "ENGINE = InnoDB"),
     ] {
         let bench = Bench::contract(server).await;
         bench.run(&format!("ALTER TABLE consumed_operation {unusual}")).await;

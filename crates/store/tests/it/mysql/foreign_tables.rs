@@ -31,12 +31,9 @@ fn codes(findings: &[Finding]) -> Vec<&str> {
 async fn a_producer_in_another_time_zone_is_detected_by_future_timestamps(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     let at = |zone| outbox_on(bench.in_zone(zone));
-    bench
-        .run(
-            "INSERT INTO outbox_event (event_id, event_type, payload, available_at, created_at)
-             VALUES ('e-1', 'T', '{}', UTC_TIMESTAMP(6), UTC_TIMESTAMP(6))",
-        )
-        .await;
+    let insert = "INSERT INTO outbox_event (event_id, event_type, payload, available_at, created_at)
+                  VALUES ('e-1', 'T', '{}', UTC_TIMESTAMP(6), UTC_TIMESTAMP(6))";
+    bench.run(insert).await;
     let relay = at("-05:00");
 
     let found = errors(relay.findings().await);

@@ -32,10 +32,8 @@ async fn a_timestamp_is_compared_at_the_precision_of_its_column(server: Server) 
         let bench = Bench::contract(server).await;
         bench.run(&format!("ALTER TABLE consumed_operation ADD paid_at {column}")).await;
 
-        assert_eq!(
-            mark(&bench.inbox(), &paid("k", "2026-11-30T08:15:30.9876547Z")).await,
-            Ok(Mark::Inserted)
-        );
+        let marked = mark(&bench.inbox(), &paid("k", "2026-11-30T08:15:30.9876547Z")).await;
+        assert_eq!(marked, Ok(Mark::Inserted));
 
         assert_eq!(bench.text("SELECT paid_at FROM consumed_operation").await.as_deref(), Some(kept));
         let same = async |at| {

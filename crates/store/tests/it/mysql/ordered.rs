@@ -43,34 +43,21 @@ async fn the_contracts_table_gains_an_index_and_is_claimed_by_it(server: Server)
 }
 
 async fn partitions_and_column_types_that_affect_the_order_are_reported(server: Server) {
-    let shared = OrderSettings { partitions: 8, ..BLOCK };
-    let severities = |findings: Vec<consign_core::finding::Finding>| -> Vec<_> {
-        findings.into_iter().map(|finding| (finding.code, finding.severity)).collect()
-    };
     let contract = Bench::contract(server).await;
-    let findings = contract.outbox().ordered(shared).ordered_findings().await.expect("findings");
-    let ddl = findings[1].fix.split_once("or ").expect("a statement").1.to_owned();
-    assert_eq!(
-        severities(findings),
-        [
-            ("outbox-order-sequence", Severity::Warning),
-            ("outbox-order-index", Severity::Warning),
-            ("outbox-order-table-missing", Severity::Error),
-            ("outbox-order-table-missing", Severity::Error),
-        ]
-    );
-    contract.run(&ddl).await;
+    let findings = async |settings| contract.outbox().ordered(settings).ordered_findings().await.unwrap();
+    let severities = async |settings| -> Vec<_> {
+        findings(settings).await.into_iter().map(|finding| (finding.code, finding.severity)).collect()
+    };
+    let shared = OrderSettings { partitions: 8, ..BLOCK };
+    let sequence = ("outbox-order-sequence", Severity::Warning);
+    let missing = ("outbox-order-table-missing", Severity::Error);
+    let index = |severity| ("outbox-order-index", severity);
+
+    assert_eq!(severities(shared).await, [sequence, index(Severity::Warning), missing, missing]);
+    contract.run(findings(shared).await[1].fix.split_once("or ").expect("a statement").1).await;
     contract.run("ALTER TABLE outbox_event MODIFY aggregate_id DOUBLE").await;
-    let findings = contract.outbox().ordered(BLOCK).ordered_findings().await.expect("findings");
-    assert_eq!(
-        severities(findings),
-        [
-            ("outbox-order-sequence", Severity::Warning),
-            ("outbox-order-type", Severity::Error),
-            ("outbox-order-index", Severity::Fine),
-        ]
-    );
+    let inexact = ("outbox-order-type", Severity::Error);
+    assert_eq!(severities(BLOCK).await, [sequence, inexact, index(Severity::Fine)]);
     contract.run("ALTER TABLE outbox_event MODIFY aggregate_id VARCHAR(64) COLLATE utf8mb4_general_ci").await;
-    let findings = contract.outbox().ordered(BLOCK).ordered_findings().await.expect("findings");
-    assert!(severities(findings).contains(&("outbox-order-collation", Severity::Warning)));
+    assert!(severities(BLOCK).await.contains(&("outbox-order-collation", Severity::Warning)));
 }

@@ -7,7 +7,7 @@ use consign_core::ports::{DeadDelivery, InboxStore, ParkDelivery, Parking, Store
 use consign_store::mysql::PayloadColumn;
 use consign_store::record::{Audit, DeadFilter};
 
-use crate::mysql::files::plan_cell;
+use crate::mysql::files::{explain, plan_cell};
 use crate::mysql::server::{Bench, Server};
 use crate::operators::parked::{message, only_due, parked};
 
@@ -35,28 +35,17 @@ async fn due_deliveries_are_found_by_their_index(server: Server) {
         )
         .await;
 
-    let plans = async |file: &str, values: &[&str]| {
-        let mut sql = format!("EXPLAIN FORMAT = TRADITIONAL {file}");
-        for value in values {
-            sql = sql.replacen('?', value, 1);
-        }
-        let rows = sqlx::raw_sql(sqlx::AssertSqlSafe(sql)).fetch_all(&bench.pool).await.unwrap();
-
-        let plan = |row| (plan_cell(row, "table"), plan_cell(row, "key"), plan_cell(row, "Extra"));
-        rows.iter().map(plan).filter(|(table, ..)| !table.starts_with('<')).collect::<Vec<_>>()
-    };
     let statements = bench.outbox().statements(inbox.mapping(), &[]).await.unwrap();
-    let (select, look) = (&statements["parked_select"].sql, &statements["parked_look"].sql);
-    let select = plans(select, &["'points-award'", "10"]).await;
-    let look = plans(look, &["'points-award'", "'points-award'", "10"]).await;
+    for (name, values, keys) in [
+        ("parked_select", &["'points-award'", "10"][..], &["idx_due"][..]),
+        ("parked_look", &["'points-award'", "'points-award'", "10"], &["idx_due", "idx_gap", "PRIMARY"]),
+    ] {
+        let mut plan = explain(&bench, &statements[name].sql, values).await;
+        plan.retain(|step| !plan_cell(step, "table").starts_with('<'));
+        let cells = |column| plan.iter().map(|step| plan_cell(step, column)).collect::<Vec<_>>();
 
-    let keys = |plans: &[(String, String, String)]| -> Vec<String> {
-        plans.iter().map(|(_, key, _)| key.clone()).collect()
-    };
-    assert_eq!(keys(&select), ["idx_due"], "{select:?}");
-    assert_eq!(keys(&look), ["idx_due", "idx_gap", "PRIMARY"], "{look:?}");
-    for (_, _, extra) in select.iter().chain(&look) {
-        assert!(!extra.contains("filesort"), "{extra}");
+        assert_eq!(cells("key"), keys, "{name}");
+        assert!(!cells("Extra").concat().contains("filesort"), "{name}: {:?}", cells("Extra"));
     }
 }
 

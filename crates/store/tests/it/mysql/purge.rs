@@ -4,7 +4,7 @@ use consign_core::ports::StoreError;
 use consign_store::mapping::MarkerMapping;
 use consign_store::mysql::PayloadColumn;
 
-use crate::mysql::files::plan_cell;
+use crate::mysql::files::{explain, plan_cell};
 use crate::mysql::server::{Bench, Server};
 use crate::operators::purge::beyond_a_week;
 
@@ -50,14 +50,12 @@ async fn every_page_is_found_by_the_primary_key(server: Server) {
     for (flags, kinds) in [(&[][..], ["index", "range"]), (&["after"], ["range"; 2])] {
         let statements = bench.outbox().statements(&MarkerMapping::default(), flags).await.unwrap();
         let page = statements["marker_page"].sql.replace("LIMIT ?", "LIMIT 100");
-        let values = ["'2026-01-01'", "'a'", "'a'", "'000400'"];
-        let page = values.iter().fold(page, |page, value| page.replacen('?', value, 1));
-        let explain = sqlx::raw_sql(sqlx::AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {page}")));
-        let row = explain.fetch_one(&bench.pool).await.unwrap();
-        let cell = |column| plan_cell(&row, column);
-        assert_eq!(cell("key"), "PRIMARY", "{}", cell("Extra"));
-        assert!(kinds.contains(&cell("type").as_str()), "{}", cell("type"));
-        assert!(!cell("Extra").contains("filesort"), "{}", cell("Extra"));
+        let plan = explain(&bench, &page, &["'2026-01-01'", "'a'", "'a'", "'000400'"]).await;
+        let [key, kind, extra] = ["key", "type", "Extra"].map(|column| plan_cell(&plan[0], column));
+        assert!(
+            key == "PRIMARY" && kinds.contains(&&*kind) && !extra.contains("filesort"),
+            "{key} {kind} {extra}"
+        );
     }
 }
 

@@ -20,9 +20,8 @@ on_both_servers!(
     a_json_column_keeps_the_value_and_a_blob_keeps_the_bytes,
     payload_columns_of_every_text_type_work,
     a_claim_reads_a_payload_larger_than_the_servers_packet,
-    a_claim_that_must_sort_does_not_sort_payloads,
     short_and_long_rows_come_in_one_claim_in_order,
-    claims_continue_after_their_index_is_dropped,
+    a_claim_without_its_index_does_not_sort_payloads,
 );
 
 async fn unusual_payloads_are_claimed_as_stored(server: Server) {
@@ -208,20 +207,6 @@ async fn a_claim_reads_a_payload_larger_than_the_servers_packet(server: Server) 
     assert_eq!(found.len(), 2);
 }
 
-/// MySQL copies selected JSON columns into the sort buffer, and fails with error 1038 if a value does not
-/// fit.
-async fn a_claim_that_must_sort_does_not_sort_payloads(server: Server) {
-    let bench = Bench::migrated(server, PayloadColumn::Json).await;
-    bench.run("ALTER TABLE outbox_event DROP KEY idx_pending").await;
-    for id in ["a", "b", "c"] {
-        bench.insert_with(id, "payload = JSON_QUOTE(REPEAT('x', 3000000))").await;
-    }
-
-    let claimed = claim(&bench.outbox(), 10).await;
-
-    assert_eq!(claimed.claims.len(), 3);
-}
-
 /// Short rows are read by the query that finds them, and long rows by a later query.
 async fn short_and_long_rows_come_in_one_claim_in_order(server: Server) {
     for payload in [PayloadColumn::Json, PayloadColumn::LongBlob] {
@@ -250,18 +235,21 @@ async fn short_and_long_rows_come_in_one_claim_in_order(server: Server) {
     }
 }
 
-async fn claims_continue_after_their_index_is_dropped(server: Server) {
+/// MySQL copies selected JSON columns into the sort buffer, and fails with error 1038 if a value does not
+/// fit.
+async fn a_claim_without_its_index_does_not_sort_payloads(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
-    let outbox = bench.outbox();
-    assert_eq!(claim(&outbox, 10).await.claims.len(), 0);
+    let running = bench.outbox();
+    assert_eq!(claim(&running, 10).await.claims.len(), 0);
     bench.run("ALTER TABLE outbox_event DROP KEY idx_pending").await;
     for id in ["a", "b", "c"] {
         bench.insert_with(id, "payload = JSON_QUOTE(REPEAT('x', 3000000))").await;
     }
 
     // The first claim may fail when it discovers that the table has changed.
-    let first = outbox.claim(request(10)).await.map_or(0, |claimed| claimed.claims.len());
-    let second = claim(&outbox, 10).await.claims.len();
+    let first = running.claim(request(10)).await.map_or(0, |claimed| claimed.claims.len());
+    assert_eq!(first + claim(&running, 10).await.claims.len(), 3, "a relay that used the index");
 
-    assert_eq!(first + second, 3);
+    bench.run("UPDATE outbox_event SET status = 'NEW', lease_token = NULL, locked_until = NULL").await;
+    assert_eq!(claim(&bench.outbox(), 10).await.claims.len(), 3, "a relay that starts without the index");
 }

@@ -8,7 +8,6 @@ use crate::mysql::server::{Bench, CONTRACT_OUTBOX, Server, claim, ids};
 
 on_both_servers!(
     an_existing_table_keeps_its_rows_and_gains_nullable_columns,
-    producers_that_name_their_columns_still_work_after_a_migration,
     key_columns_distinguish_case_accents_and_spaces,
     the_payload_column_has_the_requested_type,
     records_of_an_earlier_version_are_extended,
@@ -29,16 +28,13 @@ async fn an_existing_table_keeps_its_rows_and_gains_nullable_columns(server: Ser
     }
     assert!(!shape.has("sequence"), "existing rows would be numbered in arbitrary order");
     assert_eq!(ids(&claim(&bench.outbox(), 1).await), ["old"]);
-    assert_eq!(bench.migrate(PayloadColumn::Json).await, Vec::<String>::new());
-}
-
-async fn producers_that_name_their_columns_still_work_after_a_migration(server: Server) {
-    let bench = Bench::contract(server).await;
-    bench.migrate(PayloadColumn::Json).await;
-
     bench.insert("new").await;
-
-    assert_eq!(ids(&claim(&bench.outbox(), 1).await), ["new"]);
+    assert_eq!(
+        ids(&claim(&bench.outbox(), 1).await),
+        ["new"],
+        "producers that name their columns still work"
+    );
+    assert_eq!(bench.migrate(PayloadColumn::Json).await, Vec::<String>::new());
 }
 
 /// `unkeyed/unkey#4091` and `matrixorigin/matrixone#28164`: some collations treat different keys as equal.
@@ -52,10 +48,8 @@ async fn key_columns_distinguish_case_accents_and_spaces(server: Server) {
     }
 
     assert_eq!(bench.number("SELECT COUNT(*) FROM outbox_event").await, 4);
-    assert_eq!(
-        bench.number("SELECT COUNT(*) FROM consumed_operation WHERE business_key = 'order:42'").await,
-        1
-    );
+    let same = "SELECT COUNT(*) FROM consumed_operation WHERE business_key = 'order:42'";
+    assert_eq!(bench.number(same).await, 1);
     assert_eq!(claim(&bench.outbox(), 10).await.claims.len(), 4);
 }
 

@@ -12,9 +12,11 @@ use sqlx::{AssertSqlSafe, Row, raw_sql};
 
 use crate::findings::with_code;
 use crate::mysql::server::{Bench, Server};
-use crate::site::inbox_on;
+use crate::site::{Place, inbox_on};
 
 on_both_servers!(excess_and_missing_privileges_are_reported, a_server_cannot_read_local_files,);
+on!(mysql: tls_verification_accepts_only_the_genuine_server);
+on!(mysql: an_insecure_connection_is_reported_until_the_server_is_verified);
 
 /// An address that counts as remote but reaches this machine.
 const ELSEWHERE: &str = "0.0.0.0";
@@ -39,49 +41,43 @@ async fn encryption(options: &Options) -> Finding {
     with_code(Database::open(options).unwrap().findings(0).await, "session-encryption").remove(0)
 }
 
-#[test]
-fn tls_verification_accepts_only_the_genuine_server() {
-    consign_conformance::waiting::run(async {
-        const OWN: &str = "CONSIGN_TEST_MYSQL_TLS_CA";
-        let server = address(&environment("CONSIGN_TEST_MYSQL_TLS_URL"));
-        let proxy = Proxy::start_on(Ipv4Addr::new(127, 0, 0, 2), server).await.expect("a port is free");
-        let plain = address(&Server::MariaDb.url());
+async fn tls_verification_accepts_only_the_genuine_server(_: Place) {
+    const OWN: &str = "CONSIGN_TEST_MYSQL_TLS_CA";
+    let server = address(&environment("CONSIGN_TEST_MYSQL_TLS_URL"));
+    let proxy = Proxy::start_on(Ipv4Addr::new(127, 0, 0, 2), server).await.expect("a port is free");
+    let plain = address(&Server::MariaDb.url());
 
-        assert_ne!(cipher(&verified("localhost", server.port(), OWN)).await, Ok(String::new()));
-        assert_ne!(cipher(&verified(ELSEWHERE, server.port(), OWN)).await, Ok(String::new()));
-        for (options, reason) in [
-            (verified("localhost", server.port(), "CONSIGN_TEST_TLS_CA"), "tls_ca_file"),
-            (verified("127.0.0.2", proxy.address().port(), OWN), "not valid for name"),
-            (verified("127.0.0.1", plain.port(), OWN), "does not support TLS"),
-        ] {
-            let refused = cipher(&options).await.expect_err(reason);
-            assert!(matches!(&refused, StoreError::Unavailable(text) if text.contains(reason)), "{refused}");
-        }
-    });
+    assert_ne!(cipher(&verified("localhost", server.port(), OWN)).await, Ok(String::new()));
+    assert_ne!(cipher(&verified(ELSEWHERE, server.port(), OWN)).await, Ok(String::new()));
+    for (options, reason) in [
+        (verified("localhost", server.port(), "CONSIGN_TEST_TLS_CA"), "tls_ca_file"),
+        (verified("127.0.0.2", proxy.address().port(), OWN), "not valid for name"),
+        (verified("127.0.0.1", plain.port(), OWN), "does not support TLS"),
+    ] {
+        let refused = cipher(&options).await.expect_err(reason);
+        assert!(matches!(&refused, StoreError::Unavailable(text) if text.contains(reason)), "{refused}");
+    }
 }
 
 /// Existing insecure configurations must still connect, but get a finding.
-#[test]
-fn an_insecure_connection_is_reported_until_the_server_is_verified() {
-    consign_conformance::waiting::run(async {
-        let port = address(&environment("CONSIGN_TEST_MYSQL_TLS_URL")).port();
-        let verified = verified(ELSEWHERE, port, "CONSIGN_TEST_MYSQL_TLS_CA");
-        let with = |encryption| Options { encryption, certificate_authority: None, ..verified.clone() };
-        let plain = Server::MariaDb.url();
-        let mariadb = Options::new(plain.replacen(&address(&plain).ip().to_string(), ELSEWHERE, 1));
+async fn an_insecure_connection_is_reported_until_the_server_is_verified(_: Place) {
+    let port = address(&environment("CONSIGN_TEST_MYSQL_TLS_URL")).port();
+    let verified = verified(ELSEWHERE, port, "CONSIGN_TEST_MYSQL_TLS_CA");
+    let with = |encryption| Options { encryption, certificate_authority: None, ..verified.clone() };
+    let plain = Server::MariaDb.url();
+    let mariadb = Options::new(plain.replacen(&address(&plain).ip().to_string(), ELSEWHERE, 1));
 
-        for (options, severity, text) in [
-            (with(Encryption::AsUrl), Severity::Error, "the server is not verified"),
-            (with(Encryption::Required), Severity::Error, "the server is not verified"),
-            (mariadb, Severity::Error, "the connection is not encrypted"),
-            (with(Encryption::Off), Severity::Warning, "the connection is not encrypted"),
-            (verified.clone(), Severity::Fine, ""),
-        ] {
-            let finding = encryption(&options).await;
-            assert_eq!(finding.severity, severity, "{finding:?}");
-            assert!(finding.text.contains(text), "{finding:?}");
-        }
-    });
+    for (options, severity, text) in [
+        (with(Encryption::AsUrl), Severity::Error, "the server is not verified"),
+        (with(Encryption::Required), Severity::Error, "the server is not verified"),
+        (mariadb, Severity::Error, "the connection is not encrypted"),
+        (with(Encryption::Off), Severity::Warning, "the connection is not encrypted"),
+        (verified.clone(), Severity::Fine, ""),
+    ] {
+        let finding = encryption(&options).await;
+        assert_eq!(finding.severity, severity, "{finding:?}");
+        assert!(finding.text.contains(text), "{finding:?}");
+    }
 }
 
 /// If a statement contains LOCAL, the server may request any file from the client, not just the one

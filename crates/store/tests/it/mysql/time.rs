@@ -22,9 +22,10 @@ on_both_servers!(
 /// `humanmade/Cavalcade#55` and `kestra-io/kestra#13006`: events run hours late if writer and reader use
 /// different zones.
 async fn an_event_appended_in_any_time_zone_is_due_at_once(server: Server) {
+    let bench = Bench::contract(server).await;
     for relay in [None, Some("-05:00"), Some("+13:00")] {
         for producer in ["+09:00", "-11:00", "+00:00"] {
-            let bench = Bench::contract(server).await;
+            bench.run("DELETE FROM outbox_event").await;
             let outbox = relay.map_or_else(|| bench.outbox(), |zone| outbox_on(bench.in_zone(zone)));
             let mut tx = bench.pool.begin().await.expect("a connection");
             let zone = format!("SET SESSION time_zone = '{producer}'");

@@ -135,11 +135,8 @@ async fn the_oldest_are_returned_first_up_to_the_limit(place: Place) {
         inbox.park(&parked(&message(&format!("event-{number}")))).await.unwrap();
     }
     for id in 1..=5 {
-        site.run(&format!(
-            "UPDATE consign_parked_delivery SET due_at = '2026-01-0{}' WHERE id = {id}",
-            6 - id
-        ))
-        .await;
+        let due = format!("2026-01-0{}", 6 - id);
+        site.run(&format!("UPDATE consign_parked_delivery SET due_at = '{due}' WHERE id = {id}")).await;
     }
 
     let mut ids = Vec::new();

@@ -21,10 +21,10 @@ pub fn beyond_a_week(page: u32) -> PurgeMarkers {
     PurgeMarkers { retention: 7 * DAY, page, limit: None }
 }
 
-/// Creates eleven old markers of three consumers among ten recent ones, one without a timestamp and one with
-/// an invalid timestamp. On servers the keys are case-insensitive, as in many real tables.
-async fn filled(place: Place) -> Site {
-    let site = Site::migrated(place).await;
+/// Replaces the marker table with one that has eleven old markers of three consumers among ten recent ones, one
+/// without a timestamp and one with an invalid timestamp. On servers the keys are case-insensitive, as in many
+/// real tables.
+async fn fill(site: &Site, place: Place) {
     let (keys, none) = match place {
         Place::Server(_) => ("DEFAULT CHARSET = utf8mb4 COLLATE = utf8mb4_general_ci", "0000-00-00 00:00:00"),
         Place::File => ("", "1700000000"),
@@ -51,14 +51,14 @@ async fn filled(place: Place) -> Site {
     let insert = "INSERT INTO consumed_operation (consumer_name, business_key, applied_at) VALUES";
     let lenient = if matches!(place, Place::Server(_)) { "SET SESSION sql_mode = ''; " } else { "" };
     site.run(&format!("{lenient}{insert} {}", rows.join(", "))).await;
-    site
 }
 
 async fn only_old_markers_are_purged_at_any_page_size(place: Place) {
     // A numeric timestamp does not count as missing.
     let undated_rows = if place == Place::File { 1 } else { 2 };
+    let site = Site::migrated(place).await;
     for page in [1, 2, 7, 22, 23, 24, 1000] {
-        let site = filled(place).await;
+        fill(&site, place).await;
         let plan = site.inbox().await.plan_purge(&beyond_a_week(page)).await.unwrap();
         let PurgePlan { examined, old, undated, oldest_applied_at } = plan;
         assert_eq!((examined, old, undated), (23, 11, undated_rows), "page {page}");
@@ -76,8 +76,9 @@ async fn only_old_markers_are_purged_at_any_page_size(place: Place) {
 }
 
 async fn a_purge_stops_at_its_limit_and_the_next_one_continues(place: Place) {
+    let site = Site::migrated(place).await;
     for page in [1, 4, 100] {
-        let site = filled(place).await;
+        fill(&site, place).await;
         let inbox = site.inbox().await;
         let purge = PurgeMarkers { limit: Some(4), ..beyond_a_week(page) };
 
@@ -93,7 +94,8 @@ async fn a_purge_stops_at_its_limit_and_the_next_one_continues(place: Place) {
 }
 
 async fn a_purge_can_be_cancelled(place: Place) {
-    let site = filled(place).await;
+    let site = Site::migrated(place).await;
+    fill(&site, place).await;
     let mut seen = Vec::new();
     let two_pages = |report: &PurgeReport| {
         seen.push(report.examined);

@@ -10,6 +10,7 @@ use consign_core::settle::{SettleBatch, Settled};
 use consign_store::record::Audit;
 use consign_store::retention::{AttemptLog, Keeping, OnSent, Retention};
 
+use crate::mysql::server::{claim, settle};
 use crate::site::{Place, Site};
 
 const DAY: Duration = Duration::from_hours(24);
@@ -20,12 +21,7 @@ on_every_database!(
     every_finished_attempt_is_logged_in_the_same_transaction,
     old_attempts_are_purged_oldest_first,
 );
-
-mod on_servers {
-    use super::a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log;
-
-    on_every_server!(a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log);
-}
+on_every_server!(a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log);
 
 /// Creates twenty sent rows, half of them sent eight days ago. One of those was replayed, and one was due
 /// before it was sent.
@@ -39,13 +35,14 @@ async fn filled(site: &Site) {
         ))
         .await;
     }
-    site.run("UPDATE outbox_event SET status = 'NEW' WHERE event_id = 'e00'").await;
-    site.run(&format!("UPDATE outbox_event SET sent_at = {now} WHERE event_id = 'e02'")).await;
+    site.update("status = 'NEW' WHERE event_id = 'e00'").await;
+    site.update(&format!("sent_at = {now} WHERE event_id = 'e02'")).await;
 }
 
 async fn old_sent_rows_are_purged_at_any_step_size_and_recent_or_replayed_ones_stay(place: Place) {
+    let site = Site::migrated(place).await;
     for rows in [1, 3, 4, 100] {
-        let site = Site::migrated(place).await;
+        site.run("DELETE FROM outbox_event").await;
         filled(&site).await;
         let outbox = site.outbox().await;
         let before = outbox.before(7 * DAY).await.unwrap();
@@ -63,17 +60,11 @@ async fn old_sent_rows_are_purged_at_any_step_size_and_recent_or_replayed_ones_s
             }
         }
 
-        assert_eq!(
-            (examined, purged),
-            (9, 8),
-            "rows {rows}: rows that became due later must not be examined"
-        );
+        assert_eq!((examined, purged), (9, 8), "rows {rows}: rows that became due later are not examined");
         let young = site.ago(DAY);
         let kept = format!("SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' OR sent_at > {young}");
-        assert_eq!(
-            (site.number(&kept).await, site.number("SELECT COUNT(*) FROM outbox_event").await),
-            (12, 12)
-        );
+        assert_eq!(site.number(&kept).await, 12);
+        assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event").await, 12);
     }
 }
 
@@ -86,11 +77,8 @@ async fn a_table_without_a_sent_timestamp_is_purged_by_due_time(place: Place) {
 
     let step = outbox.purge_sent(&before, None, 100).await.unwrap();
 
-    assert_eq!(
-        (step.examined, step.purged, step.more),
-        (9, 9, false),
-        "the table does not record that e02 was sent later"
-    );
+    // The table does not record that e02 was sent later.
+    assert_eq!((step.examined, step.purged, step.more), (9, 9, false));
 }
 
 async fn every_finished_attempt_is_logged_in_the_same_transaction(place: Place) {
@@ -123,22 +111,14 @@ async fn every_finished_attempt_is_logged_in_the_same_transaction(place: Place) 
         let repeat = SettleBatch { settlements: batch.settlements, repeat: true };
         assert_eq!(outbox.settle(&repeat).await, Ok(vec![Settled::AlreadyApplied; 4]));
         let now = site.ago(Duration::ZERO);
-        site.run(&format!("UPDATE outbox_event SET locked_until = {now} WHERE event_id = 'swept'")).await;
+        site.update(&format!("locked_until = {now} WHERE event_id = 'swept'")).await;
         outbox.sweep(sweeping(10, Duration::ZERO)).await.unwrap();
 
-        assert_eq!(
-            site.lines(log).await.join(","),
-            wanted,
-            "expected one row per attempt, and none for untried events"
-        );
+        assert_eq!(site.lines(log).await.join(","), wanted, "one row per attempt, none for untried events");
         let odd =
             "SELECT COUNT(*) FROM consign_attempt WHERE relay <> 'relay-test' OR LENGTH(lease_token) <> 32
                    OR started_at IS NULL OR started_at > recorded_at";
-        assert_eq!(
-            site.number(odd).await,
-            0,
-            "each attempt must start before it ends, despite the 30 s lease"
-        );
+        assert_eq!(site.number(odd).await, 0, "an attempt starts before it ends, despite the 30 s lease");
     }
 }
 
@@ -147,11 +127,8 @@ async fn a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log(p
     // Returns the number of attempts reported for the event and the number of rows in the log.
     let send = async |id: &str, on_sent| {
         let outbox = site.outbox_keeping(Keeping { on_sent, ..Keeping::default() }).await;
-        let settlements = outbox.claim(request(1)).await.unwrap().claims.into_iter().map(sent).collect();
-        assert_eq!(
-            outbox.settle(&SettleBatch { settlements, repeat: false }).await,
-            Ok(vec![Settled::Applied])
-        );
+        let settlements = claim(&outbox, 1).await.claims.into_iter().map(sent).collect();
+        assert_eq!(settle(&outbox, settlements).await, [Settled::Applied]);
         let logged = outbox.attempts(&EventId::stored(id), 9).await.unwrap().unwrap();
         assert!(
             logged.iter().all(|one| (&*one.outcome, &*one.relay) == ("confirmed", "relay-test")),

@@ -28,23 +28,13 @@ async fn rows_that_were_not_sent_are_counted_and_the_oldest_due_one_is_known(pla
         );
         site.insert_all(&["sent", "dead", "sending", "due", "later"]).await;
         let (old, tomorrow) = (site.ago(HOUR), site.at(86_400_000));
-        site.run(
-            "UPDATE outbox_event SET status = UPPER(event_id) WHERE event_id IN ('sent', 'dead', 'sending')",
-        )
-        .await;
-        site.run(&format!(
-            "UPDATE outbox_event SET created_at = {old} WHERE event_id IN ('sent', 'dead', 'later')"
-        ))
-        .await;
-        site.run(&format!("UPDATE outbox_event SET available_at = {tomorrow} WHERE event_id = 'later'"))
-            .await;
+        site.update("status = UPPER(event_id) WHERE event_id IN ('sent', 'dead', 'sending')").await;
+        site.update(&format!("created_at = {old} WHERE event_id IN ('sent', 'dead', 'later')")).await;
+        site.update(&format!("available_at = {tomorrow} WHERE event_id = 'later'")).await;
 
         assert_eq!(outbox.unsent().await, Ok(UnsentRows { new: 2, sending: 1, dead: 1 }));
         let young = outbox.oldest_pending().await.unwrap().unwrap();
-        site.run(&format!(
-            "UPDATE outbox_event SET created_at = {old}, available_at = {old} WHERE event_id = 'due'"
-        ))
-        .await;
+        site.update(&format!("created_at = {old}, available_at = {old} WHERE event_id = 'due'")).await;
         let old = outbox.oldest_pending().await.unwrap().unwrap();
 
         assert!(young < HOUR && old >= HOUR, "{young:?}, {old:?}");
@@ -59,8 +49,7 @@ async fn the_oldest_row_stays_visible_while_it_is_claimed_and_released(place: Pl
 
     let relay = async {
         while !done.load(Ordering::Relaxed) {
-            site.run("UPDATE outbox_event SET status = CASE status WHEN 'NEW' THEN 'SENDING' ELSE 'NEW' END")
-                .await;
+            site.update("status = CASE status WHEN 'NEW' THEN 'SENDING' ELSE 'NEW' END").await;
         }
     };
     let sampler = async {

@@ -20,7 +20,7 @@ on_every_database!(
 async fn a_row_is_reported_as_a_relay_reads_it_with_or_without_optional_columns(place: Place) {
     for site in [Site::contract(place).await, Site::migrated(place).await] {
         site.insert("e-1").await;
-        site.run("UPDATE outbox_event SET attempts = 2 WHERE event_id = 'e-1'").await;
+        site.update("attempts = 2 WHERE event_id = 'e-1'").await;
         let outbox = site.outbox().await;
 
         let traced = outbox.trace(&EventId::stored("e-1")).await.unwrap().expect("the row exists");

@@ -1,6 +1,5 @@
 //! A transaction in which the application ignored an error must never count as committed.
 
-use consign_conformance::waiting::run;
 use consign_core::ports::{CommitError, Mark, StoreError};
 use consign_store::Schema;
 use consign_store::once::{Begun, Once, OnceSettings};
@@ -9,23 +8,23 @@ use consign_testkit::postgres::TestDatabase;
 
 use super::server::open;
 use crate::idempotent_requests::{answer, call};
+use crate::site::Place;
 use crate::transaction_markers::{key, markers, order};
 
-#[test]
-fn neither_a_marker_nor_a_response_is_reported_as_committed() {
-    run(async {
-        let scratch = TestDatabase::new().await;
-        Schema::new(open(&scratch)).with_transactions().with_requests().apply().await.unwrap();
-        let markers = markers(open(&scratch), MessageCopy::Digest);
-        let once = Once::new(open(&scratch), OnceSettings::default());
-        let mut tx = scratch.pool.begin().await.unwrap();
-        assert_eq!(markers.mark(&mut tx, &key(1), &order()).await, Ok(Mark::Inserted));
-        let Ok(Begun::Run(mut request)) = once.begin(call("ada", "k", "")).await else { panic!("not run") };
-        for tx in [&mut tx, request.tx()] {
-            sqlx::raw_sql("SELECT 1 / 0").execute(&mut **tx).await.unwrap_err();
-        }
+on!(postgres: neither_a_marker_nor_a_response_is_reported_as_committed);
 
-        assert!(matches!(markers.commit(tx).await, Err(CommitError::RolledBack(_))));
-        assert!(matches!(request.finish(answer()).await, Err(StoreError::Data(_))));
-    });
+async fn neither_a_marker_nor_a_response_is_reported_as_committed(_: Place) {
+    let scratch = TestDatabase::new().await;
+    Schema::new(open(&scratch)).with_transactions().with_requests().apply().await.unwrap();
+    let markers = markers(open(&scratch), MessageCopy::Digest);
+    let once = Once::new(open(&scratch), OnceSettings::default());
+    let mut tx = scratch.pool.begin().await.unwrap();
+    assert_eq!(markers.mark(&mut tx, &key(1), &order()).await, Ok(Mark::Inserted));
+    let Ok(Begun::Run(mut request)) = once.begin(call("ada", "k", "")).await else { panic!("not run") };
+    for tx in [&mut tx, request.tx()] {
+        sqlx::raw_sql("SELECT 1 / 0").execute(&mut **tx).await.unwrap_err();
+    }
+
+    assert!(matches!(markers.commit(tx).await, Err(CommitError::RolledBack(_))));
+    assert!(matches!(request.finish(answer()).await, Err(StoreError::Data(_))));
 }

@@ -2,7 +2,6 @@
 
 use std::time::SystemTime;
 
-use consign_conformance::waiting::run;
 use consign_core::finding::{Finding, Severity};
 use consign_store::PayloadColumn;
 use consign_store::postgres::Database;
@@ -43,58 +42,51 @@ const CASES: [(&str, &str); 15] = [
     ),
 ];
 
-#[test]
-fn server_and_role_findings_disappear_after_their_fix() {
-    run(async {
-        let site = Site::ordered(Place::Postgres, PayloadColumn::Json).await;
-        let Site::Postgres(scratch) = &site else { unreachable!() };
-        let change = async |sql: &str| site.run(&sql.replace("WHO", &scratch.name)).await;
-        change(SIMULATION).await;
-        change(
+on!(postgres: server_and_role_findings_disappear_after_their_fix);
+
+async fn server_and_role_findings_disappear_after_their_fix(place: Place) {
+    let site = Site::ordered(place, PayloadColumn::Json).await;
+    let Site::Postgres(scratch) = &site else { unreachable!() };
+    let change = async |sql: &str| site.run(&sql.replace("WHO", &scratch.name)).await;
+    change(SIMULATION).await;
+    change(
             "CREATE ROLE WHO LOGIN PASSWORD 'WHO'; GRANT ALL ON ALL TABLES IN SCHEMA public TO WHO; ALTER DATABASE WHO SET TimeZone = UTC;
              ALTER ROLE WHO SET synchronous_commit = on; ALTER ROLE WHO SET search_path = public, simulated, pg_catalog",
         )
         .await;
-        let problems_in = async |schema: Option<&str>| -> Vec<Finding> {
-            let mut options = options(format!("{}?user={1}&password={1}", scratch.url(), scratch.name));
-            options.schema = schema.map(str::to_owned);
-            let database = Database::open(&options).unwrap();
-            let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros().try_into().unwrap();
-            let mut found = database.findings(now).await.unwrap();
-            found.extend(outbox_on(database.clone()).findings().await.unwrap());
-            found.extend(inbox_on(database.clone()).findings().await.unwrap());
-            database.close().await;
-            found
-                .into_iter()
-                .filter(|finding| finding.severity != Severity::Fine && finding.code != "clock-skew")
-                .collect()
-        };
-        let follow = async |code: &str| {
-            let found = problems_in(None).await;
-            assert!(found.len() == 1 && found[0].code == code, "{code}: {found:#?}");
-            site.run(
-                statement(&found[0].fix)
-                    .unwrap_or("DELETE FROM simulated.setting WHERE value <> 'on' OR name ~ '^i'"),
-            )
-            .await;
-        };
-        // Each case also shows that the previous fix worked, because it allows only one finding.
-        for (broken, code) in CASES {
-            change(broken).await;
-            follow(code).await;
-        }
-        let _report = site.hold("SELECT pg_current_xact_id()").await;
-        change("INSERT INTO simulated.setting SELECT backend_xmin, 500000 FROM pg_stat_activity WHERE datname = 'WHO' AND state ^@ 'idle in'").await;
-        follow("server-old-snapshot").await;
-        site.until(PATIENCE, OPEN_TRANSACTIONS, 0).await;
-        change("DELETE FROM simulated.setting WHERE value <> 'on'").await;
-        assert_eq!(problems_in(None).await, []);
-        for (sql, is_reported) in [("CREATE SCHEMA shop", true), ("GRANT USAGE ON SCHEMA shop TO WHO", false)]
-        {
-            change(sql).await;
-            let found = problems_in(Some("shop")).await;
-            assert_eq!(found.iter().any(|finding| finding.code == "session-schema"), is_reported);
-        }
-        change("DROP OWNED BY WHO; DROP ROLE WHO").await;
-    });
+    let problems_in = async |schema: Option<&str>| -> Vec<Finding> {
+        let mut options = options(format!("{}?user={1}&password={1}", scratch.url(), scratch.name));
+        options.schema = schema.map(str::to_owned);
+        let database = Database::open(&options).unwrap();
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros().try_into().unwrap();
+        let mut found = database.findings(now).await.unwrap();
+        found.extend(outbox_on(database.clone()).findings().await.unwrap());
+        found.extend(inbox_on(database.clone()).findings().await.unwrap());
+        database.close().await;
+        found.retain(|finding| finding.severity != Severity::Fine && finding.code != "clock-skew");
+        found
+    };
+    let follow = async |code: &str| {
+        let found = problems_in(None).await;
+        assert!(found.len() == 1 && found[0].code == code, "{code}: {found:#?}");
+        let reset = "DELETE FROM simulated.setting WHERE value <> 'on' OR name ~ '^i'";
+        site.run(statement(&found[0].fix).unwrap_or(reset)).await;
+    };
+    // Each case also shows that the previous fix worked, because it allows only one finding.
+    for (broken, code) in CASES {
+        change(broken).await;
+        follow(code).await;
+    }
+    let _report = site.hold("SELECT pg_current_xact_id()").await;
+    change("INSERT INTO simulated.setting SELECT backend_xmin, 500000 FROM pg_stat_activity WHERE datname = 'WHO' AND state ^@ 'idle in'").await;
+    follow("server-old-snapshot").await;
+    site.until(PATIENCE, OPEN_TRANSACTIONS, 0).await;
+    change("DELETE FROM simulated.setting WHERE value <> 'on'").await;
+    assert_eq!(problems_in(None).await, []);
+    for (sql, is_reported) in [("CREATE SCHEMA shop", true), ("GRANT USAGE ON SCHEMA shop TO WHO", false)] {
+        change(sql).await;
+        let found = problems_in(Some("shop")).await;
+        assert_eq!(found.iter().any(|finding| finding.code == "session-schema"), is_reported);
+    }
+    change("DROP OWNED BY WHO; DROP ROLE WHO").await;
 }

@@ -15,7 +15,7 @@ use crate::operation::{compared_by, of_event, paid};
 use crate::operators::parked::{message, parked};
 use crate::site::{Place, Site};
 
-on_every_database!(@ postgres, POSTGRES,
+on!(postgres:
     values_read_back_as_written_or_are_rejected,
     a_message_with_nul_is_kept_as_a_dead_letter_and_others_flow,
     a_batch_has_the_results_of_its_statements,
@@ -46,23 +46,17 @@ async fn values_read_back_as_written_or_are_rejected(place: Place) {
     let site = Site::contract(place).await;
     for (index, (kind, value, other, altered)) in cases.into_iter().enumerate() {
         let column = format!("Value{index}");
-        site.run(&format!(
-            "TRUNCATE consumed_operation; ALTER TABLE consumed_operation ADD \"{column}\" {kind}"
-        ))
-        .await;
-        site.run(&format!("ALTER TABLE consumed_operation ALTER \"{column}\" SET NOT NULL")).await;
+        let alter = "ALTER TABLE consumed_operation";
+        site.run(&format!("TRUNCATE consumed_operation; {alter} ADD \"{column}\" {kind} NOT NULL")).await;
         let (inbox, with) = (site.inbox().await, |value| compared_by("k", &[(&column, value)]));
         assert!(matches!(mark(&inbox, &with(altered)).await, Err(StoreError::Data(_))), "{kind}");
         assert_eq!(mark(&inbox, &with(value.clone())).await, Ok(Mark::Inserted), "{kind}");
 
         let stored = inbox.marker(&with(value.clone())).await.unwrap().unwrap();
 
-        assert_eq!(
-            [value, other].map(|value| with(value).same_as(&stored).unwrap()),
-            [true, false],
-            "{stored:?}"
-        );
-        site.run(&format!("ALTER TABLE consumed_operation DROP \"{column}\"")).await;
+        let same = [value, other].map(|value| with(value).same_as(&stored).unwrap());
+        assert_eq!(same, [true, false], "{stored:?}");
+        site.run(&format!("{alter} DROP \"{column}\"")).await;
     }
 }
 
@@ -120,10 +114,11 @@ async fn a_batch_has_the_results_of_its_statements(place: Place) {
     for sql in [r#"UPDATE "Item" SET found = :a WHERE "Id" = :id"#, &format!("{update}\nRETURNING 1")] {
         assert_eq!(each(sql, "").await, Ok(vec![1, 0, 1, 1]));
         for bad in ["!", "\0"] {
-            assert!(matches!(
-                each(sql, bad).await,
-                Err(EachError { at: Some(2), error: StoreError::Data(_) })
-            ));
+            let failed = each(sql, bad).await;
+            assert!(
+                matches!(failed, Err(EachError { at: Some(2), error: StoreError::Data(_) })),
+                "{failed:?}"
+            );
         }
     }
     // The parameter's cached type is replaced after the first failure.

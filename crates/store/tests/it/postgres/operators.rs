@@ -31,16 +31,13 @@ async fn input_that_a_column_cannot_hold_finds_nothing() {
         let replay = ReplayFilter { aggregate: Some(id.into()), ..ReplayFilter::default() };
         let page =
             EventFilter { status: "DEAD", newest_first: true, behind: Some(("2999-01-01", ID)), limit: 9 };
+        let page = if found == 1 { page } else { EventFilter { behind: Some((id, id)), ..page } };
         let counts = [
             outbox.search(Sought::Aggregate(id), 9, 9).await.unwrap().events.len(),
             outbox.trace(&EventId::stored(id)).await.unwrap().iter().count(),
             outbox.dead(&dead).await.unwrap().len(),
             outbox.replay_page(&replay, None, 9).await.unwrap().last.iter().count(),
-            outbox
-                .list(if found == 1 { page } else { EventFilter { behind: Some((id, id)), ..page } })
-                .await
-                .unwrap()
-                .len(),
+            outbox.list(page).await.unwrap().len(),
         ];
         assert_eq!(counts, [found; 5], "{id:?}");
     }

@@ -81,7 +81,7 @@ async fn infinite_timestamps_and_nul_in_an_error_stop_no_event() {
     .await;
     let outbox = site.outbox().await;
     assert_eq!(ids(&claim(&outbox, 9).await), ["a", "b"]);
-    site.run("UPDATE outbox_event SET locked_until = '-infinity'").await;
+    site.update("locked_until = '-infinity'").await;
     assert_eq!(outbox.sweep(sweeping(9, Duration::ZERO)).await.unwrap().returned, 2);
 
     let dead = claim(&outbox, 9).await.claims.into_iter().map(|claim| claim.dead("a\0b"));

@@ -2,7 +2,6 @@
 
 use consign_conformance::store::request::{claim, settle};
 use consign_conformance::store::settlement::sent;
-use consign_conformance::waiting::run;
 use consign_core::finding::Severity;
 use consign_core::settle::Settled;
 use consign_store::Rebuilds;
@@ -13,7 +12,13 @@ use consign_testkit::postgres::TestDatabase;
 
 use super::server::{CONTRACT, open, options};
 use crate::ordered::BLOCK;
-use crate::site::in_parallel;
+use crate::site::{Place, in_parallel};
+
+on!(postgres:
+    existing_tables_are_migrated_checked_and_relayed,
+    wrong_names_and_missing_labels_are_explained,
+    migrations_through_a_pooler_replace_an_invalid_index_and_leave_no_state,
+);
 
 /// Each table, its mapping as `standard=actual`, how `migrate` builds the index, and the remaining findings.
 const TABLES: [(&str, &str, &str, &[&str]); 5] = [
@@ -77,106 +82,84 @@ fn stores(database: &Database, pairs: &str) -> (Schema, Outbox) {
     (schema, Outbox::new(database.clone(), mapping(pairs), "relay-test"))
 }
 
-#[test]
-fn existing_tables_are_migrated_checked_and_relayed() {
-    run(async {
-        let site = TestDatabase::new().await;
-        let database = open(&site);
-        for (create, pairs, index, codes) in TABLES {
-            let (schema, outbox) = stores(&database, pairs);
-            site.run(&format!(
-                "{create}; INSERT INTO {} DEFAULT VALUES",
-                outbox.mapping().table().quoted('"')
-            ))
-            .await;
+async fn existing_tables_are_migrated_checked_and_relayed(_: Place) {
+    let site = TestDatabase::new().await;
+    let database = open(&site);
+    for (create, pairs, index, codes) in TABLES {
+        let (schema, outbox) = stores(&database, pairs);
+        let table = outbox.mapping().table().quoted('"');
+        site.run(&format!("{create}; INSERT INTO {table} DEFAULT VALUES")).await;
 
-            let online = schema.apply_with(Rebuilds::Refused).await;
+        let online = schema.apply_with(Rebuilds::Refused).await;
 
-            assert_eq!(online.is_err(), create.contains("PARTITION"), "{pairs}: {online:?}");
-            let ran = [online.unwrap_or_default(), schema.apply().await.unwrap()].concat().join("\n");
-            let built = ran.lines().find(|line| line.contains("INDEX") && line.contains("available_at"));
-            assert!(
-                built.map_or(index.is_empty(), |line| !index.is_empty() && line.starts_with(index)),
-                "{ran}"
-            );
-            assert_eq!(schema.plan().await, Ok(vec![]));
-            let mut found = outbox.findings().await.unwrap();
-            found.retain(|finding| finding.severity != Severity::Fine);
-            assert_eq!(found.iter().map(|finding| finding.code).collect::<Vec<_>>(), codes, "{found:#?}");
-            schema.with_order().apply().await.unwrap();
-            let ordered = outbox.clone().ordered(BLOCK).ordered_findings().await.unwrap();
-            assert!(
-                ordered.iter().all(|it| it.severity == Severity::Fine || it.code == "outbox-order-sequence"),
-                "{ordered:#?}"
-            );
-            let claims = claim(&outbox, 5).await.claims;
-            assert_eq!(
-                settle(&outbox, claims.into_iter().map(sent).collect()).await,
-                [Settled::Applied],
-                "{pairs}"
-            );
-        }
-    });
+        assert_eq!(online.is_err(), create.contains("PARTITION"), "{pairs}: {online:?}");
+        let ran = [online.unwrap_or_default(), schema.apply().await.unwrap()].concat().join("\n");
+        let built = ran.lines().find(|line| line.contains("INDEX") && line.contains("available_at"));
+        assert!(built.map_or(index.is_empty(), |line| !index.is_empty() && line.starts_with(index)), "{ran}");
+        assert_eq!(schema.plan().await, Ok(vec![]));
+        let mut found = outbox.findings().await.unwrap();
+        found.retain(|finding| finding.severity != Severity::Fine);
+        assert_eq!(found.iter().map(|finding| finding.code).collect::<Vec<_>>(), codes, "{found:#?}");
+        schema.with_order().apply().await.unwrap();
+        let ordered = outbox.clone().ordered(BLOCK).ordered_findings().await.unwrap();
+        assert!(
+            ordered.iter().all(|it| it.severity == Severity::Fine || it.code == "outbox-order-sequence"),
+            "{ordered:#?}"
+        );
+        let settlements = claim(&outbox, 5).await.claims.into_iter().map(sent).collect();
+        assert_eq!(settle(&outbox, settlements).await, [Settled::Applied], "{pairs}");
+    }
 }
 
-#[test]
-fn wrong_names_and_missing_labels_are_explained() {
-    run(async {
-        let site = TestDatabase::new().await;
-        let (database, (create, pairs, ..)) = (open(&site), TABLES[0]);
-        site.run(create).await;
-        stores(&database, pairs).0.apply().await.unwrap();
-        for (right, wrong, explanation) in [
-            ("Prisma", "prisma", r#"write table = "Prisma""#),
-            ("createdAt", "createdat", r#"write "createdAt" in the config"#),
-            ("Prisma", &"a".repeat(64), "at most 63 bytes"),
-        ] {
-            let (schema, outbox) = stores(&database, &pairs.replace(right, wrong));
-            for error in [schema.plan().await.unwrap_err(), outbox.shape().await.unwrap_err()] {
-                assert!(error.to_string().contains(explanation), "{error}");
-            }
+async fn wrong_names_and_missing_labels_are_explained(_: Place) {
+    let site = TestDatabase::new().await;
+    let (database, (create, pairs, ..)) = (open(&site), TABLES[0]);
+    site.run(create).await;
+    stores(&database, pairs).0.apply().await.unwrap();
+    for (right, wrong, explanation) in [
+        ("Prisma", "prisma", r#"write table = "Prisma""#),
+        ("createdAt", "createdat", r#"write "createdAt" in the config"#),
+        ("Prisma", &"a".repeat(64), "at most 63 bytes"),
+    ] {
+        let (schema, outbox) = stores(&database, &pairs.replace(right, wrong));
+        for error in [schema.plan().await.unwrap_err(), outbox.shape().await.unwrap_err()] {
+            assert!(error.to_string().contains(explanation), "{error}");
         }
-        let (_, outbox) = stores(&database, &pairs.replace("PENDING", "pending"));
+    }
+    let (_, outbox) = stores(&database, &pairs.replace("PENDING", "pending"));
 
-        let error = outbox.shape().await.unwrap_err().to_string();
+    let error = outbox.shape().await.unwrap_err().to_string();
 
-        site.run(&error[error.find("ALTER TYPE").expect(&error)..]).await;
-        outbox.shape().await.unwrap();
-    });
+    site.run(&error[error.find("ALTER TYPE").expect(&error)..]).await;
+    outbox.shape().await.unwrap();
 }
 
-#[test]
-fn migrations_through_a_pooler_replace_an_invalid_index_and_leave_no_state() {
-    run(async {
-        let site = TestDatabase::new().await;
-        site.run(&format!(
+async fn migrations_through_a_pooler_replace_an_invalid_index_and_leave_no_state(_: Place) {
+    let site = TestDatabase::new().await;
+    site.run(&format!(
             "CREATE SCHEMA shop; SET LOCAL search_path = shop; {CONTRACT}; INSERT INTO outbox_event (event_id) VALUES ('e');
              UPDATE pg_index SET indisvalid = FALSE WHERE indexrelid = 'idx_pending'::regclass"
         ))
         .await;
-        let schema = |name: &str| {
-            let mut options = options(site.pooled_url());
-            (options.pooled, options.schema) = (true, Some(name.into()));
-            stores(&Database::open(&options).unwrap(), "outbox_event=outbox_event").0
-        };
-        let plan = schema("shop").plan().await.unwrap();
+    let schema = |name: &str| {
+        let mut options = options(site.pooled_url());
+        (options.pooled, options.schema) = (true, Some(name.into()));
+        stores(&Database::open(&options).unwrap(), "outbox_event=outbox_event").0
+    };
+    let plan = schema("shop").plan().await.unwrap();
 
-        let racing = [schema("shop"), schema("shop")];
-        let ran = in_parallel(
-            racing.map(|schema| async move { schema.apply_with(Rebuilds::Refused).await.unwrap() }),
-        )
-        .await;
+    let migrate = |schema: Schema| async move { schema.apply_with(Rebuilds::Refused).await.unwrap() };
+    let ran = in_parallel([schema("shop"), schema("shop")].map(migrate)).await;
 
-        assert_eq!(ran.concat(), plan);
-        assert!(plan.contains(&"DROP INDEX CONCURRENTLY shop.idx_pending".into()), "{plan:#?}");
-        // A printed plan needs no settings in the session that runs it.
-        for statement in schema("New").plan().await.unwrap() {
-            site.run(&statement).await;
-        }
-        assert_eq!((schema("shop").plan().await, schema("New").plan().await), (Ok(vec![]), Ok(vec![])));
-        let leftovers =
-            "SELECT (SELECT COUNT(*) FROM pg_tables WHERE schemaname = 'public') + COUNT(*) FROM pg_locks
+    assert_eq!(ran.concat(), plan);
+    assert!(plan.contains(&"DROP INDEX CONCURRENTLY shop.idx_pending".into()), "{plan:#?}");
+    // A printed plan needs no settings in the session that runs it.
+    for statement in schema("New").plan().await.unwrap() {
+        site.run(&statement).await;
+    }
+    assert_eq!((schema("shop").plan().await, schema("New").plan().await), (Ok(vec![]), Ok(vec![])));
+    let leftovers =
+        "SELECT (SELECT COUNT(*) FROM pg_tables WHERE schemaname = 'public') + COUNT(*) FROM pg_locks
             JOIN pg_database ON oid = database WHERE datname = current_database() AND locktype = 'advisory'";
-        assert_eq!(site.number(leftovers).await, 0);
-    });
+    assert_eq!(site.number(leftovers).await, 0);
 }

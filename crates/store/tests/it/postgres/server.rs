@@ -15,6 +15,9 @@ pub const CONTRACT: &str = "CREATE TABLE outbox_event (
     CREATE TABLE consumed_operation (
     consumer_name VARCHAR(64), business_key VARCHAR(128), event_id VARCHAR(64), user_id BIGINT, amount BIGINT,
     PRIMARY KEY (consumer_name, business_key))";
+/// Creates the collation `nocase`, which ignores case.
+pub const CREATE_NOCASE: &str =
+    "CREATE COLLATION nocase (provider = icu, locale = 'und-u-ks-level2', deterministic = false)";
 
 /// Returns options without TLS and with long timeouts, which have their own tests.
 pub fn options(url: String) -> Options {

@@ -36,10 +36,8 @@ async fn bare_numbers_pass_unchanged_through_a_column_declared_json() {
     let payloads = ["1.10", "18446744073709551617", "1e400", "-0", "{\"a\":1.10}", "\"1.10\"", " 7 "];
     for (number, payload) in payloads.into_iter().enumerate() {
         let mut tx = outbox.database().begin().await.unwrap();
-        outbox
-            .append(&mut tx, NewEvent { payload: Some(payload.into()), ..paid(&number.to_string()) })
-            .await
-            .unwrap();
+        let event = NewEvent { payload: Some(payload.into()), ..paid(&number.to_string()) };
+        outbox.append(&mut tx, event).await.unwrap();
         tx.commit().await.unwrap();
 
         let claimed = claim(&outbox, 1).await;

@@ -27,11 +27,7 @@ async fn an_operation_that_is_dropped_half_way_leaves_nothing_in_the_transaction
         drop_after(polls, inbox.apply(&mut tx, &operation, &message)).await;
         let markers = query("SELECT 1 FROM consumed_operation").fetch_all(&mut *tx).await.unwrap();
         let progress = query("SELECT 1 FROM consign_progress").fetch_all(&mut *tx).await.unwrap();
-        assert_eq!(
-            markers.len(),
-            progress.len(),
-            "after {polls} polls: marker and progress must be written together"
-        );
+        assert_eq!(markers.len(), progress.len(), "after {polls} polls: both must be written together");
         tx.rollback().await.unwrap();
     }
 }

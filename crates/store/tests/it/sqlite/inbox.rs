@@ -40,10 +40,11 @@ async fn a_value_is_read_back_equal_or_is_rejected() {
     ];
     let mut refused = 0;
     for declared in ["BIGINT", "TEXT", "DECIMAL(20,5)", "REAL", "BLOB", "BOOLEAN", "JSON", "DATETIME(6)"] {
+        let file = File::contract().await;
+        file.run(&format!("ALTER TABLE consumed_operation ADD compared {declared}")).await;
+        let inbox = file.inbox().await;
         for value in &values {
-            let file = File::contract().await;
-            file.run(&format!("ALTER TABLE consumed_operation ADD compared {declared}")).await;
-            let inbox = file.inbox().await;
+            file.run("DELETE FROM consumed_operation").await;
 
             match survives(&inbox, &comparing("compared", value.clone())).await {
                 Ok(same) => assert!(same, "{value:?} in {declared}"),

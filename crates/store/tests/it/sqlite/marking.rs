@@ -110,11 +110,7 @@ async fn a_handler_that_ends_the_transaction_is_detected() {
         assert!(reported, "{ending:?}: {ended:?}");
         assert_eq!(refused, ending[0].starts_with("INSERT"), "{ending:?}");
         assert!(!file.is_locked().await, "{ending:?}");
-        assert_eq!(
-            file.number("SELECT COUNT(*) FROM item").await,
-            1,
-            "{ending:?}: nothing may be autocommitted"
-        );
+        assert_eq!(file.number("SELECT COUNT(*) FROM item").await, 1, "{ending:?}: nothing may autocommit");
         let next = comparing("order:2", &[("amount", 1)]);
         apply(&inbox, &[&next]).await;
     }

@@ -7,7 +7,7 @@ use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::sqlite::{Creation, Database, Options, Outbox};
 
 use crate::site::in_parallel;
-use crate::sqlite::file::{File, PATIENCE};
+use crate::sqlite::file::{CONTRACT, File, PATIENCE};
 
 #[tokio::test]
 async fn a_missing_file_or_one_that_is_no_database_is_unavailable() {
@@ -50,10 +50,7 @@ async fn a_table_of_an_attached_database_is_rejected() {
 #[tokio::test]
 async fn an_id_column_that_would_turn_ids_into_numbers_is_rejected() {
     let file = File::empty().await;
-    file.run(
-        &crate::sqlite::file::CONTRACT.replace("event_id VARCHAR(64) PRIMARY", "event_id DECIMAL PRIMARY"),
-    )
-    .await;
+    file.run(&CONTRACT.replace("event_id VARCHAR(64) PRIMARY", "event_id DECIMAL PRIMARY")).await;
 
     let error = file.outbox().await.claim(request(1)).await.unwrap_err();
 
