@@ -4,6 +4,9 @@
 //! `consign_idle_*`, and a later test renames it again. Only one of several processes can win that rename, and the
 //! clients of the earlier test do not know the new name.
 
+use std::hash::{BuildHasher, RandomState};
+use std::sync::LazyLock;
+
 use sqlx::postgres::{PgConnectOptions, PgPool, PgPoolOptions, PgSslMode};
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, PgConnection, Postgres, Transaction, raw_sql};
 
@@ -13,7 +16,14 @@ use crate::sql::Sql;
 use crate::waiting::clean_up;
 
 const SERVER: &str = "CONSIGN_TEST_POSTGRES_URL";
-const IDLE: &str = "SELECT datname::text FROM pg_database WHERE datname ~ '^consign_idle_' ORDER BY random()";
+/// Prefers a database whose name starts with `$1`.
+const IDLE: &str = "SELECT datname::text FROM pg_database WHERE datname ~ '^consign_idle_'
+    ORDER BY datname ^@ $1 DESC, random()";
+/// The start of an idle database's name if no test can reuse its tables.
+const PLAIN: &str = "consign_idle_plain_";
+const DELETE_ROWS: &str = "DO $$ BEGIN
+    EXECUTE (SELECT string_agg(format('DELETE FROM %I', tablename), '; ') FROM pg_tables WHERE schemaname = 'public');
+END $$";
 const EMPTY: &str = "DO $$ BEGIN
     EXECUTE (SELECT COALESCE('DROP SCHEMA ' || string_agg(quote_ident(nspname), ', ') || ' CASCADE', '')
              FROM pg_namespace WHERE nspname !~ '^(pg_|information_schema$)');
@@ -38,6 +48,8 @@ pub struct TestDatabase {
     /// Direct sessions of the superuser, in UTC.
     pub pool: PgPool,
     sql: Sql,
+    /// The start of the name under which the database waits for the next test.
+    idle_prefix: String,
 }
 
 crate::delegate!(TestDatabase => sql: Sql);
@@ -45,9 +57,29 @@ crate::delegate!(TestDatabase => sql: Sql);
 impl TestDatabase {
     /// Returns a database that has only the empty schema `public`.
     pub async fn new() -> Self {
+        let (database, _) = Self::take(PLAIN.into()).await;
+        database.run(EMPTY).await;
+        database
+    }
+
+    /// Returns the emptied tables that an earlier test of this process used with the same `layout`. If there are none,
+    /// the error is a database like that of [`TestDatabase::new`], in which the caller must create them. Creating
+    /// tables takes longer than most tests run. The test must not change tables or add triggers.
+    pub async fn reused(layout: &str) -> Result<Self, Self> {
+        static PROCESS: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+        let (database, has_tables) =
+            Self::take(format!("consign_idle_{:016x}_", PROCESS.hash_one(layout))).await;
+        database.run(if has_tables { DELETE_ROWS } else { EMPTY }).await;
+        if has_tables { Ok(database) } else { Err(database) }
+    }
+
+    /// Takes an idle database or creates one. Also returns whether its name started with `idle_prefix`.
+    async fn take(idle_prefix: String) -> (Self, bool) {
         let name = format!("consign_{}", unique_suffix());
         let mut server = options().connect().await.expect("cannot connect to the database server");
-        let idle: Option<String> = sqlx::query_scalar(IDLE).fetch_optional(&mut server).await.unwrap();
+        let idle: Option<String> =
+            sqlx::query_scalar(IDLE).bind(&idle_prefix).fetch_optional(&mut server).await.unwrap();
+        let is_preferred = idle.as_ref().is_some_and(|idle| idle.starts_with(&idle_prefix));
         let take = |idle| {
             format!(
                 "ALTER DATABASE {idle} RENAME TO {name}; ALTER DATABASE {name} RESET ALL;
@@ -62,9 +94,7 @@ impl TestDatabase {
         }
         let _ = server.close().await;
         let pool = PgPoolOptions::new().max_connections(4).connect_lazy_with(options().database(&name));
-        let database = Self { name, sql: Sql::Postgres(pool.clone()), pool };
-        database.run(EMPTY).await;
-        database
+        (Self { name, sql: Sql::Postgres(pool.clone()), pool, idle_prefix }, is_reused && is_preferred)
     }
 
     /// Returns the database's URL.
@@ -103,13 +133,15 @@ pub const KILL_SESSIONS: &str = "SELECT COUNT(pg_terminate_backend(pid)) FROM pg
 impl Drop for TestDatabase {
     fn drop(&mut self) {
         let name = &self.name;
+        // The tables of a failed test may be incomplete.
+        let prefix = if std::thread::panicking() { PLAIN } else { &self.idle_prefix };
         clean_up(async || {
             let Ok(mut server) = options().connect().await else { return };
             succeeds(&mut server, format!("ALTER DATABASE {name} ALLOW_CONNECTIONS false")).await;
             // The rename sleeps for 100 ms if a session is still exiting, so a short pause saves time.
             let release = format!(
                 "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '{name}';
-                 SELECT pg_sleep(0.01); ALTER DATABASE {name} RENAME TO consign_idle_{}",
+                 SELECT pg_sleep(0.01); ALTER DATABASE {name} RENAME TO {prefix}{}",
                 unique_suffix()
             );
             if !succeeds(&mut server, release).await {

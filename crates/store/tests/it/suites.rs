@@ -12,6 +12,7 @@ use consign_store::order::OrderSettings;
 use consign_store::retention::{Keeping, OnSent};
 use consign_store::{Database, Inbox, OrderedOutbox, Outbox, PayloadColumn, Schema};
 use consign_testkit::mysql::TestDatabase;
+use consign_testkit::postgres;
 
 use crate::mysql::server::{Bench, Server};
 use crate::site::{Held, POINTS_ACCOUNT, Place, Site, inbox_on};
@@ -78,12 +79,8 @@ impl Tables {
         self.payload.is_some()
     }
 
-    async fn create(self) -> Site {
-        let site = match self.place {
-            // The minimal DDL names no collation, so the database's default must compare keys exactly.
-            Place::Server(server) => Site::Server(Bench(TestDatabase::with_exact_collation(server).await)),
-            Place::Postgres | Place::File => Site::empty(self.place).await,
-        };
+    /// Creates the tables in an empty database.
+    async fn create(self, site: Site) -> Site {
         site.run(POINTS_ACCOUNT).await;
         let schema = Schema::new(site.database().await).with_markers(MarkerMapping::default());
         if let Some(payload) = self.payload {
@@ -176,13 +173,21 @@ struct Fixture {
 
 impl Fixture {
     async fn make(tables: Tables) -> Self {
+        let layout = format!("{:?} {} {:?}", tables.payload, tables.order, tables.words);
         let site = match tables.place {
             Place::Server(server) => {
-                let layout = format!("{:?} {} {:?}", tables.payload, tables.order, tables.words);
-                let create = async { tables.create().await.into_bench().0 };
+                let create = async {
+                    // The minimal DDL names no collation, so the database's default must compare keys exactly.
+                    let empty = Bench(TestDatabase::with_exact_collation(server).await);
+                    tables.create(Site::Server(empty)).await.into_bench().0
+                };
                 Site::Server(Bench(TestDatabase::reused(server, layout, Box::pin(create)).await))
             }
-            Place::Postgres | Place::File => tables.create().await,
+            Place::Postgres => match postgres::TestDatabase::reused(&layout).await {
+                Ok(emptied) => Site::Postgres(emptied),
+                Err(empty) => tables.create(Site::Postgres(empty)).await,
+            },
+            Place::File => tables.create(Site::empty(Place::File).await).await,
         };
         let database = match &site {
             Site::Postgres(scratch) if tables.pooled => {
@@ -203,7 +208,7 @@ impl Fixture {
 
     async fn set(&self, id: &str, column: &str, value: &str) {
         let id = self.site.text(id);
-        self.site.run(&format!("UPDATE outbox_event SET {column} = {value} WHERE event_id = {id}")).await;
+        self.site.update(&format!("{column} = {value} WHERE event_id = {id}")).await;
     }
 }
 
