@@ -6,6 +6,8 @@ pub mod publish;
 
 mod traffic;
 
+pub use traffic::NoopStore;
+
 use std::future::Future;
 
 use consign_core::ports::{Destination, Source};

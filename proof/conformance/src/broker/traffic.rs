@@ -155,7 +155,7 @@ pub(crate) async fn drain<S: Source>(mut source: S) -> Vec<Option<String>> {
 
 /// A store and handler that accept everything and persist nothing.
 #[derive(Clone, Copy, Debug)]
-struct NoopStore;
+pub struct NoopStore;
 
 impl InboxTransaction for NoopStore {
     async fn mark(&mut self, _: &Operation) -> Result<Mark, StoreError> {

@@ -6,17 +6,13 @@ use consign_broker::rocketmq::{
     DestinationOptions, Filter, Group, MessageType, RocketMqDestination, RocketMqSource, SourceOptions,
     TopicKind, Topology,
 };
+use consign_conformance::broker::NoopStore;
 use consign_conformance::proxy::Cut;
 use consign_core::delivery::{Message, Receipt};
 use consign_core::event::{Aggregate, Event};
-use consign_core::guard::Progress;
 use consign_core::inbox::Failed;
-use consign_core::operation::{Operation, StoredMarker};
 use consign_core::outcome::Outcome;
-use consign_core::ports::{
-    Advance, CommitError, DeadDelivery, InboxStore, InboxTransaction, Mark, Source, StoreError,
-};
-use consign_core::value::Value;
+use consign_core::ports::Source;
 
 use super::fixture::{Fixture, INVISIBLE};
 use super::{Mode, unique};
@@ -213,7 +209,7 @@ async fn a_dead_letter_is_recorded_and_moved_to_the_groups_dead_letter_topic() {
     let mut source = world.source().await;
     let failed = Failed::refused(next(&mut source).await, "not JSON");
 
-    failed.record_dead(&Recording, "points-award", None).await.unwrap().unwrap();
+    failed.record_dead(&NoopStore, "points-award", None).await.unwrap().unwrap();
 
     assert_silent(&mut source).await;
     let topic = format!("%DLQ%{}", world.group);
@@ -258,53 +254,4 @@ async fn a_message_beyond_its_groups_attempts_goes_to_the_dead_letter_topic() {
     // The last step of the finding's fix.
     admin.delete_topic(&topic).await.unwrap();
     assert_eq!(reported().await, None);
-}
-
-#[derive(Clone, Copy, Debug)]
-struct Recording;
-
-impl InboxTransaction for Recording {
-    async fn mark(&mut self, _: &Operation) -> Result<Mark, StoreError> {
-        Ok(Mark::Inserted)
-    }
-
-    async fn lock_progress(&mut self, _: &str, _: &[&str]) -> Result<Vec<Option<Progress>>, StoreError> {
-        Ok(Vec::new())
-    }
-
-    async fn save_progress(&mut self, _: &str, _: &[Advance<'_>]) -> Result<(), StoreError> {
-        Ok(())
-    }
-
-    async fn execute(&mut self, _: &str, _: &[Value]) -> Result<u64, StoreError> {
-        Ok(0)
-    }
-
-    async fn commit(self) -> Result<(), CommitError> {
-        Ok(())
-    }
-
-    async fn rollback(self) -> Result<(), StoreError> {
-        Ok(())
-    }
-}
-
-impl InboxStore for Recording {
-    type Transaction = Self;
-
-    async fn begin(&self) -> Result<Self, StoreError> {
-        Ok(*self)
-    }
-
-    async fn marker(&self, _: &Operation) -> Result<Option<StoredMarker>, StoreError> {
-        Ok(None)
-    }
-
-    async fn record_conflict(&self, _: &Operation, _: &Message, _: &StoredMarker) -> Result<(), StoreError> {
-        Ok(())
-    }
-
-    async fn record_dead(&self, _: &DeadDelivery<'_>) -> Result<(), StoreError> {
-        Ok(())
-    }
 }
