@@ -191,10 +191,7 @@ impl Producer {
         }
         let mut failure = CallError::not_sent(format!("topic {topic} has no proxy"));
         for link in addresses.iter().map(|address| shared.link(address)) {
-            let sent = link.call(request.clone(), deadline, |mut stub, request| async move {
-                stub.send_message(request).await
-            });
-            match sent.await {
+            match link.call(request.clone(), deadline).await {
                 Ok(response) => {
                     let answer = entries(response);
                     if answer.as_ref().is_err_and(|error| error.code() == Some(Code::TOPIC_NOT_FOUND)) {

@@ -103,10 +103,7 @@ impl Session {
         let deadline = Instant::now() + self.shared.options.request_timeout;
         for link in links.iter().filter(|link| link.is_connected()) {
             let request = NotifyClientTerminationRequest { group: self.shared.role.group.clone() };
-            let notified = link.call(request, deadline, |mut stub, request| async move {
-                stub.notify_client_termination(request).await
-            });
-            if let Err(error) = notified.await {
+            if let Err(error) = link.call(request, deadline).await {
                 // The proxy will notice the missing heartbeats instead.
                 tracing::debug!(%error, "cannot notify a proxy that this client is closing");
             }
@@ -186,9 +183,7 @@ impl Shared {
             let request =
                 QueryRouteRequest { topic: Some(resource(topic)), endpoints: Some(self.access_point()) };
             let deadline = deadline.min(Instant::now() + self.options.request_timeout);
-            let asked = link
-                .call(request, deadline, |mut stub, request| async move { stub.query_route(request).await });
-            match asked.await {
+            match link.call(request, deadline).await {
                 Ok(response) => {
                     check(response.status.as_ref())?;
                     let mut route = Route::new(response);

@@ -6,6 +6,8 @@
 mod carrier;
 mod dial;
 mod link;
+mod stub;
 
 pub(crate) use dial::Dialer;
-pub(crate) use link::{Link, Messages, Stub};
+pub(crate) use link::{Link, Messages};
+pub(crate) use stub::Unary;

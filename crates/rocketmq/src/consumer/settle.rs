@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
-use tonic::{Request, Response, Status};
 
 use super::received::Origin;
 use super::{Consumer, Handle};
@@ -16,7 +15,7 @@ use crate::generated::messages::{
 use crate::message::duration;
 use crate::options::Address;
 use crate::status::check;
-use crate::transport::Stub;
+use crate::transport::Unary;
 
 /// Minimum age of a handle before its invisible duration is changed. Exceeds 1 ms even with clock rounding.
 const CHANGE_AFTER: Duration = Duration::from_millis(2);
@@ -78,10 +77,7 @@ impl Consumer {
             topic: Some(first.origin.topic.clone()),
             entries: entries.collect(),
         };
-        let called = self.call(&first.origin.addresses, request, deadline, |mut stub, request| async move {
-            stub.ack_message(request).await
-        });
-        let response = match called.await {
+        let response = match self.call(&first.origin.addresses, request, deadline).await {
             Ok(response) => response,
             Err(error) => return vec![Err(error); handles.len()],
         };
@@ -147,10 +143,7 @@ impl Consumer {
             message_id: handle.message_id.clone(),
             ..change
         };
-        let called = self.call(&handle.origin.addresses, request, deadline, |mut stub, request| async move {
-            stub.change_invisible_duration(request).await
-        });
-        let changed = called.await.and_then(|response| {
+        let changed = self.call(&handle.origin.addresses, request, deadline).await.and_then(|response| {
             check(response.status.as_ref())?;
             Ok(response.receipt_handle)
         });
@@ -181,30 +174,24 @@ impl Consumer {
             max_delivery_attempts: i32::try_from(max_attempts).unwrap_or(i32::MAX),
             lite_topic: None,
         };
-        let called = self.call(&handle.origin.addresses, request, deadline, |mut stub, request| async move {
-            stub.forward_message_to_dead_letter_queue(request).await
-        });
-        match called.await.and_then(|response| check(response.status.as_ref())) {
+        let answer = self.call(&handle.origin.addresses, request, deadline).await;
+        match answer.and_then(|response| check(response.status.as_ref())) {
             Ok(()) => Ok(()),
             Err(error) => Err(HandleKept { handle, error }),
         }
     }
 
     /// Calls the first proxy that accepts a connection.
-    async fn call<Q: Clone, A, F>(
+    async fn call<Q: Unary + Clone>(
         &self,
         addresses: &[Address],
         request: Q,
         deadline: Instant,
-        rpc: impl Fn(Stub, Request<Q>) -> F,
-    ) -> Result<A, CallError>
-    where
-        F: Future<Output = Result<Response<A>, Status>>,
-    {
+    ) -> Result<Q::Response, CallError> {
         let shared = self.inner.session.shared();
         let mut failure = CallError::not_sent("the receipt handle has no proxy address");
         for link in addresses.iter().map(|address| shared.link(address)) {
-            match link.call(request.clone(), deadline, &rpc).await {
+            match link.call(request.clone(), deadline).await {
                 Err(error @ CallError::NotSent { .. }) => failure = error,
                 answered => return answered,
             }

@@ -150,9 +150,7 @@ impl Producer {
 }
 
 async fn end(link: &Link, request: EndTransactionRequest, deadline: Instant) -> Result<EndSent, CallError> {
-    let ended =
-        link.call(request, deadline, |mut stub, request| async move { stub.end_transaction(request).await });
-    check(ended.await?.status.as_ref())?;
+    check(link.call(request, deadline).await?.status.as_ref())?;
     Ok(EndSent { _private: () })
 }
 

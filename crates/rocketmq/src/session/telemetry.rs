@@ -138,9 +138,7 @@ async fn send_heartbeats(shared: &Shared, link: &Link, known: &Notify) {
             client_type: shared.role.client_type.into(),
         };
         let deadline = Instant::now() + shared.options.request_timeout;
-        let answered =
-            link.call(request, deadline, |mut stub, request| async move { stub.heartbeat(request).await });
-        match answered.await.and_then(|response| check(response.status.as_ref())) {
+        match link.call(request, deadline).await.and_then(|response| check(response.status.as_ref())) {
             Ok(()) => {}
             // UNRECOGNIZED_CLIENT_TYPE means that the proxy lost the settings. Other errors may mean the
             // same.

@@ -26,7 +26,7 @@ impl Departure {
     }
 }
 
-pub(crate) struct Carrier {
+pub(super) struct Carrier {
     sender: SendRequest<Body>,
     departure: Departure,
 }

@@ -8,24 +8,19 @@ use hyper::client::conn::http2::SendRequest;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::{Instant, timeout_at};
 use tonic::body::Body;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Status, Streaming};
 
 use super::carrier::{Carrier, Departure};
 use super::dial::Dialer;
+use super::stub::{Stub, Unary};
 use crate::code::Code;
 use crate::error::CallError;
 use crate::generated::messages::{ReceiveMessageRequest, ReceiveMessageResponse, TelemetryCommand};
-use crate::generated::service::messaging_service_client::MessagingServiceClient;
 use crate::identity::Identity;
 use crate::options::Address;
 
 /// How long a connection failure is cached, so that calls fail fast instead of queueing.
 const FAILURE_TTL: Duration = Duration::from_millis(250);
-/// Maximum response size: enough for the largest message that a broker can be configured to allow.
-const RESPONSE_BYTES_MAX: usize = 128 << 20;
-
-/// A gRPC client for a single call.
-pub(crate) type Stub = MessagingServiceClient<Carrier>;
 
 pub(crate) struct Link {
     address: Address,
@@ -101,18 +96,14 @@ impl Link {
 
     /// Makes a unary call. Dropping the future resets the stream, but the server may still process the
     /// request.
-    pub(crate) async fn call<Q, A, F>(
+    pub(crate) async fn call<Q: Unary>(
         &self,
         request: Q,
         deadline: Instant,
-        rpc: impl FnOnce(Stub, Request<Q>) -> F,
-    ) -> Result<A, CallError>
-    where
-        F: Future<Output = Result<Response<A>, Status>>,
-    {
+    ) -> Result<Q::Response, CallError> {
         let (stub, departure) = self.stub(deadline).await?;
         let request = self.identity.request(request, Some(deadline));
-        match timeout_at(deadline, rpc(stub, request)).await {
+        match timeout_at(deadline, stub.unary(request)).await {
             Ok(Ok(answer)) => Ok(answer.into_inner()),
             Ok(Err(status)) => Err(self.classify(&status, &departure)),
             Err(_) => Err(self.timed_out(&departure)),
@@ -125,7 +116,7 @@ impl Link {
         request: ReceiveMessageRequest,
         deadline: Instant,
     ) -> Result<Messages, CallError> {
-        let (mut stub, departure) = self.stub(deadline).await?;
+        let (stub, departure) = self.stub(deadline).await?;
         let request = self.identity.request(request, Some(deadline));
         match timeout_at(deadline, stub.receive_message(request)).await {
             Ok(Ok(answer)) => Ok(Messages { stream: answer.into_inner(), deadline }),
@@ -140,7 +131,7 @@ impl Link {
         commands: impl tokio_stream::Stream<Item = TelemetryCommand> + Send + 'static,
         deadline: Instant,
     ) -> Result<Streaming<TelemetryCommand>, CallError> {
-        let (mut stub, departure) = self.stub(deadline).await?;
+        let (stub, departure) = self.stub(deadline).await?;
         let request = self.identity.request(commands, None);
         match timeout_at(deadline, stub.telemetry(request)).await {
             Ok(Ok(answer)) => Ok(answer.into_inner()),
@@ -151,8 +142,7 @@ impl Link {
 
     async fn stub(&self, deadline: Instant) -> Result<(Stub, Departure), CallError> {
         let (carrier, departure) = Carrier::new(self.connected(deadline).await?);
-        let stub = MessagingServiceClient::with_origin(carrier, self.origin.clone());
-        Ok((stub.max_decoding_message_size(RESPONSE_BYTES_MAX), departure))
+        Ok((Stub::new(carrier, self.origin.clone()), departure))
     }
 
     fn timed_out(&self, departure: &Departure) -> CallError {
