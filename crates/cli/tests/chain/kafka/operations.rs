@@ -1,10 +1,10 @@
 //! `status`, the metrics, `trace`, `doctor` and `skip` on Kafka.
 
 use consign_broker::kafka::{Admin, ConnectOptions};
-use consign_testkit::postgres::LOCK_WAITS;
+use consign_testkit::process::{Process, Signal};
 use consign_testkit::waiting::{PATIENCE, wait_until};
 
-use super::{EXAMPLE, POINTS, Shop, paid};
+use super::{EXAMPLE, POINTS, Shop, kcat, paid};
 use crate::harness::environment;
 use crate::post::run;
 use crate::web::Client;
@@ -30,21 +30,32 @@ async fn an_operator_sees_the_lag_finds_a_record_skips_it_and_accepts_a_loss() {
         wait_until(&format!("{arguments:?} shows {parts:?}"), async || has_all(output())).await;
     };
     let mut program = shop.start().await;
-    let lock = shop.hold("SELECT * FROM points_account WHERE user_id = 7 FOR UPDATE").await;
     shop.run(
         r#"INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, created_at)
            VALUES ('e-1', 1, 'OrderPaid', '{"orderId":1,"userId":7,"amount":10}', now() - interval '1 day')"#,
     )
     .await;
-    shop.until(PATIENCE, &format!("SELECT ({LOCK_WAITS}) > 0"), 1).await;
-
-    shows(&["trace", "e-1"], &["partition 0, at offset 0", "the group has not reached it yet"]).await;
-    skip(&award, &["--offset", "0"]).assert_stderr(1, &["stop all its consumers"]);
-    drop(lock);
-    let lag = "consign_queue_messages{consumer=\"billing\"} 1";
-    let metrics = Client::of(&program).await.until("/metrics", lag).await;
-    assert!(metrics.contains("consign_queue_partitions{consumer=\"billing\",state=\"lost\"}"), "{metrics}");
     shop.until(PATIENCE, POINTS, 10).await;
+
+    // The external consumer is a member of its group, and commits nothing.
+    let mut service = kcat(&[
+        "-u",
+        "-X",
+        "enable.auto.offset.store=false",
+        "-X",
+        "auto.offset.reset=earliest",
+        "-G",
+        &sms,
+        topic,
+    ]);
+    let service = Process::spawn(&mut service, shop.config.with_file_name("kcat.log")).unwrap();
+    wait_until("the service has joined", async || service.log().contains("assigned:")).await;
+    skip("billing", &["--offset", "0"]).assert_stderr(1, &["stop all its consumers"]);
+    service.signal(Signal::TERM).unwrap();
+    shows(&["trace", "e-1"], &["partition 0, at offset 0", "the group has not reached it yet"]).await;
+    let client = Client::of(&program).await;
+    client.until("/metrics", "consign_queue_messages{consumer=\"billing\"} 1").await;
+    client.until("/metrics", "consign_queue_partitions{consumer=\"billing\",state=\"lost\"} 0").await;
     program.drain(PATIENCE).await;
     wait_until("the group is empty", async || admin.commit(&award, topic, 0, 1).await.is_ok()).await;
 
@@ -61,7 +72,7 @@ async fn an_operator_sees_the_lag_finds_a_record_skips_it_and_accepts_a_loss() {
     run(&["dead", "show", "delivery:1"], &shop.config)
         .assert_stdout(0, &["skipped by ana: too big", "consign-record-offset"]);
 
-    admin.commit(&sms, topic, 0, 99).await.unwrap();
+    wait_until("the service has left", async || admin.commit(&sms, topic, 0, 99).await.is_ok()).await;
     shows(&["status"], &[&format!("{award} {topic} 1 0"), &format!("{sms} 0 99 0 3"), "recreated"]).await;
     run(&["doctor"], &shop.config).assert_stdout(1, &["--partition 0 --lost"]);
     skip("billing", &["--lost"]).assert_stdout(0, &["continues at offset 0"]);
