@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::Context;
-use tokio::sync::SetOnce;
+use tokio::sync::{Semaphore, SetOnce};
 
 use crate::pipeline::{self, ConsumerSetup};
 use crate::process::{Paid, Process, award};
@@ -11,8 +11,9 @@ use crate::record::{Action, Actor};
 use crate::scenario::backlog;
 use crate::scenario::consumer::Consumer;
 
-/// These orders are on different partitions, so either partition may move.
-const ORDERS: [i64; 2] = [1, 2];
+/// Either partition may move, so each needs an open transaction: these orders hash to different partitions, and
+/// to different workers of consign's consumer.
+const ORDERS: [i64; 2] = [1, 5];
 
 pub async fn naive(process: &Process) -> anyhow::Result<()> {
     fill(process).await?;
@@ -42,12 +43,13 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
 
 pub async fn consign(process: &Process) -> anyhow::Result<()> {
     fill(process).await?;
-    let (open, moved) = (Arc::new(SetOnce::new()), Arc::new(SetOnce::new()));
+    let (open, moved) = (Arc::new(Semaphore::new(0)), Arc::new(SetOnce::new()));
     let (opening, waiting) = (Arc::clone(&open), Arc::clone(&moved));
-    // The transaction stays open until the second consumer has received a record.
+    // The transactions stay open until the second consumer has received a record.
     let first = ConsumerSetup {
         before_commit: Arc::new(move |_| {
-            let (_, moved) = (opening.set(()), Arc::clone(&waiting));
+            opening.add_permits(1);
+ let moved = Arc::clone(&waiting);
             Box::pin(async move { *moved.wait().await })
         }),
         ..ConsumerSetup::default()
@@ -55,7 +57,7 @@ pub async fn consign(process: &Process) -> anyhow::Result<()> {
     let on_read = Arc::new(move |_| moved.set(()).unwrap_or_default());
     let second = ConsumerSetup { actor: Actor::OtherConsumer, on_read, ..ConsumerSetup::default() };
     let join = Box::pin(async {
-        open.wait().await;
+        drop(open.acquire_many(2).await?);
         process.record(Actor::OtherConsumer, Action::JoinedGroup, None);
         pipeline::run(process, vec![], vec![second]).await
     });
@@ -68,5 +70,5 @@ async fn fill(process: &Process) -> anyhow::Result<()> {
     process.database.execute("INSERT INTO points_account (user_id, points) VALUES (9, 0)", &[]).await?;
     backlog::fill(process, [ORDERS[0]]).await?;
     backlog::add_order(process, second).await?;
-    backlog::publish(process, Actor::Shop, "message-2", second).await
+    backlog::publish(process, Actor::Shop, &format!("message-{}", ORDERS[1]), second).await
 }
