@@ -42,7 +42,8 @@ macro_rules! brokers {
     ($($name:literal => $variant:ident($config:ty) in $module:ident reads $reads:ident $(if $feature:literal)?,)*) => {
         /// A validated `[destination.NAME]`. It dereferences to [`BrokerConfig`].
         #[derive(Clone, Debug)]
-        #[non_exhaustive]
+        // Programs that were written before the feature existed match on all other variants.
+        #[cfg_attr(feature = "kafka", non_exhaustive)]
         pub enum DestinationConfig {
             $($(#[cfg(feature = $feature)])? #[doc = concat!("`type = \"", $name, "\"`")] $variant($config),)*
         }
@@ -337,12 +338,13 @@ impl Reach {
 /// A client that polls a broker for the depth of queues.
 pub trait Counter: Send + Sync {
     /// Returns the queue's statistics, or `None` if the queue does not exist.
-    fn count<'a>(&'a mut self, queue: &'a str) -> Work<'a, Option<QueueNumbers>>;
+    fn count<'a>(&'a mut self, queue: &'a str) -> Work<'a, Option<QueueDepth>>;
 }
 
 /// Statistics for one queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct QueueNumbers {
+#[non_exhaustive]
+pub struct QueueDepth {
     /// Number of messages waiting for delivery.
     pub messages: u64,
     /// Number of consumers, if the broker reports it.

@@ -14,22 +14,22 @@ use crate::{At, Config, ConsumerConfig};
 
 mod filter;
 mod providers;
+mod released;
 pub mod running;
 mod store;
 
 pub use crate::broker::embedded::open::{QUEUE_FILE, open_file, open_queues};
 pub use crate::broker::rabbitmq::connect_options;
 pub use crate::broker::rocketmq::connect as rocketmq;
-pub use crate::broker::{Counter, QueueNumbers};
+pub use crate::broker::{Counter, QueueDepth};
 pub use filter::AnyFilter;
 pub use providers::Providers;
+#[doc(hidden)]
+pub use released::{AnyQueueCounter, QueueNumbers};
 pub use store::{
     Reach, Store, inbox_to_look, missing_schema, of_half, open_store, open_store_to, open_to_look,
     outbox_as_relayed, outbox_to_look,
 };
-
-/// A client that polls a broker for the depth of queues.
-pub type AnyQueueCounter = Box<dyn Counter>;
 
 /// The clients for all configured destinations.
 pub struct Broker {
@@ -97,11 +97,11 @@ impl Broker {
     }
 
     /// Returns a counter for the destination, or `None` if it does not report the depth of queues.
-    pub fn queue_counter(
+    pub fn counter(
         &self,
         config: &Config,
         name: &DestinationName,
-    ) -> anyhow::Result<Option<AnyQueueCounter>> {
+    ) -> anyhow::Result<Option<Box<dyn Counter>>> {
         let both = config.destinations.get(name).zip(self.brokers.get(name));
         both.map_or(Ok(None), |(destination, opened)| destination.counter(opened))
     }

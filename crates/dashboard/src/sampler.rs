@@ -10,7 +10,7 @@ use consign::metrics::catalog::{
 };
 use consign::metrics::{Gauge, Metric};
 use consign::partitions::RelayOutbox;
-use consign_config::parts::{AnyQueueCounter, Broker};
+use consign_config::parts::{Broker, Counter};
 use consign_config::{Config, unhandled_name};
 use consign_core::ports::StoreError;
 use consign_operations::stuck::{self, Cause};
@@ -68,7 +68,7 @@ enum Query {
     /// The strings are consumer names.
     Open(Inbox, Vec<String>),
     /// The pairs are consumer and queue names.
-    Queues(AnyQueueCounter, Vec<(String, String)>),
+    Queues(Box<dyn Counter>, Vec<(String, String)>),
 }
 
 /// Why a query failed.
@@ -151,7 +151,7 @@ pub fn poll_brokers(
         queues.entry(&consumer.source).or_default().push((name, consumer.queue.clone()));
     }
     for (source, queues) in queues {
-        let Some(counter) = broker.queue_counter(config, source)? else { continue };
+        let Some(counter) = broker.counter(config, source)? else { continue };
         let gauges = queues.iter().flat_map(|(consumer, _)| {
             let (own, registry) = (("consumer", consumer.as_str()), &dashboard.registry);
             let partitions =

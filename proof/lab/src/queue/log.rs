@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use consign::adapters::{AnyBroker, AnyDestination, AnyReceipt, AnySource};
 use consign::clock::ProcessClock;
-use consign_config::parts::AnyQueueCounter;
+use consign_config::parts::Counter;
 use consign_config::scratch::Scratch;
 use consign_core::delivery::Delivery;
 use consign_core::event::{Aggregate, Event, EventId};
@@ -32,7 +32,7 @@ pub struct Log {
     producer: OnceCell<AnyDestination>,
     /// Joins the group on the first receive.
     consumer: Mutex<Option<AnySource>>,
-    lag: Mutex<AnyQueueCounter>,
+    lag: Mutex<Box<dyn Counter>>,
 }
 
 impl Log {

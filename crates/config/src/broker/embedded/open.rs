@@ -8,7 +8,7 @@ use consign_store::sqlite::place;
 use serde_json::{Value, json};
 
 use super::EmbeddedConfig;
-use crate::broker::{At, BrokerConfig, Counter, QueueInfo, QueueNumbers, Reach, Work};
+use crate::broker::{At, BrokerConfig, Counter, QueueDepth, QueueInfo, Reach, Work};
 
 impl BrokerConfig for EmbeddedConfig {
     fn queue_names(&self) -> Vec<&str> {
@@ -78,14 +78,10 @@ impl BrokerConfig for EmbeddedConfig {
 }
 
 impl Counter for embedded::Queue {
-    fn count<'a>(&'a mut self, queue: &'a str) -> Work<'a, Option<QueueNumbers>> {
+    fn count<'a>(&'a mut self, queue: &'a str) -> Work<'a, Option<QueueDepth>> {
         Box::pin(async move {
             let counts = self.counts().await?.into_iter().find(|counts| counts.queue == queue);
-            Ok(counts.map(|counts| QueueNumbers {
-                messages: counts.ready,
-                consumers: None,
-                partitions: None,
-            }))
+            Ok(counts.map(|counts| QueueDepth { messages: counts.ready, consumers: None, partitions: None }))
         })
     }
 }

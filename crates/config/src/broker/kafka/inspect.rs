@@ -8,7 +8,7 @@ use consign_store::diagnostic::counted;
 use serde_json::{Value, json};
 
 use super::KafkaConfig;
-use crate::broker::{Counter, QueueNumbers, Work};
+use crate::broker::{Counter, QueueDepth, Work};
 
 /// The time that an interactive command gives the cluster for each question.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -24,16 +24,13 @@ impl Groups {
 }
 
 impl Counter for Groups {
-    fn count<'a>(&'a mut self, group: &'a str) -> Work<'a, Option<QueueNumbers>> {
+    fn count<'a>(&'a mut self, group: &'a str) -> Work<'a, Option<QueueDepth>> {
         Box::pin(async {
             let Lag { partitions, total, .. } = self.lag(group).await?;
             let late = partitions.iter().filter(|lag| lag.is_late).count();
             let lost = partitions.iter().filter_map(PartitionLag::loss).count();
-            let numbers = QueueNumbers {
-                messages: total,
-                consumers: None,
-                partitions: Some([late as u64, lost as u64]),
-            };
+            let numbers =
+                QueueDepth { messages: total, consumers: None, partitions: Some([late as u64, lost as u64]) };
             Ok((!partitions.is_empty()).then_some(numbers))
         })
     }

@@ -6,7 +6,7 @@ use consign_core::finding::{Finding, Severity};
 use consign_store::diagnostic::counted;
 
 use super::{RabbitMqConfig, connect_options, errors, order, reach, timeout_in_milliseconds, topology};
-use crate::broker::{At, BrokerConfig, Counter, QueueInfo, QueueNumbers, Reach, Reader, Work};
+use crate::broker::{At, BrokerConfig, Counter, QueueDepth, QueueInfo, Reach, Reader, Work};
 use crate::checker::Checker;
 use crate::scratch::Scratch;
 
@@ -158,10 +158,10 @@ impl BrokerConfig for RabbitMqConfig {
 }
 
 impl Counter for QueueCounter {
-    fn count<'a>(&'a mut self, queue: &'a str) -> Work<'a, Option<QueueNumbers>> {
+    fn count<'a>(&'a mut self, queue: &'a str) -> Work<'a, Option<QueueDepth>> {
         Box::pin(async {
             let status = Self::count(self, queue).await?;
-            Ok(status.map(|it| QueueNumbers {
+            Ok(status.map(|it| QueueDepth {
                 messages: it.messages.into(),
                 consumers: Some(it.consumers.into()),
                 partitions: None,
