@@ -152,6 +152,11 @@ impl ConnectOptions {
             (None, Some(_)) => "sasl_plaintext",
             (Some(_), Some(_)) => "sasl_ssl",
         };
+        if self.tls.is_some() || self.sasl.is_some() {
+            // By default OpenSSL frees its state when the process exits, which could crash librdkafka's threads.
+            // This call sets OPENSSL_INIT_NO_ATEXIT; see OPENSSL_init_crypto(3).
+            openssl_sys::init();
+        }
         let mut config = ClientConfig::new();
         config
             .set_log_level(RDKafkaLogLevel::Warning)
