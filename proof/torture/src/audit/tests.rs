@@ -81,6 +81,14 @@ async fn exclusive_mode_explains_one_unlogged_duplicate_with_the_repeat_header()
 }
 
 #[tokio::test]
+async fn a_retry_of_the_kafka_client_is_counted_separately() {
+    let found =
+        findings("INSERT INTO copy (event_id, body, resent) VALUES ('e-1', '{\"n\": 1}', TRUE)").await;
+
+    assert_eq!((found.client_duplicates, found.unexplained_duplicates), (1, 0));
+}
+
+#[tokio::test]
 async fn every_kind_of_damage_is_found() {
     /// The damaging SQL, the count that must detect it, and that count's expected value.
     type Damage = (&'static str, fn(&Findings) -> u64, u64);
