@@ -66,11 +66,22 @@ impl Process {
         poll(deadline, QUICKLY, async || self.status()).await
     }
 
-    /// Returns the peak resident memory so far, including shared libraries and the executable. Linux only.
-    pub fn peak_memory_kib(&self) -> u64 {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap_or_default();
-        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix(" kB"));
-        peak.and_then(|kib| kib.trim().parse().ok()).expect("cannot read VmHWM from /proc")
+    /// Samples the resident heap and stacks until `work` ends, and returns their peak. Linux only.
+    ///
+    /// Mapped files do not count: a test build's own code takes over 50 MiB, and grows with every feature.
+    pub async fn peak_heap_kib(&self, work: impl Future<Output = ()>) -> u64 {
+        let (mut work, mut peak) = (Box::pin(work), 0);
+        loop {
+            let ended = tokio::time::timeout(QUICKLY, &mut work).await.is_ok();
+            let status =
+                std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap_or_default();
+            let now = status.lines().find_map(|line| line.strip_prefix("RssAnon:")?.strip_suffix(" kB"));
+            peak = peak
+                .max(now.and_then(|kib| kib.trim().parse().ok()).expect("cannot read RssAnon from /proc"));
+            if ended {
+                return peak;
+            }
+        }
     }
 }
 

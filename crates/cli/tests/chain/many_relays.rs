@@ -173,12 +173,12 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
 
 /// The payloads of the backlog exceed the memory limit, so the relay must not load them all.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_large_backlog_needs_less_than_64_mebibytes_of_memory() {
+async fn a_large_backlog_needs_less_than_18_mebibytes_of_heap() {
     /// The query below generates every five-digit number.
     const ROWS: u32 = 100_000;
     const PAYLOAD_BYTES: u32 = 800;
     const SENT: i64 = 20_000;
-    const LIMIT_KIB: u64 = 64 * 1024;
+    const LIMIT_KIB: u64 = 18 * 1024;
     assert!(
         u64::from(ROWS * PAYLOAD_BYTES) > LIMIT_KIB * 1024,
         "the backlog must be larger than the memory limit"
@@ -198,9 +198,8 @@ async fn a_large_backlog_needs_less_than_64_mebibytes_of_memory() {
     let mut relay = Child::start("relay", &config, &[]);
 
     let sent = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
-    world.until_at_least(2 * DEADLINE, sent, SENT).await;
+    let peak = relay.peak_heap_kib(world.until_at_least(2 * DEADLINE, sent, SENT)).await;
 
-    let peak = relay.peak_memory_kib();
     println!("{} of {ROWS} rows sent, {peak} KiB at most", world.number(sent).await);
     assert!(peak < LIMIT_KIB, "the relay used {peak} KiB");
     relay.drain(DEADLINE).await;

@@ -101,11 +101,10 @@ async fn a_backlog_of_long_messages_fits_into_the_memory() {
 
     let consumer = Child::start("consume", &config, &[]);
     let points = i64::from(MESSAGES) * AMOUNT;
-    world.until(3 * SOON, "SELECT points FROM points_account WHERE user_id = 7", points).await;
+    let applied = world.until(3 * SOON, "SELECT points FROM points_account WHERE user_id = 7", points);
 
-    // A test build uses about 50 MiB when idle.
-    let peak = consumer.peak_memory_kib() / 1024;
-    assert!(peak < 110, "{peak} MiB for a backlog of {MESSAGES} MiB");
+    let peak = consumer.peak_heap_kib(applied).await / 1024;
+    assert!(peak < 40, "{peak} MiB for a backlog of {MESSAGES} MiB");
 }
 
 /// Returns the statements of one SQL block of the security guide, with this world's database and account
