@@ -13,8 +13,22 @@ use super::{random_name, text};
 const PROGRAM: &str = env!("CARGO_BIN_EXE_consign");
 
 /// Runs a short command and waits for it to exit.
+///
+/// `topology` and `doctor` give RocketMQ five seconds per request, and a busy machine can stall for longer. They are
+/// safe to repeat, so they run again if a request timed out.
 pub fn consign(arguments: &[&str]) -> Output {
-    Command::new(PROGRAM).args(arguments).stdin(Stdio::null()).output().expect("cannot run consign")
+    const REPEATS_MAX: usize = 3;
+    let run =
+        || Command::new(PROGRAM).args(arguments).stdin(Stdio::null()).output().expect("cannot run consign");
+    let is_repeatable = matches!(arguments.first(), Some(&("topology" | "doctor")));
+    let timed_out = |text: &[u8]| String::from_utf8_lossy(text).contains("did not answer the request");
+    let mut output = run();
+    for _ in 0..REPEATS_MAX {
+        if is_repeatable && (timed_out(&output.stdout) || timed_out(&output.stderr)) {
+            output = run();
+        }
+    }
+    output
 }
 
 /// A long-running consign process, which is killed when dropped.
