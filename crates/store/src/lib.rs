@@ -36,6 +36,9 @@ pub use crate::driver::modules::*;
 pub use crate::driver::{Backend, Database, SqlxBackend};
 pub use crate::inbox::{Inbox, Transaction, demand};
 pub use crate::operators::{destination, reconcile, record, replay, retention, status, trace, walk};
+pub use crate::outbox::append_only::{
+    AppendOnlyOutbox, AppendOnlyTable, ExistingRows, Intake, IntakeStatus, PassedBy,
+};
 pub use crate::outbox::exclusive::ExclusiveOutbox;
 pub use crate::outbox::ordered::OrderedOutbox;
 pub use crate::outbox::{Outbox, order, row, settling};

@@ -23,6 +23,7 @@ use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
 
 pub(crate) mod append;
+pub(crate) mod append_only;
 pub(crate) mod attempts;
 mod bookmark;
 pub(crate) mod claim;

@@ -76,6 +76,7 @@ pub struct Schema<D = Database> {
 struct Tables {
     outbox: Option<OutboxMapping>,
     ordered: bool,
+    append_only: bool,
     markers: Option<MarkerMapping>,
     comparison: Vec<ComparisonColumn>,
     payload: PayloadColumn,
@@ -117,6 +118,14 @@ impl<D: Backend> Schema<D> {
     #[must_use]
     pub fn with_order(mut self) -> Self {
         self.tables.ordered = true;
+        self
+    }
+
+    /// Adds the tables that an append-only outbox needs. A new outbox gets the columns that a retry table
+    /// needs to store every event unchanged: names of 255 characters, and a payload of bytes.
+    #[must_use]
+    pub fn with_append_only(mut self) -> Self {
+        self.tables.append_only = true;
         self
     }
 
@@ -300,6 +309,7 @@ impl Tables {
                 ("longblob", self.payload == PayloadColumn::LongBlob),
                 ("text_payload", self.text_payload),
                 ("ordered", self.ordered),
+                ("wide", self.append_only),
                 ("long_words", mapping.statuses().longest() > STATUS_LENGTH),
                 ("all_visible", !server.invisible_columns),
             ];
