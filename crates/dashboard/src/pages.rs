@@ -32,6 +32,7 @@ mod doctor;
 mod effects;
 mod event;
 mod events;
+mod filter;
 mod flow;
 mod frame;
 mod login;

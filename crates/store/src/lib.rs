@@ -35,7 +35,9 @@ pub mod transaction;
 pub use crate::driver::modules::*;
 pub use crate::driver::{Backend, Database, SqlxBackend};
 pub use crate::inbox::{Inbox, Transaction, demand};
-pub use crate::operators::{destination, reconcile, record, replay, retention, status, trace, walk};
+pub use crate::operators::{
+    criteria, destination, reconcile, record, replay, retention, status, trace, walk,
+};
 pub use crate::outbox::append_only::{
     AppendOnlyOutbox, AppendOnlyTable, ExistingRows, Intake, IntakeStatus, PassedBy,
 };

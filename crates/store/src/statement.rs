@@ -174,6 +174,13 @@ impl<'a> Rendering<'a> {
     /// Renders everything except the list lengths.
     pub(crate) fn draft(&self, text: &str) -> Draft {
         let mut out = Draft::default();
+        self.lines(text, None, &mut out);
+        let end = out.sql();
+        end.truncate(end.trim_end().trim_end_matches(';').len());
+        out
+    }
+
+    fn lines(&self, text: &str, item: Option<(&str, &Identifier)>, out: &mut Draft) {
         let mut row: Option<(Draft, String)> = None;
         for line in text.lines() {
             let trimmed = line.trim();
@@ -189,12 +196,9 @@ impl<'a> Rendering<'a> {
                     out.0.push(Part::Row { section, joiner });
                 }
             } else {
-                self.line(line, None, row.as_mut().map_or(&mut out, |(section, _)| section));
+                self.line(line, item, row.as_mut().map_or(&mut *out, |(section, _)| section));
             }
         }
-        let end = out.sql();
-        end.truncate(end.trim_end().trim_end_matches(';').len());
-        out
     }
 
     fn line(&self, line: &str, item: Option<(&str, &Identifier)>, out: &mut Draft) {
@@ -269,7 +273,7 @@ impl<'a> Rendering<'a> {
         if let Some(call) = text.strip_prefix('@') {
             let (body, rest) = self.macros?.expand(call)?;
             let before = (out.sql().len(), out.0.len());
-            body.lines().for_each(|line| self.line(line, item, out));
+            self.lines(&body, item, out);
             if (out.sql().len(), out.0.len()) != before {
                 // The call's line continues after the body's last line.
                 out.sql().pop();

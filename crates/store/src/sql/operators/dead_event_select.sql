@@ -9,12 +9,7 @@ SELECT @index_hint(listed, "idx_pending")
 FROM "outbox_event" AS listed
 WHERE "status" = 'DEAD'
 -- ? by_event_type: AND "event_type" = :event_type
--- ? by_destination: AND CASE WHEN
--- ? by_destination destination: @textual("destination") <> '' THEN @textual("destination") = :destination WHEN
--- @row WHEN
--- ? by_destination: @exact(@left(COALESCE(@textual("event_type"), ''), :characters)) = :event_types THEN :here = 1
--- @end
--- ? by_destination: END
+-- ? by_destination: AND @has_destination
 -- ? by_reason: AND @contains("last_error", :reason)
 -- ? by_age: AND "created_at" <= @before(@now, :age)
 ORDER BY listed."available_at", listed."event_id"

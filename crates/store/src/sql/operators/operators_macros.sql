@@ -15,6 +15,29 @@
 -- @define seek(direction, time, id)
 ("available_at", "event_id") {direction} ({time}, {id})
 
+-- Whether an event names the destination, or names none and is routed there by its type; see operators/destination.rs.
+
+-- @define has_destination
+CASE WHEN
+-- ? destination: @textual("destination") <> '' THEN @textual("destination") = :destination WHEN
+-- @row WHEN
+@exact(@left(COALESCE(@textual("event_type"), ''), :characters)) = :event_types THEN :here = 1
+-- @end
+END
+
+-- The conditions of operators/criteria.rs. @in_range is a range of `idx_pending`, and @matches needs the row.
+
+-- @define in_range
+"status" = @chosen_status
+-- ? by_from: AND "available_at" >= @timestamp(:from)
+-- ? by_to: AND "available_at" <= @timestamp(:to)
+-- @define matches
+TRUE
+-- ? by_event_type: AND @textual("event_type") = :event_type
+-- ? by_destination: AND @has_destination
+-- ? by_error last_error: AND @contains(@textual("last_error"), :error)
+-- ? by_error !last_error: AND FALSE
+
 -- A timestamp as text that @timestamp reads back.
 
 -- @define cursor(time)

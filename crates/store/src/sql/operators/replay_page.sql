@@ -11,12 +11,7 @@ SELECT
     @seconds_between("created_at", @now) AS age,
     COALESCE(@usable_id("event_id") AND "status" = 'SENT'
 -- ? by_event_type: AND "event_type" = :event_type
--- ? by_destination: AND CASE WHEN
--- ? by_destination destination: @textual("destination") <> '' THEN @textual("destination") = :destination WHEN
--- @row WHEN
--- ? by_destination: @exact(@left(COALESCE(@textual("event_type"), ''), :characters)) = :event_types THEN :here = 1
--- @end
--- ? by_destination: END
+-- ? by_destination: AND @has_destination
 -- ? by_aggregate: AND "aggregate_id" = :aggregate
 -- ? by_from: AND @sent_or("created_at") >= @timestamp(:from)
 -- ? by_until: AND @sent_or("created_at") <= @timestamp(:until)
