@@ -17,6 +17,7 @@ mod judge;
 mod log_limiter;
 #[cfg(feature = "mutants")]
 mod mutants;
+mod pause;
 mod provider_judge;
 mod provider_queue;
 mod provider_state;
@@ -41,6 +42,8 @@ use crate::settle::{SettleBatch, Settled, Settlement, SweepRequest, Swept};
 use crate::systemic::{SystemicFailure, SystemicFailureNote};
 use crate::time::{Draw, Monotonic};
 
+pub use chains::BEHIND;
+pub use pause::{PAUSE_PREFIX, pause_reason};
 pub use report::{Report, Totals};
 pub use settings::{DeadHead, Order, RelaySettings};
 
@@ -150,7 +153,7 @@ pub struct Relay<D> {
     sent_at: Option<Monotonic>,
     /// Failures to mark a row SENT since `sent_at`.
     refusing: Option<settler::Refusing>,
-    /// Staggers the retries of unreadable rows and rows without a route, per delay.
+    /// Staggers the retries of rows that are unreadable, paused or without a route, per delay.
     postponed: BTreeMap<Duration, Stagger>,
     /// Staggers the retries of rows whose status update the database rejects.
     unsettleable: Stagger,
@@ -245,7 +248,7 @@ impl<D: Draw> Relay<D> {
 
     /// Returns when the engine next needs [`Input::Timer`].
     pub fn next_timer(&self) -> Option<Monotonic> {
-        let open = self.destinations.values().filter(|destination| !destination.quarantining());
+        let open = self.destinations.values().filter(|destination| destination.takes_rows());
         let probe = open.filter_map(|destination| destination.circuit.probe_at()).min();
         let claim = match self.claim_size(self.claim_due) {
             Some(_) => Some(self.claim_due),

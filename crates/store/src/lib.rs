@@ -36,13 +36,14 @@ pub use crate::driver::modules::*;
 pub use crate::driver::{Backend, Database, SqlxBackend};
 pub use crate::inbox::{Inbox, Transaction, demand};
 pub use crate::operators::{
-    criteria, destination, reconcile, record, replay, retention, status, trace, walk,
+    criteria, destination, pause, reconcile, record, replay, retention, status, trace, walk,
 };
 pub use crate::outbox::append_only::{
     AppendOnlyOutbox, AppendOnlyTable, ExistingRows, Intake, IntakeStatus, PassedBy,
 };
 pub use crate::outbox::exclusive::ExclusiveOutbox;
 pub use crate::outbox::ordered::OrderedOutbox;
+pub use crate::outbox::postponed::Scan;
 pub use crate::outbox::{Outbox, order, row, settling};
 pub use crate::schema::{Migration, PayloadColumn, Rebuilds, Schema, Step};
 pub use crate::table::{append, diagnostic, headers, ids, introspection, mapping};

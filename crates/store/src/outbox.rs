@@ -35,6 +35,7 @@ mod leader_lease;
 mod list;
 pub mod order;
 pub(crate) mod ordered;
+pub(crate) mod postponed;
 pub(crate) mod prepared;
 pub(crate) mod rejected_rows;
 mod replay;

@@ -26,7 +26,8 @@ use super::settings::{DeadHead, Order};
 const BLOCKED_DELAY: Duration = Duration::from_secs(30);
 /// Delay for the events behind one that another relay took over.
 const LOST_DELAY: Duration = Duration::from_secs(1);
-const BEHIND: &str = "an earlier event of its aggregate is not SENT yet";
+/// The `last_error` of a row that is released with an earlier event of its aggregate.
+pub const BEHIND: &str = "an earlier event of its aggregate is not SENT yet";
 const BEHIND_DEAD: &str = "an earlier event of its aggregate is DEAD";
 
 type AggregateKey = (Option<String>, String);

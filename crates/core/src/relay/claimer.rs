@@ -44,8 +44,7 @@ impl<D: Draw> Relay<D> {
         if !self.has_capacity() {
             return None;
         }
-        // Rows for a quarantined destination could not be published yet.
-        let open = self.destinations.iter().filter(|(_, destination)| !destination.quarantining());
+        let open = self.destinations.iter().filter(|(_, destination)| destination.takes_rows());
         // A provider's best probe may lie behind any number of failing rows, so claims go on while its circuit is open.
         let mut admissions = open.map(|(name, destination)| match destination.circuit.admission(now) {
             _ if self.is_provider(name) && !destination.circuit.forbids_probes(now) => Admission::Full,
@@ -119,7 +118,7 @@ impl<D: Draw> Relay<D> {
         settlement.instead(Transition::Release { delay, why })
     }
 
-    fn stagger(&mut self, now: Monotonic, delay: Duration) -> Duration {
+    pub(super) fn stagger(&mut self, now: Monotonic, delay: Duration) -> Duration {
         self.postponed.entry(delay).or_default().next(now, delay)
     }
 

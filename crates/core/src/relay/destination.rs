@@ -28,6 +28,8 @@ pub(super) struct DestinationState {
     pub(super) suspects: VecDeque<(Pending, Route)>,
     pub(super) in_flight: BTreeMap<PublishId, InFlight>,
     pub(super) in_flight_weight: usize,
+    /// Set while an operator has paused the destination, to the delay of its rows.
+    pub(super) paused: Option<Duration>,
     quarantined: usize,
     stagger: Stagger,
 }
@@ -57,6 +59,7 @@ impl DestinationState {
             suspects: VecDeque::new(),
             in_flight: BTreeMap::new(),
             in_flight_weight: 0,
+            paused: None,
             quarantined: 0,
             stagger: Stagger::default(),
         }
@@ -123,6 +126,11 @@ impl DestinationState {
     /// Returns true while a suspected poison message is in flight on its own channel.
     pub(super) fn quarantining(&self) -> bool {
         self.quarantined > 0
+    }
+
+    /// Returns false if rows that are claimed now could not be published yet.
+    pub(super) fn takes_rows(&self) -> bool {
+        !self.quarantining() && self.paused.is_none()
     }
 
     pub(super) fn begin_publish(

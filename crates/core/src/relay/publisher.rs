@@ -22,6 +22,7 @@ impl<D: Draw> Relay<D> {
     pub(super) fn pump(&mut self, now: Monotonic) {
         let names: Vec<DestinationName> = self.destinations.keys().cloned().collect();
         for name in &names {
+            self.release_paused(now, name);
             self.pump_suspects(now, name);
             match self.routes.limits(name) {
                 Some(provider) => self.pump_calls(now, name, provider.window),

@@ -6,6 +6,7 @@ mod drain;
 mod handover;
 mod ordering;
 mod outcome;
+mod pausing;
 mod poison;
 mod providers;
 mod publishing;

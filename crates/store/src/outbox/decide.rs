@@ -12,7 +12,9 @@ use crate::operators::audit;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::outbox::Outbox;
-use crate::sql::{DEAD_EVENT_REQUEUE, EVENT_DISCARD, EVENT_REPLAY, EVENT_RESOLVE, EVENTS_LOCK, File};
+use crate::sql::{
+    DEAD_EVENT_REQUEUE, EVENT_DISCARD, EVENT_REPLAY, EVENT_RESOLVE, EVENT_RETRY, EVENTS_LOCK, File,
+};
 use crate::statement::text::Text;
 
 /// An operator action: the template flag for the required status, the UPDATE, and the audit name.
@@ -29,8 +31,14 @@ const DISCARD: Decision =
 const RENEW: Decision = Decision { action: "event_new_effect", ..REQUEUE };
 const RESOLVE: Decision = Decision { eligible: "dead", file: EVENT_RESOLVE, action: "event_resolve" };
 const REPLAY: Decision = Decision { eligible: "sent", file: EVENT_REPLAY, action: "event_replay" };
+const RETRY: Decision = Decision { eligible: "waiting", file: EVENT_RETRY, action: "event_retry" };
 
 impl<D: Backend> Outbox<D> {
+    /// Makes NEW events due now, and returns their ids. Check them with [`Self::can_retry`] first.
+    pub async fn retry(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
+        self.decide(ids, RETRY, None, audit).await
+    }
+
     /// Makes DEAD events due now and resets their attempts. Returns the ids that were requeued.
     pub async fn requeue_dead(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
         self.decide(ids, REQUEUE, None, audit).await

@@ -5,7 +5,8 @@
 SELECT "event_id" AS event_id
 FROM "outbox_event" AS chosen
 WHERE "event_id" IN (:ids)
-    AND "status" = 'DEAD' -- ? !waiting_or_dead !sent
+    AND "status" = 'DEAD' -- ? !waiting_or_dead !sent !waiting
+-- ? waiting: AND "status" = 'NEW'
 -- ? waiting_or_dead: AND "status" IN ('NEW', 'DEAD')
 -- ? sent: AND "status" = 'SENT'
 ORDER BY chosen."event_id"

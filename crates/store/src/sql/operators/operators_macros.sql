@@ -25,6 +25,18 @@ CASE WHEN
 -- @end
 END
 
+-- Whether a relay, and not the producer, has set the due time of a row. A retry leaves out the rows that wait for a resume.
+
+-- @define is_postponed
+("attempts" > 0
+-- ? last_outcome: OR "last_outcome" IS NOT NULL
+-- ? last_error: OR @textual("last_error") <> ''
+-- ? delay: OR consign_delay IS NOT NULL
+    )
+-- @define can_retry
+@is_postponed
+-- ? last_error: AND NOT (@contains(COALESCE(@textual("last_error"), ''), :pause))
+
 -- The conditions of operators/criteria.rs. @in_range is a range of `idx_pending`, and @matches needs the row.
 
 -- @define in_range

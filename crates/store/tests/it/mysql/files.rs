@@ -26,11 +26,11 @@ const INDEXED: [(&str, &str); 9] = [
         "PRIMARY",
         "attempt_inline attempt_page attempt_purge audit_select claim_mark claim_read conflict_find cutoff_select \
          dead_delivery_find dead_event_find dead_event_requeue discrepancy_forget discrepancy_select event_discard \
-         event_payload event_replay event_resolve event_revisit event_trace event_walk events_lock events_standing \
+         event_payload event_replay event_resolve event_retry event_revisit event_trace event_walk events_lock events_standing \
          in_doubt_adopt in_doubt_attempt_ended in_doubt_delete in_doubt_double in_doubt_late_response in_doubt_retry \
          in_doubt_select leader_delete leader_lock leader_sent marker_delete marker_find marker_latest marker_page \
          marker_purge marker_select ordered_defer ordered_defer_lock ordered_lock parked_fetch parked_give_back \
-         parked_lease parked_lock process_renew process_select progress_find progress_select reconcile_select \
+         parked_lease parked_lock postponed_find process_renew process_select progress_find progress_select reconcile_select \
          request_answer request_select result_adopt result_delete result_double \
          result_resolve result_select sent_purge settle_dead settle_delete settle_inspect settle_release \
          settle_retry settle_sent sweep_dead sweep_return transaction_confirm transaction_forget \
@@ -39,7 +39,7 @@ const INDEXED: [(&str, &str); 9] = [
     (
         "idx_pending",
         "claim_select dead_event_select event_list leader_select outbox_expired outbox_pending outbox_sample \
-         outbox_status sent_page sweep_select untaken_word waiting_headers",
+         outbox_status postponed_page sent_page sweep_select untaken_word waiting_headers",
     ),
     (
         "idx_id",

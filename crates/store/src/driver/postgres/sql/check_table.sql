@@ -17,6 +17,7 @@ WITH @checked, used (id, subject, needed, optional) AS (
 -- ? !outbox: ('consign_dead_delivery', 'SELECT INSERT UPDATE', 'DELETE'),
 -- ? !outbox: ('consign_parked_delivery', 'SELECT INSERT UPDATE DELETE', ''),
 -- ? !outbox: ('consign_progress', 'SELECT INSERT UPDATE', 'DELETE'),
+        ('consign_pause', '', 'SELECT'),
         ('consign_trouble', 'SELECT INSERT UPDATE', 'DELETE')
     ) AS own (name, needed, optional)
     WHERE to_regclass(name) IS NOT NULL
