@@ -153,7 +153,7 @@ sections! {
         pub publish_deadline_seconds: u64 = RelaySettings::default().publish.deadline.as_secs(),
         pub margin_seconds: u64 = RelaySettings::default().publish.margin.as_secs(),
         pub poll_min_milliseconds: u64 = milliseconds(RelaySettings::default().poll_min),
-        pub poll_max_milliseconds: u64 = milliseconds(RelaySettings::default().poll_max),
+        pub poll_max_milliseconds: Option<u64>,
         pub settle_linger_milliseconds: u64 = milliseconds(RelaySettings::default().settle_linger),
         pub sweep_seconds: Option<u64>,
         pub sweep_rows: u64 = RelaySettings::default().sweep_rows.into(),
@@ -240,6 +240,6 @@ fn whole(number: usize) -> u64 {
     u64::try_from(number).expect("a usize has at most 64 bits")
 }
 
-fn milliseconds(duration: Duration) -> u64 {
+pub fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).expect("default durations are far below 2^64 milliseconds")
 }

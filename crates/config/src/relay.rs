@@ -8,7 +8,7 @@ use consign_core::relay::{DeadHead, Order, RelaySettings};
 use consign_core::retry::RetryPolicy;
 
 use super::checker::Checker;
-use super::raw::RawRelay;
+use super::raw::{RawRelay, milliseconds};
 use super::{OutboxConfig, StoreConfig};
 
 /// The upper bound for the relay's durations, in seconds.
@@ -49,6 +49,8 @@ pub fn relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) -> Re
     let sweep_every = raw.sweep_seconds.unwrap_or(defaults.sweep_every.as_secs());
     let sweep_delay = raw.sweep_delay_seconds.unwrap_or(defaults.sweep_delay.as_secs());
     let held_rows = raw.held_rows.unwrap_or(defaults.held_rows as u64);
+    let idle_poll = milliseconds(defaults.poll_max);
+    let poll_max = raw.poll_max_milliseconds.unwrap_or(raw.poll_min_milliseconds.clamp(idle_poll, POLL_MAX));
     let settings = RelaySettings {
         batch_rows: checker.within("relay.batch_rows", raw.batch_rows, 1..=10_000),
         batch_bytes: checker.within("relay.batch_bytes", raw.batch_bytes, 1..=1 << 30),
@@ -70,11 +72,7 @@ pub fn relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) -> Re
             raw.poll_min_milliseconds,
             1..=POLL_MAX,
         ),
-        poll_max: checker.milliseconds(
-            "relay.poll_max_milliseconds",
-            raw.poll_max_milliseconds,
-            1..=POLL_MAX,
-        ),
+        poll_max: checker.milliseconds("relay.poll_max_milliseconds", poll_max, 1..=POLL_MAX),
         settle_linger: checker.milliseconds(
             "relay.settle_linger_milliseconds",
             raw.settle_linger_milliseconds,

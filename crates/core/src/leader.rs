@@ -116,6 +116,11 @@ impl Leader {
         !held && !self.locked.contains_key(id)
     }
 
+    /// Returns the ids that are not [free](Self::is_free).
+    pub fn excluded(&self) -> impl Iterator<Item = &str> {
+        self.held.keys().chain(self.locked.keys()).map(String::as_str)
+    }
+
     /// Skips a locked row for a second.
     pub fn pass_by(&mut self, id: String, now: Monotonic) {
         self.locked.insert(id, now.plus(LOCKED));

@@ -135,11 +135,15 @@ pub struct Relay<D> {
     alone_publish: Option<PublishId>,
     settlements: Vec<Settlement>,
     settle_due: Option<Monotonic>,
+    /// Until then, results on which no delivery depends wait for a fuller batch.
+    linger_until: Monotonic,
     settle_backoff: Backoff,
     /// Batches that failed to settle. They are retried before any new batch.
     unsettled: VecDeque<SettleBatch>,
     settling: usize,
     claiming: bool,
+    /// Whether the last claim left due rows behind.
+    backlog: bool,
     claim_due: Monotonic,
     claim_backoff: Backoff,
     poll: Duration,
@@ -183,10 +187,12 @@ impl<D: Draw> Relay<D> {
             alone_publish: None,
             settlements: Vec::new(),
             settle_due: None,
+            linger_until: now,
             settle_backoff: Backoff::default(),
             unsettled: VecDeque::new(),
             settling: 0,
             claiming: false,
+            backlog: false,
             claim_due: now,
             claim_backoff: Backoff::default(),
             poll,
@@ -263,6 +269,7 @@ impl<D: Draw> Relay<D> {
         let running = self.phase == Phase::Running;
         let sweep = (running && !self.sweeping).then_some(self.sweep_due);
         let settle = if self.settling == 0 { self.settle_due } else { None };
+        let settle = settle.map(|due| due.max(self.lingers_until()));
         let exchange = self.route_circuits.exchange_at().filter(|_| running);
         [claim.filter(|_| running), sweep, exchange, settle, drain].into_iter().flatten().min()
     }
@@ -302,7 +309,7 @@ impl<D: Draw> Relay<D> {
             "reconfiguring must not change the relay's destinations"
         );
         let order = self.settings.order;
-        self.poll = self.poll.clamp(settings.poll_min, settings.poll_max);
+        self.poll = settings.bounded_poll(self.poll);
         self.settings = RelaySettings { order, ..settings.clone() };
         self.routes = routes;
         self.route_circuits.forget();

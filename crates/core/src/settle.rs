@@ -7,6 +7,7 @@ use crate::answer::Ending;
 use crate::event::EventId;
 use crate::lease::{Lease, LeaseToken};
 use crate::outcome::Proof;
+use crate::time::Monotonic;
 
 /// The status change that ends a row's SENDING state. Only a claim can create one, so it always has the lease
 /// token.
@@ -85,6 +86,10 @@ impl Settlement {
 
     pub(crate) fn instead(self, to: Transition) -> Self {
         Self { to, ..self }
+    }
+
+    pub(crate) fn lease_ends(&self) -> Monotonic {
+        self.lease.ends
     }
 
     pub(crate) fn tries(&self) -> Tries {

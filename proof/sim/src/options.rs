@@ -305,6 +305,8 @@ fn settings(draw: &mut Seeded, large: bool) -> RelaySettings {
         held_bytes: 800 + draw.index(6_000) * batch_rows as usize,
         lease: millis(lease),
         publish: PublishLimits { deadline: millis(deadline), margin: millis(margin) },
+        // Idle polls test nothing, and would take most of a run's steps.
+        poll_max: Duration::from_secs(1),
         sweep_rows: 1 + draw.below_u32(if large { 60 } else { 6 }),
         sweep_delay: Duration::from_secs(1),
         drain: Duration::from_secs(2 + draw.below(4)),

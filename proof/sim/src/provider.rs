@@ -174,6 +174,7 @@ impl Scenario {
                 order,
                 batch_rows,
                 poll_min: millis(50),
+                poll_max: millis(1_000),
                 ..RelaySettings::default()
             },
             window: draw.pick(&[4, 8]),

@@ -59,7 +59,7 @@ fn inconsistent_relay_settings_are_rejected() {
         ("lease_seconds = 0", "relay.lease_seconds: 0 is out of range: use 1 to 86400"),
         ("margin_seconds = 0", "relay.margin_seconds: 0 is out of range: use 1 to 86400"),
         (
-            "poll_min_milliseconds = 2000",
+            "poll_min_milliseconds = 2000\npoll_max_milliseconds = 1000",
             "relay.poll_min_milliseconds: 2000 exceeds poll_max_milliseconds (1000): lower this value or \
              raise the maximum",
         ),

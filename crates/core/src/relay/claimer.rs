@@ -71,17 +71,14 @@ impl<D: Draw> Relay<D> {
     }
 
     pub(super) fn claimed(&mut self, now: Monotonic, claimed: Claimed) {
-        self.claiming = false;
+        (self.claiming, self.backlog) = (false, claimed.more);
         self.claim_backoff.succeeded();
         let rows = claimed.claims.len() + claimed.malformed.len();
         self.totals.claimed += rows as u64;
         // Postponed rows count as progress, because they uncover the rows behind them.
         let moved = rows + claimed.deferred;
-        self.poll = if moved == 0 {
-            (self.poll * 2).clamp(self.settings.poll_min, self.settings.poll_max)
-        } else {
-            self.settings.poll_min
-        };
+        self.poll =
+            if moved == 0 { self.settings.bounded_poll(self.poll * 2) } else { self.settings.poll_min };
         // If rows are due but none were returned, other relays have locked them. Wait for the poll interval.
         self.claim_due = if claimed.more && moved > 0 { now } else { now.plus(self.poll) };
         for settlement in claimed.malformed {

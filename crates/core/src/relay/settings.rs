@@ -24,9 +24,9 @@ pub struct RelaySettings {
     pub publish: PublishLimits,
     /// Poll interval after a claim that found less than a full batch.
     pub poll_min: Duration,
-    /// Maximum poll interval while the outbox is idle.
+    /// Maximum poll interval while the outbox is idle. A longer `poll_min` overrides it.
     pub poll_max: Duration,
-    /// How long results are collected before they are written as one batch.
+    /// Minimum interval between writes of successful results, unless a delivery depends on them.
     pub settle_linger: Duration,
     /// Interval between sweeps for expired leases.
     pub sweep_every: Duration,
@@ -78,8 +78,8 @@ impl Default for RelaySettings {
             lease: Duration::from_secs(30),
             publish: PublishLimits { deadline: Duration::from_secs(15), margin: Duration::from_secs(5) },
             poll_min: Duration::from_millis(5),
-            poll_max: Duration::from_secs(1),
-            settle_linger: Duration::from_millis(5),
+            poll_max: Duration::from_millis(80),
+            settle_linger: Duration::from_millis(50),
             sweep_every: Duration::from_secs(2),
             sweep_rows: 500,
             sweep_delay: Duration::from_secs(10),
@@ -94,6 +94,10 @@ impl RelaySettings {
     /// Returns the maximum number of rows that the relay holds.
     pub fn held_max(&self) -> usize {
         self.held_rows.max(2 * self.batch_rows as usize)
+    }
+
+    pub(super) fn bounded_poll(&self, interval: Duration) -> Duration {
+        interval.min(self.poll_max).max(self.poll_min)
     }
 
     /// Returns the defaults for ordered mode. Swept rows are due at once, because later events wait for them,

@@ -9,7 +9,10 @@ use crate::safeguard::{Safeguard, stands};
 use crate::settle::{SettleBatch, Settled, Settlement, Transition, Trial};
 use crate::time::{Draw, Monotonic};
 
-use super::{Command, Phase, Relay, Report};
+use super::{Command, Order, Phase, Relay, Report};
+
+/// How long a result waits for those of the other in-flight publishes, unless `settle_linger` is shorter.
+const GATHER: Duration = Duration::from_millis(5);
 
 /// Delay of a row whose status update the database rejects. The retry policy's cap applies if it is shorter.
 const UNSETTLEABLE_DELAY: Duration = Duration::from_mins(1);
@@ -24,10 +27,27 @@ pub(super) struct Refusing {
 
 impl<D: Draw> Relay<D> {
     pub(super) fn push_settlement(&mut self, now: Monotonic, settlement: Settlement) {
+        // Any other settlement makes an event due: its own row, or the follow-up of an HTTP call.
+        let is_plain = matches!(settlement.to(), Transition::Sent(_)) && settlement.ending().is_none();
+        let latest = if is_plain { settlement.lease_ends().minus(self.settings.publish.margin) } else { now };
+        self.linger_until = self.linger_until.min(latest);
         let behind = self.chains.ending(&settlement);
         self.settlements.push(settlement);
         self.settlements.extend(behind);
-        self.settle_due.get_or_insert(now.plus(self.settings.settle_linger));
+        self.settle_due.get_or_insert(now.plus(self.settings.settle_linger.min(GATHER)));
+    }
+
+    /// Returns until when a batch that is not full waits. Each write costs the database a commit, but waiting
+    /// must delay neither a claim, nor the next event of an aggregate, nor a successor of this relay.
+    pub(super) fn lingers_until(&self) -> Monotonic {
+        let has_room = self.held() + self.settings.batch_rows as usize <= self.settings.held_max();
+        let blocks = self.backlog
+            || !has_room
+            || self.alone.is_some()
+            || self.settle_backoff.failing()
+            || self.settings.order != Order::Competing;
+        let leaves = self.phase != Phase::Running || self.handover.standby().is_some();
+        if blocks || leaves || !self.unsettled.is_empty() { Monotonic::default() } else { self.linger_until }
     }
 
     pub(super) fn settle(&mut self, now: Monotonic) {
@@ -36,7 +56,7 @@ impl<D: Draw> Relay<D> {
         }
         let due = self.settle_due.is_some_and(|due| now >= due);
         let batch = if self.unsettled.is_empty() {
-            self.fresh_batch(due)
+            self.fresh_batch(now, due)
         } else if due {
             self.unsettled.pop_front()
         } else {
@@ -45,14 +65,15 @@ impl<D: Draw> Relay<D> {
         let Some(batch) = batch else { return };
         self.settling = batch.settlements.len();
         self.settle_due = self.something_to_settle().then_some(now);
+        self.linger_until = self.settle_due.unwrap_or(now.plus(self.settings.settle_linger));
         self.commands.push_back(Command::Settle(batch));
     }
 
-    fn fresh_batch(&mut self, due: bool) -> Option<SettleBatch> {
+    fn fresh_batch(&mut self, now: Monotonic, due: bool) -> Option<SettleBatch> {
         let full = self.settlements.len() >= self.settings.batch_rows as usize;
         // Rows in chains are waiting for this settle, so do not wait for them.
         let idle = self.publishing() == self.chains.rows();
-        if self.settlements.is_empty() || !(full || idle || due) {
+        if self.settlements.is_empty() || !(full || (idle || due) && now >= self.lingers_until()) {
             return None;
         }
         let size = self.settlements.len().min(self.settings.batch_rows as usize);

@@ -136,7 +136,8 @@ fn returns_after(harness: &mut Harness, id: &str) -> Duration {
 fn an_open_breaker_stops_claims_until_its_pause_is_over() {
     let mut harness = with_open_breaker(&["a"]);
 
-    harness.pass(millis(499));
+    // Opening the breaker has already taken the linger time.
+    harness.pass(millis(499).saturating_sub(RelaySettings::default().settle_linger));
     assert!(harness.claims.is_empty());
 
     harness.pass(millis(501));

@@ -93,7 +93,7 @@ fn a_claim_that_only_put_rows_off_is_followed_by_the_next_at_once() {
 }
 
 #[test]
-fn idle_polling_slows_down_from_5_milliseconds_to_1_second() {
+fn idle_polling_slows_down_from_5_milliseconds_to_80() {
     let mut harness = Harness::with_defaults();
     let mut pauses = Vec::new();
 
@@ -105,7 +105,16 @@ fn idle_polling_slows_down_from_5_milliseconds_to_1_second() {
 
     assert!(pauses[0] <= millis(10), "{pauses:?}");
     assert!(pauses.is_sorted(), "{pauses:?}");
-    assert_eq!(*pauses.last().unwrap(), seconds(1));
+    assert_eq!(*pauses.last().unwrap(), millis(80));
+}
+
+#[test]
+fn a_minimum_poll_interval_above_the_default_maximum_applies() {
+    let mut harness = Harness::new(RelaySettings { poll_min: millis(200), ..small() }, &["a"]);
+
+    harness.claimed([]);
+
+    assert_eq!(harness.wait_for_claim(), millis(200));
 }
 
 #[test]

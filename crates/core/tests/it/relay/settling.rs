@@ -1,7 +1,7 @@
 //! How publish results are batched, written and retried.
 
 use consign_core::ports::StoreError;
-use consign_core::relay::{RelaySettings, Report};
+use consign_core::relay::{DeadHead, Input, RelaySettings, Report};
 use consign_core::settle::{Settled, Transition};
 
 use crate::harness::{Harness, confirmed, down, millis, rejected, row, rows, seconds};
@@ -11,7 +11,7 @@ fn batches_of(batch_rows: u32) -> RelaySettings {
 }
 
 #[test]
-fn settlements_are_collected_for_the_linger_time() {
+fn a_result_waits_5_milliseconds_for_those_of_other_publishes() {
     let mut harness = Harness::publishing(3);
     harness.complete("e0", confirmed());
     harness.pass(millis(2));
@@ -45,6 +45,41 @@ fn settlements_do_not_linger_when_nothing_is_in_flight() {
     harness.complete("e", confirmed());
 
     assert_eq!(harness.settling().len(), 1);
+}
+
+#[test]
+fn a_success_soon_after_a_settle_lingers_unless_something_waits_for_it() {
+    type Then = fn(&mut Harness);
+    let usual = RelaySettings::default;
+    let cases: [(&str, RelaySettings, Then, u64); 9] = [
+        ("nothing waits", usual(), |_| {}, 50),
+        ("no linger", RelaySettings { settle_linger: millis(0), ..usual() }, |_| {}, 0),
+        ("ordered", RelaySettings::ordered(DeadHead::Block), |_| {}, 0),
+        ("shutdown", usual(), |harness| harness.feed(Input::Drain), 0),
+        ("retry", usual(), |harness| harness.publish(row("c", "a"), rejected("no")), 5),
+        ("backlog", usual(), |harness| harness.claimed_of_more([row("c", "a")]), 5),
+        ("no room", usual(), |harness| harness.claimed(rows("c", 500, "a")), 5),
+        ("suspect", usual(), |harness| harness.claimed([row("c", "a").swept_twice()]), 5),
+        // The margin of 5 s starts 1 s after the claim.
+        ("lease", RelaySettings { lease: seconds(6), settle_linger: seconds(2), ..usual() }, |_| {}, 1000),
+    ];
+    for (case, settings, then, waits) in cases {
+        let mut harness = Harness::new(settings, &["a"]);
+        let began = harness.now;
+        harness.claimed(rows("e", 2, "a"));
+        harness.complete("e0", confirmed());
+        harness.wait_for_settle();
+        let first = harness.now;
+        harness.settled(Settled::Applied);
+        harness.claimed([]);
+        harness.complete("e1", confirmed());
+
+        then(&mut harness);
+
+        harness.wait_for_settle();
+        let waited = harness.now.since(if case == "lease" { began } else { first });
+        assert!((millis(waits)..=millis(waits + 10)).contains(&waited), "{case}: {waited:?}");
+    }
 }
 
 #[test]
