@@ -1,5 +1,6 @@
 //! The subcommands, one per file.
 
+pub mod adopt;
 pub mod conflicts;
 pub mod consume;
 pub mod dashboard;

@@ -6,7 +6,7 @@ use clap::Command;
 
 /// The subcommands under each heading. Those that are missing from this build are skipped.
 const GROUPS: [(&str, &[&str]); 5] = [
-    ("Run", &["run", "relay", "consume", "dashboard", "init", "migrate", "topology", "purge"]),
+    ("Run", &["run", "relay", "consume", "dashboard", "init", "migrate", "adopt", "topology", "purge"]),
     ("Inspect", &["status", "doctor", "health", "trace", "sql"]),
     ("Repair", &["dead", "conflicts", "effects", "reconcile", "replay", "skip"]),
     ("Test and measure", &["demo", "bench", "lab", "sim", "stub"]),

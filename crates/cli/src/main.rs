@@ -59,6 +59,8 @@ enum Command {
     Init(command::init::Arguments),
     /// Create missing tables, columns and indexes.
     Migrate(command::migrate::Arguments),
+    /// Choose whether the rows already in an append-only table are published or deleted.
+    Adopt(command::adopt::Arguments),
     /// Show event counts, the backlog, and stuck events with their last error.
     Status(command::status::Arguments),
     /// Check whether the running process is alive and ready.
@@ -161,6 +163,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Consume(arguments) => command::consume::run(arguments).await,
         Command::Init(arguments) => Box::pin(command::init::run(arguments)).await,
         Command::Migrate(arguments) => command::migrate::run(arguments).await,
+        Command::Adopt(arguments) => command::adopt::run(arguments).await,
         Command::Status(arguments) => command::status::run(arguments).await,
         Command::Health(arguments) => command::health::run(arguments).await,
         Command::Doctor(arguments) => command::doctor::run(arguments).await,

@@ -158,6 +158,11 @@ impl Config {
         !self.routes.is_empty() || self.consumers.is_empty()
     }
 
+    /// Returns whether one leader publishes `outbox` while the other relays stand by.
+    pub const fn has_leader(&self, outbox: &OutboxConfig) -> bool {
+        self.relay.exclusive || outbox.append_only.is_some()
+    }
+
     /// Returns the outbox that stores pushed messages, if a consumer has `push_to`.
     pub fn push_outbox(&self) -> Option<&OutboxConfig> {
         self.consumers.iter().find_map(ConsumerConfig::push_to)?;
@@ -285,11 +290,16 @@ impl Config {
         let outboxes = outbox::outboxes(checker, raw.outbox, store.as_ref());
         let inbox = store::inbox(checker, raw.inbox);
         horizon::check_sent_retention(checker, &outboxes, &inbox);
+        outbox::append_only::check(checker, &outboxes, store.as_ref(), &raw.relay.mode);
+        if raw.relay.mode == "competing" && outboxes.iter().all(|outbox| outbox.append_only.is_some()) {
+            raw.relay.mode = "exclusive".into();
+        }
         let attempts = attempts::attempts(checker, &raw.relay);
         let retry = retry::policy(checker, raw.retry);
         relay::check_listen_channel(checker, &raw.relay, store.as_ref(), &outboxes);
         let relay = relay::relay(checker, raw.relay, retry);
         if relay.exclusive
+            && checker.has("relay.mode")
             && store.as_ref().is_some_and(|store| matches!(store.database, Database::Sqlite { .. }))
         {
             checker.reject(

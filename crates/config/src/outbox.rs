@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use consign_store::AppendOnlyTable;
 use consign_store::ids::{IdSettings, UuidBytes};
 use consign_store::mapping::{Identifier, InvalidStatuses, Statuses};
 use consign_store::retention::OnSent;
@@ -11,6 +12,8 @@ use super::checker::{Checker, Named};
 use super::raw::{RawOutbox, Word};
 use super::server::{inherit, server_url};
 use super::store::{DAYS_MAX, Database, StoreConfig, columns, days, sqlite_file};
+
+pub mod append_only;
 
 /// The standard column names of an outbox table, with the optional columns last.
 pub const OUTBOX_COLUMNS: [&str; 20] = [
@@ -60,6 +63,8 @@ pub struct OutboxConfig {
     pub payload_bytes_max: Option<u64>,
     /// How long sent rows are kept. `None` keeps them forever.
     pub retention: Option<Duration>,
+    /// A table without a status column. Its failed events move to `table`, which is then its retry table.
+    pub append_only: Option<AppendOnlyTable>,
 }
 
 impl OutboxConfig {
@@ -120,7 +125,10 @@ fn outbox(checker: &mut Checker<'_>, key: &str, raw: RawOutbox, store: Option<&S
     let payload_bytes_max = raw
         .payload_bytes_max
         .map(|bytes| checker.within(&format!("{key}.payload_bytes_max"), bytes, PAYLOAD_LIMIT_MIN..=1 << 30));
+    let append_only =
+        raw.append_only.and_then(|raw| append_only::table(checker, &format!("{key}.append_only"), raw, &ids));
     OutboxConfig {
+        append_only,
         name: raw.name,
         database: database(checker, key, raw.url, raw.password_file, store),
         table: raw.table,

@@ -116,6 +116,13 @@ sections! {
         pub payload_type: String = "json".into(),
         pub payload_bytes_max: Option<u64>,
         pub retention_days: Option<u64>,
+        pub append_only: Option<RawAppendOnly>,
+    }
+
+    pub struct RawAppendOnly {
+        pub table: String = "outboxevent".into(),
+        pub columns: BTreeMap<String, String>,
+        pub header_columns: BTreeMap<String, String>,
     }
 
     pub struct RawInbox {

@@ -61,7 +61,8 @@ impl Written {
     pub fn difference(&self, new: &Self) -> Difference {
         let keys: BTreeSet<&String> = self.0.keys().chain(new.0.keys()).collect();
         let (mut changed, mut fixed) = (Vec::new(), Vec::new());
-        let is_exclusive = self.0.get("relay.mode").is_some_and(|mode| mode == "\"exclusive\"");
+        let is_exclusive = self.0.get("relay.mode").is_some_and(|mode| mode == "\"exclusive\"")
+            || self.0.keys().any(|key| key.ends_with("].append_only.table"));
         for key in keys {
             let shown = |written: &Self| written.0.get(key).map_or("none", String::as_str).to_owned();
             let (before, after) = (shown(self), shown(new));

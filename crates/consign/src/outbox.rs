@@ -19,5 +19,7 @@ pub use consign_store::mapping::{Identifier, OutboxMapping, Statuses};
 pub use consign_store::mysql::{Database as MySqlDatabase, Outbox as MySqlOutbox};
 #[cfg(feature = "postgres")]
 pub use consign_store::postgres::{Database as PostgresDatabase, Outbox as PostgresOutbox};
+pub use consign_store::record::Audit;
 #[cfg(feature = "sqlite")]
 pub use consign_store::sqlite::{Database as SqliteDatabase, Outbox as SqliteOutbox};
+pub use consign_store::{AppendOnlyTable, ExistingRows, Intake};

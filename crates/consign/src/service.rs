@@ -11,6 +11,7 @@ use consign_core::inbox::{HandlerError, Inbox};
 use consign_core::ports::StoreError;
 use consign_core::relay::{Order, RelaySettings};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
+use consign_store::AppendOnlyTable;
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -101,7 +102,8 @@ pub enum StartError {
     },
     /// Exclusive mode was combined with SQLite, or with settings that require order.
     #[error(
-        "exclusive mode needs a database server and does not keep events in order: remove `Consign::exclusive`"
+        "exclusive mode needs a database server and does not keep events in order: remove `Consign::exclusive` \
+         or `Consign::append_only`"
     )]
     Exclusive,
     /// The broker URL is invalid.
@@ -134,6 +136,7 @@ impl<DB: Supported> Consign<DB> {
                 markers: MarkerMapping::new(named(MarkerMapping::TABLE)),
                 creates: false,
                 exclusive: false,
+                append_only: None,
             },
             broker: None,
             declares: false,
@@ -223,6 +226,15 @@ impl<DB: Supported> Consign<DB> {
     pub fn exclusive(mut self) -> Self {
         self.tables.exclusive = true;
         self
+    }
+
+    /// Also publishes and deletes the rows of a table without a status column, such as Debezium's, and selects
+    /// [`exclusive`](Self::exclusive) mode. Events that fail move to the outbox table. If `table` has rows at the
+    /// first start, it is left alone until `consign adopt` or [`Intake::adopt`](crate::outbox::Intake::adopt)
+    /// decides about them.
+    pub fn append_only(mut self, table: AppendOnlyTable) -> Self {
+        self.tables.append_only = Some(table);
+        self.exclusive()
     }
 
     /// Sets how long sent events and publish attempts are kept.
@@ -353,7 +365,7 @@ impl<DB: Supported> Consign<DB> {
         &self,
     ) -> Result<(Inbox<consign_store::Inbox<DB::Backend>>, &str), StartError> {
         check(&self.consumers.iter().map(|(subscription, _)| subscription.clone()).collect())?;
-        let tables = Tables { exclusive: false, ..self.tables.clone() };
+        let tables = Tables { exclusive: false, append_only: None, ..self.tables.clone() };
         let (_, inbox) = tables.open(&self.pool, &self.name, &self.relay, true).await?;
         Ok((Inbox::new(inbox.expect("a service that consumes has an inbox")), &self.name))
     }

@@ -89,7 +89,7 @@ impl Tracer<'_> {
             Some(Err(_)) | None => "broker",
         };
         let mut copies = judge::broker(&mut lines, destination, traced, &attempts);
-        if config.relay.exclusive && traced.status == "NEW" {
+        if config.has_leader(&sender.outbox) && traced.status == "NEW" {
             let why = "in exclusive mode, the leader updates a row only after the publish has ended";
             lines.gap("whether the event is being published", Reason::NotQueryable, why);
             copies = if copies == Copies::None { Copies::Perhaps } else { copies };

@@ -92,11 +92,15 @@ fn decide(arguments: &Arguments, rebuilding: bool) -> anyhow::Result<Rebuilds> {
         return Ok(Rebuilds::Refused);
     }
     eprint!("Continue? [y/N] ");
+    ensure!(agrees()?, "the migration was cancelled, and nothing was changed");
+    Ok(Rebuilds::Allowed)
+}
+
+/// Reads the answer to a question whose default is no.
+pub fn agrees() -> std::io::Result<bool> {
     let mut answer = String::new();
     stdin().read_line(&mut answer)?;
-    let agreed = ["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str());
-    ensure!(agreed, "the migration was cancelled, and nothing was changed");
-    Ok(Rebuilds::Allowed)
+    Ok(["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()))
 }
 
 /// Removes the prefix "the database is not set up for consign" from schema errors, since it would mislead in

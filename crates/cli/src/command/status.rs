@@ -80,7 +80,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
             Err(error) => return Err(error.context(format!("outbox {name:?}"))),
         };
         let owner = store.outbox(outbox)?.owner().await?;
-        notes.extend(leader_note(config, name, owner.as_deref()));
+        notes.extend(leader_note(config.has_leader(outbox), name, owner.as_deref()));
         outboxes.push(json!({
             "name": name, "new": status.new, "sending": status.sending, "sent": status.sent,
             "dead": status.dead, "discarded": status.discarded, "expired": status.expired,
@@ -200,12 +200,12 @@ async fn effect_documents(
     Ok(documents)
 }
 
-fn leader_note(config: &Config, outbox: &str, owner: Option<&str>) -> Option<String> {
+fn leader_note(has_leader: bool, outbox: &str, owner: Option<&str>) -> Option<String> {
     match owner {
         Some(owner) => Some(format!(
             "outbox {outbox:?}: {owner} is the leader; events that it is publishing are counted as new"
         )),
-        None => config.relay.exclusive.then(|| format!("outbox {outbox:?}: no relay is the leader")),
+        None => has_leader.then(|| format!("outbox {outbox:?}: no relay is the leader")),
     }
 }
 

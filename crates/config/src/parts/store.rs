@@ -112,7 +112,9 @@ impl Store {
             let store = Outbox::with_keeping(self.holding(outbox), mapping, &config.relay.name, keeping);
             let store = store.with_payload_max(outbox.payload_bytes_max.unwrap_or(u64::MAX));
             let RelayConfig { settings, partitions, name, exclusive, partition_lease, .. } = &config.relay;
-            let opened = if *exclusive {
+            let opened = if let Some(table) = &outbox.append_only {
+                RelayOutbox::append_only(store, table.clone(), settings, *partition_lease, name)
+            } else if *exclusive {
                 RelayOutbox::exclusive(store, settings, *partition_lease, name)
             } else {
                 RelayOutbox::new(store, settings.order, *partitions, name)
@@ -211,7 +213,7 @@ impl Store {
         findings.extend(store.findings().await?);
         if let Ok(Some(owner)) = store.owner().await {
             let text = format!("{owner} is the leader of this outbox in exclusive mode");
-            findings.push(if config.relay.exclusive {
+            findings.push(if config.has_leader(outbox) {
                 Finding::fine("owner", &outbox.table, text)
             } else {
                 Finding::warning(

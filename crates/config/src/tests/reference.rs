@@ -29,6 +29,7 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
     for (section, expected) in [
         ("[store]", shown::<raw::RawStore>()),
         ("[[outbox]]", optional("url", shown::<raw::RawOutbox>())),
+        ("[outbox.append_only]", shown::<raw::RawAppendOnly>()),
         ("[inbox]", shown::<raw::RawInbox>()),
         ("[relay]", shown::<raw::RawRelay>()),
         ("[retry]", shown::<raw::RawRetry>()),
@@ -69,7 +70,7 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
     ] {
         assert_eq!(keys(section), expected, "section {section}");
     }
-    assert_eq!(documented.len(), 36, "the page has an unexpected section: {:?}", documented.keys());
+    assert_eq!(documented.len(), 37, "the page has an unexpected section: {:?}", documented.keys());
 }
 
 #[test]

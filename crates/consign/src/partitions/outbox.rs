@@ -10,7 +10,7 @@ use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_core::time::Draw;
 use consign_store::order::OrderSettings;
-use consign_store::{Backend, Database, ExclusiveOutbox, OrderedOutbox, Outbox};
+use consign_store::{AppendOnlyTable, Backend, Database, ExclusiveOutbox, OrderedOutbox, Outbox};
 
 use super::{Holdings, PARTITIONS, Partitioned};
 use crate::draw::SystemDraw;
@@ -22,8 +22,18 @@ pub enum RelayOutbox<D = Database> {
     Competing(Outbox<D>),
     /// Events are published in order per aggregate. The string names this relay in the partition leases.
     Ordered(OrderedOutbox<D>, String),
-    /// One relay at a time publishes, in no particular order.
+    /// One relay at a time publishes, in no particular order. This includes an append-only table.
     Exclusive(ExclusiveOutbox<D>),
+}
+
+/// Calls a method of the leader's store: the append-only outbox if there is one, or else the exclusive outbox.
+macro_rules! of_leader {
+    ($exclusive:ident . $($call:tt)*) => {
+        match $exclusive.append_only() {
+            Some(both) => both.$($call)*,
+            None => $exclusive.$($call)*,
+        }
+    };
 }
 
 impl<D: Backend> RelayOutbox<D> {
@@ -51,11 +61,25 @@ impl<D: Backend> RelayOutbox<D> {
         Self::Exclusive(outbox.exclusive(unique_name(relay), lease, settings.held_max()))
     }
 
+    /// Like [`exclusive`](Self::exclusive), but the leader also publishes and deletes the rows of the
+    /// append-only `table`. Events that fail move to `outbox`. `settings` must not require ordering.
+    pub fn append_only(
+        outbox: Outbox<D>,
+        table: AppendOnlyTable,
+        settings: &RelaySettings,
+        lease: Duration,
+        relay: &str,
+    ) -> Self {
+        let (name, held_max) = (unique_name(relay), settings.held_max());
+        let both = outbox.clone().append_only(table, name.clone(), lease, held_max);
+        Self::Exclusive(outbox.exclusive(name, lease, held_max).with_append_only(both))
+    }
+
     /// Inspects the tables now, so that an unreachable database or a wrong schema is reported at startup.
     pub async fn looked_at(self) -> Result<Self, StoreError> {
         self.table().shape().await?;
         if let Self::Exclusive(exclusive) = &self {
-            exclusive.check().await?;
+            of_leader!(exclusive.check().await)?;
         }
         let Self::Ordered(ordered, relay) = self else { return Ok(self) };
         let wanted = ordered.settings().partitions;
@@ -100,14 +124,14 @@ impl<D: Backend> OutboxStore for RelayOutbox<D> {
         match self {
             Self::Competing(outbox) => outbox.claim(request).await,
             Self::Ordered(ordered, _) => ordered.claim(request).await,
-            Self::Exclusive(exclusive) => exclusive.claim(request).await,
+            Self::Exclusive(exclusive) => of_leader!(exclusive.claim(request).await),
         }
     }
 
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         match self {
             Self::Competing(_) | Self::Ordered(..) => self.table().settle(batch).await,
-            Self::Exclusive(exclusive) => exclusive.settle(batch).await,
+            Self::Exclusive(exclusive) => of_leader!(exclusive.settle(batch).await),
         }
     }
 
@@ -123,7 +147,7 @@ impl<D: Backend> OutboxStore for RelayOutbox<D> {
         match self {
             Self::Competing(_) => {}
             Self::Ordered(ordered, _) => ordered.stand_by(standing_by),
-            Self::Exclusive(exclusive) => exclusive.stand_by(standing_by),
+            Self::Exclusive(exclusive) => of_leader!(exclusive.stand_by(standing_by)),
         }
     }
 }
@@ -135,7 +159,9 @@ impl<D: Backend> Partitioned for RelayOutbox<D> {
                 ordered.hold_partitions(relay, lease).await.map(Some)
             }
             Self::Competing(_) | Self::Ordered(..) => Ok(None),
-            Self::Exclusive(exclusive) => exclusive.hold().await.map(|()| Some(Holdings::default())),
+            Self::Exclusive(exclusive) => {
+                of_leader!(exclusive.hold().await).map(|()| Some(Holdings::default()))
+            }
         }
     }
 
@@ -143,7 +169,7 @@ impl<D: Backend> Partitioned for RelayOutbox<D> {
         match self {
             Self::Competing(_) => Ok(()),
             Self::Ordered(ordered, _) => ordered.release_partitions().await,
-            Self::Exclusive(exclusive) => exclusive.release().await,
+            Self::Exclusive(exclusive) => of_leader!(exclusive.release().await),
         }
     }
 

@@ -4,7 +4,7 @@ use consign_core::ports::{InboxStore, InboxTransaction, StoreError};
 use consign_core::relay::{Order, RelaySettings};
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::retention::AttemptLog;
-use consign_store::{Database, Inbox, Outbox, PayloadColumn, Schema};
+use consign_store::{AppendOnlyTable, Database, Inbox, Outbox, PayloadColumn, Schema};
 use sqlx::Pool;
 
 use super::StartError;
@@ -18,6 +18,7 @@ pub(super) struct Tables {
     pub(super) markers: MarkerMapping,
     pub(super) creates: bool,
     pub(super) exclusive: bool,
+    pub(super) append_only: Option<AppendOnlyTable>,
 }
 
 impl Tables {
@@ -34,6 +35,7 @@ impl Tables {
             let schema = Schema::<Database>::new(store.clone().into());
             let schema = schema.with_outbox(self.outbox.clone(), PayloadColumn::default());
             let schema = if relay.order == Order::Competing { schema } else { schema.with_order() };
+            let schema = if self.append_only.is_some() { schema.with_append_only() } else { schema };
             let schema = if consumes { schema.with_markers(self.markers.clone()) } else { schema };
             schema.apply().await.map_err(StartError::Store)?;
         }
@@ -44,7 +46,9 @@ impl Tables {
         let attempts = if self.exclusive { AttemptLog::Failures } else { AttemptLog::default() };
         let keeping = Keeping { lease: relay.lease, attempts, ..Keeping::default() };
         let outbox = Outbox::with_keeping(store.clone(), self.outbox.clone(), name, keeping);
-        let outbox = if self.exclusive {
+        let outbox = if let Some(table) = &self.append_only {
+            RelayOutbox::append_only(outbox, table.clone(), relay, LEASE, name)
+        } else if self.exclusive {
             RelayOutbox::exclusive(outbox, relay, LEASE, name)
         } else {
             RelayOutbox::new(outbox, relay.order, PARTITIONS, name)

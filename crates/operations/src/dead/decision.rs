@@ -86,7 +86,10 @@ impl Decider<'_> {
         for id in batch {
             let warning = if maybe_sent.contains(id) {
                 MAYBE_SENT
-            } else if verb == Verb::Discard && self.config.relay.exclusive && event_id(id).is_some() {
+            } else if verb == Verb::Discard
+                && self.config.outboxes.iter().any(|it| self.config.has_leader(it))
+                && event_id(id).is_some()
+            {
                 MAYBE_READ
             } else {
                 ""

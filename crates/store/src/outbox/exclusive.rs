@@ -36,6 +36,7 @@ const RESIGN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 pub struct ExclusiveOutbox<D = Database> {
     outbox: Outbox<D>,
     shared: Arc<Shared>,
+    fed_by: Option<Arc<crate::AppendOnlyOutbox<D>>>,
 }
 
 #[derive(Debug)]
@@ -82,7 +83,7 @@ impl<D: Backend> Outbox<D> {
             turn: Turn::default().into(),
             standing_by: false.into(),
         };
-        ExclusiveOutbox { outbox: self, shared: Arc::new(shared) }
+        ExclusiveOutbox { outbox: self, shared: Arc::new(shared), fed_by: None }
     }
 
     /// Returns the name of the current leader, if there is one.
@@ -122,6 +123,18 @@ impl<D: Backend> ExclusiveOutbox<D> {
     /// Returns the underlying outbox. Sweeps and systemic failures work as in competing mode.
     pub const fn outbox(&self) -> &Outbox<D> {
         &self.outbox
+    }
+
+    /// Marks this outbox as the retry table of `both`. Not a stable interface.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_append_only(self, both: crate::AppendOnlyOutbox<D>) -> Self {
+        Self { fed_by: Some(Arc::new(both)), ..self }
+    }
+
+    /// Returns the append-only outbox whose retry table this is. A relay must then use that outbox instead.
+    pub fn append_only(&self) -> Option<&crate::AppendOnlyOutbox<D>> {
+        self.fed_by.as_deref()
     }
 
     /// Checks that the tables support exclusive mode.

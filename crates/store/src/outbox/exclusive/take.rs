@@ -32,7 +32,7 @@ struct Unit {
 }
 
 pub(super) async fn take<D: Backend>(
-    ExclusiveOutbox { outbox, shared }: &ExclusiveOutbox<D>,
+    ExclusiveOutbox { outbox, shared, .. }: &ExclusiveOutbox<D>,
     table: Arc<Table>,
     request: ClaimRequest,
     leader_token: u128,
