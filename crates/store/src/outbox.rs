@@ -1,7 +1,8 @@
 //! The transactional outbox: a table of events shared by any number of relays and producers.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
+use std::time::Instant;
 
 use consign_core::finding::{Finding, Severity};
 use consign_core::lease::ClaimRequest;
@@ -50,6 +51,9 @@ pub(crate) mod systemic_failures;
 mod trace;
 mod walk;
 
+/// A busy relay also has an empty claim now and then, and a poll before its next claim would add latency.
+const EMPTY_CLAIMS_UNTIL_IDLE: u8 = 2;
+
 /// An outbox table. Clones share all state.
 ///
 /// The table definition is read on first use, and again after a schema error.
@@ -67,6 +71,8 @@ struct Shared {
     keeping: Keeping,
     prepared: Cached<Prepared>,
     bookmark: Arc<Bookmark>,
+    /// The number of consecutive claims that returned no row.
+    empty_claims: AtomicU8,
     /// Set after a claim's schema error. Until `look_again`, payloads are fetched separately, never sorted.
     careful: AtomicBool,
     /// Payloads above this size are not read.
@@ -93,6 +99,7 @@ impl<D: Backend> Outbox<D> {
             keeping,
             prepared: Cached::default(),
             bookmark: Arc::default(),
+            empty_claims: AtomicU8::new(0),
             careful: AtomicBool::new(false),
             payload_bytes_max: AtomicU64::new(u64::MAX),
         };
@@ -180,29 +187,48 @@ impl<D: Backend> Outbox<D> {
         self.shared.prepared.get(reading).await
     }
 
-    /// Polls without a lock whether `select` finds a row, so that an idle relay does not lock a whole SQLite
-    /// file. The next poll sees any row that this one misses.
-    pub(crate) async fn is_worth_locking(&self, select: &Text) -> Result<bool, StoreError> {
-        if !self.dialect().locks_all {
-            return Ok(true);
-        }
-        let select = select.clone();
-        let poll = self.store().read(move |session| {
-            async move { Ok(query(&select).set("limit", 1_u32).fetch_optional(session).await?.is_some()) }
-                .boxed()
+    /// Returns whether `select` finds a row. The next poll sees any row that this one misses.
+    async fn poll(&self, select: &Text) -> Result<bool, StoreError> {
+        let select = query(select).set("limit", 1_u32);
+        let poll = self.store().transact(Purpose::Poll, move |session| {
+            async move { Ok(select.fetch_optional(session).await?.is_some()) }.boxed()
         });
         self.reset_if_stale(poll.await)
+    }
+
+    /// Runs `claim`, unless the last claims were empty and the query `poll` finds no row either. On SQLite
+    /// every claim polls first, so that an idle relay does not lock the whole file.
+    pub(crate) async fn unless_idle(
+        &self,
+        poll: &Text,
+        claim: impl Future<Output = Result<Claimed, StoreError>>,
+    ) -> Result<Claimed, StoreError> {
+        let Shared { empty_claims, bookmark, .. } = &*self.shared;
+        // After an error the count stays at zero, because only a claim limits its waits on the server.
+        let (mut empty, began) = (empty_claims.swap(0, Ordering::Relaxed), Instant::now());
+        // A poll starts at the oldest row, so the bookmark's limit on full scans applies to it.
+        if self.dialect().locks_all || empty >= EMPTY_CLAIMS_UNTIL_IDLE && bookmark.may_scan(began) {
+            if !self.poll(poll).await? {
+                bookmark.scanned(began, Instant::now());
+                empty_claims.store(empty, Ordering::Relaxed);
+                return Ok(Claimed::default());
+            }
+            empty = 0;
+        }
+        let claimed = claim.await?;
+        if claimed.claims.is_empty() && claimed.malformed.is_empty() {
+            empty_claims.store(empty.saturating_add(1), Ordering::Relaxed);
+        }
+        Ok(claimed)
     }
 }
 
 impl<D: Backend> OutboxStore for Outbox<D> {
     async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
         let prepared = self.prepared().await?;
-        if !self.is_worth_locking(&prepared.claim_select).await? {
-            return Ok(Claimed::default());
-        }
         let bookmark = Arc::clone(&self.shared.bookmark);
-        let result = claim::claim(self.store(), prepared, bookmark, request).await;
+        let claiming = claim::claim(self.store(), Arc::clone(&prepared), bookmark, request);
+        let result = self.unless_idle(&prepared.idle_poll, claiming).await;
         if matches!(result, Err(StoreError::Schema(_))) {
             self.shared.careful.store(true, Ordering::Relaxed);
         }
@@ -216,7 +242,8 @@ impl<D: Backend> OutboxStore for Outbox<D> {
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
         let prepared = self.prepared().await?;
-        if !self.is_worth_locking(&prepared.sweep_select).await? {
+        // A server's sweep always locks, which is how an idle relay notices that the server became read-only.
+        if self.dialect().locks_all && !self.poll(&prepared.sweep_select).await? {
             return Ok(Swept::default());
         }
         self.reset_if_stale(sweep::sweep(self.store(), prepared, request).await)

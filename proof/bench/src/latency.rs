@@ -9,7 +9,8 @@ pub use measure::run;
 
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Example:\n  consign bench latency --rate 1000 --seconds 60 --config consign.toml --json\n\nEach \
+    after_help = "Examples:\n  consign bench latency --rate 1000 --seconds 60 --config consign.toml --json\n  \
+         consign bench latency --rate 2 --no-wakeup    # sparse traffic, found by polling\n\nEach \
          event is committed in its own transaction on a fixed schedule, so a stalled relay delays all later \
          events. Latency is measured from the return of COMMIT to the delivery. The first two seconds are a \
          warm-up and count only towards lost events.\n\nNeeds a MySQL or PostgreSQL store and a RabbitMQ \

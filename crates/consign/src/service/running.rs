@@ -69,7 +69,7 @@ impl<DB: Supported> Running<DB> {
     }
 
     /// Returns a handle that wakes the relay after a commit. Without a wake-up, the relay finds new events
-    /// within a second. The handle is cheap to clone.
+    /// at its next poll. The handle is cheap to clone.
     pub const fn wakeup(&self) -> &Wakeup {
         &self.wakeup
     }

@@ -18,6 +18,9 @@ pub(crate) use crate::driver::{Backend, Database};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Claim,
+    /// One frequent query without parameters, which runs outside a transaction if it can. Where the dialect
+    /// `autocommits`, any statements may run, and each commits by itself.
+    Poll,
     /// Settles and sweeps.
     Settle,
     /// Inbox transactions and operator actions.

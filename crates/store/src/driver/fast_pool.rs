@@ -1,7 +1,7 @@
-//! A small connection pool for the most frequent transactions: claims and settles.
+//! A small connection pool for the most frequent transactions: polls, claims and settles.
 //!
 //! sqlx's pool pings the server whenever a connection is returned. This pool takes a connection back only
-//! after a successful COMMIT or ROLLBACK and closes all others, so it needs no ping.
+//! after its transaction has ended and closes all others, so it needs no ping.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -21,6 +21,8 @@ const AGE_MAX: Duration = Duration::from_mins(30);
 /// The pool for one purpose.
 pub(super) struct FastPool<S: Server> {
     connector: Arc<Connector<S>>,
+    /// Whether all work on these connections ends with a COMMIT or ROLLBACK.
+    transacts: bool,
     permits: Arc<Semaphore>,
     /// Idle connections. The most recently used one is reused first.
     idle: Mutex<Vec<Idle<S>>>,
@@ -42,8 +44,9 @@ pub(super) struct Borrowed<S: Server> {
 }
 
 impl<S: Server> FastPool<S> {
-    pub(super) fn new(connector: Arc<Connector<S>>) -> Self {
-        Self { connector, permits: Arc::new(Semaphore::new(CONNECTIONS as usize)), idle: Mutex::default() }
+    pub(super) fn new(connector: Arc<Connector<S>>, transacts: bool) -> Self {
+        let permits = Arc::new(Semaphore::new(CONNECTIONS as usize));
+        Self { connector, transacts, permits, idle: Mutex::default() }
     }
 
     pub(super) async fn acquire(self: &Arc<Self>) -> Result<Borrowed<S>, sqlx::Error> {
@@ -59,7 +62,7 @@ impl<S: Server> FastPool<S> {
             }
         }
         let opened = Instant::now();
-        let connection = self.connector.connect(true).await?;
+        let connection = self.connector.connect(self.transacts).await?;
         Ok(Borrowed { connection, opened, pool: Arc::clone(self), _permit: permit })
     }
 

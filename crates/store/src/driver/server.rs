@@ -126,6 +126,7 @@ impl<S: Server> Connector<S> {
 /// The pools for one server. Each [`Purpose`] has its own, so that none can starve another.
 pub(super) struct Pools<S: Server> {
     pub(super) connector: Arc<Connector<S>>,
+    polls: Arc<FastPool<S>>,
     claims: Arc<FastPool<S>>,
     settles: Arc<FastPool<S>>,
     pub(super) general: Pool<S::Sqlx>,
@@ -141,9 +142,9 @@ impl<S: Server> Pools<S> {
         unit_timeout: Duration,
     ) -> Self {
         let connector = Arc::new(Connector { server, address, connect_timeout, retired_at: Arc::default() });
-        let [claims, settles] =
-            [&connector; 2].map(|connector| Arc::new(FastPool::new(Arc::clone(connector))));
-        Self { general: connector.general_pool(connections), connector, claims, settles, unit_timeout }
+        let [polls, claims, settles] =
+            [false, true, true].map(|transacts| Arc::new(FastPool::new(Arc::clone(&connector), transacts)));
+        Self { general: connector.general_pool(connections), connector, polls, claims, settles, unit_timeout }
     }
 
     /// Returns the same pools, except for a new general pool with the settings of `server`.
@@ -152,8 +153,8 @@ impl<S: Server> Pools<S> {
         let (address, retired_at) = (address.clone(), Arc::clone(retired_at));
         let connector =
             Arc::new(Connector { server, address, connect_timeout: *connect_timeout, retired_at });
-        let [claims, settles] = [&self.claims, &self.settles].map(Arc::clone);
-        Self { general: connector.general_pool(connections), connector, claims, settles, ..*self }
+        let [polls, claims, settles] = [&self.polls, &self.claims, &self.settles].map(Arc::clone);
+        Self { general: connector.general_pool(connections), connector, polls, claims, settles, ..*self }
     }
 
     pub(super) fn server(&self) -> &S {
@@ -161,6 +162,7 @@ impl<S: Server> Pools<S> {
     }
 
     pub(super) async fn close(&self) {
+        self.polls.close().await;
         self.claims.close().await;
         self.settles.close().await;
         self.general.close().await;
@@ -216,6 +218,10 @@ impl<S: Server> Pools<S> {
 
     pub(super) async fn transact(&self, purpose: Purpose, work: Work) -> Result<(), StoreError> {
         let mut connection = self.attempt(Some(purpose), work).await?;
+        if purpose == Purpose::Poll && self.server().begin(Some(purpose)).is_none() {
+            connection.give_back();
+            return Ok(());
+        }
         match timeout(self.unit_timeout, self.connector.run(connection.link(), S::COMMIT)).await {
             Ok(Ok(())) => {
                 connection.give_back();
@@ -238,6 +244,7 @@ impl<S: Server> Pools<S> {
     /// Begins and runs `work`. Rolls back on error, and otherwise leaves the transaction open.
     async fn attempt(&self, purpose: Option<Purpose>, work: Work) -> Result<Held<S>, StoreError> {
         let held = match purpose {
+            Some(Purpose::Poll) => self.polls.acquire().await.map(Held::Borrowed),
             Some(Purpose::Claim) => self.claims.acquire().await.map(Held::Borrowed),
             Some(Purpose::Settle) => self.settles.acquire().await.map(Held::Borrowed),
             Some(Purpose::General) | None => self.general.acquire().await.map(Held::Pooled),

@@ -11,7 +11,7 @@ use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
-use crate::driver::session::{Row, Session, query};
+use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::bookmark::{Bookmark, Place};
 use crate::outbox::duplicate_ids;
@@ -51,8 +51,8 @@ async fn claim_in(
     request: &ClaimRequest,
 ) -> Result<Claimed, UnitError> {
     let limit = request.limit.saturating_add(u32::try_from(skipped.len()).unwrap_or(u32::MAX));
-    let found =
-        find(session, prepared, [&prepared.claim_select, &prepared.claim_resume], bookmark, limit).await?;
+    let texts = [&prepared.claim_select, &prepared.claim_resume];
+    let found = find(session, prepared, texts, bookmark, |text| query(text).set("limit", limit)).await?;
     let mut due: Vec<Due> = found
         .into_iter()
         .filter_map(|row| Due::read(&row, prepared).transpose())
@@ -162,39 +162,25 @@ impl Due {
 }
 
 /// Selects due rows from the bookmark, or with a full scan if one is due or the bookmark yields nothing.
+/// `select` sets the parameters that the two statements share.
 pub(super) async fn find(
     session: &mut Session<'_>,
     prepared: &Prepared,
-    texts: [&Text; 2],
+    [all, onwards]: [&Text; 2],
     bookmark: &Bookmark,
-    limit: u32,
+    select: impl Fn(&Text) -> Query,
 ) -> Result<Vec<Row>, UnitError> {
-    if let Some(place) = bookmark.start(Instant::now()) {
-        let due = select(session, prepared, texts, Some(&place), limit).await?;
+    if let Some(Place { available_at, event_id }) = &bookmark.start(Instant::now()) {
+        let onwards = select(onwards).set("place", available_at).set("event_id", prepared.ids.bind(event_id));
+        let due = onwards.fetch_all(session).await?;
         if !due.is_empty() || !bookmark.may_scan(Instant::now()) {
             return Ok(due);
         }
     }
     let began = Instant::now();
-    let due = select(session, prepared, texts, None, limit).await?;
+    let due = select(all).fetch_all(session).await?;
     bookmark.scanned(began, Instant::now());
     Ok(due)
-}
-
-async fn select(
-    session: &mut Session<'_>,
-    prepared: &Prepared,
-    [all, onwards]: [&Text; 2],
-    from: Option<&Place>,
-    limit: u32,
-) -> Result<Vec<Row>, UnitError> {
-    let select = match from {
-        None => query(all),
-        Some(Place { available_at, event_id }) => {
-            query(onwards).set("place", available_at).set("event_id", prepared.ids.bind(event_id))
-        }
-    };
-    Ok(select.set("limit", limit).fetch_all(session).await?)
 }
 
 /// Marks locked rows as SENDING. Fails if a leader with a token other than `leader_token` holds the outbox.

@@ -30,6 +30,8 @@ use crate::statement::text::Text;
 use unclaimed::Unclaimed;
 
 const RESIGN_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How often a standby checks the leader lease while no event is due.
+const IDLE_TAKEOVER_INTERVAL: Duration = Duration::from_secs(1);
 
 /// An outbox on a server that one leader publishes while the other relays stand by. Clones share all state.
 #[derive(Clone, Debug)]
@@ -56,6 +58,9 @@ struct Turn {
     leaving: bool,
     /// The time of the next check for claims by other relays.
     next_other_relays_check: Monotonic,
+    next_idle_takeover: Monotonic,
+    /// Until then, rows are fetched in a transaction that can claim them.
+    locks_until: Monotonic,
 }
 
 /// The introspected table with the leader's statements.
@@ -66,6 +71,8 @@ struct Table {
     /// Selects due ids, with a full scan (0) or from the bookmark (1).
     ids: [Text; 2],
     rows: Text,
+    /// Like `ids`, but reads whole rows.
+    read: [Text; 2],
     other_claims: Text,
     mark: Text,
     sent: Text,
@@ -149,13 +156,25 @@ impl<D: Backend> ExclusiveOutbox<D> {
         if turn.leaving {
             return Ok(Claimed::default());
         }
-        if self.shared.leader_token().is_none() {
-            // The previous leader's rows may lie before the bookmark from this relay's earlier term.
-            self.outbox.shared.bookmark.clear();
-            self.take_over(&table).await?;
+        let checks_lease =
+            self.shared.leader_token().is_none() && self.shared.now() >= turn.next_idle_takeover;
+        if checks_lease {
+            turn.next_idle_takeover = self.shared.now().plus(IDLE_TAKEOVER_INTERVAL);
         }
-        let Some(leader_token) = self.shared.leader_token() else { return Ok(Claimed::default()) };
-        self.outbox.reset_if_stale(take::take(self, table, request, leader_token, &mut turn).await)
+        let taking = async {
+            if self.shared.leader_token().is_none() {
+                // The previous leader's rows may lie before the bookmark from this relay's earlier term.
+                self.outbox.shared.bookmark.clear();
+                self.take_over(&table).await?;
+            }
+            let Some(token) = self.shared.leader_token() else { return Ok(Claimed::default()) };
+            self.outbox.reset_if_stale(take::take(self, Arc::clone(&table), request, token, &mut turn).await)
+        };
+        if checks_lease {
+            taking.await
+        } else {
+            self.outbox.unless_idle(&table.prepared.idle_poll, taking).await
+        }
     }
 
     /// Settles claimed rows under their lease tokens, and unclaimed rows under the leader lease.
@@ -261,11 +280,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> Pending<'s, T> + Send + 'static,
     {
         let store = self.outbox.store();
-        if store.dialect().autocommits {
-            store.read(unit).await
-        } else {
-            store.transact(Purpose::General, unit).await
-        }
+        store.transact(if store.dialect().autocommits { Purpose::Poll } else { Purpose::General }, unit).await
     }
 
     async fn table(&self) -> Result<Arc<Table>, StoreError> {
@@ -288,6 +303,15 @@ impl<D: Backend> ExclusiveOutbox<D> {
             leader_lease: self.outbox.reset_if_stale(prepared.leader_lease.clone().ok_or_else(lacking))?,
             ids: [sql::LEADER_SELECT, sql::LEADER_RESUME].map(text),
             rows: text(sql::LEADER_LOCK),
+            read: [false, true].map(|resumes| {
+                Text::with_words(
+                    dialect,
+                    sql::LEADER_READ,
+                    names,
+                    shape,
+                    words().chain([("resumes", resumes)]),
+                )
+            }),
             other_claims: text(sql::OWNER_RIVALS),
             mark: text(sql::CLAIM_MARK),
             sent: text(if prepared.deletes_sent { sql::LEADER_DELETE } else { sql::LEADER_SENT }),

@@ -131,12 +131,9 @@ impl<D: Backend> OutboxStore for OrderedOutbox<D> {
             return Ok(Claimed::default());
         }
         let prepared = self.outbox.prepared().await?;
-        if !self.outbox.is_worth_locking(&prepared.claim_select).await? {
-            return Ok(Claimed::default());
-        }
-        let texts = self.texts().await?;
-        let claiming = claim::Claiming { prepared, texts, settings, fence };
-        let result = claiming.run(self.outbox.store(), request).await;
+        let (poll, texts) = (prepared.idle_poll.clone(), self.texts().await?);
+        let claiming = claim::Claiming { prepared, texts, settings, fence }.run(self.outbox.store(), request);
+        let result = self.outbox.unless_idle(&poll, claiming).await;
         self.shared.texts.reset_if_stale(self.outbox.reset_if_stale(result))
     }
 

@@ -35,6 +35,7 @@ pub(crate) struct Prepared {
     pub(crate) packet_bytes_max: Option<usize>,
     /// Payloads above this size are not read.
     pub(crate) payload_bytes_max: u64,
+    pub(crate) idle_poll: Text,
     pub(crate) claim_select: Text,
     /// Like `claim_select`, but starts at a bookmark.
     pub(crate) claim_resume: Text,
@@ -104,17 +105,20 @@ impl Prepared {
             // Reading rows whole saves a round trip, which only a server needs.
             !dialect.locks_all
         };
+        let is_view = catalog::is_view(session, mapping.table()).await?;
         let mut own_words = vec![
             log.word(),
             ("room", shape.others.contains_key(PADDING_COLUMN)),
             ("whole", whole),
+            ("view", is_view),
             ("enum_status", status_column::declared(&shape.columns["status"]).is_some()),
         ];
-        own_words.extend(preserved_timestamps(session, mapping, &shape).await?);
+        own_words.extend(preserved_timestamps(session, mapping, &shape, is_view).await?);
         let text = |file| Text::with_words(dialect, file, names, &shape, own_words.iter().copied());
         Ok(Self {
             packet_bytes_max: session.packet_bytes_max().await?,
             payload_bytes_max: u64::MAX,
+            idle_poll: text(sql::IDLE_POLL),
             claim_select: text(sql::CLAIM_SELECT),
             claim_resume: text(sql::CLAIM_RESUME),
             claims_whole: whole,
@@ -162,10 +166,10 @@ async fn preserved_timestamps(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
+    is_view: bool,
 ) -> Result<[(&'static str, bool); 4], UnitError> {
     let on_update = catalog::automatic(session, mapping.table()).await?.on_update;
     // MariaDB shows the defaults of a view's columns, but not their ON UPDATE clauses, which usually come with this default.
-    let is_view = catalog::is_view(session, mapping.table()).await?;
     let changes = |column: &Column| {
         let is_now = |default: &String| default.starts_with("current_timestamp");
         on_update.contains(&column.name.to_ascii_lowercase())

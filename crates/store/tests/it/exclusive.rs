@@ -21,6 +21,7 @@ on_every_server!(
     no_other_relay_claims_rows_until_the_leader_has_left,
     a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_duplicates,
     a_row_that_was_changed_while_it_was_held_is_not_settled,
+    a_leader_that_was_idle_skips_a_locked_row_until_it_is_free,
     a_leader_claims_alongside_a_relay_that_ignores_the_leader_lease,
     every_spelling_of_a_table_has_the_same_lease,
     a_lease_under_the_configs_spelling_is_respected_and_kept,
@@ -120,6 +121,22 @@ async fn a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_du
     paused.hold().await.unwrap();
     assert_eq!(names(&take(&paused, 4).await), "");
     eventually(HOUR / 60, || async { names(&take(&next, 1).await) == "a*" }).await;
+}
+
+async fn a_leader_that_was_idle_skips_a_locked_row_until_it_is_free(place: Place) {
+    let site = Site::migrated(place).await;
+    let owner = relay(&site, OnSent::Keep).await;
+    for _ in 0..5 {
+        assert_eq!(names(&take(&owner, 9).await), "");
+    }
+    site.insert_all(&["a", "b", "c"]).await;
+    assert_eq!(names(&take(&owner, 1).await), "a");
+    let lock = site.hold("UPDATE outbox_event SET last_error = 'edited' WHERE event_id = 'b'").await;
+
+    assert_eq!(names(&take(&owner, 9).await), "c");
+
+    lock.release().await;
+    eventually(HOUR / 60, || async { names(&take(&owner, 9).await) == "b" }).await;
 }
 
 async fn a_row_that_was_changed_while_it_was_held_is_not_settled(place: Place) {

@@ -195,10 +195,12 @@ impl Server for Sessions {
     }
 
     fn begin(&self, purpose: Option<Purpose>) -> Option<&str> {
-        Some(match purpose {
-            Some(Purpose::Claim | Purpose::Settle) => &self.begin_relay,
-            Some(Purpose::General) | None => &self.begin,
-        })
+        match purpose {
+            // A pooler needs the transaction, and so do a configured schema and time zone.
+            Some(Purpose::Poll) if self.settings.is_empty() && !self.options.pooled => None,
+            Some(Purpose::Claim | Purpose::Settle) => Some(&self.begin_relay),
+            Some(Purpose::Poll | Purpose::General) | None => Some(&self.begin),
+        }
     }
 
     fn reset(&self) -> Option<&'static str> {

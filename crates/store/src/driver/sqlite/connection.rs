@@ -10,6 +10,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use sqlx::sqlite::{SqliteConnectOptions, SqliteConnection, SqlitePool, SqlitePoolOptions};
 use sqlx::{ConnectOptions, Connection, Sqlite, raw_sql};
+use tokio::sync::Mutex;
 
 use super::statements::Link;
 use crate::driver::database::Purpose;
@@ -74,6 +75,8 @@ struct Shared {
     /// A single connection, so that this process's writers queue in order instead of polling the file lock.
     writer: SqlitePool,
     readers: SqlitePool,
+    /// The connection for polls. A pool would reset and ping it after each use.
+    poller: Mutex<Option<SqliteConnection>>,
 }
 
 /// Creates a missing file with mode 0600, which SQLite also gives the write-ahead log. Errors are ignored
@@ -109,8 +112,8 @@ impl Database {
         let acquire = options.busy_timeout + Duration::from_millis(500);
         let writer = pool(1, acquire, Access::Write).connect_lazy_with(connect.clone());
         let readers = pool(options.readers_max.max(1), acquire, Access::Read).connect_lazy_with(connect);
-        let database =
-            Self { shared: Arc::new(Shared { path, busy_timeout: options.busy_timeout, writer, readers }) };
+        let (busy_timeout, poller) = (options.busy_timeout, Mutex::default());
+        let database = Self { shared: Arc::new(Shared { path, busy_timeout, writer, readers, poller }) };
         database.reach(Access::Write).await?;
         Ok(database)
     }
@@ -127,7 +130,8 @@ impl Database {
         let pool = |connections| pool(connections, busy_timeout, Access::Inspect);
         let (writer, readers) =
             (pool(1).connect_lazy_with(connect.clone()), pool(readers_max).connect_lazy_with(connect));
-        let database = Self { shared: Arc::new(Shared { path, busy_timeout, writer, readers }) };
+        let poller = Mutex::default();
+        let database = Self { shared: Arc::new(Shared { path, busy_timeout, writer, readers, poller }) };
         database.reach(Access::Inspect).await?;
         Ok(database)
     }
@@ -184,7 +188,22 @@ impl Database {
     /// Closes all connections once the running transactions have finished.
     pub async fn close(&self) {
         self.shared.readers.close().await;
+        if let Some(poller) = self.shared.poller.lock().await.take() {
+            let _ = poller.close().await;
+        }
         self.shared.writer.close().await;
+    }
+
+    /// Runs `work` outside a transaction. An error closes the connection.
+    async fn poll(&self, work: Work) -> Result<(), StoreError> {
+        let mut kept = self.shared.poller.lock().await;
+        let mut connection = match kept.take() {
+            Some(connection) => connection,
+            None => self.shared.readers.acquire().await.map_err(|error| connect_error(&error))?.detach(),
+        };
+        work(&mut self.session(&mut connection)).await.map_err(|error| error.meaning())?;
+        *kept = Some(connection);
+        Ok(())
     }
 
     async fn begin_here(
@@ -226,7 +245,10 @@ impl Driver for Database {
         super::DIALECT
     }
 
-    fn transact(&self, _: Purpose, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
+    fn transact(&self, purpose: Purpose, work: Work) -> BoxFuture<'_, Result<(), StoreError>> {
+        if purpose == Purpose::Poll {
+            return self.poll(work).boxed();
+        }
         async move {
             let mut tx = self.begin_here(BEGIN).await?;
             let result = work(&mut self.session(&mut tx)).await;

@@ -1,4 +1,7 @@
 //! The leader's version of a claim: it reads the due rows that it does not hold yet, and leaves most NEW.
+//!
+//! One statement reads the rows. If any of them needs a claim or may be locked, and once a second to check for
+//! other relays, a transaction lists the ids and locks their rows instead.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,15 +15,20 @@ use futures_util::FutureExt;
 
 use super::{ExclusiveOutbox, Shared, Table, Turn};
 use crate::driver::database::{Backend, Purpose};
-use crate::driver::session::{Session, query};
+use crate::driver::session::{Bind, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::bookmark::Bookmark;
 use crate::outbox::claim::{Due, find, fitting, into_claims, mark};
 use crate::outbox::duplicate_ids;
 use crate::outbox::leader_lease::hex;
-use crate::outbox::rejected_rows::Skipped;
+use crate::outbox::rejected_rows::{NO_ROW, Skipped};
+use crate::statement::padded;
 
 const OTHER_RELAYS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How long the leader keeps to transactions after it had to discard a read.
+const LOCK_FOR: Duration = Duration::from_secs(1);
+/// The most ids that a read excludes. Its list cannot be split into several statements.
+const EXCLUDED_MAX: usize = 4096;
 
 struct Unit {
     shared: Arc<Shared>,
@@ -50,36 +58,89 @@ pub(super) async fn take<D: Backend>(
         leader_token,
         checks_other_relays,
     });
+    let (store, prepared) = (outbox.store(), &unit.table.prepared);
+    let reads = prepared.claims_whole && prepared.repeated_ids.is_none() && !checks_other_relays;
+    if reads && shared.now() >= turn.locks_until {
+        let purpose = if store.dialect().autocommits { Purpose::Poll } else { Purpose::Claim };
+        let attempt = |skipped| {
+            let unit = Arc::clone(&unit);
+            store.transact(purpose, move |session| async move { unit.read(session, &skipped).await }.boxed())
+        };
+        if let Some(taken) =
+            prepared.rejected_rows.around(attempt).await.inspect_err(|_| unit.bookmark.clear())?
+        {
+            return Ok(shared.leader().receive(shared.now(), leader_token, taken));
+        }
+        turn.locks_until = shared.now().plus(LOCK_FOR);
+    }
     let attempt = |skipped| {
         let unit = Arc::clone(&unit);
-        outbox
-            .store()
+        store
             .transact(Purpose::Claim, move |session| async move { unit.run(session, &skipped).await }.boxed())
     };
-    let taken =
-        unit.table.prepared.rejected_rows.around(attempt).await.inspect_err(|_| unit.bookmark.clear())?;
+    let taken = prepared.rejected_rows.around(attempt).await.inspect_err(|_| unit.bookmark.clear())?;
     Ok(shared.leader().receive(shared.now(), leader_token, taken))
 }
 
 impl Unit {
+    /// Fetches rows with one statement, and writes nothing. Returns `None` if [`Self::run`] is needed.
+    async fn read(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Option<Taken>, UnitError> {
+        let (Self { shared, table, request, .. }, prepared) = (self, &*self.table.prepared);
+        let excluded: Vec<_> = {
+            let (mut leader, now) = (shared.leader(), shared.now());
+            if leader.sweep(now) + skipped.len() >= EXCLUDED_MAX || leader.taking(now) != Taking::Read {
+                return Ok(None);
+            }
+            let ids = leader.excluded().chain(skipped.iter().map(String::as_str)).chain([NO_ROW]);
+            prepared.ids.bind_all(ids).map(Bind::into_owned).collect()
+        };
+        let select =
+            |text: &_| query(text).set("limit", request.limit).cases("excluded", padded(&excluded).cloned());
+        let found = find(session, prepared, table.read.each_ref(), &self.bookmark, select).await?;
+        let (mut due, mut checksums) = (Vec::with_capacity(found.len()), Vec::with_capacity(found.len()));
+        for row in found {
+            let Some(one) = Due::read(&row, prepared)? else { continue };
+            if one.needs_claim() || row.get("may_be_locked")? || !shared.leader().is_free(&one.id) {
+                // The row may lie before the bookmark, and this read may have used up the full scan.
+                self.bookmark.clear();
+                return Ok(None);
+            }
+            due.push(one);
+            checksums.push(row.get("checksum")?);
+        }
+        let listed = due.len();
+        self.hold(session, (due, checksums), listed, Taking::Read).await.map(Some)
+    }
+
     async fn run(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Taken, UnitError> {
-        let (Self { shared, request, .. }, prepared) = (self, &*self.table.prepared);
         if self.checks_other_relays {
             self.check_other_relays(session).await?;
         }
         let ids = self.free_ids(session, skipped).await?;
         // Postponed rows are no longer due, so the lock leaves them out.
-        duplicate_ids::postpone(session, prepared, ids.iter()).await?;
-        let (mut due, checksums) = self.lock(session, &ids).await?;
-        let (taken, short) = (fitting(&due, prepared, request), ids.len() < request.limit as usize);
-        let (more, deferred) = (taken < due.len() || !short, ids.len() - due.len());
+        duplicate_ids::postpone(session, &self.table.prepared, ids.iter()).await?;
+        let rows = self.lock(session, &ids).await?;
+        let taking = self.shared.leader().taking(self.shared.now());
+        self.hold(session, rows, ids.len(), taking).await
+    }
+
+    /// Takes the rows that fit the request, and claims those that need it. `listed` includes locked rows.
+    async fn hold(
+        &self,
+        session: &mut Session<'_>,
+        (mut due, checksums): (Vec<Due>, Vec<i64>),
+        listed: usize,
+        taking: Taking,
+    ) -> Result<Taken, UnitError> {
+        let (Self { shared, request, .. }, prepared) = (self, &*self.table.prepared);
+        let (taken, short) = (fitting(&due, prepared, request), listed < request.limit as usize);
+        let (more, deferred) = (taken < due.len() || !short, listed - due.len());
         due.truncate(taken);
         self.bookmark.took(due.last().and_then(Due::place), short);
         if due.is_empty() {
             return Ok((Claimed { more, deferred, ..Claimed::default() }, Vec::new()));
         }
         failpoint::pass("claim.after_select");
-        let taking = shared.leader().taking(shared.now());
         let (token, until) = (request.token().bits(), shared.now().plus(request.length));
         let hold = |(row, checksum): (&Due, i64)| {
             (
@@ -115,7 +176,8 @@ impl Unit {
         let (Self { shared, table, request, .. }, prepared) = (self, &*self.table.prepared);
         let excluded = shared.leader().sweep(shared.now()) + skipped.len();
         let limit = request.limit.saturating_add(u32::try_from(excluded).unwrap_or(u32::MAX));
-        let found = find(session, prepared, table.ids.each_ref(), &self.bookmark, limit).await?;
+        let select = |text: &_| query(text).set("limit", limit);
+        let found = find(session, prepared, table.ids.each_ref(), &self.bookmark, select).await?;
         let ids = found.iter().filter_map(|row| prepared.ids.find(row, "event_id").transpose());
         let (mut ids, leader) = (ids.collect::<Result<Vec<_>, _>>()?, shared.leader());
         ids.retain(|id| leader.is_free(id) && !skipped.contains(id));

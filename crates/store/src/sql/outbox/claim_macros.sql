@@ -70,7 +70,14 @@ due."event_id" AS event_id,
 
 -- @define is_unchanged
 @recheck("status" = 'NEW')
-    AND @checksum IN (:checksums)
+    AND @recheck(@checksum IN (:checksums))
+
+-- The leader's read must either skip the rows that another transaction has locked, or flag them.
+
+-- @define may_be_locked
+FALSE
+-- @define unless_flagged_skip_locked
+@skip_locked
 
 -- The public form of an id that is not binary, for the attempt log.
 

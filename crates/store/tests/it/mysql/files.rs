@@ -38,8 +38,9 @@ const INDEXED: [(&str, &str); 9] = [
     ),
     (
         "idx_pending",
-        "claim_select dead_event_select event_list leader_select outbox_expired outbox_pending outbox_sample \
-         outbox_status postponed_page sent_page sweep_select untaken_word waiting_headers",
+        "claim_select dead_event_select event_list idle_poll leader_read leader_select outbox_expired \
+         outbox_pending outbox_sample outbox_status postponed_page sent_page sweep_select untaken_word \
+         waiting_headers",
     ),
     (
         "idx_id",

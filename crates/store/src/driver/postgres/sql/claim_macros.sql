@@ -31,6 +31,15 @@ hash_record_extended(ROW("event_id", "available_at", "attempts", "created_at",
 -- @define exact_text(value)
 CAST({value} AS TEXT) COLLATE "C"
 
+-- A row lock is a write, and its COMMIT waits for the disk. But every lock, update and delete sets xmax (manual, System
+-- Columns), so a row whose xmax is 0 has no lock. A view has no system columns.
+
+-- @define may_be_locked
+-- ? !view: due.xmax <> '0'
+-- ? view: FALSE
+-- @define unless_flagged_skip_locked
+-- ? view: @skip_locked
+
 -- Only a timestamp without a time zone needs a conversion. AT TIME ZONE reads the sign of an offset as POSIX does, unless the
 -- offset is an interval.
 

@@ -1,12 +1,13 @@
 -- Purpose: PostgreSQL's spellings of the portable macros.
 -- Why: now() stands still from BEGIN on, so a lease would begin before the wait for a lock. A single timestamp of 'infinity'
 --   would fail a whole statement without isfinite(). Foreign keys that refer to a row do not conflict with FOR NO KEY UPDATE.
---   Any error aborts the transaction, so a taken key must not raise one.
+--   Any error aborts the transaction, so a taken key must not raise one. date_part() avoids the slow NUMERIC result of EXTRACT,
+--   and is exact to the microsecond for spans of up to 136 years.
 
 -- @define now
 statement_timestamp()
 -- @define micros_between(start, end)
-CASE WHEN isfinite({start}) AND isfinite({end}) THEN CAST(EXTRACT(EPOCH FROM {end} - {start}) * 1000000 AS BIGINT) END
+CASE WHEN isfinite({start}) AND isfinite({end}) THEN CAST(date_part('epoch', {end} - {start}) * 1000000 AS BIGINT) END
 -- @define epoch_micros(time)
 @micros_between(TIMESTAMPTZ 'epoch', {time})
 
