@@ -40,6 +40,7 @@ mod overview;
 mod parts;
 mod payload;
 mod reconcile;
+mod search;
 mod task;
 mod visit;
 
@@ -133,7 +134,7 @@ impl Site {
             }
             ("events", false) => events::show(visit).boxed(),
             ("event", _) => event::show(visit).boxed(),
-            ("search", false) => event::search(visit).boxed(),
+            ("search", false) => search::show(visit).boxed(),
             ("dead", false) => dead::list(visit).boxed(),
             ("delivery", true) => dead::delivery(visit).boxed(),
             ("conflicts", false) => conflicts::list(visit).boxed(),

@@ -15,7 +15,7 @@ pub mod effects;
 pub mod horizon;
 pub mod output;
 pub mod places;
-mod reach;
+pub mod reach;
 pub mod reconcile;
 pub mod stuck;
 pub mod trace;

@@ -94,6 +94,11 @@ impl Places {
         Self { senders, receivers: receivers.concat(), neighbours }
     }
 
+    /// Returns the outboxes that were opened, with their names.
+    pub fn outboxes(&self) -> impl Iterator<Item = (&str, &Outbox)> {
+        self.senders.iter().filter_map(|sender| Some((sender.name.as_str(), sender.store.as_ref().ok()?)))
+    }
+
     /// Returns whether everything was opened. Failed connections are not retried.
     pub fn are_open(&self) -> bool {
         self.senders.iter().all(|sender| sender.store.is_ok())

@@ -32,6 +32,7 @@ mod dead;
 mod decide;
 pub(crate) mod duplicate_ids;
 pub(crate) mod exclusive;
+mod find;
 mod leader_lease;
 mod list;
 pub mod order;

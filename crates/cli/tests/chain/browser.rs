@@ -29,7 +29,8 @@ async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escap
     browser.resize(1200, 720).await;
 
     sign_in(&browser, &format!("{home}/dead")).await;
-    browser.shows("Show list: ").await;
+    browser.shows("delivery:3").await;
+    filter_by_form(&browser).await;
     navigate_by_keyboard(&browser).await;
     check_live_updates_in_the_seventh_tab(&browser, &site, &home).await;
     check_saved_settings_and_phone_layout(&browser, &home).await;
@@ -54,6 +55,17 @@ async fn sign_in(browser: &Browser, url: &str) {
     browser.click("[name=token]").await;
     browser.press(&format!("{TOKEN}\n")).await;
     browser.shows("mei · operator").await;
+}
+
+async fn filter_by_form(browser: &Browser) {
+    browser.click("[value=discard]").await;
+    browser.until("document.activeElement.matches('[name=note]:invalid')").await;
+    browser.click("[data-key=e]").await;
+    browser.shows("SENT means").await;
+    browser.click("[name=key]").await;
+    browser.press("42\n").await;
+    browser.shows("SENT 1").await;
+    browser.until("document.querySelector('tbody').innerText.trim().startsWith('e-42')").await;
 }
 
 async fn navigate_by_keyboard(browser: &Browser) {
@@ -101,6 +113,8 @@ async fn check_saved_settings_and_phone_layout(browser: &Browser, home: &str) {
         let seen = "[document.documentElement.lang, getComputedStyle(document.body).colorScheme, \
                     document.documentElement.scrollWidth, document.querySelector('main').scrollWidth]";
         assert_eq!(browser.until(seen).await, json!(["zh-CN", "dark", 390, 390]), "{page}");
+        let height = browser.until("document.documentElement.scrollHeight").await;
+        assert!(!page.starts_with("events") || height.as_u64() < Some(3500), "{page} is {height} px high");
     }
     browser.photograph("phone").await;
     browser.resize(1200, 720).await;
@@ -160,7 +174,14 @@ async fn check_html_escaping(browser: &Browser, site: &Site, home: &str) {
     let client = Client::at(&home.replace("http://consign.test", "127.0.0.1").replace("/ops", ""));
     client.with("authorization", &format!("Bearer {TOKEN}")).until("/flow", "onerror").await;
 
-    let asked = [format!("event?id={MARKUP}"), format!("search?q={MARKUP}2")];
+    let filter = ["type", "destination", "key", "error"].map(|field| format!("{field}={MARKUP}")).join("&");
+    let asked = [
+        format!("event?id={MARKUP}"),
+        format!("search?q={MARKUP}2"),
+        format!("search?q={}", &MARKUP[..20]),
+        format!("events?{filter}"),
+        format!("dead?{filter}"),
+    ];
     let pages = [
         "",
         "flow",

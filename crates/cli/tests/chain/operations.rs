@@ -11,6 +11,7 @@ mod readiness;
 pub mod reconcile;
 mod reconcile_values;
 mod replay;
+mod search;
 pub mod site;
 mod status;
 mod stuck;

@@ -3,7 +3,7 @@
 use maud::html;
 
 use super::frame;
-use super::parts::{ROWS, date, event_link, table, tabs, text};
+use super::parts::{ROWS, date, event_link, search_link, table, tabs, text};
 use super::visit::{Answer, Visit};
 use crate::HOME;
 
@@ -22,7 +22,18 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             date(line.at.as_str()),
             text(line.by.actor.as_str()),
             text(line.action.as_str()),
-            if line.action.starts_with("event_") { event_link(visit, Some(subject)) } else { text(subject) },
+            match (
+                line.action.split('_').next(),
+                subject.split([':', ' ']).find_map(|word| word.parse::<i64>().ok()),
+            ) {
+                (Some("event"), _) => event_link(visit, Some(subject)),
+                (Some(kind @ ("dead" | "conflict")), Some(number)) => {
+                    let page = if kind == "dead" { "delivery" } else { kind };
+                    html! { a href=(visit.link(&format!("{page}/{number}"), &[])) { (text(subject)) } }
+                }
+                (Some("task"), _) => search_link(visit, Some(subject)),
+                _ => text(subject),
+            },
             text(line.by.detail.as_deref()),
         ]
     });

@@ -8,7 +8,7 @@ use consign_store::record::{ConflictFilter, ConflictRecord};
 use hyper::StatusCode;
 use maud::{Markup, html};
 
-use super::parts::{Level, ROWS, actions, command, date, event_link, table, text};
+use super::parts::{Level, ROWS, actions_with_note, command, date, event_link, table, text};
 use super::visit::{Answer, Visit};
 use super::{frame, payload};
 use crate::reply::Reply;
@@ -67,7 +67,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
                 "Reprocess does not undo the first message: the later message is applied in addition to it.",
                 "重新处理不会撤销任何效果：后到的消息会在第一条之外再生效一次。",
             )))
-            form method="post" action=(link(visit, conflict.id)) { (actions(visit, &buttons)) }
+            form method="post" action=(link(visit, conflict.id)) { (actions_with_note(visit, &buttons, &["reprocess"])) }
         }
         (command(visit, &["conflicts", "show", &conflict.id.to_string()]))
     };

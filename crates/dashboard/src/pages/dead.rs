@@ -2,17 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use consign_operations::dead::{Filters, Letter, LetterId, Listing, Verb, find};
+use consign_config::parts::{missing_schema, of_half};
+use consign_core::ports::StoreError;
+use consign_operations::dead::{Letter, LetterId, Verb, find, notes_on_queues};
 use consign_operations::dry_run::{Outcome, try_message};
+use consign_store::criteria::{Count, FoundEvent};
 use hyper::StatusCode;
 use maud::{Markup, html};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
-use super::parts::{Level, actions, command, date, event_link, letter_link, prose, table, text};
+use super::parts::{
+    LONG, Level, actions_with_note, command, date, event_link, letter_link, linked, search_link, table, text,
+};
 use super::visit::{Answer, Failure, Visit};
-use super::{frame, payload, task};
+use super::{filter, frame, payload, task};
 
-/// Maximum number of dead letters shown, oldest first.
+/// Maximum number of dead letters per page from each outbox and from the consumers, oldest first.
 const SHOWN: u32 = 500;
 /// Characters to percent-encode, because browsers rewrite line breaks in form values.
 const IN_FORM: &AsciiSet = &CONTROLS.add(b'%');
@@ -22,32 +27,94 @@ pub async fn list(visit: &Visit<'_>) -> Answer {
 }
 
 async fn listed(visit: &Visit<'_>, news: &Markup) -> Answer {
-    let Listing { letters, notes, more } =
-        Filters::default().letters(visit.store(None).await?, visit.config, SHOWN).await?;
-    let mut groups: BTreeMap<_, Vec<&Letter>> = BTreeMap::new();
-    for letter in &letters {
+    let (config, fields) = (visit.config, filter::fields(visit));
+    // Each letter has the time that the filter compares. `further` has a link for each table with more rows.
+    let (mut letters, mut further, mut notes) = (Vec::new(), Vec::new(), notes_on_queues(config, None));
+    // A later page continues in one table.
+    let (position, after) = (filter::position(visit)?, visit.field("after").and_then(|id| id.parse().ok()));
+    let link = |more: &[(&str, &str)]| visit.link("dead", &[&*fields, more].concat());
+    let is_continued = |name: &str| visit.field("outbox").is_none_or(|only| only == name) && after.is_none();
+    for outbox in config.outboxes.iter().filter(|outbox| is_continued(&outbox.name)) {
+        let criteria = filter::criteria(visit, Some(outbox), "DEAD").await?;
+        let page =
+            visit.store(None).await?.outbox(outbox)?.find(&criteria, false, position.as_ref(), SHOWN).await;
+        let page = or_note(config.produces(), page, &mut notes)?;
+        further.extend(page.next.map(|next| {
+            let link = link(&[("outbox", &outbox.name), ("due", &next.due_at), ("id", &next.event_id)]);
+            filter::next(visit, &link, page.is_cut.then(|| date(&*next.due_at)))
+        }));
+        letters.extend(page.items.into_iter().map(|FoundEvent { event, due_at, .. }| {
+            let id = LetterId::of_event(config, outbox, &event.event_id);
+            (Letter::Event { id, outbox: outbox.name.clone(), event }, due_at)
+        }));
+    }
+    if position.is_none() {
+        let (criteria, inbox) =
+            (filter::criteria(visit, None, "DEAD").await?, visit.store(None).await?.inbox(config)?);
+        let page = or_note(
+            config.consumes(),
+            inbox.find_dead(&criteria, after.unwrap_or(0), SHOWN).await,
+            &mut notes,
+        )?;
+        further.extend(page.next.map(|next| {
+            let reached = page.is_cut.then(|| letter_link(visit, &LetterId::Delivery(next)));
+            filter::next(visit, &link(&[("after", &next.to_string())]), reached)
+        }));
+        letters.extend(page.items.into_iter().map(|dead| {
+            let time = dead.last_seen_at.clone();
+            (Letter::Delivery(dead), Some(time))
+        }));
+    }
+    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for dated @ (letter, _) in &letters {
         groups
             .entry((owner(letter), letter.letter_type(), cause(letter.reason().unwrap_or_default())))
             .or_default()
-            .push(letter);
+            .push(dated);
     }
     let mut groups: Vec<_> = groups.into_values().collect();
     groups.sort_by_key(|group| std::cmp::Reverse(group.len()));
+    let (largest, others) = groups.split_at(groups.len().min(LONG));
+    let count = Count { matched: letters.len() as u64, is_capped: !further.is_empty() };
     let content = html! {
         (news)
         (task::running(visit))
-        @if letters.is_empty() { (Level::Good.notice(visit.say("No dead letters in the database.", "表中没有待处理的死信。"))) }
-        @if more {
-            (Level::Warning.notice(visit.say(
-                format!("Only the oldest {SHOWN} are shown. Use the command below to list more."),
-                format!("这里只列出最早的 {SHOWN} 条；命令行不限数量。"),
-            )))
+        (filter::form(visit, "dead", &[], letters.iter().filter_map(|(letter, _)| letter.letter_type())))
+        @if count.matched > 0 {
+            p.quiet {
+                (filter::label(visit.say("Dead letters, grouped by cause:", "按原因分组的死信："), count))
+                @if count.is_capped { (visit.say(" (more may follow on the next page)", "（下一页可能还有更多）")) }
+            }
+        } @else if fields.is_empty() && position.is_none() && after.is_none() {
+            (Level::Good.notice(visit.say("No dead letters in the database.", "表中没有待处理的死信。")))
+        } @else if !count.is_capped {
+            p.notice { (visit.say("No dead letters match the filter.", "没有符合条件的死信。")) }
         }
-        @for letters in groups { (group(visit, &letters)) }
-        @for note in notes { p.quiet { (prose(note.as_str())) } }
+        @for letters in largest { (group(visit, letters)) }
+        @if !others.is_empty() {
+            details {
+                summary { (visit.say("Further causes: ", "其他原因：")) (others.len()) }
+                @for letters in others { (group(visit, letters)) }
+            }
+        }
+        @for link in further { (link) }
+        @for note in notes { p.quiet { (linked(visit, &note)) } }
         (command(visit, &["dead", "list"]))
     };
     Ok(frame::page(visit, visit.say("Dead letters", "死信"), &content))
+}
+
+/// Turns a missing table into a note, so that the other tables are still listed.
+fn or_note<T: Default>(
+    is_used: bool,
+    page: Result<T, StoreError>,
+    notes: &mut Vec<String>,
+) -> Result<T, Failure> {
+    of_half(is_used, page.map_err(Into::into)).or_else(|error| {
+        let Some(missing) = missing_schema(&error) else { return Err(error.into()) };
+        notes.push(format!("some dead letters are not listed: {missing}"));
+        Ok(T::default())
+    })
 }
 
 /// Returns the name of the dead letter's consumer or outbox.
@@ -63,23 +130,37 @@ fn cause(reason: &str) -> Vec<&str> {
     reason.split(|character: char| character.is_ascii_digit()).filter(|words| !words.is_empty()).collect()
 }
 
-fn group(visit: &Visit<'_>, letters: &[&Letter]) -> Markup {
-    let (first, last) = (letters[0], letters[letters.len() - 1]);
-    let rows = letters.iter().map(|letter| {
-        let id = letter.id();
-        let chosen = html! {
-            @if visit.may_act() { input type="checkbox" name="id" value=(in_form(&id)) checked aria-label=(id); }
-            (letter_link(visit, &id))
-        };
-        [chosen, text(letter.key()), text(letter.attempts().map(|attempts| attempts.to_string()).as_deref()), date(letter.at())]
-    });
+fn group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)]) -> Markup {
+    let first = &letters[0].0;
+    let list = |letters: &[&(Letter, Option<String>)]| {
+        let rows = letters.iter().map(|(letter, time)| {
+            let id = letter.id();
+            let chosen = html! {
+                @if visit.may_act() { input type="checkbox" name="id" value=(in_form(&id)) checked aria-label=(id); }
+                (letter_link(visit, &id))
+            };
+            let attempts = letter.attempts().map(|attempts| attempts.to_string());
+            [chosen, search_link(visit, letter.key()), text(attempts.as_deref()), date(time.as_deref())]
+        });
+        table(
+            visit.say(["Dead letter", "Key", "Attempts", "Time"], ["死信", "业务键", "尝试次数", "时间"]),
+            rows,
+        )
+    };
+    let (oldest, others) = letters.split_at(letters.len().min(LONG));
     html! {
-        form.card method="post" action=(visit.link("dead", &[])) {
+        form.card.letters method="post" action=(visit.link("dead", &filter::fields(visit))) {
             h2 { span.step { (letters.len()) } (text(owner(first))) " · " (text(first.letter_type())) }
-            p { (text(first.reason())) }
-            details {
-                summary { (visit.say("Show list: ", "展开列表：")) (date(first.at())) " – " (date(last.at())) }
-                (table(visit.say(["Dead letter", "Key", "Attempts", "Time"], ["死信", "业务键", "尝试次数", "时间"]), rows))
+            p { (linked(visit, first.reason().unwrap_or("–"))) }
+            (list(oldest))
+            @if !others.is_empty() {
+                details {
+                    summary {
+                        (visit.say(format!("Show {} more", others.len()), format!("展开其余 {} 条", others.len())))
+                        @if visit.may_act() { (visit.say(", which are also selected", "（同样已选中）")) }
+                    }
+                    (list(others))
+                }
             }
             (buttons(visit, &first.id(), letters.len()))
         }
@@ -94,7 +175,7 @@ pub fn form(visit: &Visit<'_>, id: &LetterId) -> Markup {
 
 fn buttons(visit: &Visit<'_>, first: &LetterId, letters: usize) -> Markup {
     let requeue = if letters > 1 {
-        visit.say("Requeue in steps (1, 10, then the rest)", "重新入队：一条、十条、其余")
+        visit.say("Requeue in steps", "分批重新入队")
     } else {
         visit.say("Requeue", "重新入队")
     };
@@ -104,7 +185,8 @@ fn buttons(visit: &Visit<'_>, first: &LetterId, letters: usize) -> Markup {
         ("discard", visit.say("Discard", "丢弃")),
     ];
     // Events get no dry run, because a publish cannot be rolled back.
-    actions(visit, &all[usize::from(matches!(first, LetterId::Event { .. }))..])
+    let noted = &["requeue", "discard"][usize::from(letters == 1)..];
+    actions_with_note(visit, &all[usize::from(matches!(first, LetterId::Event { .. }))..], noted)
 }
 
 fn in_form(id: &LetterId) -> String {
@@ -121,14 +203,14 @@ pub async fn delivery(visit: &Visit<'_>) -> Answer {
     );
     let facts = [
         text(dead.consumer.as_str()),
-        text(dead.business_key.as_deref()),
+        search_link(visit, dead.business_key.as_deref()),
         event_link(visit, dead.message_id.as_deref()),
         text(dead.message_type.as_deref()),
         date(dead.last_seen_at.as_str()),
         text(dead.resolution.as_deref()),
     ];
     let content = html! {
-        (Level::Bad.notice(text(dead.reason.as_str())))
+        (Level::Bad.notice(linked(visit, &dead.reason)))
         (table(headings, [facts]))
         (payload::message(visit, &dead.headers, &dead.payload, dead.payload_bytes))
         @if dead.resolution.is_none() { (form(visit, &id)) }

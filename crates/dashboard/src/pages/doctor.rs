@@ -11,7 +11,7 @@ use maud::{Markup, html};
 use tokio::time::Instant;
 
 use super::frame;
-use super::parts::{Level, command, duration, prose, table, text};
+use super::parts::{Level, command, duration, linked, table, text};
 use super::visit::Visit;
 use crate::lock;
 use crate::reply::Reply;
@@ -34,7 +34,7 @@ pub fn show(visit: &Visit<'_>) -> Reply {
             p.quiet { (visit.say(format!("Checked {age} ago."), format!("{age} 前的结果。"))) }
             @match found {
                 Ok(found) => (list(visit, found)),
-                Err(why) => (Level::Bad.notice(prose(why.as_str()))),
+                Err(why) => (Level::Bad.notice(linked(visit, why.as_str()))),
             }
         }
         (command(visit, &["doctor"]))
@@ -65,8 +65,8 @@ fn list(visit: &Visit<'_>, mut found: Vec<Finding>) -> Markup {
             Severity::Warning => Level::Warning.mark(visit.say("warning", "警告")),
             Severity::Fine => Level::Good.mark(visit.say("fine", "正常")),
         };
-        let what = html! { (prose(finding.text.as_str())) " " code.quiet { (finding.code) } };
-        [severity, text(finding.subject.as_str()), what, prose(finding.fix.as_str())]
+        let what = html! { (linked(visit, finding.text.as_str())) " " code.quiet { (finding.code) } };
+        [severity, text(finding.subject.as_str()), what, linked(visit, finding.fix.as_str())]
     });
     table(visit.say(["Severity", "Subject", "Finding", "Fix"], ["级别", "对象", "发现", "解决办法"]), rows)
 }

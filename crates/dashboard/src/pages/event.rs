@@ -1,4 +1,4 @@
-//! The trace of one event, and the search page.
+//! The trace of one event.
 
 use std::sync::Arc;
 
@@ -11,18 +11,30 @@ use consign_operations::trace::Tracer;
 use consign_operations::trace::report::{Evidence, Fact, Handoff, Report};
 use maud::{Markup, html};
 
-use super::parts::{Level, actions, command, date, event_link, prose, table, text};
+use super::parts::{Level, actions, command, date, event_link, linked, table, text};
 use super::visit::{Answer, Failure, Visit};
-use super::{dead, frame, payload};
+use super::{dead, frame, payload, search};
 use crate::lock;
 use crate::reply::Reply;
 
 /// Rows searched per status. Lower than for `consign trace`, because a page runs two searches.
-const DEPTH: u32 = 4000;
+pub const DEPTH: u32 = 4000;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
     let (id, places) = (id(visit)?, places(visit).await);
     let report = Tracer { places: &places, contents: visit.contents(), depth: DEPTH }.id_or_key(id).await;
+    if !search::has_trace(&report, id) && report.facts.iter().all(|fact| fact.evidence == Evidence::Missing) {
+        let content = html! {
+            p.notice {
+                (visit.say(
+                    "No event with this id was found. Another service may have sent it, or it was deleted after it was sent. ",
+                    "没有找到此 ID 的事件。它可能由其他服务发送，或在发送后已被删除。",
+                ))
+                a href=(visit.link("search", &[("q", id)])) { (visit.say("Search for this text", "搜索此文本")) }
+            }
+        };
+        return Ok(frame::page(visit, id, &content));
+    }
     let mut rows = Vec::new();
     for outbox in &visit.config.outboxes {
         if report.facts.iter().any(|fact| is_row(fact) && fact.event == id && fact.place == outbox.name) {
@@ -31,36 +43,6 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     }
     let content = html! { (lines(visit, &report, id)) @for row in rows { (row) } (command(visit, &["trace", "--", id])) };
     Ok(frame::page(visit, id, &content))
-}
-
-/// Searches for an exact dead letter id, conflict id, event id, business key or aggregate id.
-pub async fn search(visit: &Visit<'_>) -> Answer {
-    let sought = visit.field("q").map(str::trim).ok_or_else(|| visit.not_found())?;
-    if let Some((page @ ("delivery" | "conflict"), number)) = sought.split_once(':')
-        && let Ok(number) = number.parse::<u64>()
-    {
-        return Ok(Reply::see_other(&visit.link(&format!("{page}/{number}"), &[])));
-    }
-    let places = places(visit).await;
-    let tracer = Tracer { places: &places, contents: visit.contents(), depth: DEPTH };
-    let (mut report, mut flag) = (tracer.id_or_key(sought).await, "--");
-    if report.facts.iter().all(|fact| matches!(fact.evidence, Evidence::Missing | Evidence::Unknown)) {
-        let of_aggregate = tracer.aggregate(sought).await;
-        if of_aggregate.facts.iter().any(is_row) {
-            (report, flag) = (of_aggregate, "--aggregate");
-        } else {
-            report.add(of_aggregate);
-        }
-    } else if let Some(first) = report.facts.first().filter(|first| is_row(first))
-        && report.facts.iter().all(|fact| fact.event == first.event)
-    {
-        return Ok(Reply::see_other(&visit.link("event", &[("id", &first.event)])));
-    }
-    Ok(frame::page(
-        visit,
-        sought,
-        &html! { (lines(visit, &report, sought)) (command(visit, &["trace", flag, sought])) },
-    ))
 }
 
 pub async fn replay(visit: &Visit<'_>) -> Answer {
@@ -74,7 +56,7 @@ fn id<'v>(visit: &'v Visit<'_>) -> Result<&'v str, Failure> {
     visit.subject.as_deref().or(visit.field("id")).ok_or_else(|| visit.not_found())
 }
 
-async fn places(visit: &Visit<'_>) -> Arc<Places> {
+pub async fn places(visit: &Visit<'_>) -> Arc<Places> {
     if let Some(places) = lock(&visit.site.places).clone() {
         return places;
     }
@@ -83,13 +65,13 @@ async fn places(visit: &Visit<'_>) -> Arc<Places> {
     places
 }
 
-fn is_row(fact: &Fact) -> bool {
+pub fn is_row(fact: &Fact) -> bool {
     (fact.handoff, fact.evidence) == (Handoff::Intent, Evidence::Recorded)
 }
 
-fn lines(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
+pub fn lines(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
     let headings =
-        visit.say(["Step", "Place", "Evidence", "Time", "Details"], ["步骤", "位置", "证据", "时间", "说明"]);
+        visit.say(["Step", "Where", "Evidence", "Time", "Details"], ["步骤", "位置", "证据", "时间", "说明"]);
     html! {
         @for facts in report.facts.chunk_by(|one, next| one.event == next.event) {
             @let event = &facts[0].event;
@@ -98,8 +80,16 @@ fn lines(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
             @for gap in report.unknown.iter().filter(|gap| gap.event == *event) {
                 p.quiet {
                     strong { (visit.say("Not known: ", "无法得知：")) }
-                    (prose(report.sentence(gap).as_str()))
+                    (linked(visit, report.sentence(gap).as_str()))
                 }
+            }
+        }
+        @if report.facts.iter().any(|fact| fact.text.contains("marker")) {
+            p.quiet {
+                (visit.say(
+                    "A marker is the record of a processed business key, with which a consumer skips duplicates.",
+                    "marker 是已处理业务键的记录，消费者据此跳过重复消息。",
+                ))
             }
         }
     }
@@ -123,8 +113,23 @@ fn line(visit: &Visit<'_>, fact: &Fact) -> [Markup; 5] {
         text(fact.place.as_str()),
         level.mark(visit.say(fact.evidence.word(), evidence)),
         date(fact.at.as_deref()),
-        prose(fact.text.as_str()),
+        details(visit, &fact.text),
     ]
+}
+
+/// Renders a fact's text, with a link to the other event that it names.
+fn details(visit: &Visit<'_>, fact: &str) -> Markup {
+    let around = [
+        ("a duplicate of ", ", which"),
+        (" was applied by ", " with content"),
+        ("stored as event ", ", which"),
+    ];
+    let named = around.into_iter().find_map(|(before, after)| {
+        let start = fact.find(before)? + before.len();
+        Some(start..start + fact[start..].find(after)?).filter(|id| &fact[id.clone()] != "an unknown event")
+    });
+    let Some(id) = named else { return linked(visit, fact) };
+    html! { (text(&fact[..id.start])) (event_link(visit, Some(&fact[id.clone()]))) (linked(visit, &fact[id.end..])) }
 }
 
 /// Renders the event's payload and the available actions.

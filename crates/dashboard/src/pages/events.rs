@@ -1,83 +1,136 @@
-//! Lists the events of one status with keyset pagination, and groups stuck events above the NEW ones.
+//! Lists the events of one status by filter with keyset pagination, and groups stuck events above the NEW ones.
 
+use consign_config::parts::of_half;
+use consign_core::route::DestinationName;
 use consign_operations::output::shortened;
+use consign_operations::reach;
+use consign_store::Outbox;
+use consign_store::criteria::{Count, Criteria, FoundEvent};
 use consign_store::mapping::STATUSES;
-use consign_store::record::EventFilter;
 use maud::{Markup, html};
 
-use super::frame;
-use super::parts::{Level, ROWS, command, date, duration, event_link, table, tabs, text};
-use super::visit::{Answer, Visit};
+use super::parts::{Level, command, date, duration, event_link, search_link, table, tabs, text};
+use super::visit::{Answer, Failure, Visit};
+use super::{filter, frame};
 use crate::lock;
 
+/// Number of events per page.
+pub const EVENTS: u32 = 25;
 /// Maximum number of characters shown of an error.
 const REASON_SHOWN: usize = 160;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
     let outbox = visit.outbox()?;
+    let store = visit.store(Some(outbox)).await?.outbox(outbox)?;
+    let mut criteria = filter::criteria(visit, Some(outbox), "NEW").await?;
+    let counts = counts(visit, &store, &criteria).await?;
+    let count = |status| counts.iter().find(|(counted, _)| *counted == status).map(|(_, count)| *count);
+    let (stuck, matched) = (stuck_events(visit, &outbox.name), |it| count(it).unwrap_or_default().matched);
+    let needs_attention = !stuck.0.is_empty() || matched("NEW") > EVENTS.into();
+    let preferred =
+        [if needs_attention { "NEW" } else { "SENT" }, "NEW", "DEAD", "SENT", "SENDING", "DISCARDED"];
     let status = STATUSES
         .into_iter()
-        .find(|status| visit.field("status").is_some_and(|it| it.eq_ignore_ascii_case(status)));
-    let status = status.unwrap_or("NEW");
-    // For pending events, the oldest are the most relevant.
-    let order =
-        visit.field("order").unwrap_or(if matches!(status, "NEW" | "SENDING") { "oldest" } else { "newest" });
-    let filter = EventFilter {
-        status,
-        newest_first: order == "newest",
-        behind: visit.field("due").zip(visit.field("id")),
-        limit: ROWS,
-    };
-    let events = visit.store(Some(outbox)).await?.outbox(outbox)?.list(filter).await;
-    let events = consign_config::parts::of_half(visit.config.produces(), events.map_err(Into::into))?;
+        .find(|status| visit.field("status").is_some_and(|it| it.eq_ignore_ascii_case(status)))
+        .or_else(|| preferred.into_iter().find(|status| matched(status) > 0))
+        .unwrap_or("NEW");
+    criteria.status = status;
+    let newest = visit.field("order").map_or(is_finished(status), |order| order == "newest");
+    let order = if newest { "newest" } else { "oldest" };
+    let after = filter::position(visit)?;
+    let page = store.find(&criteria, newest, after.as_ref(), EVENTS).await;
+    let page = of_half(visit.config.produces(), page.map_err(Into::into))?;
+    let fields = filter::fields(visit);
     let link = |outbox: &str, status: &str, more: &[(&str, &str)]| {
-        visit.link("events", &[&[("outbox", outbox), ("status", status)], more].concat())
+        visit.link("events", &[&[("outbox", outbox), ("status", status)], &*fields, more].concat())
     };
-    let last = events
-        .get(ROWS as usize - 1)
-        .and_then(|last| Some((last.due_at.as_deref()?, last.event_id.as_str())));
+    let labels =
+        STATUSES.map(|it| (it, count(it).map_or_else(|| it.into(), |count| filter::label(it, count))));
     let orders = [
         ("newest", visit.say("Newest first", "最新在前")),
         ("oldest", visit.say("Oldest first", "最早在前")),
     ];
-    let headings = visit.say(
-        ["Event", "Type", "Aggregate", "Due", "Age", "Attempts", "Last error"],
-        ["事件", "类型", "聚合", "到期时间", "已存在", "尝试次数", "最近的错误"],
-    );
-    let rows = events.iter().map(|event| {
-        [
-            event_link(visit, Some(&event.event_id)),
-            text(event.event_type.as_deref()),
-            text(event.aggregate_id.as_deref()),
-            date(event.due_at.as_deref()),
-            text(event.age.map(|age| duration(age.as_secs_f64())).as_deref()),
-            html! { (event.attempts) },
-            text(event.last_error.as_ref().map(|reason| shortened(reason, REASON_SHOWN)).as_deref()),
-        ]
-    });
+    let kept = [("outbox", &*outbox.name), ("status", visit.field("status").map_or("", |_| status))];
     let content = html! {
         @if visit.config.outboxes.len() > 1 {
             (tabs(visit.config.outboxes.iter().map(|it| (it.name.as_str(), link(&it.name, status, &[]), it.name == outbox.name))))
         }
-        @if status == "NEW" && visit.field("due").is_none() { (stuck_events(visit, &outbox.name)) }
-        (tabs(STATUSES.map(|it| (it, link(&outbox.name, it, &[]), it == status))))
+        @if status == "NEW" && after.is_none() { (stuck) }
+        (filter::form(visit, "events", &kept, page.items.iter().map(|found| &*found.event.event_type)))
+        (tabs(labels.iter().map(|(it, label)| (label.as_str(), link(&outbox.name, it, &[]), *it == status))))
         (tabs(orders.map(|(it, name)| (name, link(&outbox.name, status, &[("order", it)]), it == order))))
+        @if count(status).is_some_and(|count| count.is_capped) { p.quiet { (filter::capped(visit)) } }
         @if status == "SENT" {
             p.quiet {
                 (visit.say("SENT means that the destination accepted the event. Open an event to see whether \
-                     consumers applied it.", "SENT 只表示中间件已接收；效果请看各事件的页面。"))
+                     consumers applied it.", "SENT 只表示中间件已接收；消费者是否已处理，请看各事件的页面。"))
             }
         }
-        (table(headings, rows))
-        @if events.is_empty() { p.notice { (visit.say("No events have this status.", "这里没有事件。")) } }
-        @if let Some((due, id)) = last {
-            p {
-                a rel="next" href=(link(&outbox.name, status, &[("order", order), ("due", due), ("id", id)])) { (visit.say("Next page", "下一页")) }
+        (list(visit, &outbox.name, &page.items, false))
+        @if let Some(next) = &page.next {
+            @let link = link(&outbox.name, status, &[("order", order), ("due", &next.due_at), ("id", &next.event_id)]);
+            (filter::next(visit, &link, page.is_cut.then(|| date(&*next.due_at))))
+        } @else if page.items.is_empty() {
+            p.notice {
+                @if after.is_some() { (visit.say("No further events match.", "没有更多符合条件的事件。")) }
+                @else if fields.is_empty() { (visit.say("No events have this status.", "这里没有事件。")) }
+                @else { (visit.say("No events with this status match the filter.", "此状态下没有符合条件的事件。")) }
             }
         }
         (command(visit, &["status"]))
     };
     Ok(frame::page(visit, visit.say("Events", "事件"), &content))
+}
+
+/// Lists of finished events start with the newest. Of pending events, the oldest are the most relevant.
+fn is_finished(status: &str) -> bool {
+    !matches!(status, "NEW" | "SENDING")
+}
+
+/// Counts the matching events of each status, unless that would scan the table for want of an index.
+pub async fn counts(
+    visit: &Visit<'_>,
+    store: &Outbox,
+    criteria: &Criteria,
+) -> Result<Vec<(&'static str, Count)>, Failure> {
+    let (mut counts, mut criteria) = (Vec::new(), criteria.clone());
+    if of_half(visit.config.produces(), store.has_pending_index().await.map_err(Into::into))? {
+        for status in STATUSES {
+            criteria.status = status;
+            counts.push((status, store.count(&criteria, is_finished(status)).await?));
+        }
+    }
+    Ok(counts)
+}
+
+/// Renders events as a table, in which types and destinations lead to filters.
+pub fn list(visit: &Visit<'_>, outbox: &str, events: &[FoundEvent], shows_status: bool) -> Markup {
+    // A search also lists the outboxes of other services, which have no page here.
+    let is_own = visit.config.outboxes.iter().any(|own| own.name == outbox);
+    let rows = events.iter().map(|FoundEvent { event, due_at, age, .. }| {
+        let only = |name, value: &str| {
+            let fields = [("outbox", outbox), ("status", &*event.status), (name, value)];
+            html! { a.filtering href=[is_own.then(|| visit.link("events", &fields))] { (text(value)) } }
+        };
+        let named = event.destination.as_deref().filter(|name| !name.is_empty());
+        let routed = reach::destination(visit.config, &event.event_type, None).ok().filter(|_| is_own);
+        let destination = named.or(routed.as_ref().map(DestinationName::as_str));
+        [
+            html! { (event_link(visit, Some(&event.event_id))) @if shows_status { " " span.step { (text(&*event.status)) } } },
+            only("type", &event.event_type),
+            destination.map_or_else(|| text(None), |name| only("destination", name)),
+            search_link(visit, event.aggregate_id.as_deref()),
+            date(due_at.as_deref()),
+            text(age.map(|age| duration(age.as_secs_f64())).as_deref()),
+            html! { (event.attempts) },
+            text(event.last_error.as_ref().map(|reason| shortened(reason, REASON_SHOWN)).as_deref()),
+        ]
+    });
+    let headings = visit.say(
+        ["Event", "Type", "Destination", "Aggregate", "Due", "Age", "Attempts", "Last error"],
+        ["事件", "类型", "目的地", "聚合", "到期时间", "已存在", "尝试次数", "最近的错误"],
+    );
+    table(headings, rows)
 }
 
 /// Renders the groups from the sampler's last poll, if this process samples the outbox.

@@ -1,14 +1,20 @@
 //! The filter of the lists of events and dead letters: its query parameters and its form.
 
+use std::collections::BTreeSet;
+
 use consign_config::OutboxConfig;
+use consign_core::route::DestinationName;
 use consign_operations::age::{Moment, parse_moment};
-use consign_store::criteria::Criteria;
+use consign_store::criteria::{Count, Criteria, EXAMINED_MAX, Position};
 use consign_store::destination::DestinationFilter;
 use hyper::StatusCode;
+use maud::{Markup, html};
 
+use super::parts::grouped;
 use super::visit::{Failure, Visit};
+use crate::real;
 
-const FIELDS: [&str; 5] = ["type", "destination", "error", "from", "to"];
+const FIELDS: [&str; 6] = ["type", "destination", "key", "error", "from", "to"];
 /// Maximum length of a filter value or a search, in characters. It is that of a stored error.
 pub const LENGTH_MAX: usize = 1024;
 
@@ -25,6 +31,7 @@ pub async fn criteria(
 ) -> Result<Criteria, Failure> {
     let mut criteria = Criteria::new(status);
     criteria.event_type = value(visit, "type")?.map(str::to_owned);
+    criteria.key = value(visit, "key")?.map(str::to_owned);
     criteria.error = value(visit, "error")?.map(str::to_owned);
     criteria.destination =
         value(visit, "destination")?.map(|name| DestinationFilter::new(name, &visit.config.routes));
@@ -54,5 +61,80 @@ pub fn value<'v>(visit: &'v Visit<'_>, name: &'static str) -> Result<Option<&'v 
             &format!("筛选或搜索条件最多 {LENGTH_MAX} 个字符，且不能包含 NUL 字符。"),
         )),
         text => Ok(text),
+    }
+}
+
+/// Returns the position after which the list continues.
+pub fn position(visit: &Visit<'_>) -> Result<Option<Position>, Failure> {
+    let Some(due_at) = value(visit, "due")? else { return Ok(None) };
+    Ok(value(visit, "id")?.map(|id| Position { due_at: due_at.into(), event_id: id.into() }))
+}
+
+/// Renders the filter of `page`, which keeps the parameters `kept` and suggests the event types `types`.
+pub fn form<'t>(
+    visit: &Visit<'_>,
+    page: &str,
+    kept: &[(&str, &str)],
+    types: impl Iterator<Item = &'t str>,
+) -> Markup {
+    let mut destinations: BTreeSet<&str> =
+        visit.config.destinations.keys().map(DestinationName::as_str).collect();
+    let mut labels = visit.say(
+        ["Type", "Destination", "Key or aggregate", "Error contains", "From", "To"],
+        ["类型", "目的地", "业务键或聚合", "错误包含", "开始时间", "结束时间"],
+    );
+    if page == "dead" {
+        destinations.extend(visit.config.consumers.iter().map(|it| it.consumer.name()));
+        labels[1] = visit.say("Destination or consumer", "目的地或消费者");
+    }
+    let lists = [("type", types.collect()), ("destination", destinations)];
+    html! {
+        form.filter action=(visit.link(page, &[])) {
+            @for (name, value) in kept { input type="hidden" name=(name) value=(value); }
+            @for (name, label) in FIELDS.into_iter().zip(labels) {
+                label {
+                    span.quiet { (label) }
+                    input name=(name) value=[visit.field(name)] maxlength=(LENGTH_MAX) autocomplete="off"
+                        list=[lists.iter().any(|list| list.0 == name).then(|| format!("{name}s"))]
+                        placeholder=[matches!(name, "from" | "to").then_some("2h, 2026-03-01 12:30")];
+                }
+            }
+            @for (name, values) in &lists { datalist id={ (name) "s" } { @for value in values { option value=(value) {} } } }
+            div {
+                button { (visit.say("Filter", "筛选")) }
+                @if !fields(visit).is_empty() { " " a href=(visit.link(page, kept)) { (visit.say("Clear", "清除")) } }
+            }
+        }
+    }
+}
+
+/// Returns a name with its count, which ends in a plus sign if more rows may match.
+pub fn label(name: &str, count: Count) -> String {
+    format!("{name} {}{}", grouped(real(count.matched)), if count.is_capped { "+" } else { "" })
+}
+
+pub fn capped(visit: &Visit<'_>) -> String {
+    let rows = grouped(EXAMINED_MAX.into());
+    visit.say(
+        format!("+ means that counting stopped after {rows} events, so there may be more."),
+        format!("+ 表示只统计了 {rows} 个事件，实际可能更多。"),
+    )
+}
+
+/// Renders the link to the next page. `reached` is how far a search got that stopped at its bound.
+pub fn next(visit: &Visit<'_>, link: &str, reached: Option<Markup>) -> Markup {
+    let rows = grouped(EXAMINED_MAX.into());
+    html! {
+        @if let Some(reached) = reached {
+            p.notice {
+                (visit.say(
+                    format!("No index covers this search, so it stopped after {rows} rows, at "),
+                    format!("此搜索没有可用的索引，已在检查 {rows} 行后停止于 "),
+                ))
+                (reached) (visit.say(". ", "。")) a rel="next" href=(link) { (visit.say("Continue searching", "继续搜索")) }
+            }
+        } @else {
+            p { a rel="next" href=(link) { (visit.say("Next page", "下一页")) } }
+        }
     }
 }

@@ -4,7 +4,7 @@ use consign::metrics::catalog::{DISCREPANCIES, EFFECTS_OPEN, EVENTS, INBOX_OPEN}
 use hyper::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 
-use super::parts::{Level, clock, duration, grouped, prose, text};
+use super::parts::{Level, clock, duration, grouped, linked, text};
 use super::visit::{Failure, Visit};
 use crate::access::AuthMethod;
 use crate::reply::Reply;
@@ -26,7 +26,7 @@ pub fn page(visit: &Visit<'_>, title: &str, content: &Markup) -> Reply {
 }
 
 pub fn failure(visit: &Visit<'_>, failure: &Failure) -> Reply {
-    let content = Level::Bad.notice(prose(failure.text.as_str()));
+    let content = Level::Bad.notice(linked(visit, failure.text.as_str()));
     Reply::new(
         failure.status,
         "text/html",
@@ -65,7 +65,7 @@ pub fn document(visit: &Visit<'_>, title: &str, content: &Markup) -> String {
 
 fn bar(visit: &Visit<'_>) -> Markup {
     let sought =
-        visit.say("Event id, business key, aggregate, delivery:3", "事件 ID、业务键、聚合、delivery:3");
+        visit.say("Event id or its start, type, key, aggregate", "事件 ID 或其开头、类型、业务键、聚合");
     let (next, theme) = match visit.theme {
         "light" => ("system", visit.say("Light", "浅色")),
         "dark" => ("light", visit.say("Dark", "深色")),
@@ -76,7 +76,7 @@ fn bar(visit: &Visit<'_>) -> Markup {
             a.brand href=(visit.link("", &[])) { img src=(visit.link("icon.svg", &[])) alt=""; "consign" }
             @if visit.visitor.is_ok() {
                 form role="search" action=(visit.link("search", &[])) {
-                    input type="search" name="q" required placeholder=(sought) aria-label=(sought);
+                    input type="search" name="q" required value=[visit.field("q")] placeholder=(sought) aria-label=(sought);
                 }
             }
             a #language href=(visit.again(Some(("language", visit.say("zh", "en"))))) { (visit.say("中文", "English")) }

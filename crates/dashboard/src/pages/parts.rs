@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use consign_operations::dead::LetterId;
 use consign_operations::output::printable;
-use maud::{Markup, html};
+use maud::{Markup, PreEscaped, html};
 
 use super::visit::Visit;
 
 /// Number of rows per page of a list.
 pub const ROWS: u32 = 50;
+/// Number of rows from which a table is long.
+pub const LONG: usize = 5;
 
 /// A status level. Each level has a symbol, so that it does not depend on colour alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,19 +41,51 @@ pub fn text<'t>(stored: impl Into<Option<&'t str>>) -> Markup {
     html! { (stored.into().map_or_else(|| "–".into(), printable)) }
 }
 
-/// Renders a message like [`text`], with each `consign` command in backticks as inline code. Other backticks
-/// are kept, because they may quote an identifier in SQL that an operator copies.
+/// Renders a message like [`text`], with the commands and config keys in backticks as inline code. Other
+/// backticks are kept, because they may quote an identifier in SQL that an operator copies.
 pub fn prose(message: &str) -> Markup {
-    let mut pieces = message.split("`consign ");
-    html! {
-        (text(pieces.next()))
-        @for piece in pieces {
-            @match piece.split_once('`') {
-                Some((command, rest)) => { code { "consign " (text(command)) } (text(rest)) }
-                None => { "`consign " (text(piece)) }
+    with_code(message, &|_| None)
+}
+
+/// Like [`prose`], and each command links to the page that shows the same, if there is one.
+pub fn linked(visit: &Visit<'_>, message: &str) -> Markup {
+    with_code(message, &|code| {
+        let words: Vec<&str> = code.strip_prefix("consign ")?.split(' ').collect();
+        let number = words.last()?.trim_start_matches("delivery:").parse::<u64>().ok();
+        let page = match (words[0], number) {
+            ("dead", Some(number)) => format!("delivery/{number}"),
+            ("conflicts", Some(number)) => format!("conflict/{number}"),
+            (page @ ("dead" | "conflicts" | "effects" | "doctor" | "reconcile"), _) => page.into(),
+            ("topology" | "migrate", _) => "doctor".into(),
+            ("status", _) => String::new(),
+            _ => return None,
+        };
+        Some(visit.link(&page, &[]))
+    })
+}
+
+fn with_code(message: &str, link: &dyn Fn(&str) -> Option<String>) -> Markup {
+    let is_word =
+        |word: &str| !word.is_empty() && word.bytes().all(|it| it.is_ascii_lowercase() || it == b'_');
+    let (mut html, mut rest) = (String::new(), message);
+    while let Some((before, after)) = rest.split_once('`') {
+        // In a sentence, a key follows a word in lower case. In SQL, an identifier follows a keyword or a comma.
+        let follows_word = before.strip_suffix(' ').and_then(|it| it.rsplit(' ').next()).is_some_and(is_word);
+        let span = after.split_once('`').filter(|(code, after)| {
+            code.starts_with("consign ") || follows_word && is_word(code) && !after.starts_with(".`")
+        });
+        let piece = html! {
+            (text(before))
+            @match span.map(|(code, _)| (code, link(code))) {
+                Some((code, Some(link))) => a href=(link) { code { (text(code)) } },
+                Some((code, None)) => code { (text(code)) },
+                None => "`",
             }
-        }
+        };
+        html += &piece.0;
+        rest = span.map_or(after, |(_, after)| after);
     }
+    PreEscaped(html + &text(rest).0)
 }
 
 /// Renders a database timestamp without its fraction of a second.
@@ -83,16 +117,21 @@ pub fn clock(time: Duration) -> String {
     format!("{:02}:{:02}:{:02} UTC", seconds / 3600 % 24, seconds / 60 % 60, seconds % 60)
 }
 
-/// Renders a table. Each cell carries its heading, which narrow screens show beside it.
+/// Renders a table. Each cell carries its heading, which narrow screens show beside it. They show the rows of a
+/// long table compactly, without the empty cells.
 pub fn table<const N: usize>(headings: [&str; N], rows: impl IntoIterator<Item = [Markup; N]>) -> Markup {
-    let mut rows = rows.into_iter().peekable();
+    let (rows, empty): (Vec<_>, _) = (rows.into_iter().collect(), text(None));
     html! {
-        @if rows.peek().is_some() {
-            table {
+        @if !rows.is_empty() {
+            table.long[rows.len() >= LONG] {
                 thead { tr { @for heading in headings { th scope="col" { (heading) } } } }
                 tbody {
                     @for row in rows {
-                        tr { @for (heading, cell) in headings.iter().zip(row) { td data-heading=(heading) { div { (cell) } } } }
+                        tr {
+                            @for (heading, cell) in headings.iter().zip(row) {
+                                td data-heading=(heading) data-empty[cell.0 == empty.0] { div { (cell) } }
+                            }
+                        }
                     }
                 }
             }
@@ -121,6 +160,11 @@ pub fn event_link(visit: &Visit<'_>, event_id: Option<&str>) -> Markup {
     html! { @if let Some(id) = event_id { a href=(visit.link("event", &[("id", id)])) { (text(id)) } } @else { (text(None)) } }
 }
 
+/// Renders a business key or an aggregate id as a link to its events.
+pub fn search_link(visit: &Visit<'_>, key: Option<&str>) -> Markup {
+    html! { @if let Some(key) = key { a.filtering href=(visit.link("search", &[("q", key)])) { (text(key)) } } @else { (text(None)) } }
+}
+
 pub fn letter_link(visit: &Visit<'_>, id: &LetterId) -> Markup {
     match id {
         LetterId::Event { event_id, .. } => event_link(visit, Some(event_id)),
@@ -132,14 +176,24 @@ pub fn letter_link(visit: &Visit<'_>, id: &LetterId) -> Markup {
 
 /// Renders a form's note field and its `(action, label)` buttons, or nothing for a read-only user.
 pub fn actions(visit: &Visit<'_>, buttons: &[(&str, &str)]) -> Markup {
+    actions_with_note(visit, buttons, &[])
+}
+
+/// Like [`actions`], where the actions in `noted` require a note, which the label says and browsers check.
+pub fn actions_with_note(visit: &Visit<'_>, buttons: &[(&str, &str)], noted: &[&str]) -> Markup {
+    let labels: Vec<&str> = buttons.iter().filter(|it| noted.contains(&it.0)).map(|it| it.1).collect();
     html! {
         @if visit.may_act() {
             div.actions {
                 // Enter presses a form's first button. This disabled one keeps Enter from changing data.
                 button disabled hidden {}
-                label { (visit.say("Note", "备注")) input name="note" maxlength="250" autocomplete="off"; }
-                @for (action, label) in buttons { button name="action" value=(action) { (label) } }
+                label {
+                    (visit.say("Note", "备注")) @if !labels.is_empty() { " *" }
+                    input name="note" maxlength="250" autocomplete="off" required[!labels.is_empty()] pattern=".*\\S.*";
+                }
+                @for (action, label) in buttons { button name="action" value=(action) formnovalidate[!noted.contains(action)] { (label) } }
             }
+            @if !labels.is_empty() { div.quiet { (visit.say("* A note is required for: ", "* 以下操作必须填写备注：")) (labels.join(" · ")) } }
         }
     }
 }
@@ -158,10 +212,11 @@ mod tests {
     }
 
     #[test]
-    fn only_commands_lose_their_backticks_and_markup_stays_escaped() {
+    fn only_commands_and_keys_lose_their_backticks_and_markup_stays_escaped() {
         for (message, html) in [
             ("run `consign <b>` <i>", "run <code>consign &lt;b&gt;</code> &lt;i&gt;"),
             ("ALTER TABLE `a-b`, or `consign migrate`", "ALTER TABLE `a-b`, or <code>consign migrate</code>"),
+            ("set `at` in `db`.`t` (`a`, `b`)", "set <code>at</code> in `db`.`t` (`a`, `b`)"),
             ("a `consign b", "a `consign b"),
         ] {
             assert_eq!(prose(message).into_string(), html);

@@ -6,7 +6,9 @@ use hyper::header::REFRESH;
 use maud::{Markup, html};
 
 use super::frame;
-use super::parts::{Level, ROWS, actions, command, date, event_link, grouped, prose, table, text};
+use super::parts::{
+    Level, ROWS, actions, command, date, event_link, grouped, linked, search_link, table, text,
+};
 use super::visit::{Answer, Visit};
 use crate::real;
 use crate::reply::Reply;
@@ -37,7 +39,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         @match &state {
             RunState::Idle => {},
             RunState::Running(line) => (Level::Warning.notice(html! { (visit.say("Reconciliation is running. ", "正在对账。")) (line) })),
-            RunState::Failed(why) => (Level::Bad.notice(prose(why.as_str()))),
+            RunState::Failed(why) => (Level::Bad.notice(linked(visit, why.as_str()))),
         }
         (runs(visit, last.iter().map(|(run, check)| (check.as_str(), run.as_ref()))))
         @if !is_running && !last.is_empty() {
@@ -63,10 +65,10 @@ async fn one(visit: &Visit<'_>, check: &str) -> Answer {
         let shows_values = found.kind == "different" && found.place.is_none();
         [
             text(found.kind.as_str()),
-            text(found.key.as_str()),
+            search_link(visit, Some(&found.key)),
             event_link(visit, found.event_id.as_deref()),
             text(found.place.as_deref()),
-            prose(if shows_values { visit.contents().of(&found.detail) } else { &found.detail }),
+            linked(visit, if shows_values { visit.contents().of(&found.detail) } else { &found.detail }),
             date(found.first_seen_at.as_deref()),
         ]
     });
@@ -91,7 +93,7 @@ fn runs<'r>(visit: &Visit<'_>, runs: impl Iterator<Item = (&'r str, Option<&'r R
         let outcome = run.map(|run| run.outcome.as_ref());
         let result = match outcome {
             None => Level::Warning.mark(visit.say("never run", "从未运行")),
-            Some(Err(why)) => Level::Bad.mark(prose(why.as_str())),
+            Some(Err(why)) => Level::Bad.mark(linked(visit, why.as_str())),
             Some(Ok(counts)) if counts.discrepancies() > 0 => {
                 Level::Bad.mark(visit.say("discrepancies", "有差异"))
             }

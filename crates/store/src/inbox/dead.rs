@@ -10,11 +10,13 @@ use crate::driver::unit::UnitError;
 use crate::inbox::record::WHOLE_PAYLOAD;
 use crate::inbox::{Inbox, cutoff, parking};
 use crate::operators::audit;
+use crate::operators::criteria::{Criteria, EXAMINED_MAX, Page};
 use crate::operators::record::draft::{AuditDraft, ParkedDraft};
 use crate::operators::record::{Audit, DeadDeliveryRecord, DeadFilter, LIST_PAYLOAD_BYTES};
 use crate::outbox::settling::count;
 use crate::outbox::settling::micros;
-use crate::sql::{DEAD_DELIVERY_LOCK, DEAD_DELIVERY_RESOLVE, DEAD_DELIVERY_SELECT, File};
+use crate::sql::{DEAD_DELIVERY_EDGE, DEAD_DELIVERY_LOCK, DEAD_DELIVERY_RESOLVE, DEAD_DELIVERY_SELECT, File};
+use crate::statement::text::Text;
 
 impl<D: Backend> Inbox<D> {
     /// Returns the matching dead letters, oldest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].
@@ -22,6 +24,28 @@ impl<D: Backend> Inbox<D> {
         let filter = filter.clone();
         let reading = self.store().read(move |session| async move { list(session, &filter).await }.boxed());
         reading.await
+    }
+
+    /// Returns up to `limit` matching dead letters without payloads, among the [`EXAMINED_MAX`] unresolved ones
+    /// that follow the id `after`. The filter's destination names a consumer, and its times are those of the
+    /// last failure.
+    pub async fn find_dead(
+        &self,
+        criteria: &Criteria,
+        after: i64,
+        limit: u32,
+    ) -> Result<Page<DeadDeliveryRecord, i64>, StoreError> {
+        let (store, dialect) = (self.store(), self.store().dialect());
+        let mut edge = None;
+        if *criteria != Criteria::new(criteria.status) {
+            let select = query(&Text::own(dialect, DEAD_DELIVERY_EDGE)).set("after_id", after);
+            edge = store.list(select.set("depth", EXAMINED_MAX - 1), |row| row.get::<i64>("id")).await?.pop();
+        }
+        let flags = [("unresolved", true), ("after_id", true), ("edge_id", edge.is_some())];
+        let text = Text::own_where(dialect, DEAD_DELIVERY_SELECT, flags.into_iter().chain(criteria.flags()));
+        let select = criteria.bind(query(&text)).set("after_id", after).set("edge_id", edge);
+        let select = select.set("bytes_max", 0).set("limit", limit.saturating_add(1)).once();
+        Ok(Page::new(store.list(select, record).await?, limit, edge, |last| Some(last.id)))
     }
 
     /// Returns one dead letter with its full payload.

@@ -1,7 +1,13 @@
 //! The filter with which operators select events, to list them or to act on them.
 
+use std::time::Duration;
+
 use crate::driver::session::Query;
 use crate::operators::destination::{self, DestinationFilter};
+use crate::operators::record::DeadEvent;
+
+/// Maximum number of rows that one count or one page examines.
+pub const EXAMINED_MAX: u32 = 5_000;
 
 /// Selects the events of one status. An event must match every field that is set.
 ///
@@ -14,6 +20,8 @@ pub struct Criteria {
     /// The whole event type.
     pub event_type: Option<String>,
     pub destination: Option<DestinationFilter>,
+    /// The whole business key or aggregate id.
+    pub key: Option<String>,
     /// A part of the last error. It has no wildcards.
     pub error: Option<String>,
     /// The earliest due time, as `YYYY-MM-DD HH:MM:SS.ffffff` in the session's time zone.
@@ -22,23 +30,80 @@ pub struct Criteria {
     pub to: Option<String>,
 }
 
+/// The number of matching rows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Count {
+    pub matched: u64,
+    /// Whether counting stopped after [`EXAMINED_MAX`] rows, so that more rows may match.
+    pub is_capped: bool,
+}
+
+/// An event's place in the order of due times.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Position {
+    /// The due time, as text that the database reads back.
+    pub due_at: String,
+    pub event_id: String,
+}
+
+/// An event of any status in a list.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct FoundEvent {
+    /// The row, without its payload.
+    pub event: DeadEvent,
+    pub due_at: Option<String>,
+    /// Time since the event was created, by the database's clock.
+    pub age: Option<Duration>,
+    pub(crate) position: Option<Position>,
+}
+
+/// One page of a bounded search.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Page<T, P> {
+    pub items: Vec<T>,
+    /// The position after which the search continues; `None` if it is complete.
+    pub next: Option<P>,
+    /// Whether the search stopped after [`EXAMINED_MAX`] rows, before the page was full.
+    pub is_cut: bool,
+}
+
+impl<T, P> Default for Page<T, P> {
+    fn default() -> Self {
+        Self { items: Vec::new(), next: None, is_cut: false }
+    }
+}
+
+impl<T, P> Page<T, P> {
+    /// `items` has more than `limit` entries if more match. `edge` is the last examined row, if others follow.
+    pub(crate) fn new(mut items: Vec<T>, limit: u32, edge: Option<P>, position: fn(&T) -> Option<P>) -> Self {
+        if items.len() <= limit as usize {
+            return Self { items, is_cut: edge.is_some(), next: edge };
+        }
+        items.truncate(limit as usize);
+        Self { next: items.last().and_then(position), items, is_cut: false }
+    }
+}
+
 impl Criteria {
     /// Selects all events with this standard status.
     pub const fn new(status: &'static str) -> Self {
-        Self { status, event_type: None, destination: None, error: None, from: None, to: None }
+        Self { status, event_type: None, destination: None, key: None, error: None, from: None, to: None }
     }
 
     /// Returns whether rows must be read to tell if they match.
     pub const fn reads_rows(&self) -> bool {
-        self.event_type.is_some() || self.destination.is_some() || self.error.is_some()
+        self.event_type.is_some() || self.destination.is_some() || self.key.is_some() || self.error.is_some()
     }
 
     /// Returns the template flags of the conditions `@in_range` and `@matches`.
-    pub(crate) const fn flags(&self) -> [(&'static str, bool); 6] {
+    pub(crate) const fn flags(&self) -> [(&'static str, bool); 7] {
         [
             (self.status, true),
             ("by_event_type", self.event_type.is_some()),
             ("by_destination", self.destination.is_some()),
+            ("by_key", self.key.is_some()),
             ("by_error", self.error.is_some()),
             ("by_from", self.from.is_some()),
             ("by_to", self.to.is_some()),
@@ -50,6 +115,7 @@ impl Criteria {
         destination::filtered(statement, self.destination.as_ref())
             .set("status", self.status)
             .set("event_type", &self.event_type)
+            .set("key", &self.key)
             .set("error", &self.error)
             .set("from", &self.from)
             .set("to", &self.to)

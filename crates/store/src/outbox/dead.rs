@@ -65,10 +65,12 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-fn record(row: &Row, prepared: &Prepared) -> Result<DeadEvent, sqlx::Error> {
+pub(super) fn record(row: &Row, prepared: &Prepared) -> Result<DeadEvent, sqlx::Error> {
     let shape = &prepared.shape;
     let text = |column: &str| row.get::<Option<String>>(column);
     let optional = |column: &str| if shape.has(column) { text(column) } else { Ok(None) };
+    let (payload, payload_bytes): (Option<Vec<u8>>, Option<i64>) =
+        if row.has("payload") { (row.get("payload")?, row.get("payload_bytes")?) } else { (None, None) };
     let attempts: i64 = row.get("attempts")?;
     Ok(DeadEvent {
         event_id: prepared.ids.read(row, "event_id")?,
@@ -81,8 +83,8 @@ fn record(row: &Row, prepared: &Prepared) -> Result<DeadEvent, sqlx::Error> {
         attempts: u32::try_from(attempts.max(0)).unwrap_or(u32::MAX),
         last_error: optional("last_error")?,
         last_outcome: optional("last_outcome")?,
-        payload: row.get::<Option<Vec<u8>>>("payload")?.map(Bytes::from),
-        payload_bytes: row.get::<Option<i64>>("payload_bytes")?.map(count),
+        payload: payload.map(Bytes::from),
+        payload_bytes: payload_bytes.map(count),
         created_at: text("created_at")?,
     })
 }

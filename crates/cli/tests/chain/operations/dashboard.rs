@@ -21,10 +21,10 @@ super::on_postgres! { dead_deliveries_are_tried_and_then_requeued_in_steps }
 const PAGES: [&str; 13] = [
     "/",
     "/events",
-    "/events?status=SENT",
+    "/events?status=SENT&type=OrderPaid&destination=main&key=1&from=1h&to=9999-01-01",
     "/event/e-1",
     "/search?q=1",
-    "/dead",
+    "/dead?destination=points-award&error=0&from=1h",
     "/delivery/1",
     "/conflicts",
     "/conflict/1",
@@ -158,6 +158,8 @@ async fn links_work_behind_a_proxy_and_reveal_no_masked_values() {
             );
             let links =
                 [" href=", " src=", " data-live-from="].into_iter().flat_map(|name| quoted(&page.body, name));
+            // Following the links of filtered lists would only combine the same parameters.
+            let links = links.filter(|_| !link.contains("&type=") && !link.contains("&destination="));
             open.extend(
                 links.filter(|link| link != "#main" && !link.contains("theme=") && seen.insert(link.clone())),
             );
@@ -260,7 +262,7 @@ async fn pages_read_few_rows_and_are_not_blocked_by_other_clients() {
     const READ: &str = "SELECT SUM(count_fetch) FROM performance_schema.table_io_waits_summary_by_table WHERE object_schema = DATABASE()";
     let site = Site::on_mysql_and_rabbitmq().await;
     site.configure(LISTEN);
-    site.history(5_000).await;
+    site.history(6_000).await;
     site.run(&format!(
         "{} INSERT INTO outbox_event (event_id, event_type, payload, status, available_at, created_at)
          SELECT CONCAT('x-', n), 'OrderPaid', '{{}}', IF(n <= 10000, 'DEAD', 'NEW'), {{now}}, {{now}} FROM numbers;
@@ -285,11 +287,12 @@ async fn pages_read_few_rows_and_are_not_blocked_by_other_clients() {
         ("/", 0..=0),
         ("/live", 0..=0),
         ("/flow", 0..=0),
-        ("/events", 50..=60),
-        ("/events?status=SENT", 50..=60),
-        (&middle, 50..=60),
+        // The tabs count 5,000 SENT, 5,000 DEAD and 2,000 NEW rows.
+        ("/events", 12_025..=12_040),
+        (&middle, 12_025..=12_040),
+        ("/events?status=SENT&type=none", 22_000..=22_020),
         ("/event/e-77", 1..=20),
-        ("/search?q=nobody", 1..=20_020),
+        ("/search?q=nobody", 1..=32_300),
         ("/conflicts", 0..=60),
         ("/reconcile", 0..=60),
         ("/audit?before=1000", 50..=60),

@@ -9,6 +9,14 @@ WHERE "id" > 0
 -- ? event_type: AND "message_type" = :event_type
 -- ? reason_contains: AND @contains("reason", :reason_contains)
 -- ? older_than: AND "last_seen_at" <= @before(@now, :older_than)
+-- ? after_id: AND "id" > :after_id
+-- ? edge_id: AND "id" <= :edge_id
+-- ? by_key: AND "business_key" = :key
+-- ? by_from: AND "last_seen_at" >= @timestamp(:from)
+-- ? by_to: AND "last_seen_at" <= @timestamp(:to)
+-- ? by_event_type: AND "message_type" = :event_type
+-- ? by_destination: AND "consumer_name" = :destination
+-- ? by_error: AND @contains("reason", :error)
 -- ? unresolved: AND "resolved_at" IS NULL
 ORDER BY "id"
 LIMIT :limit;

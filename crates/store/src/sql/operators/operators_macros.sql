@@ -45,10 +45,26 @@ END
 -- ? by_to: AND "available_at" <= @timestamp(:to)
 -- @define matches
 TRUE
--- ? by_event_type: AND @textual("event_type") = :event_type
+-- ? by_event_type: AND @exact(@textual("event_type")) = :event_type
+-- ? by_key: AND (@exact(@text("aggregate_id")) = :key
+-- ? by_key business_key: OR @exact(@text("business_key")) = :key
+-- ? by_key: )
 -- ? by_destination: AND @has_destination
--- ? by_error last_error: AND @contains(@textual("last_error"), :error)
+-- ? by_error last_error: AND @contains((@exact(@textual("last_error"))), :error)
 -- ? by_error !last_error: AND FALSE
+
+-- Ends a WHERE clause on the table `listed`: skips the previous pages, and sorts by due time.
+
+-- @define page_order
+-- ? behind !newest: AND @seek(>, @timestamp(:due_at), :id)
+-- ? behind newest: AND @seek(<, @timestamp(:due_at), :id)
+ORDER BY listed."available_at", listed."event_id" -- ? !newest
+-- ? newest: ORDER BY listed."available_at" DESC, listed."event_id" DESC
+
+-- A condition that holds at least for the ids that sort between two ids.
+
+-- @define id_between(first, last)
+"event_id" BETWEEN {first} AND {last}
 
 -- A timestamp as text that @timestamp reads back.
 

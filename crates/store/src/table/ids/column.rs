@@ -64,6 +64,35 @@ impl Ids {
         })
     }
 
+    /// Returns the first and last id of ranges that hold every id that begins with `start`.
+    pub(crate) fn ranges(&self, start: &str) -> Vec<(String, Option<String>)> {
+        const UUID: &str = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
+        let own = start.strip_prefix(self.prefix.as_str()).unwrap_or(start);
+        let ranges = match self.kind {
+            IdKind::Text => vec![(own.to_owned(), None)],
+            // Filling the unknown digits with 0 and with f gives bounds in every byte order.
+            IdKind::Uuid | IdKind::Bytes(_) => {
+                let rest = UUID.get(own.len()..).unwrap_or_default();
+                let filled = |digit| own.to_ascii_lowercase() + &rest.replace('x', digit);
+                vec![(filled("0"), Some(filled("f")))]
+            }
+            // 42 begins 42, 420 to 429, 4200 to 4299, and so on.
+            IdKind::Number { signed } => {
+                let max =
+                    if signed { self.storable_max.unwrap_or(i64::MAX).into() } else { i128::from(u64::MAX) };
+                let number = own.parse::<u64>().ok().map(i128::from);
+                let range = |width: i128| {
+                    let first = number?.checked_mul(width).filter(|first| (1..=max).contains(first))?;
+                    Some((first.to_string(), Some(max.min(first + width - 1).to_string())))
+                };
+                (0..20).map_while(|digits| range(10_i128.pow(digits))).collect()
+            }
+        };
+        let named =
+            ranges.into_iter().map(|(first, last)| (self.named(first), last.map(|last| self.named(last))));
+        named.filter(|(first, _)| self.key(first).is_some()).collect()
+    }
+
     /// Returns the event id for a UUID; `None` if the table uses numeric ids.
     pub(crate) fn of_uuid(&self, uuid: &EventId) -> Option<EventId> {
         (!matches!(self.kind, IdKind::Number { .. })).then(|| EventId::stored(self.named(uuid.to_string())))

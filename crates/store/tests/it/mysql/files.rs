@@ -26,7 +26,8 @@ const INDEXED: [(&str, &str); 9] = [
         "PRIMARY",
         "attempt_inline attempt_page attempt_purge audit_select claim_mark claim_read conflict_find cutoff_select \
          dead_delivery_find dead_event_find dead_event_requeue discrepancy_forget discrepancy_select event_discard \
-         event_payload event_replay event_resolve event_retry event_revisit event_trace event_walk events_lock events_standing \
+         event_payload event_prefix event_replay \
+         event_resolve event_retry event_revisit event_trace event_walk events_lock events_standing \
          in_doubt_adopt in_doubt_attempt_ended in_doubt_delete in_doubt_double in_doubt_late_response in_doubt_retry \
          in_doubt_select leader_delete leader_lock leader_sent marker_delete marker_find marker_latest marker_page \
          marker_purge marker_select ordered_defer ordered_defer_lock ordered_lock parked_fetch parked_give_back \
@@ -38,14 +39,15 @@ const INDEXED: [(&str, &str); 9] = [
     ),
     (
         "idx_pending",
-        "claim_select dead_event_select event_list idle_poll leader_read leader_select outbox_expired \
+        "claim_select dead_event_select event_count event_edge event_find event_list \
+         idle_poll leader_read leader_select outbox_expired \
          outbox_pending outbox_sample outbox_status postponed_page sent_page sweep_select untaken_word \
          waiting_headers",
     ),
     (
         "idx_id",
         "conflict_lock conflict_resolve conflict_select dead_delivery_lock dead_delivery_resolve \
-         dead_delivery_sample dead_delivery_select",
+         dead_delivery_edge dead_delivery_sample dead_delivery_select",
     ),
     ("idx_open", "transaction_ended transaction_standing transaction_unconfirmed transaction_unfound"),
     ("idx_due", "parked_adopt parked_release parked_sample"),
@@ -67,6 +69,7 @@ fn bound(
         "applied_before" | "before" | "due_at" => select.bind("2030-01-01"),
         "age" | "bytes_max" | "delay" | "depth" | "duration" | "first" | "from" | "last" | "lease"
         | "length" | "lengths" | "limit" | "payload_bytes" | "within" => select.bind(limit),
+        "status" => select.bind("SENT"),
         _ => select.bind(text.to_owned()),
     })
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use consign_core::event::EventId;
 use consign_core::operation::{Comparison, Operation};
 use consign_core::ports::{DeadDelivery, InboxStore, ParkDelivery, Parking};
+use consign_store::criteria::{Count, Criteria};
 use consign_store::trace::{SEARCHED_MAX, Sought, TracedDelivery, TracedKey};
 
 use super::{message, parked};
@@ -66,6 +67,22 @@ async fn a_search_without_an_index_reports_how_far_back_it_went(place: Place) {
     }
     let newest = outbox.search(sought[0], SEARCHED_MAX, 1).await.unwrap();
     assert_eq!((newest.events, newest.more), (vec!["29987".to_owned()], true));
+    let mut criteria = Criteria::new("SENT");
+    (criteria.key, criteria.to) = (Some("14989".into()), Some("2026-01-01 00:00:00.129998".into()));
+    assert_eq!(outbox.count(&criteria, true).await, Ok(Count { matched: 1, is_capped: true }));
+    // Each page examines 5,000 rows. In ascending order, the first match is the last of them.
+    for (newest_first, from, wanted) in [(true, 110_000, "29979;;;14989"), (false, 109_990, "14989;;;29979;")]
+    {
+        criteria.from = Some(format!("2026-01-01 00:00:00.{from}"));
+        let (mut page, mut pages) =
+            (outbox.find(&criteria, newest_first, None, 5).await.unwrap(), Vec::new());
+        loop {
+            pages.push(page.items.iter().map(|found| &*found.event.event_id).collect::<String>());
+            let Some(next) = page.next.filter(|_| page.is_cut) else { break };
+            page = outbox.find(&criteria, newest_first, Some(&next), 5).await.unwrap();
+        }
+        assert_eq!(pages.join(";"), wanted);
+    }
     site.run("CREATE INDEX by_aggregate ON outbox_event (aggregate_id)").await;
     site.run("CREATE INDEX by_key ON outbox_event (business_key)").await;
     for sought in sought {
