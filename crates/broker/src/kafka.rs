@@ -14,7 +14,9 @@ mod topology;
 
 pub use admin::Admin;
 pub use connection::{ConnectOptions, Sasl, SaslMechanism, Tls};
-pub use destination::{Compression, DestinationOptions, KafkaDestination, check_topic_name};
+pub use destination::{
+    Compression, Converter, DebeziumFormat, DestinationOptions, KafkaDestination, check_topic_name,
+};
 pub use inspect::{LATE, Lag, PartitionLag, Search};
 pub use source::{KafkaReceipt, KafkaSource, OnLostRecords, SourceOptions};
 pub use topology::{Group, Topic, Topology};

@@ -19,11 +19,13 @@ use self::producers::{Producers, Shared};
 use super::{ConnectOptions, KafkaError};
 use crate::envelope;
 
+mod debezium;
 mod outcome;
 mod producers;
 mod record;
 mod topics;
 
+pub use self::debezium::{Converter, DebeziumFormat};
 pub use self::record::check_topic_name;
 
 /// The default of the topic setting `max.message.bytes`.
@@ -53,6 +55,8 @@ pub struct DestinationOptions {
     /// How long the client keeps trying to deliver a record. The default of 12 s is shorter than the relay's
     /// publish deadline, so that the client has stopped when the relay retries.
     pub delivery_timeout: Duration,
+    /// Writes records as Debezium's outbox router does, instead of as CloudEvents.
+    pub debezium: Option<DebeziumFormat>,
 }
 
 impl DestinationOptions {
@@ -66,6 +70,7 @@ impl DestinationOptions {
             idempotence: true,
             message_bytes_max: MESSAGE_BYTES_MAX,
             delivery_timeout: Duration::from_secs(12),
+            debezium: None,
         }
     }
 
@@ -155,13 +160,18 @@ impl KafkaDestination {
     }
 
     /// Waits until the topic is known. Returns the record's partition, or `None` to let the partitioner choose.
-    async fn admit(&self, publish: &Publish, deadline: Instant) -> Result<Option<i32>, Outcome> {
+    async fn admit(
+        &self,
+        publish: &Publish,
+        named: Option<i32>,
+        deadline: Instant,
+    ) -> Result<Option<i32>, Outcome> {
         let (started, mut changes) = (std::time::Instant::now(), self.readiness.clone());
         loop {
             if let Readiness::Unavailable(reason) = &*changes.borrow_and_update() {
                 return Err(refused(reason.as_str()));
             }
-            if let Some(admission) = self.shared.topics.admit(publish, started) {
+            if let Some(admission) = self.shared.topics.admit(publish, named, started) {
                 return admission;
             }
             self.supervisor.unpark();
@@ -171,11 +181,18 @@ impl KafkaDestination {
         }
     }
 
-    /// Sends the record once. Returns `None` if its batch failed, perhaps because of another record.
-    async fn send(&self, mode: PublishMode, publish: &Publish, deadline: Instant) -> Option<Outcome> {
+    /// Sends the record once, to the `named` partition if the event names one. Returns `None` if its batch failed,
+    /// perhaps because of another record.
+    async fn send(
+        &self,
+        mode: PublishMode,
+        publish: &Publish,
+        named: Option<i32>,
+        deadline: Instant,
+    ) -> Option<Outcome> {
         let topic = &publish.route.key;
         let mut report = loop {
-            let partition = match self.admit(publish, deadline).await {
+            let partition = match self.admit(publish, named, deadline).await {
                 Ok(partition) => partition,
                 Err(outcome) => return Some(outcome),
             };
@@ -201,7 +218,7 @@ impl KafkaDestination {
                 Ok(Err(_)) => RDKafkaErrorCode::PurgeInflight,
                 Err(_) if check == deadline => RDKafkaErrorCode::MessageTimedOut,
                 // Give up early, or records without a leader would fill the relay's window.
-                Err(_) => match self.shared.topics.stranded(publish) {
+                Err(_) => match self.shared.topics.stranded(publish, named) {
                     Some(code) => code,
                     None => continue,
                 },
@@ -218,15 +235,25 @@ impl Drop for KafkaDestination {
 }
 
 impl Destination for KafkaDestination {
-    async fn publish(&self, mut mode: PublishMode, publish: Publish) -> Outcome {
+    async fn publish(&self, mut mode: PublishMode, mut publish: Publish) -> Outcome {
         if let Err(error) = check_topic_name(&publish.route.key) {
             return Outcome::Rejected { reason: error.to_string() };
         }
+        let converted = self
+            .shared
+            .options
+            .debezium
+            .as_ref()
+            .map(|format| format.convert(Arc::make_mut(&mut publish.event)));
+        let named = match converted.transpose() {
+            Ok(partition) => partition.flatten(),
+            Err(reason) => return Outcome::Rejected { reason },
+        };
         let deadline = self.origin + publish.deadline.since_origin();
         // A record from a failed batch is sent again alone. The relay's own quarantine would stop all other
         // publishes meanwhile, and a consumer that publishes a dead letter has no quarantine.
         loop {
-            match self.send(mode, &publish, deadline).await {
+            match self.send(mode, &publish, named, deadline).await {
                 Some(outcome) => return outcome,
                 None => mode = PublishMode::Quarantine,
             }

@@ -1,11 +1,12 @@
 //! `type = "kafka"`: the cluster, its topics and its consumer groups.
 
 use consign_broker::kafka::{
-    ConnectOptions, DestinationOptions, OnLostRecords, SaslMechanism, SourceOptions, Topic, check_topic_name,
+    ConnectOptions, Converter, DebeziumFormat, DestinationOptions, OnLostRecords, SaslMechanism,
+    SourceOptions, Topic, check_topic_name,
 };
 use consign_core::relay::RelaySettings;
 
-use self::keys::{Keys, RawGroup, RawTopic};
+use self::keys::{Keys, RawDebezium, RawGroup, RawTopic};
 use crate::checker::Checker;
 use crate::destination::{TlsFiles, check_content_type, check_tls, tls_files};
 use crate::url::is_kafka;
@@ -58,6 +59,10 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettin
             checker.within(&format!("{key}.message_bytes_max"), bytes, 1000..=1_000_000_000);
     }
     check_content_type(checker, key, raw.content_type.as_deref());
+    if let Some(raw) = raw.debezium {
+        checker.forbid(key, &["content_type"], "has no effect in Debezium's format: remove it");
+        options.debezium = Some(debezium(checker, &format!("{key}.debezium"), raw));
+    }
     let mut config = KafkaConfig { options, topics: Vec::new(), groups: Vec::new() };
     for (index, raw) in raw.topic.into_iter().enumerate() {
         config.topics.extend(topic(checker, &format!("{key}.topic[{index}]"), raw, &config.topics));
@@ -104,6 +109,43 @@ fn connect(
         None => checker.forbid(key, &["sasl_mechanism"], "has no effect without a login: add a user to url"),
     }
     Some(connect)
+}
+
+fn debezium(checker: &mut Checker<'_>, key: &str, raw: RawDebezium) -> DebeziumFormat {
+    // There is no default, because the wrong converter would move keys to other partitions without any error.
+    let mut converter = |name: &str, word| {
+        let key = format!("{key}.{name}");
+        let word = checker.required(
+            &key,
+            word,
+            &format!("{name} = \"string\" or \"json\", as in the connector's settings"),
+        )?;
+        checker.choice(&key, &word, &[("string", Converter::String), ("json", Converter::Json)])
+    };
+    let mut format = DebeziumFormat::default();
+    format.key_converter = converter("key_converter", raw.key_converter).unwrap_or_default();
+    format.value_converter = converter("value_converter", raw.value_converter).unwrap_or(Converter::Json);
+    for (name, is_set) in
+        [("expand_json_payload", raw.expand_json_payload), ("envelope", !raw.envelope.is_empty())]
+    {
+        if is_set && format.value_converter != Converter::Json {
+            checker.reject(
+                &format!("{key}.{name}"),
+                "needs value_converter = \"json\": change that, or remove this key",
+            );
+        }
+    }
+    let fields: Vec<&str> = raw.envelope.iter().map(String::as_str).collect();
+    checker.unique(&[&["payload"], &fields[..]].concat(), |_| format!("{key}.envelope"));
+    for name in &raw.numeric_fields {
+        checker.known(&format!("{key}.numeric_fields"), name, &fields, "add it to envelope");
+    }
+    (format.numeric_key, format.mysql_json) = (raw.numeric_key, raw.mysql_json);
+    (format.expand_json_payload, format.tombstone_on_empty_payload) =
+        (raw.expand_json_payload, raw.tombstone_on_empty_payload);
+    (format.envelope, format.numeric_fields, format.partition_header) =
+        (raw.envelope, raw.numeric_fields, raw.partition_header);
+    format
 }
 
 fn topic(checker: &mut Checker<'_>, key: &str, raw: RawTopic, earlier: &[Topic]) -> Option<Topic> {

@@ -100,6 +100,35 @@ fn each_mistake_is_one_error_at_its_key() {
             "{to}: {found:#?}"
         );
     }
+    let (strings, json) = (
+        "key_converter = 'string', value_converter = 'string'",
+        "key_converter = 'json', value_converter = 'json'",
+    );
+    let no_letter = replaced(CLUSTER, "dead_letter =", "# ");
+    for (config, keys, expected) in [
+        (CLUSTER, strings.to_owned(), "dead_letter.key: Debezium's format would change"),
+        (&no_letter, "value_converter = 'json'".to_owned(), "debezium.key_converter: "),
+        (
+            &no_letter,
+            "key_converter = 'avro', value_converter = 'json'".to_owned(),
+            "key_converter: unknown value",
+        ),
+        (
+            &no_letter,
+            format!("{strings}, expand_json_payload = true"),
+            "expand_json_payload: needs value_converter",
+        ),
+        (&no_letter, format!("{json}, envelope = ['payload']"), "envelope: \"payload\" is used twice"),
+        (
+            &no_letter,
+            format!("{json}, envelope = ['a'], numeric_fields = ['b']"),
+            "numeric_fields: unknown name",
+        ),
+    ] {
+        let found = error_messages(&replaced(config, topic, &format!("debezium = {{ {keys} }}\n{topic}")));
+
+        assert!(found.len() == 1 && found[0].contains(expected), "{keys}: {found:#?}");
+    }
     let valid = replaced(CLUSTER, route, "key = 'outbox.event.{aggregate_type}' ");
     assert_eq!(error_messages(&valid), [""; 0]);
     let three = CLUSTER.replace("kafkas:", "").replace("key = \"orders", "key = \"refunds");

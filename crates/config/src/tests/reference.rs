@@ -43,6 +43,7 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
         ("type = \"kafka\"", shown::<kafka::keys::Keys>()),
         ("topic", shown::<kafka::keys::RawTopic>()),
         ("group", required(&["topic"], shown::<kafka::keys::RawGroup>())),
+        ("debezium", required(&["key_converter", "value_converter"], shown::<kafka::keys::RawDebezium>())),
         ("type = \"http\"", required(&["second_copy"], shown::<http::keys::Keys>())),
         ("[[destination.NAME.answer]]", required(&["status", "outcome"], shown::<http::keys::RawAnswer>())),
         (
@@ -70,7 +71,7 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
     ] {
         assert_eq!(keys(section), expected, "section {section}");
     }
-    assert_eq!(documented.len(), 37, "the page has an unexpected section: {:?}", documented.keys());
+    assert_eq!(documented.len(), 38, "the page has an unexpected section: {:?}", documented.keys());
 }
 
 #[test]

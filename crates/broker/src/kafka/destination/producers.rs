@@ -113,8 +113,8 @@ impl Shared {
         let record = BaseRecord {
             topic: &publish.route.key,
             partition,
-            // Never a null value, which would delete the key from a compacted topic.
-            payload: Some(publish.event.payload.as_deref().unwrap_or_default()),
+            // A null value deletes the key from a compacted topic, so only Debezium's format has one.
+            payload: publish.event.payload.as_deref().or(self.options.debezium.is_none().then_some(&[])),
             key: publish.event.aggregate.id.as_deref(),
             timestamp: None,
             headers: Some(record::headers(&publish.event, &self.options)),

@@ -21,8 +21,15 @@ pub fn check_topic_name(name: &str) -> Result<(), KafkaError> {
     )))
 }
 
-/// Returns the envelope's headers, with the names of the CloudEvents binding for Kafka (binary mode).
+/// Returns the envelope's headers, with the names of the CloudEvents binding for Kafka (binary mode). An event in
+/// Debezium's format already has its final headers.
 pub(super) fn headers(event: &Event, options: &DestinationOptions) -> OwnedHeaders {
+    if options.debezium.is_some() {
+        let add = |record: OwnedHeaders, (key, value): &(String, String)| {
+            record.insert(Header { key, value: Some(value) })
+        };
+        return event.headers.iter().fold(OwnedHeaders::new_with_capacity(event.headers.len()), add);
+    }
     let mut headers = envelope::headers(event, &options.source);
     if event.event_type.is_empty() {
         // Such an event is no CloudEvent, but a record has no other place for its id.

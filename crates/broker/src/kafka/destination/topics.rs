@@ -45,18 +45,34 @@ impl Topics {
 
     /// Decides whether a publish that began at `started` is sent, and chooses the partition of a record without
     /// a key if some partitions are unavailable. Returns `None` if the topic must be looked up first.
-    pub(super) fn admit(&self, publish: &Publish, started: Instant) -> Option<Result<Option<i32>, Outcome>> {
+    pub(super) fn admit(
+        &self,
+        publish: &Publish,
+        named: Option<i32>,
+        started: Instant,
+    ) -> Option<Result<Option<i32>, Outcome>> {
         let (name, mut state) = (&publish.route.key, self.lock());
+        let has_partition = |topic: &Topic| topic.partitions.is_ok_and(|count| named < Some(count));
         let known =
-            state.known.get_mut(name).filter(|topic| topic.partitions.is_ok() || topic.checked >= started);
+            state.known.get_mut(name).filter(|topic| has_partition(topic) || topic.checked >= started);
         let Some(topic) = known else {
             state.want(name);
             return None;
         };
+        if let (Some(partition), Ok(count)) = (named, topic.partitions)
+            && partition >= count
+        {
+            let reason =
+                format!("topic {name} has no partition {partition}; add partitions, or correct the event");
+            return Some(Err(Outcome::Rejected { reason }));
+        }
         if topic.partitions.is_ok() && topic.leaderless.is_empty() && topic.failing.is_empty() {
-            return Some(Ok(None));
+            return Some(Ok(named));
         }
         let admission = topic.partitions.and_then(|count| {
+            if let Some(partition) = named {
+                return topic.enter(partition).map(Some);
+            }
             if let Some(key) = &publish.event.aggregate.id {
                 return topic.enter(partition_of(key, count)).map(|_| None);
             }
@@ -71,7 +87,7 @@ impl Topics {
     }
 
     /// Returns the reason if a record that is waiting for its result has no leader, or no topic any more.
-    pub(super) fn stranded(&self, publish: &Publish) -> Option<Code> {
+    pub(super) fn stranded(&self, publish: &Publish, named: Option<i32>) -> Option<Code> {
         let (name, mut state) = (&publish.route.key, self.lock());
         if state.known.get(name)?.checked.elapsed() >= PROBE_INTERVAL {
             state.want(name);
@@ -81,7 +97,7 @@ impl Topics {
             Ok(count) => count,
             Err(code) => return (!outcome::is_batch_error(code)).then_some(code),
         };
-        let partition = partition_of(publish.event.aggregate.id.as_ref()?, count);
+        let partition = named.or_else(|| Some(partition_of(publish.event.aggregate.id.as_ref()?, count)))?;
         topic.leaderless.contains(&partition).then_some(Code::LeaderNotAvailable)
     }
 

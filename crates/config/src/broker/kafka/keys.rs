@@ -14,6 +14,19 @@ sections! {
         pub content_type: Option<String>,
         pub topic: Vec<RawTopic>,
         pub group: Vec<RawGroup>,
+        pub debezium: Option<RawDebezium>,
+    }
+
+    pub struct RawDebezium {
+        pub key_converter: Option<String>,
+        pub value_converter: Option<String>,
+        pub numeric_key: bool,
+        pub mysql_json: bool,
+        pub expand_json_payload: bool,
+        pub tombstone_on_empty_payload: bool,
+        pub envelope: Vec<String>,
+        pub numeric_fields: Vec<String>,
+        pub partition_header: Option<String>,
     }
 
     pub struct RawTopic {

@@ -55,6 +55,9 @@ pub fn check_dead_letter(
         "is the topic that this consumer reads, so its dead letters would return forever"
     } else if cluster.topic(topic).is_some_and(|topic| topic.compacted) {
         "is compacted, so Kafka would keep only the last dead letter of each key"
+    } else if cluster.options.debezium.is_some() {
+        let text = "Debezium's format would change the dead letter: use a second destination without it";
+        return checker.reject(&key, text);
     } else {
         return;
     };

@@ -1,0 +1,193 @@
+//! The records of Debezium's outbox router, as Kafka Connect's converters write them.
+
+use consign_core::event::Event;
+
+mod json;
+
+/// A Kafka Connect converter. It decides the bytes of a key or value, and therefore the partition of a key.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Converter {
+    /// `StringConverter`, which writes the column's text. For a binary payload, use this too.
+    #[default]
+    String,
+    /// `JsonConverter` with `schemas.enable = false`, which writes text as a JSON string, and NULL as `null`.
+    Json,
+}
+
+/// The settings of the Debezium connector that a destination replaces.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "each is an independent setting")]
+pub struct DebeziumFormat {
+    /// `key.converter`.
+    pub key_converter: Converter,
+    /// `value.converter`.
+    pub value_converter: Converter,
+    /// Whether the aggregate id column is a number, which [`Converter::Json`] writes without quotes.
+    pub numeric_key: bool,
+    /// Whether the payload column has MySQL's type JSON, which Debezium formats differently from a SELECT.
+    pub mysql_json: bool,
+    /// `table.expand.json.payload`. Needs [`Converter::Json`] for values.
+    pub expand_json_payload: bool,
+    /// `route.tombstone.on.empty.payload`.
+    pub tombstone_on_empty_payload: bool,
+    /// The event headers that become fields of the value, after `payload`. Needs [`Converter::Json`] for values.
+    pub envelope: Vec<String>,
+    /// The fields of `envelope` that are written without quotes.
+    pub numeric_fields: Vec<String>,
+    /// The event header that holds the number of the record's partition.
+    pub partition_header: Option<String>,
+}
+
+impl DebeziumFormat {
+    /// Replaces the event's aggregate id, payload and headers with the record's key, value and headers. Returns
+    /// the partition if the event names one.
+    pub(super) fn convert(&self, event: &mut Event) -> Result<Option<i32>, String> {
+        let header = |name: &str| event.headers.iter().find(|it| it.0 == name).map(|it| it.1.as_str());
+        let partition = self.partition_header.as_deref().and_then(|name| Some((name, header(name)?)));
+        let partition = partition.map(|(name, text)| {
+            let number = text.parse().ok().filter(|number| *number >= 0);
+            number.ok_or_else(|| format!("the header {name:?} is not a partition number; correct the event"))
+        });
+        let partition = partition.transpose()?;
+
+        if self.mysql_json
+            && let Some(text) = event.payload.as_deref().and_then(|bytes| str::from_utf8(bytes).ok())
+        {
+            event.payload = Some(json::as_in_binlog(text).into());
+        }
+        // Java's `trim` removes spaces and control characters.
+        let is_blank = event.payload.as_ref().is_none_or(|bytes| bytes.iter().all(|byte| *byte <= b' '));
+        if self.tombstone_on_empty_payload && is_blank {
+            event.payload = None;
+        } else if self.value_converter == Converter::Json {
+            let text = event.payload.as_deref().map(str::from_utf8).transpose().map_err(|_| {
+                "the payload is not UTF-8 text; for binary payloads, set value_converter = \"string\""
+                    .to_owned()
+            })?;
+            let expanded = text.filter(|_| self.expand_json_payload).and_then(json::expand);
+            let mut value = expanded.unwrap_or_else(|| json::scalar(text, false));
+            if !self.envelope.is_empty() {
+                let fields = self.envelope.iter().map(|name| {
+                    let field = json::scalar(header(name), self.numeric_fields.contains(name));
+                    [",", &json::quote(name), ":", &field].concat()
+                });
+                value = format!("{{\"payload\":{value}{}}}", fields.collect::<String>());
+            }
+            event.payload = Some(value.into());
+        }
+        if self.key_converter == Converter::Json {
+            event.aggregate.id = Some(json::scalar(event.aggregate.id.as_deref(), self.numeric_key));
+        }
+        let is_placed =
+            |name: &String| self.envelope.contains(name) || self.partition_header.as_ref() == Some(name);
+        event.headers.retain(|(name, _)| name != "id" && !is_placed(name));
+        event.headers.insert(0, ("id".to_owned(), event.id.to_string()));
+        Ok(partition)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::envelope::tests::event;
+
+    fn converted(format: &DebeziumFormat, key: Option<&str>, payload: Option<&str>) -> Event {
+        let mut event = event();
+        event.headers =
+            [("type", "Paid"), ("shard", "7"), ("id", "forged")].map(|(a, b)| (a.into(), b.into())).into();
+        (event.aggregate.id, event.payload) =
+            (key.map(Into::into), payload.map(|text| text.to_owned().into()));
+        format.convert(&mut event).unwrap();
+        event
+    }
+
+    fn value(format: &DebeziumFormat, payload: Option<&str>) -> Option<String> {
+        converted(format, None, payload).payload.map(|bytes| String::from_utf8(bytes.into()).unwrap())
+    }
+
+    fn json() -> DebeziumFormat {
+        DebeziumFormat {
+            key_converter: Converter::Json,
+            value_converter: Converter::Json,
+            ..Default::default()
+        }
+    }
+
+    /// The expected bytes in these tests are those of Debezium 3.7.1: see `cargo xtask compare --wire`.
+    #[test]
+    fn keys_have_the_bytes_of_their_converter() {
+        let numeric = DebeziumFormat { numeric_key: true, ..json() };
+        for (format, id, key) in [
+            (&DebeziumFormat::default(), Some("42"), Some("42")),
+            (&DebeziumFormat::default(), None, None),
+            (&json(), Some("42"), Some(r#""42""#)),
+            (&json(), Some("é😀\"\\/\t\u{1f}"), Some(r#""é\uD83D\uDE00\"\\/\t\u001F""#)),
+            (&json(), None, Some("null")),
+            (&numeric, Some("-7"), Some("-7")),
+            (&numeric, Some("7,\"a\""), Some(r#""7,\"a\"""#)),
+        ] {
+            assert_eq!(converted(format, id, None).aggregate.id.as_deref(), key);
+        }
+    }
+
+    #[test]
+    fn values_have_the_bytes_of_their_converter() {
+        let (plain, json) = (DebeziumFormat::default(), json());
+        let mysql = DebeziumFormat { mysql_json: true, ..plain.clone() };
+        let expanded = DebeziumFormat { expand_json_payload: true, ..json.clone() };
+        let tombstones = DebeziumFormat { tombstone_on_empty_payload: true, ..json.clone() };
+        assert_eq!(value(&plain, None), None);
+        assert_eq!(value(&json, None).unwrap(), "null");
+        assert_eq!([None, Some(" \n")].map(|payload| value(&tombstones, payload)), [None, None]);
+        for (format, payload, expected) in [
+            (&plain, "not JSON", "not JSON"),
+            (&json, r#"{"a": 1}"#, r#""{\"a\": 1}""#),
+            (
+                &mysql,
+                r#"{"a": [1, 12.5], "b": "x, \\u001f: \u001f"}"#,
+                r#"{"a":[1,12.5],"b":"x, \\u001f: \u001F"}"#,
+            ),
+            (
+                &mysql,
+                "[12345678.9, 1e20, 3000000000, true]",
+                "[12345678.90000000037252902984619140625,100000000000000000000,3000000000,true]",
+            ),
+            (
+                &expanded,
+                r#"{"z": 12.50, "n": null, "l": [], "o": {}, "a": [null, 1]}"#,
+                r#"{"z":12.5,"o":{},"a":[null,1]}"#,
+            ),
+            (&expanded, r#"{"a": [1e3, 12345678.9, 0.00001]}"#, r#"{"a":[1000.0,1.23456789E7,1.0E-5]}"#),
+            (
+                &expanded,
+                r#"{"a": [{"x": 1}, {"y": 2, "z": null}]}"#,
+                r#"{"a":[{"x":1,"y":null},{"x":null,"y":2}]}"#,
+            ),
+            (&expanded, r#"{"a":[null]}"#, r#""{\"a\":[null]}""#),
+            (&expanded, r#"{"a":[1,"b"]}"#, r#""{\"a\":[1,\"b\"]}""#),
+            (&expanded, "[1, 2]", r#""[1, 2]""#),
+            (&expanded, "{", r#""{""#),
+        ] {
+            assert_eq!(value(format, Some(payload)).unwrap(), expected);
+        }
+        let deep = format!("{}1{}", r#"{"a":"#.repeat(20_000), "}".repeat(20_000));
+        assert!(value(&expanded, Some(&deep)).unwrap().starts_with('"'));
+    }
+
+    #[test]
+    fn headers_move_to_the_envelope_or_choose_the_partition() {
+        let mut format = DebeziumFormat { envelope: ["shard", "absent"].map(Into::into).into(), ..json() };
+        format.numeric_fields.push("shard".into());
+        let record = converted(&format, None, Some("x"));
+        assert_eq!(record.payload.unwrap(), r#"{"payload":"x","shard":7,"absent":null}"#);
+        assert_eq!(record.headers, [("id".into(), "e-1".into()), ("type".into(), "Paid".into())]);
+
+        format.partition_header = Some("p".into());
+        let partition =
+            |text: &str| format.convert(&mut Event { headers: vec![("p".into(), text.into())], ..event() });
+        assert_eq!(partition("3"), Ok(Some(3)));
+        assert!(["-1", "", "x", "3000000000"].into_iter().all(|text| partition(text).is_err()));
+    }
+}
