@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
 use crate::test::succeeds;
-use crate::{dependencies, workspace};
+use crate::{dependencies, torture, workspace};
 
 const MIB: u64 = 1 << 20;
 const BINARY_BYTES_MAX: u64 = 30 * MIB;
@@ -24,7 +24,7 @@ pub fn run(arguments: &[&str]) -> Result<ExitCode> {
     let target = Path::new(metadata["target_directory"].as_str().context("cargo names no target directory")?);
     let packages = metadata["packages"].as_array().context("cargo metadata lists no packages")?;
     match arguments {
-        [] => package(&build(target)?, packages, target)?,
+        [] => package(&build()?, packages, target)?,
         ["--binary", file] => package(Path::new(file), packages, target)?,
         ["--crates"] => verify_crates(packages, target)?,
         _ => bail!("usage: cargo xtask dist [--binary FILE | --crates]"),
@@ -32,10 +32,11 @@ pub fn run(arguments: &[&str]) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn build(target: &Path) -> Result<PathBuf> {
+/// Builds the binary of the packages, and returns its path.
+pub fn build() -> Result<PathBuf> {
     succeeds(workspace::cargo().args(["build", "--profile", "dist"]).args(SELECTION))
         .context("cannot build the binary")?;
-    Ok(target.join("dist/consign"))
+    Ok(torture::target_folder()?.join("dist/consign"))
 }
 
 fn package(binary: &Path, packages: &[Value], target: &Path) -> Result<()> {

@@ -1,12 +1,14 @@
-//! The task runner of this repository: `cargo xtask services|test|tidy|model|explore|mutants|fuzz|torture|dist`.
+//! The task runner of this repository: `cargo xtask services|test|tidy|model|explore|mutants|fuzz|torture|compare|dist`.
 //!
 //! - [`services`] runs real servers for the tests, from privately unpacked Debian packages.
 //! - [`test`] runs every CI check, including [`tidy`] (layout and style) and [`dependencies`] (`deny.toml`).
 //! - [`model`], [`simulate`], [`fuzz`] and [`torture`] start the model checker, the simulator, the fuzz
 //!   targets and the crash test.
+//! - [`compare`] measures consign against Debezium.
 //! - [`dist`] builds and checks the packages.
 //! - [`workspace`] locates the repository and cargo.
 
+mod compare;
 mod dependencies;
 mod dist;
 mod fuzz;
@@ -58,6 +60,15 @@ usage: cargo xtask <command>
         kill relays, consumers and servers under load, then audit the data (100000 events per round)
   torture --list [--json]      list the known faults and the tests that cover each
 
+  compare [--binary FILE] [--rounds N] [--events N] [--steady-seconds N] [--debezium-poll-ms N]
+          [--only NAME[/NAME...]]... [--json]
+        run Debezium and consign (FILE, or a dist build) in turn; print rates, CPU time, latency and memory
+        NAME: mysql postgres rabbitmq kafka backlog steady, as in `--only mysql/kafka --only backlog`
+        defaults: 5 rounds (1-100), backlogs of 50000 events (10000-1000000), 3 s of steady load (1-600),
+        and Debezium's poll.interval.ms at 10 under steady load (1-1000)
+  compare --wire [--binary FILE] [--only mysql|postgres] [--json]
+        check that Debezium and consign's preset write the same Kafka records for the same rows
+
   dist [--binary FILE]
         build the binary, or take FILE; write a tarball and a .deb to dist/, lint them, and run their demo
   dist --crates                run `cargo package` on every crate that can be published
@@ -77,8 +88,9 @@ fn main() -> ExitCode {
         ["mutants", rest @ ..] => simulate::mutants(rest),
         ["fuzz", rest @ ..] => fuzz::run(rest),
         ["torture", rest @ ..] => torture::run(rest),
+        ["compare", rest @ ..] if !rest.contains(&"--help") => compare::run(rest),
         ["dist", rest @ ..] => dist::run(rest),
-        [] | ["help" | "--help" | "-h"] => {
+        [] | ["help" | "--help" | "-h"] | ["compare", ..] => {
             print!("{USAGE}");
             return ExitCode::SUCCESS;
         }

@@ -59,10 +59,9 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         }),
         "down" => {
             let services = or(parse(names)?, &Service::ALL);
-            let isolated = site.isolated();
-            // Also stop the second set of servers, which a killed test run may have left behind.
-            if isolated.folder.exists() {
-                down(&isolated, &services)?;
+            // Also stop the further sets of servers, which a killed test run or comparison may have left behind.
+            for other in [site.isolated(), site.for_comparison()].iter().filter(|it| it.folder.exists()) {
+                down(other, &services)?;
             }
             down(&site, &services)?
         }

@@ -45,6 +45,8 @@ pub fn server(site: &Site, service: Service, program: &Program) -> Result<Comman
 fn java(site: &Site, service: Service, program: &Program, is_brief: bool) -> Result<Command> {
     let mut command = site.command(maven::java()?, service);
     command.args(["-Xmx512m", "-XX:+UseSerialGC", "-XX:-UsePerfData"]);
+    // `xtask compare` subtracts the CPU time of these threads, which it cannot read after they exit.
+    command.arg("-XX:-UseDynamicNumberOfCompilerThreads");
     command.args(if is_brief { maven::BRIEF_OPTIONS } else { &[] });
     command.args(
         ["defaultLogLevel=warn", "showDateTime=true"].map(|it| format!("-Dorg.slf4j.simpleLogger.{it}")),

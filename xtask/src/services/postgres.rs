@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use super::catalog::Service;
 use super::process::until;
 use super::program::{self, Program};
-use super::site::Site;
+use super::site::{Site, WAL_LEVEL};
 
 const BIN: &str = "usr/lib/postgresql/17/bin";
 
@@ -64,6 +64,7 @@ pub fn server(site: &Site, service: Service, program: &Program) -> Result<Comman
     // LLVM, which the JIT compiler needs, is not unpacked. The kept WAL lets a new replica catch up.
     command.args(["--unix-socket-directories=", "--jit=off", "--wal-keep-size=256MB"]);
     command.args(["--shared-buffers=512MB", "--max-connections=500", "--timezone=UTC"]);
+    command.args(std::env::var(WAL_LEVEL).map(|level| format!("--wal-level={level}")));
     if service.tls_port(site.port_base).is_some() {
         command.args(["--ssl=on", &format!("--ssl-cert-file={}/server.pem", tls.display())]);
         command.arg(format!("--ssl-key-file={}/server.key", tls.display()));

@@ -17,8 +17,10 @@ use crate::workspace;
 
 /// Set this variable to `never` to stop databases from flushing to disk at each commit.
 pub const FLUSH: &str = "CONSIGN_SERVICES_FLUSH";
+/// Set this variable to `logical` to let PostgreSQL feed Debezium.
+pub const WAL_LEVEL: &str = "CONSIGN_SERVICES_WAL_LEVEL";
 const PORT_BASE: u16 = 23000;
-/// The size of the port range that `catalog.rs` uses. The isolated servers use a second range of this size.
+/// The size of the port range that `catalog.rs` uses. Each further set of servers has a range of this size.
 const PORT_SPAN: u16 = 500;
 
 /// The settings read from the environment.
@@ -75,6 +77,15 @@ impl Site {
     /// Returns the site for a second set of servers, which tests can break without affecting the first set.
     pub fn isolated(&self) -> Self {
         Self { folder: self.folder.join("apart"), port_base: self.port_base + PORT_SPAN, ..self.clone() }
+    }
+
+    /// Returns the site for the servers of `xtask compare`, whose settings would slow the tests down.
+    pub fn for_comparison(&self) -> Self {
+        Self {
+            folder: self.folder.join("compare"),
+            port_base: self.port_base + 2 * PORT_SPAN,
+            ..self.clone()
+        }
     }
 
     /// Returns the environment variables that make a child xtask use this site.

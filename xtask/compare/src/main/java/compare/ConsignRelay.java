@@ -1,0 +1,89 @@
+package compare;
+
+import java.io.IOException;
+import java.lang.ProcessBuilder.Redirect;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+
+/** Configures consign and controls its process. */
+final class ConsignRelay implements Relay {
+    /** Variables with this prefix reach consign, so that its limits can be varied without a change here. */
+    static final String TUNING = "CONSIGN__RELAY__";
+
+    private final Path binary;
+    private final Path folder;
+    private Process process;
+
+    /** Writes a config with the given further sections, and creates consign's tables. */
+    ConsignRelay(Options options, Servers servers, Database database, Broker broker, String sections)
+            throws Exception {
+        binary = options.binary();
+        folder = servers.newFolder();
+        Files.writeString(folder.resolve("consign.toml"), """
+                [store]
+                url = '%s'
+                [relay]
+                mode = 'exclusive'
+                [[route]]
+                event_type = '*'
+                destination = 'broker'
+                key = 'outbox.event.{aggregate_type}'
+                [destination.broker]
+                %s%s""".formatted(database.consignUrl(), broker.consignDestination(), sections));
+        run("migrate");
+    }
+
+    /** Returns the sections for an append-only table, whose failed events go to a table of their own. */
+    static String appendOnly(String table) {
+        return "[[outbox]]\nname = '%1$s'\ntable = '%1$s_retry'\n[outbox.append_only]\ntable = '%1$s'\n"
+                .formatted(table);
+    }
+
+    /** Returns the section that selects Debezium's wire format. */
+    static String preset(String keyConverter, String valueConverter) {
+        return "[destination.broker.debezium]\nkey_converter = '%s'\nvalue_converter = '%s'\n"
+                .formatted(keyConverter, valueConverter);
+    }
+
+    /** Allows consign to publish the rows that the append-only table holds at its first start. */
+    void adopt() throws Exception {
+        run("adopt", "--existing-rows", "publish");
+    }
+
+    private void run(String... arguments) throws Exception {
+        Path log = folder.resolve("log");
+        Process command = Servers.spawn(command(arguments).redirectError(log.toFile()));
+        Wait.until("`consign " + arguments[0] + "`", () -> !command.isAlive());
+        if (command.exitValue() != 0) {
+            throw new IllegalStateException("`consign " + arguments[0] + "` failed:\n" + Files.readString(log));
+        }
+    }
+
+    private ProcessBuilder command(String... arguments) {
+        List<String> command = new ArrayList<>(List.of(arguments));
+        command.add(0, binary.toString());
+        ProcessBuilder builder = new ProcessBuilder(command).directory(folder.toFile());
+        // Any other variable could point consign at a database that is not ours.
+        builder.environment().keySet().removeIf(name -> !name.startsWith(TUNING));
+        builder.environment().put("CONSIGN_LOG", "warn");
+        return builder.redirectOutput(Redirect.DISCARD);
+    }
+
+    @Override
+    public void start() throws IOException {
+        process = Servers.spawn(command("relay").redirectError(Redirect.INHERIT));
+    }
+
+    @Override
+    public void stop() throws Exception {
+        process().destroy();
+        Wait.until("consign to stop", () -> !process.isAlive());
+    }
+
+    @Override
+    public ProcessHandle process() {
+        return Relay.alive("consign", process);
+    }
+}

@@ -1,0 +1,47 @@
+package compare;
+
+import java.util.EnumMap;
+import java.util.Locale;
+import java.util.Map;
+
+/** What is measured for a contender in one round. The lower-case name is the key in the JSON output. */
+enum Figure {
+    PER_SECOND("per second", 0),
+    RATIO_TO_DEBEZIUM("/ Debezium", 2),
+    CPU_US("CPU µs", 0),
+    CPU_RATIO("CPU / Debezium", 2),
+    DATABASE_CPU_US("database", 0),
+    BROKER_CPU_US("broker", 0),
+    RELAY_CPU_US("relay", 0),
+    JIT_CPU_US("(JIT)", 0),
+    POSTPONED_CPU_US("postponed µs", 0),
+    POSTPONED_SECONDS("postponed s", 1),
+    LATENCY_MEDIAN_MS("median ms", 1),
+    LATENCY_P99_MS("p99 ms", 1),
+    MEMORY_MIB("MiB", 0),
+    OTHERS_PERCENT("others %", 0);
+
+    final String title;
+    private final int decimals;
+
+    Figure(String title, int decimals) {
+        this.title = title;
+        this.decimals = decimals;
+    }
+
+    String format(double value) {
+        return String.format(Locale.ROOT, "%." + decimals + "f", value);
+    }
+
+    /** Returns the rate and the CPU time per event of an interval. */
+    static Map<Figure, Double> of(Usage used, long events) {
+        return new EnumMap<>(Map.of(
+                PER_SECOND, events / used.seconds(),
+                CPU_US, used.total() / events,
+                DATABASE_CPU_US, used.database() / events,
+                BROKER_CPU_US, used.broker() / events,
+                RELAY_CPU_US, used.relay() / events,
+                JIT_CPU_US, used.compilers() / events,
+                OTHERS_PERCENT, used.othersPercent()));
+    }
+}

@@ -1,0 +1,92 @@
+package compare;
+
+import java.io.Closeable;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.ByteArrayDeserializer;
+
+/** Kafka topics of twelve partitions, which are read without a consumer group. */
+final class KafkaTopics implements Broker {
+    private static final int PARTITIONS = 12;
+
+    private final int port;
+    private final List<String> names;
+    private final List<TopicPartition> partitions = new ArrayList<>();
+    private final KafkaConsumer<byte[], byte[]> consumer;
+
+    KafkaTopics(int port, List<String> names) throws ExecutionException, InterruptedException {
+        this.port = port;
+        this.names = names;
+        Map<String, Object> settings = Map.of("bootstrap.servers", "127.0.0.1:" + port);
+        try (Admin admin = Admin.create(settings)) {
+            var existing = admin.listTopics().names().get();
+            var missing = names.stream().filter(name -> !existing.contains(name));
+            admin.createTopics(missing.map(name -> new NewTopic(name, PARTITIONS, (short) 1)).toList()).all().get();
+        }
+        for (String name : names) {
+            for (int partition = 0; partition < PARTITIONS; partition++) {
+                partitions.add(new TopicPartition(name, partition));
+            }
+        }
+        // A fetch that waits for records delays the next request on its connection, such as that of unread().
+        consumer = new KafkaConsumer<>(
+                Map.of("bootstrap.servers", "127.0.0.1:" + port, "fetch.max.wait.ms", "20"),
+                new ByteArrayDeserializer(),
+                new ByteArrayDeserializer());
+        consumer.assign(partitions);
+    }
+
+    @Override
+    public void reset() {
+        consumer.endOffsets(partitions).forEach(consumer::seek);
+    }
+
+    @Override
+    public long unread() {
+        return consumer.endOffsets(partitions).entrySet().stream()
+                .mapToLong(end -> end.getValue() - consumer.position(end.getKey()))
+                .sum();
+    }
+
+    Iterable<ConsumerRecord<byte[], byte[]>> poll() {
+        return consumer.poll(Duration.ofMillis(20));
+    }
+
+    @Override
+    public Closeable read(Consumer<byte[]> reader) {
+        AtomicBoolean closed = new AtomicBoolean();
+        Runnable loop = () -> {
+            while (!closed.get()) {
+                poll().forEach(record -> reader.accept(record.value()));
+            }
+        };
+        CompletableFuture<Void> done = CompletableFuture.runAsync(loop, task -> new Thread(task).start());
+        return () -> {
+            closed.set(true);
+            done.join();
+        };
+    }
+
+    @Override
+    public String consignDestination() {
+        String topic = "{ name = '%s', partitions = " + PARTITIONS + ", replicas = 1 }";
+        String topics = String.join(", ", names.stream().map(topic::formatted).toList());
+        return "type = 'kafka'\nurl = 'kafka://127.0.0.1:" + port + "'\ntopic = [" + topics + "]\n";
+    }
+
+    @Override
+    public void close() {
+        consumer.close();
+    }
+}

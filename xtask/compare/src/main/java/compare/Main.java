@@ -1,0 +1,76 @@
+package compare;
+
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Runs Debezium and consign in turn on the same servers. {@code cargo xtask compare} starts this program.
+ *
+ * <ul>
+ *   <li>{@link Options} is the command line, and {@link Servers} starts and removes the servers.
+ *   <li>{@link Pair} runs the rounds for one {@link Database} and one {@link Broker}. The workloads
+ *       {@link Backlog} and {@link Steady} run on a {@link Stage}, and {@link Report} prints each {@link Figure}.
+ *   <li>{@link Relay} controls the process of a {@link Contender}. {@link DebeziumEngineMain} is the program
+ *       in Debezium's process, and publishes through a {@link Sink}.
+ *   <li>{@link Events} and {@link Load} write events, {@link Arrivals} checks that they arrive, and
+ *       {@link Usage} reads the CPU time and memory of the processes.
+ *   <li>{@link Wire} compares the Kafka records of both relays for the {@link WireRows}.
+ * </ul>
+ */
+public final class Main {
+    private Main() {}
+
+    public static void main(String[] arguments) {
+        Options options;
+        try {
+            options = Options.parse(List.of(arguments));
+        } catch (IllegalArgumentException error) {
+            progress(error.getMessage() + "; `cargo xtask help` lists the options");
+            System.exit(2);
+            return;
+        }
+        if (Boolean.getBoolean("compare.checkOptions")) {
+            return;
+        }
+        int code = 1;
+        try {
+            code = run(options) ? 0 : 1;
+        } catch (IllegalStateException error) {
+            progress("error: " + error.getMessage());
+        } catch (Exception error) {
+            progress("error: " + error);
+            error.printStackTrace();
+        } finally {
+            // Runs the shutdown hook of Servers, although the clients' threads may still be alive.
+            System.exit(code);
+        }
+    }
+
+    private static boolean run(Options options) throws Exception {
+        Servers servers = Servers.start(options);
+        if (options.wire()) {
+            return new Wire(options, servers).run();
+        }
+        List<Pair.Result> results = new ArrayList<>();
+        try {
+            for (Database.Kind database : options.databases()) {
+                for (Broker.Kind broker : options.brokers()) {
+                    results.add(Pair.run(options, servers, database, broker));
+                }
+            }
+        } finally {
+            // A failure must not discard the pairs that were already measured.
+            if (!results.isEmpty()) {
+                Report.print(options, servers, results);
+            }
+        }
+        return true;
+    }
+
+    /** Prints to stderr, because stdout is reserved for the results. */
+    static void progress(String message) {
+        if (!Servers.isStopping()) {
+            System.err.println("compare: " + message);
+        }
+    }
+}
