@@ -69,11 +69,11 @@ impl Counter {
 
 /// A value that can rise and fall. It is unknown until first set.
 #[derive(Debug)]
-pub struct Gauge(AtomicU64);
+pub struct Gauge(AtomicU64, Mutex<Option<String>>);
 
 impl Default for Gauge {
     fn default() -> Self {
-        Self(AtomicU64::new(f64::NAN.to_bits()))
+        Self(AtomicU64::new(f64::NAN.to_bits()), Mutex::default())
     }
 }
 
@@ -81,6 +81,11 @@ impl Gauge {
     /// Sets the value. `None` makes it unknown.
     pub fn set(&self, now: Option<f64>) {
         self.0.store(now.unwrap_or(f64::NAN).to_bits(), Ordering::Relaxed);
+    }
+
+    /// Records why the gauge has its value, such as an error text. Only the dashboard shows it.
+    pub fn explain(&self, cause: Option<String>) {
+        *self.1.lock().unwrap_or_else(PoisonError::into_inner) = cause;
     }
 
     /// Adds `by` to the value. An unknown value counts as 0.
@@ -179,6 +184,17 @@ impl Registry {
         gauge = Gauge;
         /// Returns the histogram of a series, creating it if needed.
         histogram = Histogram;
+    }
+
+    /// Returns the texts given to [`Gauge::explain`].
+    pub fn causes(&self) -> Vec<((Metric, Labels), String)> {
+        let all = self.instruments.lock().unwrap_or_else(PoisonError::into_inner);
+        let causes = all.iter().filter_map(|(series, instrument)| {
+            let Instrument::Gauge(gauge) = instrument else { return None };
+            let cause = gauge.1.lock().unwrap_or_else(PoisonError::into_inner).clone()?;
+            Some((series.clone(), cause))
+        });
+        causes.collect()
     }
 
     /// Returns the current values. Gauges with an unknown value are omitted.

@@ -7,16 +7,17 @@ const all = (selector) => [...document.querySelectorAll(selector)];
 
 // Poll instead of streaming: browsers allow six connections per host, so a seventh tab would hang.
 async function renew() {
-  const answer = await fetch(document.body.dataset.liveFrom, { signal: AbortSignal.timeout(LIVE_WITHIN) });
+  const range = new URLSearchParams(location.search).get("range");
+  const url = document.body.dataset.liveFrom + (range ? `?${new URLSearchParams({ range })}` : "");
+  const answer = await fetch(url, { signal: AbortSignal.timeout(LIVE_WITHIN) });
   const texts = await answer.json();
   const places = all("[data-live]");
   for (const place of places) {
     const text = texts[place.dataset.live];
-    if (text === undefined) place.closest(".notice")?.setAttribute("hidden", "");
-    else if (place.tagName === "path") place.setAttribute("d", text);
-    else if (place.textContent !== text) place.textContent = text;
+    place.closest(".notice")?.toggleAttribute("hidden", text === undefined);
+    if (text !== undefined && place.textContent !== text) place.textContent = text;
   }
-  const shown = new Set(places.filter((place) => !place.closest("[hidden]")).map((place) => place.dataset.live));
+  const shown = new Set(places.map((place) => place.dataset.live));
   const hasNews = document.body.dataset.page === "" && Object.keys(texts).some((name) => !shown.has(name));
   if (hasNews && !document.activeElement.matches("input")) location.reload();
 }

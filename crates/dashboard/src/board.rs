@@ -1,12 +1,13 @@
-//! Metrics of all processes, and their history for charts. Each process writes its metrics to
+//! Metrics of all processes. Each process writes its metrics to
 //! `consign_process` and reads those of the others, so that every dashboard shows the whole deployment.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use consign::metrics::catalog::{ACCEPTING, DELIVERIES, EVENTS, PUBLISHES};
-use consign::metrics::{Metric, Snapshot, Value};
+use consign::metrics::catalog::{ACCEPTING, PUBLISHES};
+use consign::metrics::{Labels, Metric, Snapshot, Value};
+use consign_operations::output::shortened;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
@@ -19,10 +20,8 @@ const FAILURE_SNAPSHOTS: usize = 30;
 const EXCHANGE_EVERY: Duration = Duration::from_secs(5);
 /// A process is removed from the list if it has not reported for this long.
 const REPORT_TTL: Duration = Duration::from_secs(20);
-/// Number of points in a chart.
-pub const POINTS: u16 = 240;
-/// The periods that the charts cover.
-const PERIODS: [Duration; 2] = [Duration::from_hours(1), Duration::from_hours(24)];
+/// Maximum number of characters in the cause of an alert.
+const CAUSE_MAX: usize = 300;
 
 /// One process's report. Different releases may run side by side, so every field has a default.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -36,21 +35,21 @@ pub struct Process {
     levels: BTreeMap<String, f64>,
     /// Counter increases per second.
     rates: BTreeMap<String, f64>,
+    /// The error texts behind some of the gauges.
+    causes: BTreeMap<String, String>,
 }
 
 /// The combined metrics of all processes.
 #[derive(Debug, Default)]
-pub struct Figures(BTreeMap<String, f64>);
-
-/// One value for each step: outbox, publish and consume.
-pub type Point = [Option<f64>; 3];
+pub struct Figures {
+    numbers: BTreeMap<String, f64>,
+    causes: BTreeMap<String, String>,
+}
 
 pub struct Board {
     own: Mutex<Process>,
     /// The other processes, or the error from reading them. `None` before the first read.
     others: Mutex<Option<Result<Vec<Process>, String>>>,
-    /// For each of [`PERIODS`], the peak values of each time step, with the step's number since startup.
-    past: Mutex<[VecDeque<(u128, Point)>; 2]>,
 }
 
 impl Board {
@@ -61,7 +60,7 @@ impl Board {
             version: VERSION.into(),
             ..Process::default()
         };
-        Self { own: Mutex::new(own), others: Mutex::default(), past: Mutex::default() }
+        Self { own: Mutex::new(own), others: Mutex::default() }
     }
 
     /// Returns all processes, starting with this one.
@@ -76,8 +75,9 @@ impl Board {
 
     /// Combines all processes by adding their rates and taking the worst value of each gauge.
     pub fn figures(&self) -> Figures {
-        let mut all = BTreeMap::new();
-        for Process { levels, rates, .. } in self.processes() {
+        let (mut all, mut all_causes) = (BTreeMap::new(), BTreeMap::new());
+        for Process { levels, rates, causes, .. } in self.processes() {
+            all_causes.extend(causes);
             for (series, rate) in rates {
                 *all.entry(series).or_default() += rate;
             }
@@ -86,40 +86,54 @@ impl Board {
                 all.entry(series).and_modify(|known| *known = worse(*known, level)).or_insert(level);
             }
         }
-        Figures(all)
+        Figures { numbers: all, causes: all_causes }
     }
 
-    /// Returns one step's points for the last hour and the last day, oldest first.
-    pub fn charts(&self, handoff: usize) -> [Vec<Option<f64>>; 2] {
-        lock(&self.past).each_ref().map(|points| points.iter().map(|(_, point)| point[handoff]).collect())
+    /// Returns whether this process is `consign dashboard`, which neither publishes nor consumes.
+    pub fn only_serves(&self) -> bool {
+        lock(&self.own).command == "dashboard"
     }
 
-    fn record(&self, since_start: Duration, now: Point) {
-        for (points, period) in lock(&self.past).iter_mut().zip(PERIODS) {
-            let step = since_start.as_millis() * u128::from(POINTS) / period.as_millis();
-            match points.back_mut().filter(|(last, _)| *last == step) {
-                Some((_, point)) => {
-                    *point = [0, 1, 2].map(|at| point[at].into_iter().chain(now[at]).reduce(f64::max));
-                }
-                None => points.push_back((step, now)),
-            }
-            points.drain(..points.len().saturating_sub(POINTS.into()));
-        }
+    /// Returns false if this process can leave the backlog's history to a relay or consumer with the same figures.
+    pub fn records_backlog(&self) -> bool {
+        !self.only_serves() || self.processes().iter().all(|process| process.command == "dashboard")
     }
+}
+
+/// Joins a metric's name and label values with spaces.
+fn key((metric, labels): &(Metric, Labels)) -> String {
+    labels.iter().fold(metric.name.to_owned(), |name, (_, value)| name + " " + &word(value))
+}
+
+/// Replaces the spaces that the name of a queue may contain.
+fn word(label: &str) -> String {
+    label.replace(' ', "\u{a0}")
+}
+
+fn matching<'f, T>(
+    all: &'f BTreeMap<String, T>,
+    metric: Metric,
+    labels: &'f [&str],
+) -> impl Iterator<Item = (&'f str, &'f T)> {
+    all.range(format!("{} ", metric.name)..format!("{}!", metric.name)).filter_map(move |(series, found)| {
+        let mut values = series.split(' ').skip(1).peekable();
+        let first = *values.peek()?;
+        values
+            .zip(labels)
+            .all(|(value, wanted)| *wanted == "*" || value == word(wanted))
+            .then_some((first, found))
+    })
 }
 
 impl Figures {
     /// Returns the first label and value of each series that starts with `labels`, where `*` matches any.
     pub fn each<'f>(&'f self, metric: Metric, labels: &'f [&str]) -> impl Iterator<Item = (&'f str, f64)> {
-        let named = self.0.range(format!("{} ", metric.name)..format!("{}!", metric.name));
-        named.filter_map(move |(series, number)| {
-            let mut values = series.split(' ').skip(1).peekable();
-            let first = *values.peek()?;
-            values
-                .zip(labels)
-                .all(|(value, wanted)| ["*", value].contains(wanted))
-                .then_some((first, *number))
-        })
+        matching(&self.numbers, metric, labels).map(|(first, number)| (first, *number))
+    }
+
+    /// Returns the error text behind the first matching series that has one.
+    pub fn cause(&self, metric: Metric, labels: &[&str]) -> Option<String> {
+        matching(&self.causes, metric, labels).next().map(|(_, cause)| cause.clone())
     }
 
     /// Sums the matching series, or returns `None` if there are none.
@@ -128,7 +142,7 @@ impl Figures {
     }
 }
 
-/// Updates this process's report and the charts from memory.
+/// Updates this process's report from memory.
 pub async fn count(dashboard: Arc<Dashboard>) {
     let (board, started) = (&dashboard.board, Instant::now());
     let mut recent = VecDeque::from([(Snapshot::default(), started)]);
@@ -140,16 +154,11 @@ pub async fn count(dashboard: Arc<Dashboard>) {
             let mut own = lock(&board.own);
             own.update(before, &now, then.elapsed(), dashboard.health.unready());
             own.average_failures(oldest, &now, since.elapsed());
+            let causes = dashboard.registry.causes().into_iter();
+            own.causes = causes.map(|(series, cause)| (key(&series), shortened(&cause, CAUSE_MAX))).collect();
         }
         recent.push_back((now, Instant::now()));
         recent.drain(..recent.len().saturating_sub(FAILURE_SNAPSHOTS));
-        let figures = board.figures();
-        let point = [
-            figures.sum(EVENTS, &["*", "new"]),
-            figures.sum(PUBLISHES, &["*", "*", "confirmed"]),
-            figures.sum(DELIVERIES, &["*", "applied"]),
-        ];
-        board.record(started.elapsed(), point);
     }
 }
 
@@ -167,8 +176,8 @@ impl Process {
     fn update(&mut self, before: &Snapshot, now: &Snapshot, between: Duration, unready: Vec<String>) {
         self.unready = unready;
         self.levels.clear();
-        for (series @ (metric, labels), value) in &now.0 {
-            let name = labels.iter().fold(metric.name.to_owned(), |name, (_, value)| name + " " + value);
+        for (series, value) in &now.0 {
+            let name = key(series);
             match (value, before.0.get(series)) {
                 (Value::Gauge(level), _) => self.levels.insert(name, *level),
                 (Value::Counter(total), Some(Value::Counter(earlier))) => {
@@ -217,6 +226,7 @@ pub async fn leave(dashboard: &Dashboard) -> anyhow::Result<()> {
 #[cfg(test)]
 mod tests {
     use consign::metrics::Registry;
+    use consign::metrics::catalog::{DELIVERIES, EVENTS};
 
     use super::*;
 
@@ -236,7 +246,7 @@ mod tests {
         process.update(&now, &now, COUNT_EVERY, Vec::new());
         process.average_failures(&oldest, &now, Duration::from_mins(1));
 
-        let figures = Figures(process.rates);
+        let figures = Figures { numbers: process.rates, ..Figures::default() };
         assert_eq!(
             ["confirmed", "unknown"].map(|outcome| figures.sum(PUBLISHES, &["a", "b", outcome])),
             [Some(0.0), Some(0.05)]
@@ -267,18 +277,5 @@ mod tests {
             (Some(9.0), None)
         );
         assert_eq!(figures.sum(ACCEPTING, &["main"]), Some(0.0));
-    }
-
-    #[test]
-    fn charts_keep_their_size_for_days_and_lose_no_peak() {
-        let board = Board::new("a", "run");
-        for second in (0..2 * 86_400).step_by(5) {
-            board.record(Duration::from_secs(second), [Some(f64::from(second == 100_005)), None, None]);
-        }
-
-        let [hour, day] = board.charts(0);
-
-        assert_eq!((hour.len(), day.len()), (POINTS.into(), POINTS.into()));
-        assert!(day.contains(&Some(1.0)) && !hour.contains(&Some(1.0)));
     }
 }

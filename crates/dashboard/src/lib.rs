@@ -1,7 +1,7 @@
 //! The HTTP interface of a running process: metrics, health checks and the web dashboard.
 //!
 //! - State: [`health`] tracks liveness and readiness, [`sampler`] polls databases and brokers so that scrapes
-//!   are served from memory, and `board` combines the metrics of all processes.
+//!   are served from memory, `board` combines the metrics of all processes, and `history` stores them for charts.
 //! - HTTP: `server` accepts requests, `access` authenticates them, `pages` renders HTML, and `otlp` exports
 //!   telemetry.
 //! - Background work: `schedule` runs reconciliation, and `bulk` requeues dead letters in steps.
@@ -23,6 +23,7 @@ mod access;
 mod board;
 mod bulk;
 pub mod health;
+mod history;
 mod otlp;
 mod pages;
 mod reply;
@@ -32,6 +33,7 @@ mod server;
 
 use board::Board;
 use health::Health;
+use history::History;
 use schedule::Schedule;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -68,6 +70,7 @@ pub struct Dashboard {
     stuck: Mutex<BTreeMap<String, Groups>>,
     store: OnceCell<Store>,
     board: Board,
+    history: History,
     schedule: Schedule,
     collector: OnceLock<otlp::Exporter>,
 }
@@ -93,6 +96,7 @@ impl Dashboard {
             stuck: Mutex::default(),
             store: OnceCell::new(),
             board: Board::new(&process_name(), part.command),
+            history: History::default(),
             schedule: Schedule::default(),
             collector: OnceLock::new(),
         }
@@ -127,8 +131,9 @@ impl Dashboard {
         self.collector.get().is_some() || self.config.dashboard.is_some()
     }
 
-    /// Starts the tasks that coordinate with other processes: sharing metrics and reconciling.
+    /// Starts the tasks that coordinate with other processes: sharing metrics and history, and reconciling.
     pub fn join_others(self: &Arc<Self>, tasks: &mut JoinSet<()>) {
+        tasks.spawn(history::keep(Arc::clone(self)));
         if self.config.dashboard.is_some() {
             tasks.spawn(board::exchange(Arc::clone(self)));
         }
@@ -137,9 +142,10 @@ impl Dashboard {
         }
     }
 
-    /// Deregisters this process and flushes telemetry. If that fails, the registration soon expires.
+    /// Deregisters this process and flushes history and telemetry. If that fails, the registration soon expires.
     pub async fn leave(&self) {
-        let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, board::leave(self)).await;
+        let reports = futures_util::future::join(board::leave(self), history::flush(self));
+        let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, reports).await;
         let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, otlp::flush(self)).await;
     }
 

@@ -25,7 +25,9 @@ use crate::access::{AuthMethod, Gate};
 use crate::bulk::Task;
 use crate::reply::Reply;
 
+mod alerts;
 mod audit;
+mod charts;
 mod conflicts;
 mod dead;
 mod doctor;
@@ -127,6 +129,7 @@ impl Site {
         let page = match (visit.page, visit.subject.is_some()) {
             ("", false) => return overview::show(visit),
             ("live", false) => return overview::live(visit),
+            ("history", false) => return charts::points(visit),
             ("doctor", false) => return doctor::show(visit),
             ("login" | "logout", false) => return Reply::see_other(&visit.link("", &[])),
             ("task", true) => {

@@ -1,23 +1,26 @@
 //! Polls databases and brokers for metrics that a process cannot count itself. Scrapes share the results.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use consign::metrics::catalog::{
     BLOCKED_AGGREGATES, EFFECTS_OPEN, EVENTS, FAILING_EVENTS, FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING,
-    QUEUE_CONSUMERS, QUEUE_MESSAGES, QUEUE_PARTITIONS, UNROUTED_EVENTS,
+    OTHER_QUEUE_MESSAGES, QUEUE_CONSUMERS, QUEUE_MESSAGES, QUEUE_PARTITIONS, UNROUTED_EVENTS,
 };
 use consign::metrics::{Gauge, Metric};
 use consign::partitions::RelayOutbox;
 use consign_config::parts::{Broker, Counter};
 use consign_config::{Config, unhandled_name};
 use consign_core::ports::StoreError;
-use consign_operations::stuck::{self, Cause};
+use consign_core::route::DestinationName;
+use consign_operations::dead::dead_letter_queues;
+use consign_operations::stuck::{self, Cause, Group};
+use consign_store::record::DeadFilter;
 use consign_store::status::{OpenDeliveries, UnsentRows};
 use consign_store::{Inbox, OrderedOutbox, Outbox};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::health::Health;
 use super::{Dashboard, HOME, lock, real, store_of};
@@ -168,6 +171,54 @@ pub fn poll_brokers(
     Ok(())
 }
 
+/// Returns the dead-letter queues and the declared queues that no consumer of the config reads.
+pub(crate) fn other_queues(config: &Config, destination: &DestinationName) -> BTreeSet<String> {
+    let declared = config.destinations.get(destination).map(|it| it.queue_names()).unwrap_or_default();
+    let is_read =
+        |queue: &str| config.consumers.iter().any(|it| it.source == *destination && it.queue == queue);
+    let senders =
+        config.consumers.iter().filter(|it| it.dead_letter.iter().any(|to| to.destination == *destination));
+    let unread = declared.into_iter().filter(|queue| !is_read(queue)).map(str::to_owned);
+    unread.chain(senders.flat_map(|consumer| dead_letter_queues(config, consumer))).collect()
+}
+
+/// Polls the depth of dead-letter queues and of queues that other services read. It never affects readiness.
+pub fn poll_other_queues(
+    broker: &Broker,
+    dashboard: &Dashboard,
+    tasks: &mut JoinSet<()>,
+) -> anyhow::Result<()> {
+    for name in dashboard.config.destinations.keys() {
+        let queues = other_queues(&dashboard.config, name).into_iter().map(|queue| {
+            let labels = [("destination", name.as_str()), ("queue", &queue)];
+            (dashboard.registry.gauge(OTHER_QUEUE_MESSAGES, &labels), queue, Instant::now())
+        });
+        let mut queues: Vec<_> = queues.collect();
+        if !queues.is_empty()
+            && let Some(mut counter) = broker.counter(&dashboard.config, name)?
+        {
+            tasks.spawn(async move {
+                let mut pace = Pace::default();
+                loop {
+                    let (started, mut answers) = (Instant::now(), true);
+                    for (gauge, queue, due) in queues.iter_mut().filter(|(.., due)| *due <= started) {
+                        let counted = counter.count(queue).await;
+                        // A broker logs each request for a queue that is missing or forbidden.
+                        if matches!(counted, Ok(None)) {
+                            *due = started + Duration::from_mins(1);
+                        }
+                        answers &= counted.is_ok();
+                        gauge.set(counted.ok().flatten().map(|depth| real(depth.messages)));
+                    }
+                    // Timeouts must not delay the first poll after an outage.
+                    sleep(if answers { pace.delay(started.elapsed(), DELAY) } else { DELAY.0 }).await;
+                }
+            });
+        }
+    }
+    Ok(())
+}
+
 /// Returns the consumer names, plus the names under which shared queues store unhandled messages.
 fn consumers(config: &Config) -> Vec<String> {
     let names = config.consumers.iter().map(|consumer| consumer.consumer.name().to_owned());
@@ -215,7 +266,7 @@ impl Poll {
     /// Updates the gauges and schedules the next poll. Returns `false` if the server is unavailable.
     async fn run(&mut self, health: &Health) -> bool {
         let started = Instant::now();
-        let answer = self.query.numbers().await;
+        let answer = self.query.numbers(&self.gauges).await;
         if matches!(answer, Err(QueryError::Unavailable)) {
             return false;
         }
@@ -233,13 +284,18 @@ impl Poll {
 }
 
 impl Query {
-    async fn numbers(&mut self) -> Result<Vec<Option<f64>>, QueryError> {
+    /// Returns a value for each of `gauges`, and gives them the error texts that explain the values.
+    async fn numbers(&mut self, gauges: &[Arc<Gauge>]) -> Result<Vec<Option<f64>>, QueryError> {
         Ok(match self {
             Self::OldestPending(outbox, _) => {
                 vec![Some(outbox.oldest_pending().await?.unwrap_or_default().as_secs_f64())]
             }
             Self::Unsent(outbox) => {
                 let UnsentRows { new, sending, dead } = outbox.unsent().await?;
+                if needs_cause(&gauges[2], dead) {
+                    let oldest = outbox.dead(&oldest_dead(None)).await.unwrap_or_default().pop();
+                    gauges[2].explain(oldest.and_then(|event| event.last_error));
+                }
                 [new, sending, dead].map(number).into()
             }
             Self::Stuck(outbox, name, dashboard) => {
@@ -247,9 +303,18 @@ impl Query {
                 let stuck = stuck::events(&config, outbox, SAMPLED_MAX).await;
                 lock(&dashboard.stuck).insert(name.clone(), stuck.clone().unwrap_or_default());
                 let stuck = stuck?;
-                let failing =
-                    config.destinations.keys().map(|to| stuck.count(Cause::Failed, Some(to.as_str())));
-                std::iter::once(stuck.count(Cause::NoRoute, None)).chain(failing).map(number).collect()
+                let oldest =
+                    stuck.groups.iter().max_by_key(|group| group.age).map(|group| group.error.clone());
+                dashboard.registry.gauge(OLDEST_PENDING, &[("outbox", name)]).explain(oldest);
+                let failing = config.destinations.keys().map(|to| (Cause::Failed, Some(to.as_str())));
+                let kinds = std::iter::once((Cause::NoRoute, None)).chain(failing).zip(gauges);
+                let counts = kinds.map(|((cause, target), gauge)| {
+                    let is_it = |group: &&Group| group.cause == cause && group.target.as_deref() == target;
+                    let largest = stuck.groups.iter().filter(is_it).max_by_key(|group| group.count);
+                    gauge.explain(largest.map(|group| group.error.clone()));
+                    number(stuck.count(cause, target))
+                });
+                counts.collect()
             }
             Self::Effects(outbox, provider) => {
                 let open = outbox.open_effects(provider, Duration::ZERO, 0).await?;
@@ -263,9 +328,20 @@ impl Query {
                 let open = inbox.open_deliveries().await?;
                 let of = |consumer: &str, kind: &str| {
                     let is_it = |open: &&OpenDeliveries| open.consumer == consumer && open.kind == kind;
-                    number(open.iter().find(is_it).map_or(0, |open| open.deliveries))
+                    open.iter().find(is_it).map_or(0, |open| open.deliveries)
                 };
-                consumers.iter().flat_map(|consumer| KINDS.map(|kind| of(consumer, kind))).collect()
+                for (consumer, [dead, _, parked]) in consumers.iter().zip(gauges.as_chunks::<3>().0) {
+                    if needs_cause(dead, of(consumer, "dead")) {
+                        let oldest = inbox.dead_deliveries(&oldest_dead(Some(consumer.clone()))).await;
+                        dead.explain(oldest.unwrap_or_default().pop().map(|delivery| delivery.reason));
+                    }
+                    if needs_cause(parked, of(consumer, "parked")) {
+                        let mut each = inbox.parked_messages(1).await.unwrap_or_default().into_iter();
+                        parked
+                            .explain(each.find(|it| it.consumer == *consumer).map(|message| message.detail));
+                    }
+                }
+                consumers.iter().flat_map(|consumer| KINDS.map(|kind| number(of(consumer, kind)))).collect()
             }
             Self::Queues(counter, consumers) => {
                 let mut numbers = Vec::new();
@@ -310,6 +386,15 @@ impl Query {
             Self::Unsent(_) | Self::Stuck(..) | Self::Effects(..) | Self::Order(_) | Self::Open(..) => true,
         }
     }
+}
+
+/// A cause costs a query, so it is read only when its count has changed.
+fn needs_cause(gauge: &Gauge, count: u64) -> bool {
+    count > 0 && gauge.get() != number(count)
+}
+
+fn oldest_dead(consumer: Option<String>) -> DeadFilter {
+    DeadFilter { consumer, unresolved_only: true, limit: 1, ..DeadFilter::default() }
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "gauges take numbers that may be unknown")]

@@ -16,7 +16,7 @@ pub mod letter;
 mod listing;
 
 pub use decision::{Decider, Verb, batches};
-pub use elsewhere::notes as notes_on_queues;
+pub use elsewhere::{dead_letter_queues, notes as notes_on_queues};
 pub use letter::{Letter, LetterId};
 pub use listing::{COUNTED_MAX, Filters, Listing};
 

@@ -36,7 +36,7 @@ pub use crate::driver::modules::*;
 pub use crate::driver::{Backend, Database, SqlxBackend};
 pub use crate::inbox::{Inbox, Transaction, demand};
 pub use crate::operators::{
-    criteria, destination, pause, reconcile, record, replay, retention, status, trace, walk,
+    criteria, destination, history, pause, reconcile, record, replay, retention, status, trace, walk,
 };
 pub use crate::outbox::append_only::{
     AppendOnlyOutbox, AppendOnlyTable, ExistingRows, Intake, IntakeStatus, PassedBy,

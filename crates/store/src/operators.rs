@@ -3,6 +3,7 @@
 pub(crate) mod audit;
 pub mod criteria;
 pub mod destination;
+pub mod history;
 pub mod pause;
 mod process;
 pub mod reconcile;

@@ -110,6 +110,9 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
             sampler::poll_brokers(&config, &broker, &dashboard, &mut monitoring)?;
         }
     }
+    if dashboard.is_exported() {
+        sampler::poll_other_queues(&broker, &dashboard, &mut monitoring)?;
+    }
     let purged_tables = outboxes.iter().map(|(_, outbox)| outbox.table().clone()).collect();
     let mut purging = retention::start(&config, purged_tables, &controls.shutdown);
     if let Some(settings) = config.api {

@@ -1,4 +1,4 @@
-//! Tests the dashboard in Chromium, and takes the screenshots for `docs/operations/dashboard.md`.
+//! Tests the dashboard in Chromium, and takes screenshots.
 
 mod driver;
 
@@ -21,6 +21,12 @@ async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escap
         "{LISTEN}token = [{{ name = \"mei\", file = \"mei.token\", role = \"operator\" }}]\n[reconcile]\nwork_folder = \"work\""
     ));
     site.history(60).await;
+    // 42 events a second, from 10 to 20 minutes ago.
+    site.run(
+        "INSERT INTO consign_history SELECT 10000000, began % 3600000000, began, 420, 0, 0, 0, 0, 0, 0, 0, 0, NULL, NULL
+         FROM (SELECT (unixepoch() / 10 - 60 - n) * 10000000 AS began FROM numbers)",
+    )
+    .await;
     let program = site.start();
     site.pay("e-42-again", 42, 7, 100).await;
     site.kill_deliveries(77..=79).await;
@@ -33,6 +39,7 @@ async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escap
     filter_by_form(&browser).await;
     navigate_by_keyboard(&browser).await;
     check_live_updates_in_the_seventh_tab(&browser, &site, &home).await;
+    check_charts(&browser, &home).await;
     check_saved_settings_and_phone_layout(&browser, &home).await;
 
     // Over plain HTTP to a host name, `Origin` is the only header that identifies the source of a form.
@@ -85,7 +92,7 @@ async fn check_live_updates_in_the_seventh_tab(browser: &Browser, site: &Site, h
         tabs.push(browser.devtools("Target.createTarget", json!({ "url": home, "newWindow": true })).await);
     }
     browser.open(home).await;
-    browser.shows("dead deliveries: 3").await;
+    browser.shows("dead letters: 3").await;
     browser.shows("conflicts: 1").await;
     browser.photograph("overview").await;
     browser.open(&format!("{home}/audit")).await;
@@ -100,6 +107,26 @@ async fn check_live_updates_in_the_seventh_tab(browser: &Browser, site: &Site, h
     for tab in tabs {
         browser.devtools("Target.closeTarget", tab).await;
     }
+}
+
+async fn check_charts(browser: &Browser, home: &str) {
+    /// Whether the first chart has a pixel in the colour of its first line.
+    const IS_DRAWN: &str = "(canvas => new Uint32Array(canvas.getContext('2d').getImageData(0, 0, canvas.width, \
+                            canvas.height).data.buffer).includes(0xffc45624))(document.querySelector('canvas'))";
+    browser.call("/se/log", json!({ "type": "browser" })).await;
+    browser.open(home).await;
+
+    browser.until(IS_DRAWN).await;
+    browser.shows("peak 42").await;
+    // A new alert reloads the page, which hides the tooltip until the mouse moves again.
+    let hover = "(area => (area.dispatchEvent(new MouseEvent('mousemove', { clientX: area.getBoundingClientRect().x + 9, \
+                 clientY: area.getBoundingClientRect().y + 9, movementX: 1 })), area.innerText))(document.querySelector('.u-over'))";
+    browser.until(&format!("{hover}.includes('published: 42')")).await;
+    assert_eq!(
+        browser.call("/se/log", json!({ "type": "browser" })).await,
+        json!([]),
+        "the policy is not violated"
+    );
 }
 
 async fn check_saved_settings_and_phone_layout(browser: &Browser, home: &str) {
@@ -166,7 +193,8 @@ async fn check_html_escaping(browser: &Browser, site: &Site, home: &str) {
         all("consumer_name business_key event_id existing_event_id comparison existing"),
         all("consumer_name business_key message_id message_type reason payload"),
         all("actor action subject detail"),
-        sql(&json!({ "name": MARKUP, "command": MARKUP, "version": MARKUP, "unready": [MARKUP] }).to_string()),
+        sql(&json!({ "name": MARKUP, "command": MARKUP, "version": MARKUP, "unready": [MARKUP],
+            "levels": { "consign_outbox_failing_events <i/class=x> a": 1 }, "causes": { "consign_outbox_failing_events <i/class=x> a": MARKUP } }).to_string()),
     ))
     .await;
     assert_eq!(site.call(&["reconcile"]).code, 3);

@@ -5,6 +5,7 @@ mod dashboard;
 mod dead;
 mod effects;
 mod other_databases;
+mod overview;
 mod own_consumers;
 mod purge;
 mod readiness;

@@ -24,6 +24,7 @@ catalog! {
     INBOX_OPEN = "consign_inbox_open" "Dead letters, conflicts and messages parked for retry in the consumer's database.";
     EFFECTS_OPEN = "consign_effects_open" "HTTP calls whose outcome is unknown, or that the provider executed twice.";
     QUEUE_MESSAGES = "consign_queue_messages" "Messages waiting in the consumer's queue at the broker.";
+    OTHER_QUEUE_MESSAGES = "consign_other_queue_messages" "Messages waiting in a dead-letter queue, or in a queue that no consumer of the config reads.";
     QUEUE_CONSUMERS = "consign_queue_consumers" "Consumers connected to the queue, across all processes.";
     QUEUE_PARTITIONS = "consign_queue_partitions" "Partitions in which the consumer's group is late, or has lost records.";
     DISCREPANCIES = "consign_reconcile_discrepancies" "Discrepancies found by the last complete run of a reconciliation check.";

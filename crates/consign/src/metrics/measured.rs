@@ -189,6 +189,10 @@ impl<D: Destination> Destination for MeasuredDestination<D> {
     async fn readiness_after(&self, known: &Readiness) -> Readiness {
         let readiness = self.destination.readiness_after(known).await;
         self.ready.store(readiness == Readiness::Accepting, Ordering::Relaxed);
+        self.accepting.explain(match &readiness {
+            Readiness::Accepting => None,
+            Readiness::Unavailable(reason) => Some(reason.clone()),
+        });
         self.update_accepting();
         readiness
     }

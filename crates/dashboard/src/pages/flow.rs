@@ -1,6 +1,8 @@
 //! The state of processes, destinations, queues, partitions and blocked aggregates.
 
-use consign::metrics::catalog::{ACCEPTING, FAILING_EVENTS, INBOX_OPEN, QUEUE_CONSUMERS, QUEUE_MESSAGES};
+use consign::metrics::catalog::{
+    ACCEPTING, FAILING_EVENTS, INBOX_OPEN, OTHER_QUEUE_MESSAGES, QUEUE_CONSUMERS, QUEUE_MESSAGES,
+};
 use consign_config::OutboxConfig;
 use consign_core::relay::Order;
 use maud::{Markup, html};
@@ -8,6 +10,8 @@ use maud::{Markup, html};
 use super::frame;
 use super::parts::{Level, command, grouped, prose, table, text};
 use super::visit::{Answer, Failure, Visit};
+use crate::board::Figures;
+use crate::sampler;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
     let (config, mut orders) = (visit.config, Vec::new());
@@ -36,7 +40,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         let failing = figures.sum(FAILING_EVENTS, &[name.as_str()]).unwrap_or_default();
         let state = match figures.sum(ACCEPTING, &[name.as_str()]) {
             _ if failing > 0.0 => Level::Bad.mark(html! {
-                a href=(visit.link("events", &[])) { (visit.say("failing events: ", "发送失败的事件：")) (grouped(failing)) }
+                a href=(visit.link("events", &[("status", "NEW"), ("destination", name.as_str())])) { (visit.say("failing events: ", "发送失败的事件：")) (grouped(failing)) }
             }),
             Some(1.0..) => Level::Good.mark(visit.say("accepting messages", "正在接收")),
             Some(_) => Level::Bad.mark(visit.say("not accepting messages", "不接收")),
@@ -65,10 +69,23 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         }
         (table(visit.say(["Destination", "State"], ["目的地", "状态"]), destinations))
         (table(visit.say(["Consumer", "Queue", "Handling", "Messages", "Connected consumers", "Waiting for retry"], ["消费者", "队列", "处理方式", "消息数", "连接数", "暂存"]), queues))
+        (other_queues(visit, &figures))
         @for order in orders { (order) }
         (command(visit, &["status"]))
     };
     Ok(frame::page(visit, visit.say("Flow", "链路"), &content))
+}
+
+/// Renders the depth of dead-letter queues and of queues that other services read.
+pub fn other_queues(visit: &Visit<'_>, figures: &Figures) -> Markup {
+    let rows = visit.config.destinations.keys().flat_map(|name| {
+        sampler::other_queues(visit.config, name).into_iter().map(move |queue| {
+            let depth = figures.sum(OTHER_QUEUE_MESSAGES, &[name.as_str(), &queue]);
+            let depth = depth.map_or_else(|| visit.say("unknown", "未知").into(), grouped);
+            [text(queue.as_str()), text(name.as_str()), visit.live(format!("depth {name} {queue}"), depth)]
+        })
+    });
+    table(visit.say(["Other queue", "Broker", "Messages"], ["其他队列", "中间件", "消息数"]), rows)
 }
 
 async fn order(visit: &Visit<'_>, outbox: &OutboxConfig) -> Result<Markup, Failure> {

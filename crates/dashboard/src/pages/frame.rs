@@ -15,6 +15,9 @@ pub fn file(name: &str) -> Option<Reply> {
     let (media_type, content) = match name {
         "style.css" => ("text/css", include_str!("../../assets/style.css")),
         "script.js" => ("text/javascript", include_str!("../../assets/script.js")),
+        "charts.js" => ("text/javascript", include_str!("../../assets/charts.js")),
+        "uplot.js" => ("text/javascript", include_str!("../../assets/uplot/uPlot.iife.min.js")),
+        "uplot.css" => ("text/css", include_str!("../../assets/uplot/uPlot.min.css")),
         "icon.svg" => ("image/svg+xml", include_str!("../../assets/icon.svg")),
         _ => return None,
     };

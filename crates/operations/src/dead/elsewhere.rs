@@ -1,6 +1,6 @@
 //! Notes about consumers with a `dead_letter` route, whose dead letters go to a broker instead of a table.
 
-use consign_config::{Config, DestinationConfig, Reads};
+use consign_config::{Config, ConsumerConfig, DestinationConfig, Reads};
 use consign_core::route::Route;
 
 use crate::reach;
@@ -23,6 +23,18 @@ pub fn notes(config: &Config, consumer: Option<&str>) -> Vec<String> {
         ));
     }
     notes
+}
+
+/// Returns the queues that hold the consumer's dead letters. On its source, a queue that receives every key also
+/// holds ordinary messages, and is left out.
+pub fn dead_letter_queues(config: &Config, consumer: &ConsumerConfig) -> Vec<String> {
+    let Some(route) = &consumer.dead_letter else { return Vec::new() };
+    let mut unrelated = route.clone();
+    unrelated.key = "\0".into();
+    let catch_all = reach::queues(config, &unrelated, "");
+    let mut queues = reach::queues(config, route, "");
+    queues.retain(|queue| route.destination != consumer.source || !catch_all.contains(queue));
+    queues
 }
 
 /// Describes the queues that a route leads to, according to the config.

@@ -3,6 +3,7 @@
 mod conflicts;
 mod cutoff;
 mod dead;
+mod history;
 pub mod parked;
 pub mod purge;
 mod retention;

@@ -88,7 +88,8 @@ async fn every_route_checks_the_token_and_the_origin() {
 
     // The metrics appear only after the first database sample.
     viewer.until("/metrics", "consign_store_up").await;
-    for path in PAGES.into_iter().chain(["/live", "/metrics"]) {
+    for path in PAGES.into_iter().chain(["/live", "/history", "/history?range=7d", "/?range=5m", "/metrics"])
+    {
         let seen = viewer.get(path).await;
         assert_eq!(
             [anonymous.get(path).await.status(), pretender.get(path).await.status(), seen.status()],
@@ -156,8 +157,9 @@ async fn links_work_behind_a_proxy_and_reveal_no_masked_values() {
                 quoted(&page.body, " action=").iter().all(|action| action.starts_with("/consign/")),
                 "{page:?}"
             );
-            let links =
-                [" href=", " src=", " data-live-from="].into_iter().flat_map(|name| quoted(&page.body, name));
+            let links = [" href=", " src=", " data-live-from=", " data-history-from="]
+                .into_iter()
+                .flat_map(|name| quoted(&page.body, name));
             // Following the links of filtered lists would only combine the same parameters.
             let links = links.filter(|_| !link.contains("&type=") && !link.contains("&destination="));
             open.extend(
@@ -199,7 +201,8 @@ async fn dead_deliveries_are_tried_and_then_requeued_in_steps(site: Site) {
     let client = Client::of(&dashboard).await.on_a_page();
     let tried = async || client.post("/dead", "action=try&id=delivery:1").await.body;
 
-    client.until("/", "points-award · dead deliveries: 3").await;
+    client.until("/", "points-award · dead letters: 3").await;
+    client.until("/", "changed 0 rows, expected exactly 1").await;
     assert!(tried().await.contains("rolled back: statement 1 matched 0 rows"));
     site.run("INSERT INTO points_account VALUES (55, 0)").await;
     assert!(tried().await.contains("rolled back: the message would be applied"));
@@ -286,6 +289,7 @@ async fn pages_read_few_rows_and_are_not_blocked_by_other_clients() {
         ("/dead", 500..=2_000),
         ("/", 0..=0),
         ("/live", 0..=0),
+        ("/history", 0..=0),
         ("/flow", 0..=0),
         // The tabs count 5,000 SENT, 5,000 DEAD and 2,000 NEW rows.
         ("/events", 12_025..=12_040),

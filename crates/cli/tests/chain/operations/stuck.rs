@@ -191,6 +191,7 @@ async fn a_provider_that_fails_one_event_is_never_shown_as_healthy() {
         .until("/metrics", "consign_outbox_failing_events{destination=\"partner\",outbox=\"outbox\"} 1")
         .await;
     pages.until("/", "partner · failing events: 1").await;
+    pages.until("/", "href=\"/events?status=NEW&amp;destination=partner\"").await;
     pages.until("/flow", "failing events: 1").await;
     pages.until("/events", "Stuck events").await;
     let dead = site.json(&["dead", "show", "e-2"]);

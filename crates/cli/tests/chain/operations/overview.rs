@@ -1,0 +1,59 @@
+//! The dashboard's overview: history, the causes of alerts, and the depth of other queues.
+
+use super::site::{Site, drain};
+use crate::harness::{Child, assert_contains};
+use crate::metrics::LISTEN;
+use crate::web::Client;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn history_adds_up_ended_processes_without_a_dashboard_and_a_queue_of_dead_letters_is_an_alert() {
+    const RECORDED: &str =
+        "SELECT SUM(published + applied + dead) FROM consign_history WHERE step_micros = 10000000";
+    let site = Site::on_sqlite_and_embedded().await;
+    let to_queue = "attempts_max = 2\ndead_letter = { destination = 'main', key = 'dead.points' }\n";
+    site.config_with("consign.toml", |text| text.replace("attempts_max = 2\n", to_queue));
+    let processes = ["relay", "consume"].map(|command| Child::start(command, &site.config, &[]));
+    site.pay("e-1", 1, 7, 5).await;
+    site.pay("e-2", 2, 7, 5).await;
+    site.event("e-3", "OrderPaid", "{}").await;
+    site.until(RECORDED, 3 + 2 + 1).await;
+    for process in processes {
+        drain(process).await;
+    }
+    site.configure(LISTEN);
+
+    let dashboard = Child::start("dashboard", &site.config, &[]);
+
+    let client = Client::of(&dashboard).await;
+    for range in ["1h", "6h", "7d", "%3Cunknown%3E"] {
+        let live = client.until(&format!("/live?range={range}"), r#""total published":"3""#).await;
+        assert_contains(
+            &live,
+            &[r#""total applied":"2""#, r#""total dead":"1""#, r#""total publish_failed":"0""#],
+        );
+    }
+    let page = client.until("/", "points-award · dead letters in queue dead: 1").await;
+    assert!(!page.contains("dead letters in queue audit"), "this queue also has ordinary messages: {page}");
+    client.until("/flow", r#"depth main audit">4<"#).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_the_history_table_the_overview_asks_for_a_migration_and_still_shows_causes() {
+    let site = Site::on_sqlite_and_embedded().await;
+    site.configure(LISTEN);
+    site.pay("e-1", 1, 7, 5).await;
+    site.run("DROP TABLE consign_history; UPDATE outbox_event SET status = 'DEAD', last_error = 'too large'")
+        .await;
+    let program = site.start();
+    let client = Client::of(&program).await;
+
+    site.pay("e-2", 2, 7, 5).await;
+
+    site.until("SELECT COUNT(*) FROM consumed_operation", 1).await;
+    for (path, text) in
+        [("/", "run <code>consign migrate</code>"), ("/", "cause\">too large<"), ("/readyz", "ready\n")]
+    {
+        client.until(path, text).await;
+    }
+    drain(program).await;
+}

@@ -1,0 +1,162 @@
+//! Adds this process's numbers to `consign_history`, and keeps a copy of that table for the charts.
+//!
+//! A process runs at most one statement in each step of ten seconds. A step that reads the table therefore leaves
+//! its sample for the next step's write.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use consign::metrics::catalog::{
+    DELIVERIES, DELIVERY_DELAY, EVENT_DELAY, EVENTS, PUBLISHES, QUEUE_MESSAGES, SETTLES,
+};
+use consign::metrics::{Snapshot, Value};
+use consign_core::ports::StoreError;
+use consign_store::history::{Numbers, Slot};
+use tokio::time::{Instant, MissedTickBehavior, interval_at};
+
+use crate::{Dashboard, lock, unix_time};
+
+pub const STEP: Duration = Duration::from_secs(10);
+/// After a late step, the next step runs no statement unless this much time has passed.
+const PAUSE_MIN: Duration = Duration::from_secs(9);
+/// How long a sample is kept while the database is unavailable.
+const UNWRITTEN_MAX: Duration = Duration::from_mins(5);
+/// The charts count as watched for this long after a request.
+const WATCHED_FOR: Duration = Duration::from_secs(30);
+
+#[derive(Default)]
+pub struct History {
+    /// The table as it was last read, oldest first.
+    pub slots: Mutex<Vec<Slot>>,
+    /// The errors of the last read and of the last write.
+    pub errors: Mutex<[Option<String>; 2]>,
+    pub watched: Mutex<Option<Instant>>,
+    samples: tokio::sync::Mutex<Samples>,
+}
+
+#[derive(Default)]
+struct Samples {
+    /// The counts since the process started, at the time of the last sample.
+    totals: Numbers,
+    unwritten: VecDeque<(Instant, Numbers)>,
+}
+
+pub async fn keep(dashboard: Arc<Dashboard>) {
+    let (history, serves) = (&dashboard.history, dashboard.config.dashboard.is_some());
+    let mut last_statement = Instant::now();
+    if serves {
+        read(&dashboard).await;
+    }
+    // The database's clock assigns samples to slots. Sampling in the middle of a slot keeps timer jitter from
+    // putting two samples into one. `consign dashboard` comes later, to read what the others have just written.
+    let phase = Duration::from_secs(if dashboard.board.only_serves() { 7 } else { 4 });
+    let now = unix_time();
+    let first = Duration::from_secs(now.as_secs().next_multiple_of(STEP.as_secs())) + phase;
+    let wait = first.saturating_sub(now);
+    let mut steps = interval_at(Instant::now() + wait.checked_sub(STEP).unwrap_or(wait), STEP);
+    steps.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    loop {
+        steps.tick().await;
+        let mut samples = history.samples.lock().await;
+        samples.take(&dashboard);
+        if last_statement.elapsed() < PAUSE_MIN {
+            continue;
+        }
+        last_statement = Instant::now();
+        let is_watched = lock(&history.watched).is_some_and(|at| at.elapsed() < WATCHED_FOR);
+        // Processes read in the same steps, so that no reader misses a sample that another reader has postponed.
+        let read_every = if !is_watched {
+            6
+        } else if samples.unwritten.is_empty() {
+            1
+        } else {
+            2
+        };
+        if serves && (unix_time().as_secs() / STEP.as_secs()).is_multiple_of(read_every) {
+            read(&dashboard).await;
+        } else {
+            samples.write(&dashboard).await;
+        }
+    }
+}
+
+/// Writes what the process has counted since its last write.
+pub async fn flush(dashboard: &Dashboard) {
+    let mut samples = dashboard.history.samples.lock().await;
+    samples.take(dashboard);
+    samples.write(dashboard).await;
+}
+
+async fn read(dashboard: &Dashboard) {
+    let read = async { anyhow::Ok(dashboard.store().await?.home.history().await?) }.await;
+    lock(&dashboard.history.errors)[0] = read.as_ref().err().map(|error| format!("{error:#}"));
+    if let Ok(mut slots) = read {
+        slots.sort_by_key(|slot| slot.began);
+        *lock(&dashboard.history.slots) = slots;
+    }
+}
+
+impl Samples {
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the gauges hold counts")]
+    fn take(&mut self, dashboard: &Dashboard) {
+        let before = std::mem::replace(&mut self.totals, totals(&dashboard.registry.snapshot()));
+        let since = |column, total: u64| total.saturating_sub(before.get(column).copied().unwrap_or(0));
+        let counts = self.totals.iter().map(|(column, total)| (*column, since(*column, *total)));
+        let mut sample: Numbers = counts.filter(|(_, count)| *count > 0).collect();
+        if dashboard.board.records_backlog() {
+            let figures = dashboard.board.figures();
+            let [new, sending] = ["new", "sending"].map(|status| figures.sum(EVENTS, &["*", status]));
+            let waiting = new.zip(sending).map(|(new, sending)| new + sending);
+            let levels = [("waiting", waiting), ("queued", figures.sum(QUEUE_MESSAGES, &[]))];
+            sample.extend(levels.into_iter().filter_map(|(column, level)| Some((column, level? as u64))));
+        }
+        self.unwritten.retain(|(taken, _)| taken.elapsed() < UNWRITTEN_MAX);
+        self.unwritten.extend((!sample.is_empty()).then(|| (Instant::now(), sample)));
+    }
+
+    async fn write(&mut self, dashboard: &Dashboard) {
+        if self.unwritten.is_empty() {
+            return;
+        }
+        let aged: Vec<_> = self.unwritten.iter().map(|(taken, sample)| (taken.elapsed(), sample)).collect();
+        let written = async { anyhow::Ok(dashboard.store().await?.home.add_history(&aged).await?) }.await;
+        let error = written.err();
+        // Repeating a write that may have been committed would count its samples twice.
+        if error.as_ref().is_none_or(|it| matches!(it.downcast_ref(), Some(StoreError::CommitUnknown(_)))) {
+            self.unwritten.clear();
+        }
+        let (error, known) =
+            (error.map(|error| format!("{error:#}")), &mut lock(&dashboard.history.errors)[1]);
+        if let (Some(error), None) = (&error, &known) {
+            tracing::info!(error, "cannot record this process's numbers for the dashboard's charts");
+        }
+        *known = error;
+    }
+}
+
+/// Adds up the process's counters and histograms, by column of the table.
+fn totals(snapshot: &Snapshot) -> Numbers {
+    let mut totals = Numbers::new();
+    let mut add = |column, number| *totals.entry(column).or_insert(0_u64) += number;
+    for ((metric, labels), value) in &snapshot.0 {
+        match (value, labels.last().map_or("", |(_, last)| last.as_str())) {
+            (Value::Counter(count), "confirmed") if *metric == PUBLISHES => add("published", *count),
+            (Value::Counter(count), _) if *metric == PUBLISHES => add("publish_failed", *count),
+            (Value::Counter(count), "dead") if *metric == SETTLES => add("dead", *count),
+            (Value::Counter(count), "applied") if *metric == DELIVERIES => add("applied", *count),
+            (Value::Counter(count), result @ ("parked" | "returned" | "dead")) if *metric == DELIVERIES => {
+                add("apply_failed", *count);
+                add("dead", if result == "dead" { *count } else { 0 });
+            }
+            (Value::Histogram(buckets, sum), _) if [EVENT_DELAY, DELIVERY_DELAY].contains(metric) => {
+                let is_publish = *metric == EVENT_DELAY;
+                add(if is_publish { "publish_timed" } else { "apply_timed" }, buckets.iter().sum());
+                let millis = sum.as_millis().try_into().unwrap_or(0);
+                add(if is_publish { "publish_millis" } else { "apply_millis" }, millis);
+            }
+            (Value::Counter(_) | Value::Gauge(_) | Value::Histogram(..), _) => {}
+        }
+    }
+    totals
+}

@@ -1,0 +1,124 @@
+//! The overview's list of what is wrong, each with its cause and a link to the affected records.
+
+use std::collections::BTreeMap;
+
+use consign::metrics::Metric;
+use consign::metrics::catalog::{
+    ACCEPTING, BLOCKED_AGGREGATES, DISCREPANCIES, EFFECTS_OPEN, EVENTS, FAILING_EVENTS, FREE_PARTITIONS,
+    INBOX_OPEN, OLDEST_PENDING, OTHER_QUEUE_MESSAGES, PUBLISHES, QUEUE_CONSUMERS, QUEUE_PARTITIONS,
+    UNROUTED_EVENTS,
+};
+use consign_operations::dead::dead_letter_queues;
+use consign_operations::output::printable;
+use maud::{Markup, html};
+
+use super::parts::Level::{self, Bad, Warning};
+use super::parts::{duration, grouped};
+use super::visit::Visit;
+use crate::board::Figures;
+
+/// Age in seconds from which an event is late, as in the alert `EventsLate`.
+const LATE: f64 = 60.0;
+
+/// The series that raise an alert, and a function that returns the number to show if a value is a problem.
+type Test = (Metric, &'static [&'static str], fn(f64) -> Option<String>);
+/// The alert's page, and the query parameter that takes the series' first label.
+type Link = (&'static str, Option<&'static str>);
+/// The texts are the headline, and the cause to show if no error is known, in English and in Chinese.
+type Rule = (Level, Test, Link, [&'static str; 2], [&'static str; 2]);
+
+const WAITING: Link = ("events", Some("outbox"));
+const FAILING: Link = ("events", Some("destination"));
+
+#[rustfmt::skip]
+const RULES: [Rule; 17] = [
+    (Bad, (OLDEST_PENDING, &[], late), WAITING, ["the oldest event has waited for ", "No relay is running, or the relays cannot keep up."], ["最早的事件已等待 ", "没有 relay 在运行，或 relay 处理不过来。"]),
+    (Bad, (ACCEPTING, &[], none), FAILING, ["the destination is not accepting messages", "A relay is not connected to it, or has opened its circuit breaker."], ["目的地不接收消息", "relay 未连接，或熔断器已打开。"]),
+    (Bad, (FAILING_EVENTS, &[], any), FAILING, ["failing events: ", "Their last publish attempt failed."], ["发送失败的事件：", "最近一次发送失败。"]),
+    (Bad, (UNROUTED_EVENTS, &[], any), WAITING, ["events without a route: ", "No [[route]] matches their type."], ["没有路由的事件：", "没有匹配其类型的 [[route]]。"]),
+    (Bad, (QUEUE_CONSUMERS, &[], none), ("flow", None), ["no consumer is connected to its queue", "The consumer is not running, or cannot reach the broker."], ["队列没有消费者", "消费者未运行，或无法连接中间件。"]),
+    (Bad, (FREE_PARTITIONS, &[], any), ("flow", None), ["partitions without a relay: ", "Their events wait until a running relay takes them over."], ["没有 relay 的分区：", "其中的事件要等到有 relay 接管。"]),
+    (Bad, (BLOCKED_AGGREGATES, &[], any), ("flow", None), ["aggregates blocked by a dead event: ", "Their later events wait until you requeue or discard the dead event."], ["被死信阻塞的聚合：", "重新入队或丢弃该死信后，后续事件才会发送。"]),
+    (Warning, (PUBLISHES, &["*", "*", "unroutable"], any), WAITING, ["unroutable events per second: ", "The broker has no queue for their route key."], ["每秒无法路由的事件：", "中间件中没有队列绑定其路由键。"]),
+    (Warning, (EVENTS, &["*", "dead"], any), ("dead", None), ["dead events: ", "A relay could not publish them, and has stopped retrying."], ["已放弃的事件：", "relay 发送失败，已停止重试。"]),
+    (Warning, (INBOX_OPEN, &["*", "dead"], any), ("dead", None), ["dead letters: ", "The consumer could not apply them, and has stopped retrying."], ["死信：", "消费者处理失败，已停止重试。"]),
+    (Warning, (INBOX_OPEN, &["*", "conflict"], any), ("conflicts", None), ["conflicts: ", "A business key that was already applied arrived again with different content."], ["冲突：", "已处理过的业务键再次到达，但内容不同。"]),
+    (Warning, (INBOX_OPEN, &["*", "parked"], any), ("doctor", None), ["messages waiting for a retry: ", "They failed, or arrived before an earlier version."], ["等待重试的投递：", "处理失败，或先于更早的版本到达。"]),
+    (Warning, (DISCREPANCIES, &[], any), ("reconcile", Some("check")), ["discrepancies: ", "The last run of this check found missing, extra or different records."], ["对账差异：", "最近一次对账发现缺失、多余或不一致的记录。"]),
+    (Bad, (EFFECTS_OPEN, &["*", "doubled"], any), ("effects", None), ["HTTP calls executed twice: ", "The provider reported two results for one event."], ["重复执行的 HTTP 调用：", "服务商对同一事件返回了两个结果。"]),
+    (Warning, (EFFECTS_OPEN, &["*", "doubtful"], any), ("effects", None), ["HTTP calls in doubt: ", "The request may have been executed, but no response confirms it."], ["结果存疑的 HTTP 调用：", "请求可能已执行，但没有响应可以确认。"]),
+    (Bad, (QUEUE_PARTITIONS, &["*", "lost"], any), ("doctor", None), ["partitions with lost records: ", "Kafka deleted records before the consumer read them."], ["丢失记录的分区：", "记录在被消费之前已被 Kafka 删除。"]),
+    (Warning, (QUEUE_PARTITIONS, &["*", "late"], any), ("flow", None), ["partitions that are stuck or lagging: ", "The consumer is not running, or cannot keep up."], ["停滞或严重滞后的分区：", "消费者未运行，或处理不过来。"]),
+];
+
+fn late(age: f64) -> Option<String> {
+    (age > LATE).then(|| duration(age))
+}
+
+fn none(number: f64) -> Option<String> {
+    (number < 1.0).then(String::new)
+}
+
+fn any(number: f64) -> Option<String> {
+    (number > 0.0).then(|| grouped(number.ceil()))
+}
+
+/// Returns the current problems, most severe first.
+pub fn all(visit: &Visit<'_>, figures: &Figures) -> Vec<Markup> {
+    let mut alerts = Vec::new();
+    let mut raise = |level: Level, id: String, link: String, line: String, cause: &str| {
+        let content = html! {
+            a href=(link) { (visit.live(id.as_str(), printable(&line))) }
+            span.cause.quiet { (visit.live(id + " cause", printable(cause))) }
+        };
+        alerts.push((level, level.notice(content)));
+    };
+    for (rule, (level, (metric, labels, judge), (page, field), english, chinese)) in
+        RULES.into_iter().enumerate()
+    {
+        let mut sums: BTreeMap<&str, f64> = BTreeMap::new();
+        figures.each(metric, labels).for_each(|(name, number)| *sums.entry(name).or_default() += number);
+        for (name, number) in sums.into_iter().filter_map(|(name, sum)| Some((name, judge(sum)?))) {
+            let [headline, usual] = visit.say(english, chinese);
+            let own: Vec<&str> = std::iter::once(name).chain(labels.iter().skip(1).copied()).collect();
+            // An open circuit has no error of its own; the failures that opened it have.
+            let failure = || figures.cause(FAILING_EVENTS, &own).filter(|_| metric == ACCEPTING);
+            let cause = figures.cause(metric, &own).or_else(failure).filter(|cause| !cause.is_empty());
+            let status = (page == "events").then_some(("status", "NEW"));
+            let link = visit.link(page, &Vec::from_iter(status.into_iter().chain(field.zip(Some(name)))));
+            let line = format!("{name} · {headline}{number}");
+            raise(level, format!("need {rule} {name}"), link, line, cause.as_deref().unwrap_or(usual));
+        }
+    }
+    let mut senders: BTreeMap<_, Vec<&str>> = BTreeMap::new();
+    for consumer in &visit.config.consumers {
+        for (queue, route) in
+            dead_letter_queues(visit.config, consumer).into_iter().zip(consumer.dead_letter.iter().cycle())
+        {
+            senders.entry((route.destination.as_str(), queue)).or_default().push(consumer.consumer.name());
+        }
+    }
+    for ((broker, queue), senders) in senders {
+        let Some(count) = figures.sum(OTHER_QUEUE_MESSAGES, &[broker, &queue]).and_then(any) else {
+            continue;
+        };
+        let line = visit.say(
+            format!("dead letters in queue {queue}: {count}"),
+            format!("队列 {queue} 中的死信：{count}"),
+        );
+        let cause = visit.say(
+            "These messages are at the broker, not in the database. The header consign-dead-reason has the error.",
+            "这些消息在中间件里，不在数据库中。错误见消息头 consign-dead-reason。",
+        );
+        let line = format!("{} · {line}", senders.join(", "));
+        raise(Warning, format!("queue {broker} {queue}"), visit.link("flow", &[]), line, cause);
+    }
+    for process in visit.site.dashboard.board.processes().iter().filter(|process| !process.unready.is_empty())
+    {
+        let name = format!("{} {}", process.command, process.name);
+        let line = format!("{name} · {}", visit.say("not ready", "未就绪"));
+        raise(Bad, format!("unready {name}"), visit.link("flow", &[]), line, &process.unready.join("; "));
+    }
+    alerts.sort_by_key(|(level, _)| *level);
+    alerts.into_iter().map(|(_, alert)| alert).collect()
+}
