@@ -2,6 +2,7 @@
 //!
 //! [`Shop`] is the fixture for all end-to-end tests on Kafka.
 
+mod debezium;
 mod publishing;
 
 use std::io::Write;
@@ -37,10 +38,14 @@ consign_testkit::delegate!(Shop => database: TestDatabase);
 impl Shop {
     /// Writes the example's config after replacing texts in it.
     pub async fn new(changes: &[(&str, &str)]) -> Self {
+        Self::of(EXAMPLE, changes).await
+    }
+
+    async fn of(example: &str, changes: &[(&str, &str)]) -> Self {
         // The lease and the deadline are long, because their expiry on a slow machine would publish duplicates.
         const RELAY: &str = "[relay]\nlease_seconds = 60\npublish_deadline_seconds = 40\npoll_max_milliseconds = 100\n[setup]";
         let (database, folder) = (TestDatabase::new().await, tempfile::tempdir().unwrap());
-        let text = changes.iter().fold(EXAMPLE.replace("[setup]", RELAY), |text, (from, to)| {
+        let text = changes.iter().fold(example.replace("[setup]", RELAY), |text, (from, to)| {
             assert!(text.contains(from), "{from:?} is not in the example");
             text.replace(from, to)
         });
@@ -82,7 +87,7 @@ impl Shop {
 
 impl Drop for Shop {
     fn drop(&mut self) {
-        let topics = [self.name.clone(), format!("{}-dead", self.name)];
+        let topics = ["", "-dead", ".order"].map(|suffix| format!("{}{suffix}", self.name));
         clean_up(async || {
             let connect = ConnectOptions::parse(&environment("CONSIGN_TEST_KAFKA_URL")).unwrap();
             let admin = Admin::new(connect).unwrap();
