@@ -238,7 +238,7 @@ impl<D: Backend> OutboxStore for Outbox<D> {
 
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         let prepared = self.prepared().await?;
-        self.reset_if_stale(settle::settle(self.store(), prepared, batch, None).await)
+        self.reset_if_stale(settle::settle(self.store(), prepared, &batch.into(), None).await)
     }
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {

@@ -15,7 +15,7 @@ use crate::outbox::order::{index_holds_type, index_word};
 use crate::outbox::ordered::aggregate_index;
 use crate::outbox::prepared::PADDING_COLUMN;
 use crate::sql::{
-    ADD_COMPARISON_COLUMN, CREATE_CONSIGN_ATTEMPT, CREATE_CONSIGN_AUDIT, CREATE_CONSIGN_CONFLICT,
+    self, ADD_COMPARISON_COLUMN, CREATE_CONSIGN_ATTEMPT, CREATE_CONSIGN_AUDIT, CREATE_CONSIGN_CONFLICT,
     CREATE_CONSIGN_DEAD_DELIVERY, CREATE_CONSIGN_DISCREPANCY, CREATE_CONSIGN_HISTORY,
     CREATE_CONSIGN_IDEMPOTENCY, CREATE_CONSIGN_PARKED_DELIVERY, CREATE_CONSIGN_PARTITION,
     CREATE_CONSIGN_PAUSE, CREATE_CONSIGN_PROCESS, CREATE_CONSIGN_PROGRESS, CREATE_CONSIGN_RECONCILE,
@@ -263,6 +263,16 @@ impl Tables {
                 statements.extend(own_table(session, "consign_partition", CREATE_CONSIGN_PARTITION).await?);
                 statements.extend(own_table(session, "consign_relay", CREATE_CONSIGN_RELAY).await?);
             }
+            if self.append_only && !session.dialect().locks_all {
+                let receipts =
+                    session.dialect().receipts.then_some(("consign_receipt", sql::CREATE_CONSIGN_RECEIPT));
+                let passed = ("consign_passed_by", sql::CREATE_CONSIGN_PASSED_BY);
+                for (table, file) in
+                    [("consign_intake", sql::CREATE_CONSIGN_INTAKE), passed].into_iter().chain(receipts)
+                {
+                    statements.extend(own_table(session, table, file).await?);
+                }
+            }
         }
         if let Some(mapping) = &self.markers {
             statements.extend(missing_markers(session, mapping).await?);
@@ -308,7 +318,7 @@ impl Tables {
         let mut names = with_index_names(server, mapping);
         let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
             let words = [
-                ("longblob", self.payload == PayloadColumn::LongBlob),
+                ("longblob", self.payload == PayloadColumn::LongBlob || self.append_only),
                 ("text_payload", self.text_payload),
                 ("ordered", self.ordered),
                 ("wide", self.append_only),

@@ -66,6 +66,8 @@ pub(crate) struct Definition {
     pub(crate) returns_ids: bool,
     /// Whether `Database::read` can also write, and commits each statement by itself.
     pub(crate) autocommits: bool,
+    /// Whether a DELETE costs so much that a backlog in an append-only table gains from postponing it.
+    pub(crate) receipts: bool,
 
     // Consumers.
     pub(crate) typing: Typing,

@@ -43,6 +43,7 @@ static DEFINITION: Definition = Definition {
     rejects_unstorable: false,
     returns_ids: false,
     autocommits: true,
+    receipts: true,
 
     // Consumers.
     typing: Typing::Declared,

@@ -48,6 +48,7 @@ static DEFINITION: Definition = Definition {
     rejects_unstorable: true,
     returns_ids: true,
     autocommits: false,
+    receipts: false,
 
     // Consumers.
     typing: Typing::Declared,

@@ -44,6 +44,7 @@ static DEFINITION: Definition = Definition {
     rejects_unstorable: false,
     returns_ids: false,
     autocommits: false,
+    receipts: false,
 
     // Consumers.
     typing: Typing::Affinity,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use consign_core::effect::{Ending, Fingerprint, Verdict};
 use consign_core::event::NewEvent;
 use consign_core::ports::StoreError;
-use consign_core::settle::{SettleBatch, Settled, Transition};
+use consign_core::settle::{Settled, Transition};
 
 use super::follow_up::Detail;
 use super::tables::{Table, Tables};
@@ -14,6 +14,7 @@ use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::outbox::append::Appending;
 use crate::outbox::prepared::Prepared;
+use crate::outbox::settling::Selection;
 use crate::outbox::settling::micros;
 use crate::sql::{IN_DOUBT_DOUBLE, IN_DOUBT_LATE_RESPONSE, RESULT_DOUBLE, RESULT_INSERT};
 use crate::table::append::AppendError;
@@ -24,7 +25,7 @@ use crate::table::diagnostic::cut;
 pub(crate) struct Endings(Vec<(usize, Arc<Ending>, bool)>, Detail);
 
 impl Endings {
-    pub(crate) fn of(batch: &SettleBatch, detail: Detail) -> Self {
+    pub(crate) fn of(batch: &Selection<'_>, detail: Detail) -> Self {
         let answered = batch.settlements.iter().enumerate().filter_map(|(place, settlement)| {
             let ending = settlement.ending()?;
             let ends = matches!(

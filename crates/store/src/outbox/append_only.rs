@@ -1,60 +1,61 @@
-//! The append-only outbox: a table without a status, in which every row is an unsent event.
-#![allow(unused, clippy::unused_async, reason = "only the signatures exist so far")]
+//! The append-only outbox: a table without a status, in which every row is an unsent event (decision 23).
+//!
+//! The leader of an ordinary outbox, the *retry table*, also publishes the append-only table. It deletes the
+//! rows that were sent, and moves all others to the retry table. `pass` reads, `removal` writes, `table`
+//! knows the columns, and `intake` serves operators.
 
+mod intake;
+mod pass;
+mod removal;
 mod table;
 
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
-use consign_core::settle::{SettleBatch, Settled};
+use consign_core::settle::{SettleBatch, Settled, Settlement, Transition};
+use consign_core::time::Monotonic;
+use consign_failpoint as failpoint;
 
 use super::Outbox;
-use super::exclusive::ExclusiveOutbox;
+use super::exclusive::{ExclusiveOutbox, RESIGN_POLL_INTERVAL};
+use super::settling::Selection;
 use crate::driver::database::{Backend, Database};
-use crate::operators::record::Audit;
+pub use intake::{ExistingRows, Intake, IntakeStatus, PassedBy};
+use pass::Term;
+use removal::{Leased, Removal};
 pub use table::AppendOnlyTable;
+use table::Key;
+
+/// The interval between claims from the retry table doubles within these bounds while they find nothing.
+const RETRY_POLL: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
 
 /// An append-only table and its retry table, which one leader publishes. Clones share all state.
 #[derive(Clone, Debug)]
 pub struct AppendOnlyOutbox<D = Database> {
     retries: ExclusiveOutbox<D>,
+    intake: Intake,
+    shared: Arc<Shared>,
 }
 
-/// An append-only table as operators see it. It needs no lease. Clones share all state.
-#[derive(Clone, Debug)]
-pub struct Intake {}
-
-/// What happens to the rows that an append-only table has before consign first publishes it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum ExistingRows {
-    Publish,
-    Delete,
+#[derive(Debug, Default)]
+struct Shared {
+    held_max: usize,
+    term: Mutex<Term>,
+    /// Locked from the decision to write a receipt until the receipt has committed.
+    writing_receipt: tokio::sync::Mutex<()>,
+    retry_poll: Mutex<RetryPoll>,
 }
 
-/// The state of an append-only table.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct IntakeStatus {
-    /// The recorded choice. Until there is one, relays leave a table with rows alone.
-    pub adopted: Option<ExistingRows>,
-    /// The number of unsent rows, up to the requested limit.
-    pub waiting: u64,
-    /// The number of sent rows that are still to be deleted.
-    pub receipted: u64,
-    /// The number of rows that leaders have read so far. It lags by a few seconds, and by more after a crash.
-    pub rows_met: u64,
-    /// The number of rows that stay in the table because the retry table refuses them.
-    pub passed_by: u64,
-}
-
-/// A row that stays in the append-only table and is tried again later.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct PassedBy {
-    pub event_id: String,
-    pub reason: String,
+#[derive(Debug, Default)]
+struct RetryPoll {
+    due: Monotonic,
+    interval: Duration,
+    /// Whether the append-only table had the last claim although the retry table was due.
+    has_waited: bool,
 }
 
 impl<D: Backend> Outbox<D> {
@@ -66,35 +67,12 @@ impl<D: Backend> Outbox<D> {
         lease: Duration,
         held_max: usize,
     ) -> AppendOnlyOutbox<D> {
-        AppendOnlyOutbox { retries: self.exclusive(relay, lease, held_max) }
-    }
-
-    /// Returns the operators' view of `table`, whose retry table this outbox is.
-    pub fn intake(&self, table: AppendOnlyTable) -> Intake {
-        Intake {}
-    }
-}
-
-impl Intake {
-    /// Checks the table and returns its state. Counts at most `waiting_max` waiting rows.
-    pub async fn status(&self, waiting_max: u32) -> Result<IntakeStatus, StoreError> {
-        Ok(IntakeStatus::default())
-    }
-
-    /// Returns whether the table has an unsent event with this id.
-    pub async fn is_waiting(&self, event_id: &str) -> Result<bool, StoreError> {
-        Ok(false)
-    }
-
-    /// Returns up to `limit` of the rows that were passed by, or only the one with `event_id`.
-    pub async fn passed_by(&self, event_id: Option<&str>, limit: u32) -> Result<Vec<PassedBy>, StoreError> {
-        Ok(Vec::new())
-    }
-
-    /// Carries out and records the choice, with an audit entry. Returns the number of deleted rows, or `None`
-    /// without a change if a choice is already recorded.
-    pub async fn adopt(&self, choice: ExistingRows, audit: &Audit) -> Result<Option<u64>, StoreError> {
-        Ok(None)
+        let shared = Arc::new(Shared { held_max, ..Shared::default() });
+        AppendOnlyOutbox {
+            intake: self.intake(table),
+            retries: self.exclusive(relay, lease, held_max),
+            shared,
+        }
     }
 }
 
@@ -105,23 +83,136 @@ impl<D: Backend> AppendOnlyOutbox<D> {
     }
 
     /// Returns the operators' view of the append-only table.
-    pub fn intake(&self) -> &Intake {
-        &Intake {}
+    pub const fn intake(&self) -> &Intake {
+        &self.intake
     }
 
-    /// Checks both tables.
+    /// Checks both tables, and adopts the append-only table if it is empty.
     pub async fn check(&self) -> Result<(), StoreError> {
-        self.retries.check().await
+        let layout = self.intake.layout().await?;
+        self.retries.check().await?;
+        self.intake.adopt_if_empty(&layout).await.map(drop)
     }
 
-    /// Returns events of either table if this relay is the leader.
+    /// Returns events of one table if this relay is the leader. The tables take turns while both have events.
     pub async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
-        self.retries.claim(request).await
+        let (is_due, has_waited) = {
+            let mut poll = self.retry_poll();
+            let (is_due, has_waited) = (self.now() >= poll.due, poll.has_waited);
+            poll.has_waited = is_due && !has_waited;
+            (is_due, has_waited)
+        };
+        // If the append-only table is left out, the engine has to claim again at once.
+        let mut read = Claimed { more: true, deferred: 1, ..Claimed::default() };
+        if !has_waited {
+            // After any error, the table's columns may have changed.
+            let taken = self.lead_and_take(&request).await.inspect_err(|_| self.intake.layout.clear())?;
+            match taken {
+                Some(empty) if is_due && empty.claims.is_empty() => read = empty,
+                Some(claimed) => return Ok(claimed),
+                None => {
+                    self.retry_poll().has_waited = false;
+                    return Ok(Claimed::default());
+                }
+            }
+        }
+        let claimed = self.retries.claim(request).await;
+        let (mut poll, [least, most]) = (self.retry_poll(), RETRY_POLL);
+        let is_busy = claimed.as_ref().is_ok_and(|it| it.claims.len() + it.malformed.len() + it.deferred > 0);
+        let interval = if is_busy { Duration::ZERO } else { (2 * poll.interval).clamp(least, most) };
+        *poll = RetryPoll { due: self.now().plus(interval), interval, has_waited: false };
+        claimed.map(|it| Claimed { more: it.more || read.more, deferred: it.deferred + read.deferred, ..it })
     }
 
-    /// Records the results of publishes.
+    /// Returns `None` if another relay is the leader, or if this one is resigning.
+    async fn lead_and_take(&self, request: &ClaimRequest) -> Result<Option<Claimed>, StoreError> {
+        let (table, turn) = (self.retries.table().await?, self.retries.shared.turn.lock().await);
+        if turn.leaving {
+            return Ok(None);
+        }
+        if self.retries.shared.leader_token().is_none() {
+            self.intake.outbox.shared.bookmark.clear();
+            self.retries.take_over(&table).await?;
+        }
+        let Some(leased) = self.leased().await? else { return Ok(None) };
+        self.take(&leased, request).await.map(Some)
+    }
+
+    /// Records the results of publishes. Unlike an ordinary settle, it may commit several times.
     pub async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
-        self.retries.settle(batch).await
+        let (mut answers, mut turn) = (vec![None; batch.settlements.len()], None);
+        let holds_rows = !self.term().held.is_empty();
+        if holds_rows && let Some(leased) = self.leased().await? {
+            for (how, (places, keys)) in self.removals(batch, &leased) {
+                let passed = if how == Removal::Delete {
+                    self.confirm(&leased, &keys).await?
+                } else {
+                    if turn.is_none() {
+                        // A claim from the retry table would take the moved rows for those of another relay.
+                        turn = Some(self.retries.shared.turn.lock().await);
+                    }
+                    leased.remove(&keys, how).await?
+                };
+                // The retry table settles the moved rows. It also fences all rows after the lease is lost.
+                let Some(passed) = passed else { break };
+                for (place, key) in places.into_iter().zip(&keys) {
+                    let is_done = how == Removal::Delete || passed.contains(&key.id);
+                    answers[place] = is_done.then_some(Settled::Applied);
+                }
+            }
+        }
+        let open = batch.settlements.iter().zip(&answers).filter(|(_, answer)| answer.is_none());
+        let rest = Selection { settlements: open.map(|(one, _)| one).collect(), repeat: batch.repeat };
+        let mut settled = Vec::new().into_iter();
+        if !rest.settlements.is_empty() {
+            settled = self.retries.settle_selection(&rest).await?.into_iter();
+            self.expect_retries();
+        }
+        let held = &mut self.term().held;
+        for one in &batch.settlements {
+            if held.get(one.id().as_str()).is_some_and(|held| held.token == one.token().bits()) {
+                held.remove(one.id().as_str());
+            }
+        }
+        Ok(answers.into_iter().filter_map(|answer| answer.or_else(|| settled.next())).collect())
+    }
+
+    /// Groups the batch's rows of the append-only table, each with its place in the batch.
+    fn removals(&self, batch: &SettleBatch, leased: &Leased) -> BTreeMap<Removal, (Vec<usize>, Vec<Key>)> {
+        let (term, mut groups) = (self.term(), BTreeMap::<_, (Vec<_>, Vec<_>)>::new());
+        // The retry table also records the response to an HTTP call.
+        let is_sent = |one: &Settlement| matches!(one.to(), Transition::Sent(_)) && one.ending().is_none();
+        for (place, one) in batch.settlements.iter().enumerate().filter(|_| term.token == Some(leased.token))
+        {
+            if let Some(held) =
+                term.held.get(one.id().as_str()).filter(|held| held.token == one.token().bits())
+            {
+                let how = if is_sent(one) { Removal::Delete } else { Removal::Claim(held.token) };
+                groups.entry(how).or_default().extend([(place, held.key.clone())]);
+            }
+        }
+        groups
+    }
+
+    /// Deletes sent rows, or names them in a receipt. The result is that of [`Leased::remove`].
+    async fn confirm(&self, leased: &Leased, keys: &[Key]) -> Result<Option<Vec<String>>, StoreError> {
+        let writing = self.shared.writing_receipt.lock().await;
+        let receipt = {
+            let mut term = self.term();
+            // A row of an earlier pass may lie ahead of the cursor, where it would be read again.
+            let is_behind =
+                |key: &Key| term.held.get(&key.id).is_some_and(|held| held.pass == term.pass.number);
+            let may = leased.layout.dialect.receipts && term.pass.in_backlog && keys.iter().all(is_behind);
+            may.then(|| leased.receipt(keys)).flatten().inspect(|_| term.has_receipts = true)
+        };
+        let passed = if let Some(receipt) = receipt {
+            (self.intake.execute(receipt).await? == 1).then(Vec::new)
+        } else {
+            drop(writing);
+            leased.remove(keys, Removal::Delete).await?
+        };
+        failpoint::pass("settle.after_update_before_commit");
+        Ok(passed)
     }
 
     /// See [`ExclusiveOutbox::stand_by`].
@@ -131,11 +222,48 @@ impl<D: Backend> AppendOnlyOutbox<D> {
 
     /// See [`ExclusiveOutbox::hold`].
     pub async fn hold(&self) -> Result<(), StoreError> {
+        if self.retries.shared.standing_by.load(Ordering::Relaxed) {
+            return self.release().await;
+        }
         self.retries.hold().await
     }
 
-    /// See [`ExclusiveOutbox::release`].
+    /// See [`ExclusiveOutbox::release`]. Receipts are left to the next leader.
     pub async fn release(&self) -> Result<(), StoreError> {
+        let lease = &self.retries.shared;
+        lease.turn.lock().await.leaving = true;
+        while lease.leader_token().is_some() && !self.term().held.is_empty() {
+            self.retries.renew_lease(lease.lease, true).await?;
+            tokio::time::sleep(RESIGN_POLL_INTERVAL).await;
+            self.term().expire(self.now());
+        }
+        if let Some(leased) = self.leased().await? {
+            self.end_term(&leased).await?;
+        }
         self.retries.release().await
+    }
+
+    /// Returns `None` unless this relay is the leader.
+    async fn leased(&self) -> Result<Option<Leased>, StoreError> {
+        let Some(token) = self.retries.shared.leader_token() else { return Ok(None) };
+        let (layout, lease) = (self.intake.layout().await?, self.retries.table().await?.leader_lease.clone());
+        Ok(Some(Leased { intake: self.intake.clone(), layout, lease, token }))
+    }
+
+    fn expect_retries(&self) {
+        let mut poll = self.retry_poll();
+        (poll.due, poll.interval) = Default::default();
+    }
+
+    fn now(&self) -> Monotonic {
+        self.retries.shared.now()
+    }
+
+    fn term(&self) -> MutexGuard<'_, Term> {
+        self.shared.term.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn retry_poll(&self) -> MutexGuard<'_, RetryPoll> {
+        self.shared.retry_poll.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -22,6 +22,7 @@ use uuid::Uuid;
 use super::Outbox;
 use super::leader_lease::{LeaderLease, Lease, hex};
 use super::prepared::Prepared;
+use super::settling::Selection;
 use crate::driver::database::{Backend, Database, Purpose};
 use crate::driver::session::Session;
 use crate::driver::unit::Pending;
@@ -29,7 +30,7 @@ use crate::sql;
 use crate::statement::text::Text;
 use unclaimed::Unclaimed;
 
-const RESIGN_POLL_INTERVAL: Duration = Duration::from_millis(50);
+pub(super) const RESIGN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How often a standby checks the leader lease while no event is due.
 const IDLE_TAKEOVER_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -37,25 +38,25 @@ const IDLE_TAKEOVER_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug)]
 pub struct ExclusiveOutbox<D = Database> {
     outbox: Outbox<D>,
-    shared: Arc<Shared>,
+    pub(super) shared: Arc<Shared>,
     fed_by: Option<Arc<crate::AppendOnlyOutbox<D>>>,
 }
 
 #[derive(Debug)]
-struct Shared {
+pub(super) struct Shared {
     relay: String,
-    lease: Duration,
+    pub(super) lease: Duration,
     origin: Instant,
     leader: Mutex<Leader>,
     table: Mutex<Option<Arc<Table>>>,
     /// Locked for the whole of each claim, so that no claim is running once the leader starts to resign.
-    turn: tokio::sync::Mutex<Turn>,
-    standing_by: AtomicBool,
+    pub(super) turn: tokio::sync::Mutex<Turn>,
+    pub(super) standing_by: AtomicBool,
 }
 
 #[derive(Debug, Default)]
-struct Turn {
-    leaving: bool,
+pub(super) struct Turn {
+    pub(super) leaving: bool,
     /// The time of the next check for claims by other relays.
     next_other_relays_check: Monotonic,
     next_idle_takeover: Monotonic,
@@ -65,9 +66,9 @@ struct Turn {
 
 /// The introspected table with the leader's statements.
 #[derive(Debug)]
-struct Table {
+pub(super) struct Table {
     prepared: Arc<Prepared>,
-    leader_lease: LeaderLease,
+    pub(super) leader_lease: LeaderLease,
     /// Selects due ids, with a full scan (0) or from the bookmark (1).
     ids: [Text; 2],
     rows: Text,
@@ -103,7 +104,7 @@ impl<D: Backend> Outbox<D> {
 }
 
 impl Shared {
-    fn now(&self) -> Monotonic {
+    pub(super) fn now(&self) -> Monotonic {
         Monotonic::new(self.origin.elapsed())
     }
 
@@ -111,7 +112,7 @@ impl Shared {
         self.leader.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn leader_token(&self) -> Option<u128> {
+    pub(super) fn leader_token(&self) -> Option<u128> {
         self.leader().token(self.now())
     }
 
@@ -179,6 +180,10 @@ impl<D: Backend> ExclusiveOutbox<D> {
 
     /// Settles claimed rows under their lease tokens, and unclaimed rows under the leader lease.
     pub async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
+        self.settle_selection(&batch.into()).await
+    }
+
+    pub(super) async fn settle_selection(&self, batch: &Selection<'_>) -> Result<Vec<Settled>, StoreError> {
         let table = self.table().await?;
         let unclaimed =
             Unclaimed::of(batch, &self.shared, Arc::clone(&table), self.outbox.shared.keeping.lease);
@@ -231,7 +236,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         self.renew_lease(Duration::ZERO, unfinished).await
     }
 
-    async fn renew_lease(&self, length: Duration, named: bool) -> Result<(), StoreError> {
+    pub(super) async fn renew_lease(&self, length: Duration, named: bool) -> Result<(), StoreError> {
         let Some(token) = self.shared.leader_token() else { return Ok(()) };
         let (table, relay, asked) = (self.table().await?, self.shared.relay.clone(), self.shared.now());
         let known = Lease { relay: None, token: Some(hex(token)), live: true };
@@ -247,7 +252,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         Ok(())
     }
 
-    async fn take_over(&self, table: &Arc<Table>) -> Result<(), StoreError> {
+    pub(super) async fn take_over(&self, table: &Arc<Table>) -> Result<(), StoreError> {
         let (table, shared) = (Arc::clone(table), Arc::clone(&self.shared));
         let taking = self.write_lease(move |session| {
             async move {
@@ -283,7 +288,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
         store.transact(if store.dialect().autocommits { Purpose::Poll } else { Purpose::General }, unit).await
     }
 
-    async fn table(&self) -> Result<Arc<Table>, StoreError> {
+    pub(super) async fn table(&self) -> Result<Arc<Table>, StoreError> {
         let prepared = self.outbox.prepared().await?;
         let mut kept = self.shared.table.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(table) = kept.as_ref().filter(|table| Arc::ptr_eq(&table.prepared, &prepared)) {

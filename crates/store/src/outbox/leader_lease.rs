@@ -19,7 +19,7 @@ use crate::table::mapping::{Identifier, OutboxMapping};
 #[derive(Clone, Debug)]
 pub(super) struct LeaderLease {
     /// The table's name as the server spells it.
-    outbox: String,
+    pub(super) outbox: String,
     /// The table's name as the config spells it.
     spelled: String,
     select: Text,

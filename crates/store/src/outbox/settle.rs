@@ -4,7 +4,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use consign_core::ports::StoreError;
-use consign_core::settle::{SettleBatch, Settled};
+use consign_core::settle::Settled;
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
@@ -16,14 +16,14 @@ use crate::effect::results::Endings;
 use crate::outbox::exclusive::unclaimed::Unclaimed;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::rejected_rows::{NO_ROW, caused_by_rows, check_count, is_rejection};
-use crate::outbox::settling::{Change, Groups, Order, groups, orders};
+use crate::outbox::settling::{Change, Groups, Order, Selection, groups};
 
 /// Settles a batch. If the database rejects a single settlement with a provider's response, retries with less
 /// of the response. The relay engine splits a rejected batch down to such a settlement.
 pub(crate) async fn settle(
     database: &Database,
     prepared: Arc<Prepared>,
-    batch: &SettleBatch,
+    batch: &Selection<'_>,
     unclaimed: Option<Arc<Unclaimed>>,
 ) -> Result<Vec<Settled>, StoreError> {
     let attempt = |detail| settle_with(database, Arc::clone(&prepared), batch, unclaimed.clone(), detail);
@@ -57,14 +57,14 @@ pub(crate) async fn settle(
 async fn settle_with(
     database: &Database,
     prepared: Arc<Prepared>,
-    batch: &SettleBatch,
+    batch: &Selection<'_>,
     unclaimed: Option<Arc<Unclaimed>>,
     detail: Detail,
 ) -> Result<Vec<Settled>, StoreError> {
     if batch.settlements.is_empty() {
         return Ok(Vec::new());
     }
-    let (orders, endings, repeat) = (Arc::new(orders(batch)), Endings::of(batch, detail), batch.repeat);
+    let (orders, endings, repeat) = (Arc::new(batch.orders()), Endings::of(batch, detail), batch.repeat);
     if !repeat {
         let (prepared, orders, endings) =
             (Arc::clone(&prepared), Arc::clone(&orders), Endings::of(batch, detail));

@@ -54,13 +54,31 @@ pub struct Order {
 
 /// Copies the settlements of a batch, in order.
 pub fn orders(batch: &SettleBatch) -> Vec<Order> {
-    let order = |settlement: &Settlement| Order {
-        id: settlement.id().as_str().into(),
-        token: settlement.token().to_hex(),
-        change: change(settlement),
-        destined: destined(settlement.to()),
-    };
-    batch.settlements.iter().map(order).collect()
+    Selection::from(batch).orders()
+}
+
+/// Some or all of the settlements of a [`SettleBatch`].
+pub(crate) struct Selection<'b> {
+    pub(crate) settlements: Vec<&'b Settlement>,
+    pub(crate) repeat: bool,
+}
+
+impl<'b> From<&'b SettleBatch> for Selection<'b> {
+    fn from(batch: &'b SettleBatch) -> Self {
+        Self { settlements: batch.settlements.iter().collect(), repeat: batch.repeat }
+    }
+}
+
+impl Selection<'_> {
+    pub(crate) fn orders(&self) -> Vec<Order> {
+        let order = |settlement: &&Settlement| Order {
+            id: settlement.id().as_str().into(),
+            token: settlement.token().to_hex(),
+            change: change(settlement),
+            destined: destined(settlement.to()),
+        };
+        self.settlements.iter().map(order).collect()
+    }
 }
 
 /// Sorted, distinct event ids, grouped by lease token and update. One statement settles each group.

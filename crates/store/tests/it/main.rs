@@ -43,6 +43,7 @@ macro_rules! on_both_servers {
 }
 
 mod advice;
+mod append_only;
 mod applying;
 mod bookmark;
 mod caller_transactions;

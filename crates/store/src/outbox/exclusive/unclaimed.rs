@@ -6,14 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::ports::StoreError;
-use consign_core::settle::SettleBatch;
 
 use super::{Shared, Table};
 use crate::driver::session::{Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::leader_lease::hex;
 use crate::outbox::rejected_rows::{NO_ROW, caused_by_rows};
-use crate::outbox::settling::{Change, Order, micros};
+use crate::outbox::settling::{Change, Order, Selection, micros};
 
 pub(crate) struct Unclaimed {
     table: Arc<Table>,
@@ -26,7 +25,7 @@ pub(crate) struct Unclaimed {
 impl Unclaimed {
     /// Returns `None` without unclaimed rows, or if the leader lease has expired, which fences them.
     pub(super) fn of(
-        batch: &SettleBatch,
+        batch: &Selection<'_>,
         shared: &Shared,
         table: Arc<Table>,
         lease: Duration,

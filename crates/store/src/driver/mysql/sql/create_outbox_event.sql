@@ -10,13 +10,18 @@
 --   invisible columns. Two record a successful attempt (settle_sent.sql). `consign_room` is padding that a relay's first update
 --   frees: InnoDB fills pages to 15/16, so growing rows would split every page, which doubled the table's size and took a
 --   quarter of the UPDATE's time.
+--   The retry table of an append-only table is `wide`, like the columns of Debezium.
 CREATE TABLE `outbox_event` (
-    `event_id` VARCHAR(64) NOT NULL,
+    `event_id` VARCHAR(64) NOT NULL, -- ? !wide
+-- ? wide: `event_id` VARCHAR(255) NOT NULL,
     `sequence` BIGINT NOT NULL AUTO_INCREMENT,
-    `aggregate_type` VARCHAR(64) NULL,
-    `aggregate_id` VARCHAR(128) NULL,
+    `aggregate_type` VARCHAR(64) NULL, -- ? !wide
+-- ? wide: `aggregate_type` VARCHAR(255) NULL,
+    `aggregate_id` VARCHAR(128) NULL, -- ? !wide
+-- ? wide: `aggregate_id` VARCHAR(255) NULL,
     `aggregate_version` BIGINT NULL,
-    `event_type` VARCHAR(64) NOT NULL,
+    `event_type` VARCHAR(64) NOT NULL, -- ? !wide
+-- ? wide: `event_type` VARCHAR(255) NOT NULL,
     `business_key` VARCHAR(128) NULL,
     `payload` JSON NULL, -- ? !longblob !text_payload
 -- ? !longblob text_payload: `payload` LONGTEXT NULL,

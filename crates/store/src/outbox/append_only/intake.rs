@@ -1,0 +1,215 @@
+//! An append-only table as operators see it: its state, and the choice about its existing rows.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use super::table::{AppendOnlyTable, Key, Layout, ROWS_MAX};
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::session::{Query, Row};
+use crate::operators::audit;
+use crate::operators::record::Audit;
+use crate::operators::record::draft::AuditDraft;
+use crate::outbox::Outbox;
+use crate::sql;
+use crate::table::cache::Cached;
+
+/// Maximum number of rows that an adoption deletes. Their ids are kept in memory.
+const EXISTING_ROWS_MAX: u32 = 1_000_000;
+
+/// An append-only table as operators see it. It needs no lease. Clones share all state.
+#[derive(Clone, Debug)]
+pub struct Intake {
+    /// The retry table.
+    pub(super) outbox: Outbox,
+    table: Arc<AppendOnlyTable>,
+    pub(super) layout: Arc<Cached<Layout>>,
+    /// Whether the leader's reads have to look for rows that were passed by.
+    pub(super) passing: Arc<AtomicBool>,
+}
+
+/// What happens to the rows that an append-only table has before consign first publishes it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ExistingRows {
+    Publish,
+    Delete,
+}
+
+/// The state of an append-only table.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct IntakeStatus {
+    /// The recorded choice. Until there is one, relays leave a table with rows alone.
+    pub adopted: Option<ExistingRows>,
+    /// The number of unsent rows, up to the requested limit. It includes those that were passed by.
+    pub waiting: u64,
+    /// The number of sent rows that are still to be deleted.
+    pub receipted: u64,
+    /// The number of rows that leaders have read or an adoption has deleted. It lags by a few seconds, and
+    /// a crash makes it inexact.
+    pub rows_met: u64,
+    /// The number of rows that stay in the table because they cannot be read, moved or deleted.
+    pub passed_by: u64,
+    pub(super) open_terms: u64,
+}
+
+/// A row that stays in the append-only table and is tried again later.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PassedBy {
+    pub event_id: String,
+    pub reason: String,
+}
+
+impl<D: Backend> Outbox<D> {
+    /// Returns the operators' view of `table`, whose retry table this outbox is.
+    pub fn intake(&self, table: AppendOnlyTable) -> Intake {
+        Intake {
+            outbox: self.erased(),
+            table: Arc::new(table),
+            layout: Arc::default(),
+            passing: Arc::default(),
+        }
+    }
+}
+
+impl Intake {
+    /// Checks the table and returns its state. Counts at most `waiting_max` waiting rows.
+    pub async fn status(&self, waiting_max: u32) -> Result<IntakeStatus, StoreError> {
+        let (layout, waiting_max) = (self.layout().await?, u64::from(waiting_max));
+        let before = self.state(&layout).await?;
+        let count = layout.query(sql::INTAKE_COUNT, &[]).set("limit", waiting_max + before.receipted);
+        let rows: u64 = self.list(count, |row| row.get::<u64>("counted")).await?.iter().sum();
+        // A receipt that was cleared meanwhile must not hide other rows.
+        let state = if before.receipted > 0 { self.state(&layout).await? } else { before.clone() };
+        let waiting = rows.saturating_sub(state.receipted.min(before.receipted)).min(waiting_max);
+        Ok(IntakeStatus { waiting, ..state })
+    }
+
+    /// Returns whether the table has an unsent event with this id.
+    pub async fn is_waiting(&self, event_id: &str) -> Result<bool, StoreError> {
+        let (layout, key) = (self.layout().await?, [Key { id: event_id.into(), ..Key::default() }]);
+        let receipt = layout.query(sql::RECEIPT_SELECT, &[("naming", true)]).set("after", 0);
+        let receipt = receipt.set("line", format!("\n{event_id}\t"));
+        let is_sent = layout.dialect.receipts && self.finds(receipt).await?;
+        Ok(!is_sent
+            && self.finds(layout.listed(sql::INTAKE_IDS, &key, ("unlocked", false)).searching()).await?)
+    }
+
+    /// Returns up to `limit` of the rows that were passed by, or only the one with `event_id`.
+    pub async fn passed_by(&self, event_id: Option<&str>, limit: u32) -> Result<Vec<PassedBy>, StoreError> {
+        let layout = self.layout().await?;
+        let select = layout.query(sql::PASSED_SELECT, &[("listed", event_id.is_some())]).set("limit", limit);
+        let select = select.set("row_key", event_id.and_then(|id| layout.row_key(id)));
+        self.list(select, |row| Ok(PassedBy { event_id: row.get("event_id")?, reason: row.get("reason")? }))
+            .await
+    }
+
+    /// Carries out and records the choice, with an audit entry. Returns the number of deleted rows, or `None`
+    /// without a change if a choice is already recorded. Rows that commit during the call are not deleted.
+    pub async fn adopt(&self, choice: ExistingRows, audit: &Audit) -> Result<Option<u64>, StoreError> {
+        let layout = self.layout().await?;
+        if self.state(&layout).await?.adopted.is_some() {
+            return Ok(None);
+        }
+        let (word, action, deleted) = match choice {
+            ExistingRows::Publish => ("publish", "adopt_publish", 0),
+            ExistingRows::Delete => ("delete", "adopt_delete", self.delete_existing(&layout).await?),
+        };
+        let draft = AuditDraft::new(audit, action, &layout.name);
+        let insert = layout.query(sql::INTAKE_ADOPT, &[]).set("existing_rows", word).set("met", deleted);
+        let recording = self.outbox.store().transact(Purpose::General, move |session| {
+            async move {
+                insert.execute(session).await?;
+                audit::insert(session, &draft).await
+            }
+            .boxed()
+        });
+        recording.await.map(|()| Some(deleted))
+    }
+
+    /// One query lists the rows, so that they all existed at the same moment.
+    async fn delete_existing(&self, layout: &Arc<Layout>) -> Result<u64, StoreError> {
+        let (select, table) =
+            (layout.query(sql::INTAKE_IDS, &[]).set("limit", EXISTING_ROWS_MAX + 1), layout.clone());
+        let listing = self.outbox.store().read(move |session| {
+            async move {
+                let mut rows = Vec::new();
+                let take = &mut |row| table.id(&row).map(|id| rows.push(Key { id, ..Key::default() }));
+                select.each(session, take).await?;
+                Ok(rows)
+            }
+            .boxed()
+        });
+        let (rows, mut deleted) = (listing.await?, 0);
+        if rows.len() > EXISTING_ROWS_MAX as usize {
+            return Err(StoreError::Data(format!(
+                "{} has more than {EXISTING_ROWS_MAX} rows: delete the rows that were already published with \
+                 your own tools, and try again",
+                layout.name
+            )));
+        }
+        for rows in rows.chunks(ROWS_MAX) {
+            deleted += self.execute(layout.delete(rows, false)).await?;
+        }
+        Ok(deleted)
+    }
+
+    /// Returns the state, after adopting a table that is empty and has no recorded choice.
+    pub(super) async fn adopt_if_empty(&self, layout: &Layout) -> Result<IntakeStatus, StoreError> {
+        let state = self.state(layout).await?;
+        if state.adopted.is_some() || self.finds(layout.query(sql::INTAKE_POLL, &[])).await? {
+            return Ok(state);
+        }
+        self.execute(layout.query(sql::INTAKE_ADOPT, &[]).set("existing_rows", "publish").set("met", 0))
+            .await?;
+        self.state(layout).await
+    }
+
+    pub(super) async fn state(&self, layout: &Layout) -> Result<IntakeStatus, StoreError> {
+        let state = |row: &Row| {
+            let choice =
+                |word: String| if word == "delete" { ExistingRows::Delete } else { ExistingRows::Publish };
+            Ok(IntakeStatus {
+                adopted: row.get::<Option<String>>("existing_rows")?.map(choice),
+                waiting: 0,
+                receipted: row.get("receipted")?,
+                rows_met: row.get("rows_met")?,
+                passed_by: row.get("passed_by")?,
+                open_terms: row.get("open_terms")?,
+            })
+        };
+        Ok(self.list(layout.query(sql::INTAKE_STATE, &[]), state).await?.pop().unwrap_or_default())
+    }
+
+    pub(super) async fn layout(&self) -> Result<Arc<Layout>, StoreError> {
+        let reading = self.outbox.store().read({
+            let (table, bytes_max) =
+                (self.table.clone(), self.outbox.shared.payload_bytes_max.load(Ordering::Relaxed));
+            move |session| Layout::read(session, (*table).clone(), bytes_max).boxed()
+        });
+        self.layout.get(reading).await
+    }
+
+    pub(super) async fn list<T>(
+        &self,
+        select: Query,
+        read: impl Fn(&Row) -> Result<T, sqlx::Error>,
+    ) -> Result<Vec<T>, StoreError> {
+        self.layout.reset_if_stale(self.outbox.store().list(select, read).await)
+    }
+
+    async fn finds(&self, select: Query) -> Result<bool, StoreError> {
+        Ok(!self.list(select, |_| Ok(())).await?.is_empty())
+    }
+
+    /// Runs a statement and commits it. With autocommit, a paused relay keeps no lock.
+    pub(super) async fn execute(&self, statement: Query) -> Result<u64, StoreError> {
+        let store = self.outbox.store();
+        let purpose = if store.dialect().autocommits { Purpose::Poll } else { Purpose::Settle };
+        store.transact(purpose, |session| async move { Ok(statement.execute(session).await?) }.boxed()).await
+    }
+}

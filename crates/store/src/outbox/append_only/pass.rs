@@ -1,0 +1,363 @@
+//! The leader's reads. A *pass* reads the table in the order of its key, and the next pass finds the rows that
+//! committed behind it. No position is stored, so none can skip an event.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use consign_core::lease::ClaimRequest;
+use consign_core::ports::{Claimed, StoreError};
+use consign_core::time::Monotonic;
+use consign_failpoint as failpoint;
+use futures_util::FutureExt;
+
+use super::AppendOnlyOutbox;
+use super::removal::{Leased, Removal};
+use super::table::{Found, Key, Layout};
+use crate::driver::database::{Backend, Purpose};
+use crate::driver::session::Session;
+use crate::driver::unit::UnitError;
+use crate::sql;
+
+/// A pass ends after this many rows, which bounds the receipts and the wait of a row that committed late.
+const PASS_ROWS_MAX: usize = 200_000;
+/// The number of receipts that are cleared between two reads.
+const RECEIPTS_PER_CLAIM: usize = 4;
+/// Maximum number of held rows that the query itself leaves out.
+const EXCLUDED_MAX: usize = 1024;
+/// A first read that takes longer has to step over many deleted rows, or rows that were passed by.
+const QUICK_READ: Duration = Duration::from_millis(5);
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+const RECORD_INTERVAL: Duration = Duration::from_secs(2);
+
+/// What a leader knows during one lease.
+#[derive(Debug, Default)]
+pub(super) struct Term {
+    /// The leader lease's token; `None` until the table is adopted.
+    pub(super) token: Option<u128>,
+    pub(super) held: HashMap<String, Held>,
+    pub(super) pass: Pass,
+    /// Whether a receipt may exist. No pass begins until all are cleared.
+    pub(super) has_receipts: bool,
+    /// The number of complete passes whose rows an earlier leader may have published.
+    repeating_passes: u8,
+    /// The number of those rows to move to the retry table, where one that crashes relays is found out.
+    to_inherit: usize,
+    /// See `create_consign_intake.sql`.
+    open_terms: u64,
+    /// The number of rows that were read since the last record.
+    met: u64,
+    next_record: Monotonic,
+    next_cleanup: Monotonic,
+    next_read: Monotonic,
+    last_first_read: Duration,
+    /// Lower than the request's limit while rows are large, because the server measures every row.
+    limit: u32,
+    empty_reads: u8,
+    warned: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Pass {
+    pub(super) number: u64,
+    /// The last id that was read.
+    cursor: Option<String>,
+    rows: usize,
+    /// Whether the pass goes on. Only then are sent rows named in receipts.
+    pub(super) in_backlog: bool,
+    reached_end: bool,
+}
+
+/// A row that the relay engine holds.
+#[derive(Debug)]
+pub(super) struct Held {
+    pub(super) key: Key,
+    /// The token of the request that read the row.
+    pub(super) token: u128,
+    pub(super) pass: u64,
+    pub(super) until: Monotonic,
+    repeated: bool,
+}
+
+struct Read {
+    after: Option<String>,
+    /// The held rows of earlier passes, from before the query: their settles may commit at any time.
+    held: Vec<String>,
+    passing: bool,
+    limit: u32,
+    bytes_max: usize,
+}
+
+#[derive(Default)]
+struct Page {
+    rows: Vec<Found>,
+    /// The number of rows that the cursor advances by, and the last of them.
+    seen: u32,
+    last: Option<String>,
+    is_cut: bool,
+    took: Duration,
+}
+
+impl<D: Backend> AppendOnlyOutbox<D> {
+    /// Returns the next events of the append-only table.
+    pub(super) async fn take(&self, leased: &Leased, request: &ClaimRequest) -> Result<Claimed, StoreError> {
+        if self.now() < self.term().next_read || !self.begin_term(leased).await? {
+            return Ok(Claimed::default());
+        }
+        self.record_progress(leased).await?;
+        let is_clearing = !self.end_pass(leased).await?;
+        let clearing = Claimed { more: is_clearing, deferred: is_clearing.into(), ..Claimed::default() };
+        if is_clearing && self.term().pass.cursor.is_none() {
+            return Ok(clearing);
+        }
+        let (read, is_idle) = self.plan(request);
+        let (is_first, limit) = (read.after.is_none(), read.limit);
+        let mut page = self.page(leased, read, is_idle).await.inspect_err(|error| {
+            if matches!(error, StoreError::Contended(_)) {
+                self.term().limit = limit / 4;
+            }
+        })?;
+        failpoint::pass("claim.after_select");
+        let met = page.rows.iter().filter(|row| row.key.tries == 0).count() as u64;
+        let unreadable = page.rows.extract_if(.., |row| row.event.is_err());
+        let unreadable: Vec<_> = unreadable.filter_map(|row| Some((row.key, row.event.err()?))).collect();
+        if !unreadable.is_empty() {
+            self.intake.layout.clear();
+            leased.pass_by(&unreadable).await?;
+        }
+        let inherited = page.rows.len().min(self.term().to_inherit);
+        if inherited > 0 {
+            let keys: Vec<Key> = page.rows.drain(..inherited).map(|row| row.key).collect();
+            leased.remove(&keys, Removal::Inherit).await?;
+            self.intake.outbox.shared.bookmark.clear();
+            self.expect_retries();
+        }
+        if is_first && page.seen == 0 {
+            self.forget_vanished(leased).await?;
+        }
+        failpoint::pass("claim.before_commit");
+        if self.retries.shared.leader_token() != Some(leased.token) {
+            return Ok(Claimed::default());
+        }
+        let (now, mut term) = (self.now(), self.term());
+        (term.met, term.to_inherit) = (term.met + met, term.to_inherit - inherited);
+        let is_full = term.advance(&mut page, limit, is_first, now);
+        let deferred = clearing.deferred + page.seen as usize - page.rows.len();
+        let mut claimed = Claimed { more: is_full || is_clearing || inherited > 0, deferred, ..clearing };
+        let (token, until, pass) = (request.token().bits(), now.plus(request.length), term.pass.number);
+        for Found { key, event, age, .. } in page.rows {
+            let (Ok(mut event), repeated) = (event, term.repeating_passes > 0) else { continue };
+            if repeated || key.tries > 0 {
+                event.mark_repeat();
+            }
+            term.held.insert(key.id.clone(), Held { key, token, pass, until, repeated });
+            claimed.claims.push(request.claim(event, 1, age));
+        }
+        Ok(claimed)
+    }
+
+    /// Begins the term of a new lease. Returns false if an operator has yet to adopt the table.
+    async fn begin_term(&self, leased: &Leased) -> Result<bool, StoreError> {
+        if self.term().token == Some(leased.token) {
+            return Ok(true);
+        }
+        let state = self.intake.adopt_if_empty(&leased.layout).await?;
+        if state.adopted.is_none() {
+            let mut term = self.term();
+            term.next_read = self.now().plus(PAUSE_MAX);
+            if !std::mem::replace(&mut term.warned, true) {
+                tracing::warn!(
+                    table = leased.layout.name,
+                    "the append-only table has rows that may already have been published, so the relay leaves \
+                     it alone: run `consign adopt --existing-rows publish` or `consign adopt --existing-rows delete`"
+                );
+            }
+            return Ok(false);
+        }
+        if !self.record(leased, state.open_terms + 1).await? {
+            return Ok(false);
+        }
+        self.intake.passing.store(state.passed_by > 0, Ordering::Relaxed);
+        // A crashed leader's rows are usually the first. If the next leader crashed too, they may be anywhere.
+        let to_inherit = match state.open_terms {
+            0 => 0,
+            1 => self.shared.held_max,
+            _ => usize::MAX,
+        };
+        *self.term() = Term {
+            token: Some(leased.token),
+            has_receipts: state.receipted > 0,
+            repeating_passes: (state.open_terms > 0).into(),
+            to_inherit,
+            open_terms: state.open_terms + 1,
+            limit: u32::MAX,
+            ..Term::default()
+        };
+        Ok(true)
+    }
+
+    /// Records the end of a term without a crash.
+    pub(super) async fn end_term(&self, leased: &Leased) -> Result<(), StoreError> {
+        let open_terms = self.term().open_terms();
+        if self.term().token == Some(leased.token) {
+            self.record(leased, open_terms - 1).await?;
+            self.term().token = None;
+        }
+        Ok(())
+    }
+
+    async fn record_progress(&self, leased: &Leased) -> Result<(), StoreError> {
+        let open_terms = {
+            let (now, mut term) = (self.now(), self.term());
+            if term.open_terms() == term.open_terms && (term.met == 0 || now < term.next_record) {
+                return Ok(());
+            }
+            // The last receipt of the previous leader may have committed after this term began.
+            term.has_receipts |= leased.layout.dialect.receipts;
+            term.open_terms()
+        };
+        self.record(leased, open_terms).await.map(drop)
+    }
+
+    /// Returns false if the lease is lost.
+    async fn record(&self, leased: &Leased, open_terms: u64) -> Result<bool, StoreError> {
+        let met = self.term().met;
+        let update = leased.fenced(leased.layout.query(sql::INTAKE_CHANGE, &[]));
+        let changed = self.intake.execute(update.set("open_terms", open_terms).set("met", met)).await?;
+        let mut term = self.term();
+        (term.open_terms, term.met, term.next_record) = (open_terms, 0, self.now().plus(RECORD_INTERVAL));
+        Ok(changed == 1)
+    }
+
+    /// Begins the next pass if this one is over. Returns false while receipts remain to be cleared first.
+    async fn end_pass(&self, leased: &Leased) -> Result<bool, StoreError> {
+        if self.term().pass.in_backlog {
+            return Ok(true);
+        }
+        if self.term().has_receipts {
+            drop(self.shared.writing_receipt.lock().await);
+            if !leased.clear_receipts(RECEIPTS_PER_CLAIM).await? {
+                return Ok(false);
+            }
+        }
+        let mut term = self.term();
+        if term.pass.reached_end {
+            (term.repeating_passes, term.to_inherit) = (term.repeating_passes.saturating_sub(1), 0);
+        }
+        (term.pass, term.has_receipts) = (Pass { number: term.pass.number + 1, ..Pass::default() }, false);
+        Ok(true)
+    }
+
+    /// Returns the next read, and whether the table is so quiet that a poll comes first.
+    fn plan(&self, request: &ClaimRequest) -> (Read, bool) {
+        let (now, mut term) = (self.now(), self.term());
+        term.expire(now);
+        let earlier = term.held.values().filter(|held| held.pass < term.pass.number);
+        let read = Read {
+            after: term.pass.cursor.clone(),
+            held: earlier.map(|held| held.key.id.clone()).collect(),
+            passing: self.intake.passing.load(Ordering::Relaxed),
+            limit: request.limit.min(term.limit.max(1)),
+            bytes_max: request.bytes_max,
+        };
+        let is_idle = term.empty_reads > 1 && term.held.is_empty() && !read.passing;
+        (read, is_idle)
+    }
+
+    async fn page(&self, leased: &Leased, read: Read, is_idle: bool) -> Result<Page, StoreError> {
+        let (store, layout) = (self.intake.outbox.store(), Arc::clone(&leased.layout));
+        if is_idle {
+            let poll = layout.query(sql::INTAKE_POLL, &[]);
+            let polling = store.transact(Purpose::Poll, move |session| {
+                async move {
+                    let began = Instant::now();
+                    Ok(poll.fetch_optional(session).await?.is_none().then(|| began.elapsed()))
+                }
+                .boxed()
+            });
+            if let Some(took) = polling.await? {
+                return Ok(Page { took, ..Page::default() });
+            }
+        }
+        let purpose = if layout.dialect.autocommits { Purpose::Poll } else { Purpose::Claim };
+        store.transact(purpose, move |session| async move { read.run(session, &layout).await }.boxed()).await
+    }
+
+    /// Forgets the rows that were passed by and then deleted by somebody else. Call it after a whole pass
+    /// without a row, which would have found every due row that still exists.
+    async fn forget_vanished(&self, leased: &Leased) -> Result<(), StoreError> {
+        let is_due = self.now() >= self.term().next_cleanup;
+        if is_due && self.intake.passing.load(Ordering::Relaxed) && self.term().held.is_empty() {
+            self.term().next_cleanup = self.now().plus(RECORD_INTERVAL);
+            self.intake.execute(leased.layout.query(sql::PASSED_DELETE, &[])).await?;
+            let passing = self.intake.state(&leased.layout).await?.passed_by > 0;
+            self.intake.passing.store(passing, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+}
+
+impl Term {
+    /// Forgets the rows whose lease has ended. They may have been published, and may lie behind the cursor.
+    pub(super) fn expire(&mut self, now: Monotonic) {
+        if self.held.extract_if(|_, held| held.until <= now).count() > 0 {
+            self.repeating_passes = 2;
+        }
+    }
+
+    /// Returns the number of open terms, in which earlier crashes count until all their rows are settled.
+    fn open_terms(&self) -> u64 {
+        let recovers = self.repeating_passes > 0 || self.held.values().any(|held| held.repeated);
+        if recovers { self.open_terms.max(2) } else { 1 }
+    }
+
+    /// Moves the cursor behind `page`, and returns whether more rows may follow.
+    fn advance(&mut self, page: &mut Page, limit: u32, is_first: bool, now: Monotonic) -> bool {
+        let (is_full, pass) = (page.is_cut || page.seen >= limit, &mut self.pass);
+        pass.rows += page.seen as usize;
+        pass.cursor = page.last.take().or(pass.cursor.take());
+        pass.in_backlog = is_full && (is_first || pass.in_backlog) && pass.rows < PASS_ROWS_MAX;
+        pass.reached_end |= !is_full;
+        self.limit = if page.is_cut { page.seen } else { self.limit.max(1) }.saturating_mul(2);
+        self.empty_reads = if is_first && page.seen == 0 { self.empty_reads.saturating_add(1) } else { 0 };
+        if is_first && !is_full {
+            // Slow passes get at most about a fifth of the time. One slow read may be a coincidence.
+            let took = page.took.min(std::mem::replace(&mut self.last_first_read, page.took));
+            self.next_read = now.plus((4 * took.saturating_sub(QUICK_READ)).min(PAUSE_MAX));
+        }
+        is_full
+    }
+}
+
+impl Read {
+    async fn run(&self, session: &mut Session<'_>, layout: &Layout) -> Result<Page, UnitError> {
+        let (excluded, others) = self.held.split_at(self.held.len().min(EXCLUDED_MAX));
+        let others: HashSet<&String> = others.iter().collect();
+        let words = [
+            ("onward", self.after.is_some()),
+            ("excluding", !excluded.is_empty()),
+            ("passing", self.passing),
+        ];
+        let select = (layout.query(sql::INTAKE_READ, &words).set("limit", self.limit))
+            .set("after", self.after.as_deref().map(|id| layout.bind(id)))
+            .cases("held", layout.whole(excluded).map(|id| layout.bind(id)));
+        let (mut page, mut bytes, began) = (Page::default(), 0_usize, Instant::now());
+        let take = &mut |row| {
+            let found = layout.found(&row)?;
+            bytes = bytes.saturating_add(found.key.bytes);
+            page.is_cut |= bytes > self.bytes_max && page.seen > 0;
+            if !page.is_cut {
+                page.seen += 1;
+                page.last.get_or_insert_default().clone_from(&found.key.id);
+                page.rows.extend((!others.contains(&found.key.id)).then_some(found));
+            }
+            Ok(())
+        };
+        select.each(session, take).await?;
+        page.took = began.elapsed();
+        let large: Vec<Key> = page.rows.extract_if(.., |row| row.is_partial).map(|row| row.key).collect();
+        page.rows.extend(layout.fetch(session, &large).await?);
+        Ok(page)
+    }
+}

@@ -1,0 +1,9 @@
+-- Purpose: records rows of an append-only table that the leader passes by, and when it tries them again.
+-- Locks: the entries.
+-- Index: primary key.
+INSERT INTO consign_passed_by (outbox, row_key, event_id, reason, tries, retry_at)
+VALUES
+-- @row
+(:outbox, :row_keys, :event_ids, :reasons, :tries, @after(@utc_now, :delays))
+-- @end
+@upsert(outbox, row_key) reason = @new(reason), tries = @new(tries), retry_at = @new(retry_at);

@@ -1,0 +1,9 @@
+-- Purpose: lists the rows of an append-only table that were passed by, or the `listed` one, with the reasons.
+-- Locks: none.
+-- Index: primary key.
+SELECT event_id, reason
+FROM consign_passed_by
+WHERE outbox = :outbox
+-- ? listed: AND row_key = :row_key
+ORDER BY row_key
+LIMIT :limit;
