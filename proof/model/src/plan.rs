@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::append_only::{self, AppendOnly};
 use crate::chain::{self, Chain, OnDead};
 use crate::check::{every_compact_state, every_state, mutant, shortest_trace};
 use crate::checkback::{self, CheckBack};
@@ -52,6 +53,7 @@ pub fn models(extent: Extent, mut done: impl FnMut(&ModelReport)) -> Vec<ModelRe
     add(chain("chain-unshared-skip", chain_bounds(OnDead::Skip, false, unshared_faults)));
     add(check_back(CHECK_BACK));
     add(ownership(OWNER));
+    add(append_only(if full { 12 } else { 6 }));
     reports
 }
 
@@ -88,6 +90,9 @@ pub fn mutants(mut done: impl FnMut(&MutantReport)) -> Vec<MutantReport> {
     }
     for &guard in owner::Guard::ALL {
         add(mutant("owner", format!("{guard:?}"), &Ownership { faults: OWNER_TEST, removed: Some(guard) }));
+    }
+    for &guard in append_only::Guard::ALL {
+        add(mutant("append-only", format!("{guard:?}"), &AppendOnly { faults: 2, removed: Some(guard) }));
     }
     reports
 }
@@ -275,6 +280,12 @@ fn ownership(faults: owner::Faults) -> ModelReport {
     with_trace(every_state("owner", bounds_json, &model), &model)
 }
 
+fn append_only(faults: u8) -> ModelReport {
+    let (bounds, model) =
+        (json!({ "relays": 2, "keys": 1, "faults": faults }), AppendOnly { faults, removed: None });
+    with_trace(every_state("append-only", bounds, &model), &model)
+}
+
 /// If an invariant is violated, adds the shortest counterexample. `model` must not use symmetry reduction.
 fn with_trace<M>(report: ModelReport, model: &M) -> ModelReport
 where
@@ -309,10 +320,10 @@ mod tests {
     }
 
     #[test]
-    fn the_lease_on_an_outbox_holds_and_reaches_every_situation() {
-        let report = ownership(OWNER_TEST);
-
-        assert!(report.passed(), "{report:?}");
+    fn the_models_of_a_leader_hold_and_reach_every_situation() {
+        for report in [ownership(OWNER_TEST), append_only(3)] {
+            assert!(report.passed(), "{report:?}");
+        }
     }
 
     #[test]

@@ -98,6 +98,7 @@ faults! {
     Declines "declines" "An HTTP provider declines an event with 400, 402 or 422.",
     ProviderOutages "provider-outages" "An HTTP provider fails for all events, up to three times in a row.",
     EarlySweeps "early-sweeps" "In ordered mode, the database clock jumps ahead by one lease just before a sweep, so running relays lose their rows.",
+    RefusedMoves "refused-moves" "The retry table refuses a row of the append-only table.",
 }
 
 /// The set of enabled faults.
@@ -115,6 +116,7 @@ impl Faults {
         const OF_ERRORS: u64 = 0x6572_726f_7273;
         const OF_RELEASES: u64 = 0x7265_6c65_6173;
         const OF_SWEEPS: u64 = 0x7377_6565_7073;
+        const OF_MOVES: u64 = 0x6d6f_7665;
         const OF_PROVIDERS: u64 = 0x7072_6f76_6964;
         if draw.chance(3) {
             return Self::NONE;
@@ -139,6 +141,7 @@ impl Faults {
             }
         }
         faults.0[Fault::EarlySweeps as usize] = Seeded::new(seed ^ OF_SWEEPS).chance(20);
+        faults.0[Fault::RefusedMoves as usize] = Seeded::new(seed ^ OF_MOVES).chance(30);
         faults
     }
 
@@ -217,6 +220,10 @@ pub struct Options {
 }
 
 impl Options {
+    pub fn is_append_only(&self) -> bool {
+        self.owners.is_some_and(|owners| owners.append_only)
+    }
+
     /// Derives the configuration from a seed.
     pub fn draw(seed: u64) -> Self {
         let mut draw = Seeded::new(seed);
@@ -255,6 +262,8 @@ pub struct ExclusiveOptions {
     pub lease: Duration,
     /// Whether some relays run in competing mode, as they do while the mode is being changed.
     pub mixed: bool,
+    /// Whether producers write an append-only table. All relays are then in exclusive mode.
+    pub append_only: bool,
 }
 
 impl ExclusiveOptions {
@@ -262,7 +271,7 @@ impl ExclusiveOptions {
         const OF_OWNERS: u64 = 0x6f77_6e65_7273;
         let mut draw = Seeded::new(seed ^ OF_OWNERS);
         let (lease, mixed) = (millis(draw.pick(&[1_000, 1_000, 3_000, 10_000])), draw.chance(20));
-        draw.chance(40).then_some(Self { lease, mixed })
+        draw.chance(40).then_some(Self { lease, mixed, append_only: draw.chance(33) })
     }
 }
 

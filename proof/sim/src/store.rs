@@ -1,5 +1,6 @@
 //! The simulated outbox table. It checks the invariants on every change to a row.
 
+mod append_only;
 mod claim;
 mod exclusive;
 mod operate;
@@ -19,6 +20,7 @@ use crate::guard::StoreGuard;
 
 use systemic_failure::FailureRow;
 
+pub use append_only::Pass;
 pub use exclusive::Claimer;
 pub use row::{Row, RowKind, Status};
 

@@ -238,6 +238,7 @@ impl World {
         let destination = self.draw.index(self.options.destinations);
         let padding = if self.draw.chance(10) { 3_000 } else { self.draw.index(400) };
         let mut row = Row::new(number, kind, destination, padding);
+        row.appended = self.options.is_append_only();
         let aggregate = self.draw.index(self.options.aggregates);
         let none = self.draw.chance(10);
         if self.options.settings.order != Order::Competing && !none {

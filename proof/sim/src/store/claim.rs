@@ -65,7 +65,7 @@ impl SimStore {
         require!(log, "I28", Some(number), by.may_take(owner), "claimed while another relay is the leader");
         row.alone = row.suspect();
         row.turn(log, Actor::Store, "claim", Status::Sending);
-        row.token = Some(token);
+        (row.token, row.appended) = (Some(token), false);
         row.settled = None;
         row.attempts += 1;
         row.locked_until = now.plus(length);
@@ -114,7 +114,7 @@ impl SimStore {
     pub(super) fn is_due(&self, row: &Row, now: Monotonic) -> bool {
         let by_status = self.guards(StoreGuard::ClaimStatus);
         let waits = row.status == Status::New || (!by_status && row.status == Status::Sending);
-        waits && row.available_at <= now
+        waits && row.available_at <= now && !row.appended
     }
 
     /// Selects the rows that have been due the longest, ignoring aggregates.
@@ -125,7 +125,6 @@ impl SimStore {
         request: &ClaimRequest,
         is_free: impl Fn(&Row) -> bool,
     ) -> Plan {
-        let limit = request.limit as usize;
         let due = self.rows.iter().filter(|row| self.is_due(row, now) && is_free(row));
         let free = due.filter(|row| {
             log.met.meet_if(row.locked, Met::LockedRowSkipped);
@@ -133,6 +132,12 @@ impl SimStore {
         });
         let mut rows: Vec<usize> = free.map(|row| row.number).collect();
         rows.sort_by_key(|number| (self.rows[*number].available_at, *number));
+        self.cut(rows, request)
+    }
+
+    /// Keeps the leading rows that fit into one claim.
+    pub(super) fn cut(&self, mut rows: Vec<usize>, request: &ClaimRequest) -> Plan {
+        let limit = request.limit as usize;
         rows.truncate(limit);
         let fitting = self.fitting(&rows, request.bytes_max);
         let more = fitting < rows.len() || (fitting > 0 && rows.len() >= limit);

@@ -70,6 +70,10 @@ pub struct Row {
     /// The exact bytes that every published message must carry.
     pub payload: Bytes,
     pub status: Status,
+    /// Whether the row is in the append-only table, and not in the table with a status.
+    pub appended: bool,
+    /// The checksum under which a receipt names the row.
+    pub receipt: Option<i64>,
     /// The `lease_token` column.
     pub token: Option<u128>,
     pub attempts: u32,
@@ -120,6 +124,8 @@ impl Row {
             given: None,
             payload: Bytes::from(format!(r#"{{"event":{number},"padding":"{:padding$}"}}"#, "")),
             status: Status::Absent,
+            appended: false,
+            receipt: None,
             token: None,
             attempts: 0,
             locked_until: start,

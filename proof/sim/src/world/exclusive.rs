@@ -6,12 +6,12 @@ use consign_core::leader::{Held, Leader, Taking};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
 use consign_core::relay::Input;
-use consign_core::settle::{SettleBatch, Settled, Settlement};
+use consign_core::settle::{SettleBatch, Settled, Settlement, Transition};
 use consign_core::time::Monotonic;
 
 use crate::draw::Seeded;
 use crate::options::Fault;
-use crate::store::Claimer;
+use crate::store::{Claimer, Pass, Status, number};
 use crate::trace::Actor;
 
 use super::situations::Met;
@@ -31,13 +31,16 @@ pub(super) struct LeaderState {
     owner: Leader,
     /// For the claim reply in transit, the leader token and the rows that were taken.
     taken: Option<(u128, Vec<(String, Held)>)>,
+    /// The pass through the append-only table, now and after the claim reply in transit.
+    pass: Option<Pass>,
+    next_pass: Option<Pass>,
     /// Whether the pending settle contains rows that were read without a claim.
     settles_read: bool,
 }
 
 impl LeaderState {
     pub fn new(held_max: usize) -> Self {
-        Self { owner: Leader::new(held_max), taken: None, settles_read: false }
+        Self { owner: Leader::new(held_max), taken: None, pass: None, next_pass: None, settles_read: false }
     }
 
     /// Returns the leader token while the lease on the outbox is valid.
@@ -58,6 +61,9 @@ impl World {
     /// Derives the mode from the seed, so that it is also known for a process that has crashed.
     fn kind(&self, relay: usize, incarnation: u64) -> Kind {
         let Some(owners) = self.options.owners else { return Kind::Claims(Claimer::Competing) };
+        if owners.append_only {
+            return Kind::Owns(owners.lease);
+        }
         let mut draw = Seeded::new(self.options.seed ^ (incarnation << 48) ^ ((relay as u64) << 40));
         let (old, competing) = (draw.chance(30), draw.chance(30));
         if old && self.options.faults.may(Fault::OldRelays) && !self.cut.faults.contains(&Fault::OldRelays) {
@@ -105,11 +111,14 @@ impl World {
 
     fn take(&mut self, relay: usize, request: &ClaimRequest, lease: Duration) -> Option<Claimed> {
         let (now, token) = (self.log.now, request.token().bits());
-        let LeaderState { owner, taken, .. } = &mut self.slots[relay].leader;
+        let LeaderState { owner, taken, pass, next_pass, .. } = &mut self.slots[relay].leader;
         if owner.token(now).is_none()
             && let Some(expired) = self.store.take_over(now, token, lease)
         {
             owner.begin(token, now.plus(lease), expired);
+            *pass = self.options.is_append_only().then(Pass::default);
+            let receipts = self.store.rows().iter().any(|row| row.receipt.is_some());
+            self.log.met.meet_if(expired && receipts, Met::ReceiptInherited);
             self.log.met.meet_if(expired, Met::TookOver);
             self.log.note(Actor::Relay(relay), "becomes the leader", None, 0);
         }
@@ -117,7 +126,8 @@ impl World {
         if self.store.has_competing_claims(now, owner) && owner.beware(now) {
             self.log.met.meet(Met::OwnerMetRival);
         }
-        let (claimed, held) = self.store.read(&mut self.log, request, owner, leader_token)?;
+        *next_pass = *pass;
+        let (claimed, held) = self.store.read(&mut self.log, request, owner, (leader_token, next_pass))?;
         *taken = Some((leader_token, held));
         Some(claimed)
     }
@@ -131,13 +141,38 @@ impl World {
         unclaimed
     }
 
+    /// Runs a settle for a relay in any mode.
+    pub(super) fn settle(&mut self, relay: usize, batch: &SettleBatch, unclaimed: Unclaimed) -> Vec<Settled> {
+        let mut passed = Vec::new();
+        for (place, (settlement, read)) in batch.settlements.iter().zip(unclaimed).enumerate() {
+            let Some(read) = read else { continue };
+            let (row, sent) =
+                (self.store.row(number(settlement.id())), matches!(settlement.to(), Transition::Sent(_)));
+            let (number, appended) = (row.number, row.appended && row.status == Status::New);
+            let moves = appended && !sent && self.store.owner(self.log.now) == Some(read.0);
+            if moves && self.inject(Fault::RefusedMoves, 60) {
+                self.store.pass_by(&mut self.log, number);
+                passed.push(place);
+            } else {
+                let receipt = self.slots[relay].leader.pass.is_some_and(|pass| pass.writes_receipt(number));
+                self.store.adopt(&mut self.log, settlement, read, appended && sent && receipt);
+            }
+        }
+        let mut answers = self.store.settle(&mut self.log, batch);
+        for place in passed {
+            answers[place] = Settled::Applied;
+        }
+        answers
+    }
+
     /// Updates the leader's state from a store reply before the engine receives the reply.
     pub(super) fn update_leader(&mut self, relay: usize, input: &mut Input) {
         let now = self.log.now;
-        let LeaderState { owner, taken, settles_read } = &mut self.slots[relay].leader;
+        let LeaderState { owner, taken, pass, next_pass, settles_read } = &mut self.slots[relay].leader;
         match input {
             Input::Claimed(claimed) => {
                 if let Some((leader_token, held)) = taken.take() {
+                    *pass = *next_pass;
                     *claimed = owner.receive(now, leader_token, (std::mem::take(claimed), held));
                 }
             }
@@ -155,9 +190,11 @@ impl World {
 
     /// Releases the leader's lease after its engine has stopped, unless the leader still holds rows.
     pub(super) fn leave(&mut self, relay: usize) {
-        let (now, owner) = (self.log.now, &self.slots[relay].leader.owner);
+        let (now, LeaderState { owner, pass, .. }) = (self.log.now, &self.slots[relay].leader);
         if let Some(token) = owner.token(now).filter(|_| owner.is_idle()) {
-            self.store.prolong(now, token, Duration::ZERO, owner.taking(now) == Taking::Inherit);
+            let unfinished =
+                owner.taking(now) == Taking::Inherit || pass.is_some_and(|pass| pass.flagged > 0);
+            self.store.prolong(now, token, Duration::ZERO, unfinished);
             self.log.met.meet(Met::OwnerLeft);
         }
     }

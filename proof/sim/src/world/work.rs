@@ -135,12 +135,7 @@ impl World {
             }
             Work::Settle(batch, unclaimed) => {
                 self.log.met.meet_if(!alive, Met::SettleAfterCrash);
-                for (settlement, read) in batch.settlements.iter().zip(unclaimed) {
-                    if let Some(read) = read {
-                        self.store.adopt(&mut self.log, settlement, read);
-                    }
-                }
-                let answers = self.store.settle(&mut self.log, &batch);
+                let answers = self.settle(relay, &batch, unclaimed);
                 Input::Settled(batch, answers)
             }
             Work::Sweep(request) => {
