@@ -409,3 +409,22 @@ tests:
               runbook: docs/operations/monitoring.md#eventswithoutroute
       - { alertname: EventsFailing, eval_time: 12m, exp_alerts: [] }
       - { alertname: EventsWithoutRoute, eval_time: 12m, exp_alerts: [] }
+
+  - name: a pause alerts after an hour, and is not taken for a stuck relay or consumer
+    interval: 1m
+    input_series:
+      - { series: 'consign_destination_paused_seconds{job="shop",instance="a",destination="main"}', values: "1x70" }
+      - { series: 'consign_consumer_paused_seconds{job="shop",instance="a",consumer="points"}', values: "1+60x70" }
+      - { series: 'consign_outbox_events{job="shop",instance="a",outbox="outbox",status="new"}', values: "3x70" }
+      - { series: 'consign_queue_messages{job="shop",instance="a",consumer="points"}', values: "5x70" }
+    alert_rule_test:
+      - { alertname: NoRelay, eval_time: 30m, exp_alerts: [] }
+      - { alertname: ConsumerStuck, eval_time: 30m, exp_alerts: [] }
+      - { alertname: StillPaused, eval_time: 59m, exp_alerts: [] }
+      - alertname: StillPaused
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: shop, consumer: points }
+            exp_annotations:
+              summary: "shop: points has been paused for more than an hour"
+              runbook: docs/operations/monitoring.md#stillpaused

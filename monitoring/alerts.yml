@@ -22,6 +22,7 @@ groups:
             max by (job, outbox) (consign_outbox_events{status="new"}) > 0
             unless on (job, outbox) sum by (job, outbox) (rate(consign_claims_total[5m])) > 0
             unless on (job) max by (job) (consign_destination_accepting) == 0
+            unless on (job) min by (job) (consign_destination_paused_seconds) > 0
           ) or (
             count by (job, outbox) (last_over_time(consign_claims_total[1d]))
             unless on (job, outbox) consign_claims_total
@@ -66,6 +67,7 @@ groups:
             max by (job, consumer) (consign_queue_messages) > 0
             unless on (job, consumer)
               sum by (job, consumer) (rate(consign_deliveries_total{result=~"applied|duplicate|stale|conflict"}[10m])) > 0
+            unless on (job, consumer) consign_consumer_paused_seconds > 0
           ) or (
             count by (job, consumer) (last_over_time(consign_deliveries_total{result="applied"}[1d]))
             unless on (job, consumer) consign_deliveries_total
@@ -190,3 +192,12 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: the outcome of calls to provider {{ $labels.destination }} is unknown ({{ $value }})"
           runbook: docs/operations/monitoring.md#effectsindoubt
+
+      - alert: StillPaused
+        expr: |
+          max by (job, destination) (consign_destination_paused_seconds) > 3600
+          or max by (job, consumer) (consign_consumer_paused_seconds) > 3600
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.job }}: {{ or $labels.destination $labels.consumer }} has been paused for more than an hour"
+          runbook: docs/operations/monitoring.md#stillpaused

@@ -11,9 +11,11 @@ pub mod generate;
 pub mod health;
 pub mod init;
 pub mod migrate;
+pub mod pause;
 pub mod purge;
 pub mod reconcile;
 pub mod replay;
+pub mod retry;
 pub mod run;
 #[cfg(feature = "tools")]
 pub mod sim;

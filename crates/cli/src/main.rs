@@ -71,6 +71,12 @@ enum Command {
     Topology(command::topology::Arguments),
     /// List and resolve business keys that arrived again with different content.
     Conflicts(command::conflicts::Arguments),
+    /// Stop a destination or a consumer in all processes, until it is resumed.
+    Pause(command::pause::Arguments),
+    /// End the pause of a destination or a consumer.
+    Resume(command::pause::Arguments),
+    /// Retry failed events now, without waiting for their backoff.
+    Retry(command::retry::Arguments),
     /// List, requeue and discard dead letters.
     Dead(command::dead::Arguments),
     /// List HTTP calls that have an unknown outcome or were executed twice.
@@ -169,6 +175,9 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Doctor(arguments) => command::doctor::run(arguments).await,
         Command::Topology(arguments) => command::topology::run(arguments).await,
         Command::Conflicts(arguments) => command::conflicts::run(arguments).await,
+        Command::Pause(arguments) => command::pause::run(arguments, true).await,
+        Command::Resume(arguments) => command::pause::run(arguments, false).await,
+        Command::Retry(arguments) => command::retry::run(arguments).await,
         Command::Dead(arguments) => command::dead::run(arguments).await,
         Command::Effects(arguments) => command::effects::run(arguments).await,
         Command::Trace(arguments) => command::trace::run(arguments).await,

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::Context;
-use consign::adapters::{AnyBroker, AnyDestination, AnySource, Reader, sources};
+use consign::adapters::{AnyBroker, AnyDestination, AnySource, Consuming, Reader, Start, consume};
 use consign::clock::ProcessClock;
-use consign::consumer::SharedQueue;
+use consign::pause::Pauses;
+use consign::shutdown::Shutdown;
 use consign_core::route::DestinationName;
 use consign_store::{Inbox, Outbox};
 
@@ -73,24 +74,31 @@ impl Broker {
         Ok(reader.open(reader.prefetch).await?)
     }
 
-    /// Opens the source of each of [`Config::own_consumers`]. Also returns the shared queues, which must be run.
-    pub async fn sources(
+    /// Opens the queues of [`Config::own_consumers`], which `starts` run in that order. See [`consume`].
+    pub async fn consume(
         &self,
         config: &Config,
-        store: &Inbox,
-    ) -> anyhow::Result<(Vec<AnySource>, Vec<SharedQueue<AnySource, Inbox>>)> {
+        starts: Vec<Start>,
+        (store, pauses): (&Inbox, &Pauses),
+        shutdown: &Shutdown,
+    ) -> anyhow::Result<Vec<Consuming>> {
         let readers = config.own_consumers().map(|it| self.reader(it)).collect::<anyhow::Result<Vec<_>>>()?;
-        Ok(sources(&readers, store, config.inbox.stray_patience, self.clock).await?)
+        let consumers = readers.into_iter().zip(starts).collect();
+        Ok(consume(consumers, (store, config.inbox.stray_patience), self.clock, pauses, shutdown).await?)
     }
 
-    fn reader<'a>(&'a self, consumer: &'a ConsumerConfig) -> anyhow::Result<Reader<'a>> {
+    fn reader(&self, consumer: &ConsumerConfig) -> anyhow::Result<Reader> {
         consumer.require_own()?;
         Ok(Reader {
-            broker: self.brokers.get(&consumer.source).context("the consumer's source is not a broker")?,
-            broker_name: consumer.source.as_str(),
-            consumer: consumer.consumer.name(),
-            queue: &consumer.queue,
-            event_types: Some(consumer.events.as_slice()).filter(|events| !events.is_empty()),
+            broker: self
+                .brokers
+                .get(&consumer.source)
+                .context("the consumer's source is not a broker")?
+                .clone(),
+            broker_name: consumer.source.to_string(),
+            consumer: consumer.consumer.name().into(),
+            queue: consumer.queue.clone(),
+            event_types: Some(consumer.events.clone()).filter(|events| !events.is_empty()),
             prefetch: consumer.prefetch.try_into()?,
             held_bytes: consumer.held_bytes,
         })

@@ -20,8 +20,10 @@ use consign_core::ports::{Destination, PublishMode, Readiness, Source};
 use crate::consumer::SharedSource;
 
 mod broker;
+mod queues;
 
-pub use broker::{AnyBroker, OpenError, Reader, sources};
+pub use broker::{AnyBroker, OpenError};
+pub use queues::{Consuming, Reader, Start, consume};
 
 /// Default time for which a consumer leases a message from the embedded queue.
 #[cfg(feature = "embedded")]

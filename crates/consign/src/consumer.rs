@@ -282,6 +282,8 @@ where
         }
         // The process may exit next, so wait until the broker has the last acknowledgements.
         source.close().await;
+        // A consumer that has stopped is not stalled.
+        self.worker.surroundings.progress.ended(true, false);
         let halted = halted.borrow().clone();
         ConsumerEnd { totals: self.totals, halted }
     }

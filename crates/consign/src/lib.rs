@@ -152,6 +152,7 @@ pub mod metrics;
 pub mod opening;
 pub mod outbox;
 pub mod partitions;
+pub mod pause;
 pub mod relay;
 pub mod reload;
 pub mod retention;

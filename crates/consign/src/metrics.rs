@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 pub mod catalog;
@@ -51,8 +51,8 @@ pub struct Metric {
 #[derive(Debug, Default)]
 pub struct Counter {
     own: AtomicU64,
-    /// A count that another crate maintains, and that replaces `own`.
-    followed: OnceLock<Arc<AtomicU64>>,
+    /// Counts that another crate maintains, and that are added to `own`.
+    followed: Mutex<Vec<Arc<AtomicU64>>>,
 }
 
 impl Counter {
@@ -204,7 +204,8 @@ impl Registry {
         let values = all.iter().filter_map(|(series, instrument)| {
             let value = match instrument {
                 Instrument::Counter(counter) => {
-                    Value::Counter(read(counter.followed.get().map_or(&counter.own, Arc::as_ref)))
+                    let followed = counter.followed.lock().unwrap_or_else(PoisonError::into_inner);
+                    Value::Counter(followed.iter().fold(read(&counter.own), |sum, count| sum + read(count)))
                 }
                 Instrument::Gauge(gauge) => Value::Gauge(gauge.get()?),
                 Instrument::Histogram(histogram) => {

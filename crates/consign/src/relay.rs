@@ -14,14 +14,19 @@ use consign_core::ports::Readiness;
 use consign_core::relay::{Command, Input, Relay, Report};
 use consign_failpoint as failpoint;
 use consign_store::status::route_name;
+use consign_store::{Backend, Outbox};
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
+use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, timeout_at};
 
 use crate::clock::ProcessClock;
 use crate::draw::SystemDraw;
+use crate::pause::Pauses;
 use crate::reload::{Changes, Reload};
 use crate::shutdown::Shutdown;
 use crate::wakeup::Wakeup;
+
+mod pausing;
 
 pub use consign_core::lease::PublishLimits;
 pub use consign_core::ports::{Destination, OutboxStore};
@@ -68,8 +73,43 @@ where
     ///
     /// Dropping the future loses no events: open transactions run to completion, and claimed rows are
     /// recovered when their lease expires.
-    pub async fn run(mut self, mut shutdown: Shutdown) -> Totals {
+    pub async fn run(self, shutdown: Shutdown) -> Totals {
+        let (_, pauses) = mpsc::channel(1);
+        self.drive(shutdown, pauses, &Notify::new()).await
+    }
+
+    /// Like [`run`](Self::run), but obeys the `pauses` of the database of `table`, which is the table of
+    /// [`store`](Self::store). It publishes nothing before it has read them.
+    pub async fn run_with_pauses<B: Backend>(
+        self,
+        shutdown: Shutdown,
+        pauses: Pauses,
+        table: Outbox<B>,
+    ) -> Totals {
+        let ((sender, changes), late) = (mpsc::channel(1), Notify::new());
+        let names = self.destinations.keys().cloned().collect();
+        let following = pausing::follow((pauses, table), names, self.settings.order, sender, &late);
+        // The relay's loop is polled for every message, and this set polls `following` only when it was woken.
+        let mut following = FuturesUnordered::from_iter([following]);
+        tokio::select! {
+            totals = self.drive(shutdown, changes, &late) => totals,
+            _ = following.next() => unreachable!("pauses are followed for as long as the relay runs"),
+        }
+    }
+
+    async fn drive(
+        mut self,
+        mut shutdown: Shutdown,
+        mut pauses: mpsc::Receiver<pausing::Paused>,
+        late: &Notify,
+    ) -> Totals {
+        let (mut paused, delay) = tokio::select! {
+            biased;
+            first = pauses.recv() => first.unwrap_or_default(),
+            () = shutdown.requested() => return Totals::default(),
+        };
         let mut relay = Relay::new(self.settings.clone(), self.routes.clone(), SystemDraw, self.clock.now());
+        relay.set_paused(self.clock.now(), &paused, delay);
         // Database operations, and one readiness watch per destination.
         let mut work: FuturesUnordered<Work> = FuturesUnordered::new();
         let mut in_flight = FuturesUnordered::new();
@@ -127,7 +167,14 @@ where
                         let destination = Arc::clone(&self.destinations[name]);
                         work.push(watch_readiness(name.clone(), destination, readiness.clone()));
                     }
+                    if matches!(&input, Input::Settled(batch, _) if pausing::is_late(batch, &paused)) {
+                        late.notify_one();
+                    }
                     relay.handle(self.clock.now(), input);
+                }
+                Some((names, delay)) = pauses.recv() => {
+                    paused = names;
+                    relay.set_paused(self.clock.now(), &paused, delay);
                 }
                 // A running claim may miss the new commit, so the wake-up is saved for the next claim.
                 () = self.wakeup.woken(), if !claiming && !draining => {

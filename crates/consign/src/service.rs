@@ -19,7 +19,7 @@ use serde::de::DeserializeOwned;
 use sqlx::{Pool, Transaction};
 use tokio::task::JoinSet;
 
-use crate::adapters::{AnyDestination, AnySource, OpenError, sources};
+use crate::adapters::{self, AnyDestination, AnySource, OpenError, consume};
 use crate::clock::ProcessClock;
 use crate::consumer::{ConsumerEnd, ConsumerRuntime, DeadLetters, Interpret, NoObserver, UnhandledPolicy};
 use crate::dialect::{Change, Supported};
@@ -27,6 +27,7 @@ use crate::faults;
 use crate::inbox::consumer;
 use crate::opening::{is_away, patiently};
 use crate::partitions;
+use crate::pause::Pauses;
 use crate::relay::RelayRuntime;
 use crate::reload::Reload;
 use crate::retention::{RetentionPeriods, purge};
@@ -64,8 +65,7 @@ pub struct Consign<DB: Supported> {
 type Tx<DB> = consign_store::Transaction<<DB as Supported>::Backend>;
 
 /// Starts a consumer once its source is open.
-type Start<DB> =
-    Box<dyn FnOnce(ConsumerContext<DB>, AnySource) -> BoxFuture<'static, ConsumerEnd> + Send + Sync>;
+type Start<DB> = Box<dyn Fn(ConsumerContext<DB>, AnySource) -> BoxFuture<'static, ConsumerEnd> + Send + Sync>;
 
 struct ConsumerContext<DB: Supported> {
     inbox: Arc<Inbox<consign_store::Inbox<DB::Backend>>>,
@@ -272,11 +272,11 @@ impl<DB: Supported> Consign<DB> {
         let start = move |context: ConsumerContext<DB>, source: AnySource| {
             let runtime = ConsumerRuntime {
                 inbox: context.inbox,
-                consumer,
+                consumer: Arc::clone(&consumer),
                 dead_letters: Arc::new(DeadLetters::<AnyDestination>::Table),
                 filter: Arc::new(NoFilter),
                 observer: Arc::new(NoObserver),
-                settings,
+                settings: settings.clone(),
                 clock: context.clock,
             };
             runtime.run(source, context.shutdown).boxed()
@@ -310,12 +310,21 @@ impl<DB: Supported> Consign<DB> {
         let (opened, (broker_name, key)) = (broker.open(needs).await?, broker.route());
         let destination = Arc::new(opened.destination(&name, clock).await?);
         let readers = readers(&subscriptions, broker_name, &opened);
-        let (sources, shared) = match &inbox {
-            Some(inbox) => sources(&readers, inbox, UnhandledPolicy::PATIENCE, clock).await?,
-            None => Default::default(),
-        };
-
+        let pauses = Pauses::watch(outbox.table().database().clone().into());
         let mut parts = JoinSet::new();
+        if let Some(store) = inbox {
+            let inbox = Arc::new(Inbox::new(store.clone()));
+            let starts = starts.into_iter().map(|start| -> adapters::Start {
+                let inbox = Arc::clone(&inbox);
+                Box::new(move |source, shutdown| {
+                    start(ConsumerContext { inbox: Arc::clone(&inbox), clock, shutdown }, source)
+                })
+            });
+            let (consumers, parking) =
+                (readers.into_iter().zip(starts).collect(), (&store, UnhandledPolicy::PATIENCE));
+            let queues = consume(consumers, parking, clock, &pauses, &shutdown).await?;
+            parts.extend(queues.into_iter().map(|queue| queue.map(Ended::Consumers)));
+        }
         let (wakeup, table) = (Wakeup::default(), outbox.table().clone());
         let keeping = partitions::keep(
             name.clone(),
@@ -346,17 +355,7 @@ impl<DB: Supported> Consign<DB> {
             wakeup: wakeup.clone(),
             reload: Reload::default(),
         };
-        parts.spawn(runtime.run(shutdown.clone()).map(Ended::Relay));
-        if let Some(inbox) = inbox {
-            parts
-                .extend(shared.into_iter().map(|queue| queue.run(shutdown.clone()).map(|()| Ended::Support)));
-            let inbox = Arc::new(Inbox::new(inbox));
-            for (((consumer, _), start), source) in subscriptions.into_iter().zip(starts).zip(sources) {
-                let context =
-                    ConsumerContext { inbox: Arc::clone(&inbox), clock, shutdown: shutdown.clone() };
-                parts.spawn(start(context, source).map(|end| Ended::Consumer(consumer, end)));
-            }
-        }
+        parts.spawn(runtime.run_with_pauses(shutdown, pauses, table.clone()).map(Ended::Relay));
         Ok(Running::new(table, wakeup, trigger, parts))
     }
 

@@ -72,7 +72,7 @@ impl Task {
                 return Ok(End::Stopped);
             }
             let step = self.still_dead(&decider, &mut rest, sizes.next().unwrap_or(STEP)).await?;
-            if self.verb == Verb::Requeue
+            if self.verb != Verb::Discard
                 && !step.is_empty()
                 && let Some(refusal) =
                     too_old(decider.store, decider.config, &step, &Filters::default()).await?
@@ -84,7 +84,7 @@ impl Task {
             let mut requeued = Vec::new();
             for batch in batches(&step, STEP).collect::<Vec<_>>() {
                 for (id, result) in batch.iter().zip(decider.decide(self.verb, batch).await?) {
-                    requeued.extend((result.is_ok() && self.verb == Verb::Requeue).then_some(id));
+                    requeued.extend((result.is_ok() && self.verb != Verb::Discard).then_some(id));
                     lock(&self.lines).push((id.clone(), result.map_err(|error| format!("{error:#}"))));
                 }
             }

@@ -26,6 +26,8 @@ pub struct Health {
     problems: Mutex<BTreeMap<String, &'static str>>,
     /// The consumers whose progress affects readiness, by part name.
     consumers: Mutex<BTreeMap<String, Arc<MeasuredConsumer>>>,
+    /// The parts whose problems do not count, and until when.
+    excused: Mutex<BTreeMap<String, Instant>>,
 }
 
 impl Health {
@@ -36,6 +38,7 @@ impl Health {
             heartbeats: Mutex::default(),
             problems: Mutex::new(problems),
             consumers: Mutex::default(),
+            excused: Mutex::default(),
         }
     }
 
@@ -49,6 +52,11 @@ impl Health {
             Some(why) => problems.insert(part.to_owned(), why),
             None => problems.remove(part),
         };
+    }
+
+    /// Ignores the problems of a paused part, and gives it half a minute to reconnect after the last call.
+    pub(crate) fn excuse(&self, part: String) {
+        lock(&self.excused).insert(part, Instant::now() + Duration::from_secs(30));
     }
 
     /// Makes the process unready while messages wait and this consumer makes no progress.
@@ -88,8 +96,12 @@ impl Health {
     }
 
     pub fn unready(&self) -> Vec<String> {
-        let mut unready: Vec<String> =
-            lock(&self.problems).iter().map(|(part, why)| format!("{part}: {why}")).collect();
+        let counts = |part: &str| lock(&self.excused).get(part).is_none_or(|until| *until < Instant::now());
+        let mut unready: Vec<String> = lock(&self.problems)
+            .iter()
+            .filter(|(part, _)| counts(part))
+            .map(|(part, why)| format!("{part}: {why}"))
+            .collect();
         if self.shutdown.clone().requested().now_or_never().is_some() {
             unready.push(format!("{}: draining", Self::PROCESS));
         }

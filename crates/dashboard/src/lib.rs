@@ -26,6 +26,7 @@ pub mod health;
 mod history;
 mod otlp;
 mod pages;
+mod pauses;
 mod reply;
 pub mod sampler;
 mod schedule;

@@ -25,6 +25,7 @@ use crate::access::{AuthMethod, Gate};
 use crate::bulk::Task;
 use crate::reply::Reply;
 
+mod act;
 mod alerts;
 mod audit;
 mod charts;
@@ -175,6 +176,9 @@ impl Site {
             }
             "dead" => dead::act(visit).boxed(),
             "event" => event::replay(visit).boxed(),
+            "events" => act::retry(visit).boxed(),
+            "flow" => act::set_paused(visit).boxed(),
+            "effects" => effects::act(visit).boxed(),
             "conflict" => conflicts::resolve(visit).boxed(),
             "reconcile" => reconcile::run(visit).boxed(),
             "task" => {

@@ -106,6 +106,12 @@ fn of_events(outbox: &str, group: &Group, truncated: bool) -> Finding {
             "start `consign relay` or `consign run`; if a relay is running, look in `consign status` for an unreachable \
              destination, a backlog, or an earlier event of the same aggregate",
         ),
+        Cause::Paused => Finding::warning(
+            "events-waiting",
+            subject,
+            text,
+            "`consign status` shows who paused the destination and why; `consign resume` ends the pause",
+        ),
         Cause::Unrecorded => Finding::warning(
             "events-waiting",
             subject,

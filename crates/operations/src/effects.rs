@@ -130,6 +130,17 @@ pub async fn withheld(
     Ok(ids.iter().filter_map(|id| Some((id.clone(), why(id)?))).collect())
 }
 
+/// Checks a provider's reference that an operator has entered.
+pub fn reference(text: &str) -> anyhow::Result<String> {
+    ensure!((1..=255).contains(&text.len()), "for the provider's reference, use 1 to 255 bytes");
+    Ok(text.to_owned())
+}
+
+/// Returns the follow-up events that can mean success at a destination. With several, [`resolve`] needs one.
+pub fn follow_ups<'c>(config: &'c Config, destination: &str) -> Vec<&'c String> {
+    provider(config, destination).map(successes).unwrap_or_default()
+}
+
 /// Records that a dead event's call succeeded as `reference`, and returns the follow-up event type.
 pub async fn resolve(
     config: &Config,
@@ -161,7 +172,12 @@ pub async fn resolve(
             );
             Some(named)
         }
-        None => success(options)?,
+        None => match &successes(options)[..] {
+            events @ [_, _, ..] => {
+                bail!("several follow-up events can mean success: give --event with one of {events:?}")
+            }
+            events => events.first().map(ToString::to_string),
+        },
     };
     let answer = Answer {
         reference: Some(reference.into()),
@@ -184,8 +200,8 @@ pub async fn resolve(
     Ok(follow_up)
 }
 
-/// Returns the type of the follow-up event that is configured for a successful call.
-fn success(options: &Options) -> anyhow::Result<Option<String>> {
+/// Returns the types of the follow-up events that are configured for a successful call.
+fn successes(options: &Options) -> Vec<&String> {
     let rules = options.answers.iter().filter(|rule| {
         rule.meaning == Meaning::Decided(Verdict::Confirmed)
             && rule.condition.statuses.iter().any(|statuses| *statuses.start() < 300)
@@ -193,11 +209,5 @@ fn success(options: &Options) -> anyhow::Result<Option<String>> {
     let mut events: Vec<&String> = rules.filter_map(|rule| rule.event.as_ref()).collect();
     events.sort();
     events.dedup();
-    match (options.lookup.as_ref().and_then(|lookup| lookup.event.as_ref()), &events[..]) {
-        (Some(event), _) | (None, &[event]) => Ok(Some(event.clone())),
-        (None, []) => Ok(None),
-        (None, _) => {
-            bail!("several follow-up events can mean success: give --event with one of {events:?}")
-        }
-    }
+    options.lookup.as_ref().and_then(|lookup| lookup.event.as_ref()).map_or(events, |event| vec![event])
 }

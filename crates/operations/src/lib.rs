@@ -3,7 +3,7 @@
 //! - Inspect: [`trace`] follows one event, [`reconcile`] compares all events, [`doctor`] checks the setup,
 //!   [`dry_run`] tries one message, and [`stuck`] groups waiting events by error.
 //! - Repair: [`dead`] handles dead letters, [`effects`] in-doubt HTTP calls, and [`horizon`] limits replays
-//!   by age.
+//!   by age. [`pause`] stops destinations and consumers, and [`retry`] ends a backoff.
 //! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, and [`output`]
 //!   prints.
 
@@ -14,8 +14,10 @@ pub mod dry_run;
 pub mod effects;
 pub mod horizon;
 pub mod output;
+pub mod pause;
 pub mod places;
 pub mod reach;
 pub mod reconcile;
+pub mod retry;
 pub mod stuck;
 pub mod trace;

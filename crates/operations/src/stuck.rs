@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use consign_config::Config;
 use consign_core::ports::{ParkReason, StoreError};
-use consign_core::route::NoRoute;
+use consign_core::relay::{PAUSE_PREFIX, pause_reason};
+use consign_core::route::{DestinationName, NoRoute};
+use consign_store::pause::Pausable;
 use consign_store::status::{Due, ParkedMessage, WaitingEvent, WaitingEvents};
 use consign_store::{Inbox, Outbox};
 
@@ -22,7 +24,8 @@ pub const GRACE: Duration = Duration::from_secs(30);
 /// A relay postpones an event by an hour at most, which is its cap on `Retry-After`.
 const POSTPONED_MAX: Duration = Duration::from_hours(1);
 /// Prefixes of the reasons that a relay stores when it postpones an event that did not fail.
-const NO_FAILURES: [&str; 5] = [
+const NO_FAILURES: [&str; 6] = [
+    PAUSE_PREFIX,
     "an earlier event of its aggregate",
     "the destination is slow",
     "one suspect at a time",
@@ -49,6 +52,8 @@ pub enum Cause {
     Queued,
     /// The event is not due, and its table does not record whether it failed.
     Unrecorded,
+    /// An operator has paused the event's destination.
+    Paused,
 }
 
 impl Cause {
@@ -62,6 +67,7 @@ impl Cause {
             Self::Unclaimed => "unclaimed",
             Self::Queued => "queued",
             Self::Unrecorded => "unrecorded",
+            Self::Paused => "paused",
         }
     }
 }
@@ -125,8 +131,18 @@ impl Groups {
 /// Groups the stuck events of an outbox, reading up to `limit` rows of each kind.
 pub async fn events(config: &Config, outbox: &Outbox, limit: u32) -> Result<Groups, StoreError> {
     let WaitingEvents { events, truncated, keeps_errors, .. } = outbox.waiting(limit).await?;
-    let members = events.into_iter().filter_map(|event| stuck_event(config, event, keeps_errors));
-    Ok(Groups::of(members.collect(), truncated))
+    let mut members: Vec<_> =
+        events.into_iter().filter_map(|event| stuck_event(config, event, keeps_errors)).collect();
+    let pauses =
+        if members.is_empty() { Vec::new() } else { outbox.database().pauses().await.unwrap_or_default() };
+    for member in &mut members {
+        let Some(name) = &member.target else { continue };
+        if pauses.iter().any(|pause| pause.is(Pausable::Destination, name)) && member.cause != Cause::Failed {
+            (member.cause, member.error) =
+                (Cause::Paused, pause_reason(&DestinationName::new(name.as_str())));
+        }
+    }
+    Ok(Groups::of(members, truncated))
 }
 
 /// Groups up to `limit` parked messages per consumer, and up to `limit` that are older than a marker purge.

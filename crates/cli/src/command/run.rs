@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use consign::adapters::AnyDestination;
+use consign::adapters::{AnyDestination, Start};
 use consign::clock::ProcessClock;
 use consign::consumer::{ConflictPolicy, ConsumerEnd, ConsumerRuntime, ConsumerSettings, DeadLetters};
 use consign::faults;
@@ -30,7 +30,7 @@ use tokio::task::JoinSet;
 
 use crate::reload::{Reloads, reconfigure, rotate};
 use crate::{retention, signals, supervisor};
-use consign_config::parts::{AnyFilter, Broker, running};
+use consign_config::parts::{AnyFilter, Broker, Store, running};
 use consign_config::{Config, ConfigArguments, ConsumerConfig, OnConflict, TransactionConfig};
 use consign_dashboard::health::Health;
 use consign_dashboard::{Dashboard, Part, sampler};
@@ -105,6 +105,7 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     monitoring.spawn(reconfigure(Arc::clone(&dashboard), controls.tables.clone()));
     dashboard.join_others(&mut monitoring);
     if dashboard.is_exported() || supervisor::listens() {
+        dashboard.follow_pauses(&store, role.part(), &mut monitoring);
         sampler::poll_stores(&config, &outboxes, inbox.as_ref(), &dashboard, &mut monitoring);
         if role.consumes() {
             sampler::poll_brokers(&config, &broker, &dashboard, &mut monitoring)?;
@@ -124,7 +125,7 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     } else {
         None
     };
-    let serving = serve(&config, clock, &broker, outboxes, inbox, controls, &dashboard);
+    let serving = serve(&config, clock, (&store, &broker), outboxes, inbox, controls, &dashboard);
     let exit = transactions::run_alongside(checker, Box::pin(serving)).await?;
     retention::end(purging).await?;
     dashboard.leave().await;
@@ -180,7 +181,7 @@ struct Controls {
 async fn serve(
     config: &Config,
     clock: ProcessClock,
-    broker: &Broker,
+    (databases, broker): (&Store, &Broker),
     outboxes: Vec<(String, RelayOutbox)>,
     inbox: Option<consign_store::Inbox>,
     controls: Controls,
@@ -221,6 +222,7 @@ async fn serve(
         ));
         let (watched, outbox, stop) = (Arc::clone(&store), name.clone(), shutdown.clone());
         keepers.spawn(async move { faults::report(&outbox, || watched.faults(), stop).await });
+        let (pauses, table) = (databases.pauses(Some(&name)), store.table().clone());
         let (store, destinations) = measured(&dashboard.registry, &name, store, &destinations);
         let runtime = RelayRuntime {
             name: name.clone(),
@@ -234,40 +236,21 @@ async fn serve(
         };
         let (shutdown, dashboard) = (shutdown.clone(), Arc::clone(dashboard));
         relays.spawn(async move {
-            let relay = running::relay(runtime, shutdown);
+            let relay = running::relay(runtime, shutdown, pauses, table);
             let totals = dashboard.health.with_heartbeat(format!("relay of {name}"), relay).await;
             (name, totals)
         });
     }
-    let mut consumers: JoinSet<(String, ConsumerEnd)> = JoinSet::new();
-    let mut sharing = JoinSet::new();
     let filter = Arc::new(AnyFilter::open(config)?);
+    let mut consumers = JoinSet::new();
+    let mut started = 0;
     if let Some(inbox) = inbox {
-        let inbox = Arc::new(Inbox::new(inbox));
-        let (sources, shared) = broker.sources(config, inbox.store()).await?;
-        sharing.extend(shared.into_iter().map(|queue| running::shared(queue, shutdown.clone())));
-        for (consumer, source) in config.own_consumers().zip(sources) {
-            let name = consumer.consumer.name().to_owned();
-            let runtime = ConsumerRuntime {
-                inbox: Arc::clone(&inbox),
-                consumer: Arc::new(consumer.interpreter()),
-                dead_letters: Arc::new(dead_letters(consumer, broker.destinations())?),
-                filter: Arc::clone(&filter),
-                observer: dashboard.health.watch(&name, MeasuredConsumer::new(&dashboard.registry, &name)),
-                settings: settings(config, consumer),
-                clock,
-            };
-            let (shutdown, dashboard) = (shutdown.clone(), Arc::clone(dashboard));
-            consumers.spawn(async move {
-                let part = format!("consumer {name}");
-                let work = running::consumer(runtime, source, shutdown);
-                let end = dashboard.health.with_heartbeat(part.clone(), work).await;
-                dashboard.health.report(&part, end.halted.as_ref().map(|_| "was stopped by on_conflict"));
-                (name, end)
-            });
-        }
+        let start = |consumer| start(config, consumer, clock, broker, &inbox, &filter, dashboard);
+        let starts: Vec<Start> = config.own_consumers().map(start).collect::<anyhow::Result<_>>()?;
+        started = starts.len();
+        consumers.extend(broker.consume(config, starts, (&inbox, &databases.pauses(None)), &shutdown).await?);
     }
-    tracing::info!(relays = relays.len(), consumers = consumers.len(), "running");
+    tracing::info!(relays = relays.len(), consumers = started, "running");
     dashboard.health.report(Health::PROCESS, None);
     while let Some(ended) = relays.join_next().await {
         let (outbox, totals) = ended.context("a relay panicked")?;
@@ -280,24 +263,57 @@ async fn serve(
         listening.await.context("the wake-up listener panicked")?;
     }
     let exit = join_consumers(consumers).await?;
-    while let Some(ended) = sharing.join_next().await {
-        ended.context("the reader of a shared queue panicked")?;
-    }
     filter.report();
     Ok(exit)
 }
 
+/// Returns the function that runs a consumer, at startup and after each resume.
+fn start(
+    config: &Config,
+    consumer: &ConsumerConfig,
+    clock: ProcessClock,
+    broker: &Broker,
+    inbox: &consign_store::Inbox,
+    filter: &Arc<AnyFilter>,
+    dashboard: &Arc<Dashboard>,
+) -> anyhow::Result<Start> {
+    let (name, settings) = (consumer.consumer.name().to_owned(), settings(config, consumer));
+    let observer = dashboard.health.watch(&name, MeasuredConsumer::new(&dashboard.registry, &name));
+    let dead_letters = Arc::new(dead_letters(consumer, broker.destinations())?);
+    let (inbox, consumer) = (Arc::new(Inbox::new(inbox.clone())), Arc::new(consumer.interpreter()));
+    let (filter, dashboard) = (Arc::clone(filter), Arc::clone(dashboard));
+    Ok(Box::new(move |source, shutdown| {
+        let runtime = ConsumerRuntime {
+            inbox: Arc::clone(&inbox),
+            consumer: Arc::clone(&consumer),
+            dead_letters: Arc::clone(&dead_letters),
+            filter: Arc::clone(&filter),
+            observer: observer.clone(),
+            settings: settings.clone(),
+            clock,
+        };
+        let (part, dashboard) = (format!("consumer {name}"), Arc::clone(&dashboard));
+        Box::pin(async move {
+            let work = running::consumer(runtime, source, shutdown);
+            let end = dashboard.health.with_heartbeat(part.clone(), work).await;
+            dashboard.health.report(&part, end.halted.as_ref().map(|_| "was stopped by on_conflict"));
+            end
+        })
+    }))
+}
+
 /// Waits for all consumers to end. The exit code is a failure if a conflict policy stopped one.
-async fn join_consumers(mut consumers: JoinSet<(String, ConsumerEnd)>) -> anyhow::Result<Exit> {
+async fn join_consumers(mut queues: JoinSet<Vec<(String, ConsumerEnd)>>) -> anyhow::Result<Exit> {
     let mut exit = Exit::Fine;
-    while let Some(ended) = consumers.join_next().await {
-        let (consumer, ConsumerEnd { totals, halted }) = ended.context("a consumer panicked")?;
-        let totals = counters(&totals);
-        if let Some(reason) = halted {
-            tracing::error!(consumer, totals, reason, "consumer stopped because of its conflict policy");
-            exit = Exit::Failed;
-        } else {
-            tracing::info!(consumer, totals, "consumer drained");
+    while let Some(ended) = queues.join_next().await {
+        for (consumer, ConsumerEnd { totals, halted }) in ended.context("a consumer panicked")? {
+            let totals = counters(&totals);
+            if let Some(reason) = halted {
+                tracing::error!(consumer, totals, reason, "consumer stopped because of its conflict policy");
+                exit = Exit::Failed;
+            } else {
+                tracing::info!(consumer, totals, "consumer drained");
+            }
         }
     }
     Ok(exit)

@@ -8,6 +8,7 @@ use consign_config::{At, Config, ConfigArguments, ConsumerConfig, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_operations::effects::Open;
 use consign_operations::output::{self, Exit, Style, Table};
+use consign_operations::pause::{self, Pause};
 use consign_store::diagnostic::counted;
 use consign_store::order::OrderStatus;
 use consign_store::status::{HeldDeliveries, Stuck, UntakenRows};
@@ -142,7 +143,9 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
             groups.push(group);
         }
     }
+    let pauses = pause::list(config, store).await?.unwrap_or_default();
     Ok(json!({
+        "pauses": pauses.iter().map(|pause| pause_document(config, pause, &mut notes)).collect::<Vec<_>>(),
         "consumers": config.consumers.iter().map(consumer_document).collect::<Vec<_>>(),
         "outbox": outboxes,
         "order": orders,
@@ -160,6 +163,23 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         "groups": groups,
         "notes": notes,
     }))
+}
+
+fn pause_document(
+    config: &Config,
+    Pause { kind, name, by, since, age, .. }: &Pause,
+    notes: &mut Vec<String>,
+) -> Value {
+    let others = pause::together(config, *kind, name).into_iter().filter(|other| other != name);
+    notes.extend(
+        others.map(|other| {
+            format!("consumer {other:?} shares a queue with the paused {name:?}, so it waits too")
+        }),
+    );
+    json!({
+        "paused": kind.word(), "name": name, "since_utc": since.split('.').next(), "seconds": age.as_secs(),
+        "actor": by.actor, "note": by.detail,
+    })
 }
 
 fn consumer_document(ConsumerConfig { consumer, queue, .. }: &ConsumerConfig) -> Value {
@@ -258,6 +278,7 @@ fn order_document(outbox: &str, order: &OrderStatus) -> Value {
 }
 
 fn print(document: &Value) -> anyhow::Result<()> {
+    print_rows(&["paused", "name", "since_utc", "seconds", "actor", "note"], &document["pauses"])?;
     let outbox = [
         "name",
         "new",

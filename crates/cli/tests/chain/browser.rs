@@ -40,6 +40,7 @@ async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escap
     navigate_by_keyboard(&browser).await;
     check_live_updates_in_the_seventh_tab(&browser, &site, &home).await;
     check_charts(&browser, &home).await;
+    pause_resume_and_retry(&browser, &site, &home).await;
     check_saved_settings_and_phone_layout(&browser, &home).await;
 
     // Over plain HTTP to a host name, `Origin` is the only header that identifies the source of a form.
@@ -129,6 +130,36 @@ async fn check_charts(browser: &Browser, home: &str) {
     );
 }
 
+async fn pause_resume_and_retry(browser: &Browser, site: &Site, home: &str) {
+    const FORM: &str = "form[action$='consumer=points-award']";
+    browser.open(&format!("{home}/flow")).await;
+    browser.click(&format!("{FORM} [name=note]")).await;
+    browser.press("new release").await;
+    browser.click(&format!("{FORM} [value=pause]")).await;
+    browser.shows("UTC: new release").await;
+    browser.photograph("pause").await;
+    browser.click("[value=resume]").await;
+    site.until("SELECT COUNT(*) FROM consign_pause", 0).await;
+
+    site.run(
+        "UPDATE outbox_event SET status = 'NEW', attempts = 1, last_error = 'nack', available_at = '2037-01-01 00:00:00.000000'
+         WHERE event_id IN ('e-1', 'e-2')",
+    )
+    .await;
+    for (page, button, waiting) in [("event/e-1", "retry", 1), ("events?error=nack", "retry_all", 0)] {
+        browser.open(&format!("{home}/{page}")).await;
+        browser.photograph(button).await;
+        browser.click(&format!("[value={button}]")).await;
+        site.until(
+            "SELECT COUNT(*) FROM outbox_event WHERE status <> 'SENT' AND event_id IN ('e-1', 'e-2')",
+            waiting,
+        )
+        .await;
+    }
+    browser.shows("Events that are due now: 1").await;
+    site.run("DELETE FROM consign_audit").await;
+}
+
 async fn check_saved_settings_and_phone_layout(browser: &Browser, home: &str) {
     browser.click("#language").await;
     browser.shows("审计").await;
@@ -187,6 +218,7 @@ async fn check_html_escaping(browser: &Browser, site: &Site, home: &str) {
          UPDATE consign_conflict SET {}, payload = {object}, headers = {object};
          UPDATE consign_dead_delivery SET {}, headers = {object}, resolved_at = NULL, resolution = NULL;
          UPDATE consign_audit SET {};
+         INSERT INTO consign_pause VALUES ('consumer ' || {text}, {text}, {text}, {text});
          INSERT INTO consign_process VALUES ('x', 'x', '9999', {})",
         all("event_id aggregate_id aggregate_type event_type business_key destination route_key last_error"),
         all("business_key event_id"),

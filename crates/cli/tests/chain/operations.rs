@@ -7,6 +7,7 @@ mod effects;
 mod other_databases;
 mod overview;
 mod own_consumers;
+mod pause;
 mod purge;
 mod readiness;
 pub mod reconcile;

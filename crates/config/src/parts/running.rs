@@ -6,24 +6,27 @@
 use std::pin::Pin;
 
 use consign::adapters::{AnyDestination, AnySource};
-use consign::consumer::{ConsumerEnd, ConsumerRuntime, SharedQueue};
+use consign::consumer::{ConsumerEnd, ConsumerRuntime};
 use consign::metrics::measured::{MeasuredDestination, MeasuredStore};
 use consign::partitions::RelayOutbox;
+use consign::pause::Pauses;
 use consign::relay::{RelayRuntime, Totals};
 use consign::shutdown::Shutdown;
-use consign_store::Inbox;
+use consign_store::{Inbox, Outbox};
 
 use super::AnyFilter;
 use crate::schema::Validated;
 
 type Work<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// Runs a relay. See [`RelayRuntime::run`].
+/// Runs a relay. See [`RelayRuntime::run_with_pauses`].
 pub fn relay(
     runtime: RelayRuntime<MeasuredStore<RelayOutbox>, MeasuredDestination<AnyDestination>>,
     shutdown: Shutdown,
+    pauses: Pauses,
+    table: Outbox,
 ) -> Work<Totals> {
-    Box::pin(runtime.run(shutdown))
+    Box::pin(runtime.run_with_pauses(shutdown, pauses, table))
 }
 
 /// Runs a consumer. See [`ConsumerRuntime::run`].
@@ -33,9 +36,4 @@ pub fn consumer(
     shutdown: Shutdown,
 ) -> Work<ConsumerEnd> {
     Box::pin(runtime.run(source, shutdown))
-}
-
-/// Reads a queue that several consumers share. See [`SharedQueue::run`].
-pub fn shared(queue: SharedQueue<AnySource, Inbox>, shutdown: Shutdown) -> Work<()> {
-    Box::pin(queue.run(shutdown))
 }

@@ -1,9 +1,11 @@
 //! The configured databases, and the outboxes and inbox in them.
 
 use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 
 use anyhow::Context;
 use consign::partitions::RelayOutbox;
+use consign::pause::Pauses;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use consign_core::relay::Order;
@@ -19,6 +21,7 @@ use crate::{Config, InboxConfig, OutboxConfig, RelayConfig, TransactionConfig};
 
 mod connect;
 mod effects;
+mod pauses;
 mod schema;
 mod transactions;
 
@@ -34,6 +37,8 @@ pub struct Store {
     pub home: Database,
     /// The databases of outboxes that have their own `url`, by outbox name.
     elsewhere: BTreeMap<String, Database>,
+    /// The running checks for pauses, by the keys of `elsewhere`, and `None` for `home`.
+    pauses: Arc<Mutex<BTreeMap<Option<String>, Pauses>>>,
 }
 
 /// Opens one outbox read-only, without connecting to any other database.

@@ -1,10 +1,7 @@
 //! Opens destinations and sources. The command line and [`Consign`](crate::Consign) both use this code.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::fmt::Display;
 use std::num::NonZeroU16;
-use std::time::Duration;
 
 #[cfg(feature = "embedded")]
 use consign_broker::embedded;
@@ -14,11 +11,9 @@ use consign_broker::kafka::{self, KafkaDestination, KafkaSource};
 use consign_broker::rabbitmq::{self, RabbitMqDestination, RabbitMqSource};
 #[cfg(feature = "rocketmq")]
 use consign_broker::rocketmq::{self, RocketMqDestination, RocketMqSource};
-use consign_core::ports::{InboxStore, Parking};
 
 use super::{AnyDestination, AnySource};
 use crate::clock::ProcessClock;
-use crate::consumer::{SharedQueue, UnhandledPolicy};
 
 /// The settings for publishing to any broker and consuming from it. The server need not be reachable.
 #[derive(Clone, Debug)]
@@ -126,56 +121,4 @@ impl AnyBroker {
             }
         })
     }
-}
-
-/// A consumer and the queue that it reads. Public only for the command line: it may gain fields.
-#[doc(hidden)]
-pub struct Reader<'a> {
-    pub broker: &'a AnyBroker,
-    pub broker_name: &'a str,
-    pub consumer: &'a str,
-    pub queue: &'a str,
-    /// The consumer's share of the queue. `None` takes every message.
-    pub event_types: Option<&'a [String]>,
-    pub prefetch: NonZeroU16,
-    pub held_bytes: usize,
-}
-
-impl Reader<'_> {
-    /// Opens the whole queue.
-    pub async fn open(&self, prefetch: NonZeroU16) -> Result<AnySource, OpenError> {
-        let source = self.broker.source(self.queue, prefetch, self.held_bytes).await;
-        source.map_err(|error| OpenError::new(format_args!("consumer {:?}: {error}", self.consumer)))
-    }
-}
-
-/// Returns the source of each reader, and the shared queues, which the caller must run. Messages that no
-/// reader of a shared queue handles are parked in `store` for at most `patience`.
-#[doc(hidden)]
-pub async fn sources<S: InboxStore + Parking + Clone + 'static>(
-    readers: &[Reader<'_>],
-    store: &S,
-    patience: Duration,
-    clock: ProcessClock,
-) -> Result<(Vec<AnySource>, Vec<SharedQueue<AnySource, S>>), OpenError> {
-    let (mut sources, mut shared) = (Vec::new(), BTreeMap::new());
-    for reader in readers {
-        let Some(event_types) = reader.event_types else {
-            sources.push(reader.open(reader.prefetch).await?);
-            continue;
-        };
-        let place = (reader.broker_name, reader.queue);
-        let sharing = readers.iter().filter(|other| (other.broker_name, other.queue) == place);
-        let prefetch = sharing.map(|it| it.prefetch).reduce(|sum, more| sum.saturating_add(more.get()));
-        let prefetch = prefetch.unwrap_or(reader.prefetch);
-        let queue = match shared.entry(place) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => {
-                let policy = UnhandledPolicy { name: UnhandledPolicy::name_of(place.0, place.1), patience };
-                new.insert(SharedQueue::new(reader.open(prefetch).await?, store.clone(), policy, clock))
-            }
-        };
-        sources.push(AnySource::Shared(queue.part(reader.consumer, event_types, prefetch.get())));
-    }
-    Ok((sources, shared.into_values().collect()))
 }

@@ -1,7 +1,7 @@
 //! Metrics for consumers.
 
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use consign_core::delivery::Message;
@@ -23,7 +23,8 @@ pub struct MeasuredConsumer {
     duration: Arc<Histogram>,
     delay: Arc<Histogram>,
     spans: Spans,
-    progress: OnceLock<Progress>,
+    /// The progress and the counted totals of the current run. A consumer starts again after a pause.
+    run: Mutex<(Progress, [u64; RESULTS.len()])>,
 }
 
 impl MeasuredConsumer {
@@ -36,13 +37,17 @@ impl MeasuredConsumer {
             duration: registry.histogram(UNIT_DURATION, &[own]),
             delay: registry.histogram(DELIVERY_DELAY, &[own]),
             spans: registry.spans.clone(),
-            progress: OnceLock::new(),
+            run: Mutex::default(),
         }
     }
 
     /// Returns why the consumer is stalled, if it is. See [`Progress::stall`].
     pub fn stall(&self) -> Option<String> {
-        self.progress.get()?.stall()
+        self.run().0.stall()
+    }
+
+    fn run(&self) -> MutexGuard<'_, (Progress, [u64; RESULTS.len()])> {
+        self.run.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -72,18 +77,19 @@ impl Observe for MeasuredConsumer {
     }
 
     fn started(&self, progress: Progress) {
-        let _ = self.progress.set(progress);
+        *self.run() = (progress, [0; RESULTS.len()]);
     }
 
     fn watch_losses(&self, lost_ranges: Arc<AtomicU64>) {
-        let _ = self.lost_ranges.followed.set(lost_ranges);
+        self.lost_ranges.followed.lock().unwrap_or_else(PoisonError::into_inner).push(lost_ranges);
     }
 
     fn finished(&self, totals: &ConsumerTotals, took: Duration) {
         let ConsumerTotals { applied, duplicates, conflicts, stale, parked, retried, dead, .. } = *totals;
         let totals = [applied, duplicates, conflicts, stale, parked, retried, dead];
-        for (result, total) in self.results.iter().zip(totals) {
-            result.set(total);
+        let counted = std::mem::replace(&mut self.run().1, totals);
+        for ((result, total), counted) in self.results.iter().zip(totals).zip(counted) {
+            result.add(total.saturating_sub(counted));
         }
         self.duration.observe(took);
     }

@@ -48,7 +48,8 @@ pub struct Halted {
 #[derive(Debug)]
 pub(super) enum Ended {
     Relay(Totals),
-    Consumer(String, ConsumerEnd),
+    /// The consumers of one queue, which end together.
+    Consumers(Vec<(String, ConsumerEnd)>),
     /// A supporting task, such as retention or partition renewal.
     Support,
 }
@@ -114,7 +115,7 @@ impl Drained {
                 self.relay = totals;
                 None
             }
-            Ok(Ended::Consumer(consumer, end)) => {
+            Ok(Ended::Consumers(ends)) => ends.into_iter().fold(None, |first, (consumer, end)| {
                 let halted = end.halted.clone().map(|reason| Halted { consumer: consumer.clone(), reason });
                 match &halted {
                     None => tracing::info!(consumer, totals = counters(&end.totals), "consumer drained"),
@@ -128,8 +129,8 @@ impl Drained {
                     }
                 }
                 self.consumers.insert(consumer, end);
-                halted
-            }
+                first.or(halted)
+            }),
             Ok(Ended::Support) => None,
             Err(error) => match error.try_into_panic() {
                 Ok(panic) => resume_unwind(panic),

@@ -57,26 +57,19 @@ pub(super) fn check(subscriptions: &Subscriptions) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Describes the consumers for [`sources`](crate::adapters::sources). Consumers of one queue share it.
-pub(super) fn readers<'a>(
-    subscriptions: &'a Subscriptions,
-    broker_name: &'a str,
-    broker: &'a AnyBroker,
-) -> Vec<Reader<'a>> {
-    let reader =
-        |(consumer, Subscription { queue, event_types, prefetch, .. }): &'a (String, Subscription)| {
-            let is_shared =
-                subscriptions.iter().any(|(name, other)| name != consumer && other.queue == *queue);
-            let (event_types, prefetch) = (is_shared.then_some(event_types.as_slice()), *prefetch);
-            Reader {
-                broker,
-                broker_name,
-                consumer,
-                queue,
-                event_types,
-                prefetch,
-                held_bytes: Subscription::HELD_BYTES,
-            }
-        };
+/// Describes the consumers for [`consume`](crate::adapters::consume). Consumers of one queue share it.
+pub(super) fn readers(subscriptions: &Subscriptions, broker_name: &str, broker: &AnyBroker) -> Vec<Reader> {
+    let reader = |(consumer, Subscription { queue, event_types, prefetch, .. }): &(String, Subscription)| {
+        let is_shared = subscriptions.iter().any(|(name, other)| name != consumer && other.queue == *queue);
+        Reader {
+            broker: broker.clone(),
+            broker_name: broker_name.into(),
+            consumer: consumer.clone(),
+            queue: queue.clone(),
+            event_types: is_shared.then(|| event_types.clone()),
+            prefetch: *prefetch,
+            held_bytes: Subscription::HELD_BYTES,
+        }
+    };
     subscriptions.iter().map(reader).collect()
 }

@@ -74,6 +74,39 @@ async fn each_event_is_applied_once_and_draining_returns_a_summary() {
 }
 
 #[tokio::test]
+async fn a_service_obeys_pauses_and_consumers_that_share_a_queue_stop_together() {
+    use consign::pause::Pausable::{Consumer, Destination};
+    let (folder, pool) = files().await;
+    let other = || consumer::<_, Paid>("other").key(|event| event.payload.key());
+    let start = || {
+        let consign = Consign::new(&pool).create_tables().embedded(folder.path().join("queue.db"));
+        let consign = consign.consumer("points", "OrderPaid", Paid::key, award);
+        consign.subscribe(Subscription::new("points", "Other"), other().run(award)).start()
+    };
+    let service = start().await.unwrap();
+    let database: consign::consign_store::Database = service.outbox().database().clone().into();
+    let set = async |kind, name, paused| {
+        let audit = consign::consign_store::record::Audit::default();
+        assert!(database.set_paused(kind, name, paused, &audit).await.unwrap());
+    };
+    service.drain().await;
+    set(Consumer, "other", true).await;
+    set(Destination, "embedded", true).await;
+
+    let service = start().await.unwrap();
+    pay(&pool, &service, 1, 100).await;
+    assert_eq!(within(service.drain()).await.relay.claimed, 0);
+
+    let service = start().await.unwrap();
+    set(Destination, "embedded", false).await;
+    until(&pool, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+    until(&pool, "SELECT COUNT(*) FROM award", 0).await;
+    set(Consumer, "other", false).await;
+    until(&pool, "SELECT COUNT(*) FROM award", 1).await;
+    assert_eq!(within(service.drain()).await.consumers["points"].totals.applied, 1);
+}
+
+#[tokio::test]
 async fn a_missing_table_fails_startup_and_names_the_fix() {
     let (folder, pool) = files().await;
     let consign = || Consign::new(&pool).embedded(folder.path().join("queue.db"));

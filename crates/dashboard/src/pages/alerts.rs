@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use consign::metrics::Metric;
 use consign::metrics::catalog::{
-    ACCEPTING, BLOCKED_AGGREGATES, DISCREPANCIES, EFFECTS_OPEN, EVENTS, FAILING_EVENTS, FREE_PARTITIONS,
-    INBOX_OPEN, OLDEST_PENDING, OTHER_QUEUE_MESSAGES, PUBLISHES, QUEUE_CONSUMERS, QUEUE_PARTITIONS,
-    UNROUTED_EVENTS,
+    ACCEPTING, BLOCKED_AGGREGATES, CONSUMER_PAUSED, DESTINATION_PAUSED, DISCREPANCIES, EFFECTS_OPEN, EVENTS,
+    FAILING_EVENTS, FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING, OTHER_QUEUE_MESSAGES, PUBLISHES,
+    QUEUE_CONSUMERS, QUEUE_PARTITIONS, UNROUTED_EVENTS,
 };
 use consign_operations::dead::dead_letter_queues;
 use consign_operations::output::printable;
@@ -31,7 +31,7 @@ const WAITING: Link = ("events", Some("outbox"));
 const FAILING: Link = ("events", Some("destination"));
 
 #[rustfmt::skip]
-const RULES: [Rule; 17] = [
+const RULES: [Rule; 19] = [
     (Bad, (OLDEST_PENDING, &[], late), WAITING, ["the oldest event has waited for ", "No relay is running, or the relays cannot keep up."], ["最早的事件已等待 ", "没有 relay 在运行，或 relay 处理不过来。"]),
     (Bad, (ACCEPTING, &[], none), FAILING, ["the destination is not accepting messages", "A relay is not connected to it, or has opened its circuit breaker."], ["目的地不接收消息", "relay 未连接，或熔断器已打开。"]),
     (Bad, (FAILING_EVENTS, &[], any), FAILING, ["failing events: ", "Their last publish attempt failed."], ["发送失败的事件：", "最近一次发送失败。"]),
@@ -49,7 +49,13 @@ const RULES: [Rule; 17] = [
     (Warning, (EFFECTS_OPEN, &["*", "doubtful"], any), ("effects", None), ["HTTP calls in doubt: ", "The request may have been executed, but no response confirms it."], ["结果存疑的 HTTP 调用：", "请求可能已执行，但没有响应可以确认。"]),
     (Bad, (QUEUE_PARTITIONS, &["*", "lost"], any), ("doctor", None), ["partitions with lost records: ", "Kafka deleted records before the consumer read them."], ["丢失记录的分区：", "记录在被消费之前已被 Kafka 删除。"]),
     (Warning, (QUEUE_PARTITIONS, &["*", "late"], any), ("flow", None), ["partitions that are stuck or lagging: ", "The consumer is not running, or cannot keep up."], ["停滞或严重滞后的分区：", "消费者未运行，或处理不过来。"]),
+    (Warning, (DESTINATION_PAUSED, &[], paused), ("flow", None), ["paused for ", "An operator has paused this destination."], ["已暂停 ", "操作员暂停了此目的地。"]),
+    (Warning, (CONSUMER_PAUSED, &[], paused), ("flow", None), ["paused for ", "An operator has paused this consumer."], ["已暂停 ", "操作员暂停了此消费者。"]),
 ];
+
+fn paused(age: f64) -> Option<String> {
+    (age > 0.0).then(|| duration(age))
+}
 
 fn late(age: f64) -> Option<String> {
     (age > LATE).then(|| duration(age))
@@ -78,6 +84,10 @@ pub fn all(visit: &Visit<'_>, figures: &Figures) -> Vec<Markup> {
     {
         let mut sums: BTreeMap<&str, f64> = BTreeMap::new();
         figures.each(metric, labels).for_each(|(name, number)| *sums.entry(name).or_default() += number);
+        // A paused consumer has disconnected on purpose.
+        sums.retain(|name, _| {
+            metric != QUEUE_CONSUMERS || figures.sum(CONSUMER_PAUSED, &[name]) <= Some(0.0)
+        });
         for (name, number) in sums.into_iter().filter_map(|(name, sum)| Some((name, judge(sum)?))) {
             let [headline, usual] = visit.say(english, chinese);
             let own: Vec<&str> = std::iter::once(name).chain(labels.iter().skip(1).copied()).collect();

@@ -76,6 +76,7 @@ async fn listed(visit: &Visit<'_>, news: &Markup) -> Answer {
     groups.sort_by_key(|group| std::cmp::Reverse(group.len()));
     let (largest, others) = groups.split_at(groups.len().min(LONG));
     let count = Count { matched: letters.len() as u64, is_capped: !further.is_empty() };
+    let withheld = super::effects::withheld(visit, &letters).await?;
     let content = html! {
         (news)
         (task::running(visit))
@@ -90,11 +91,11 @@ async fn listed(visit: &Visit<'_>, news: &Markup) -> Answer {
         } @else if !count.is_capped {
             p.notice { (visit.say("No dead letters match the filter.", "没有符合条件的死信。")) }
         }
-        @for letters in largest { (group(visit, letters)) }
+        @for letters in largest { (group(visit, letters, &withheld)) }
         @if !others.is_empty() {
             details {
                 summary { (visit.say("Further causes: ", "其他原因：")) (others.len()) }
-                @for letters in others { (group(visit, letters)) }
+                @for letters in others { (group(visit, letters, &withheld)) }
             }
         }
         @for link in further { (link) }
@@ -130,7 +131,7 @@ fn cause(reason: &str) -> Vec<&str> {
     reason.split(|character: char| character.is_ascii_digit()).filter(|words| !words.is_empty()).collect()
 }
 
-fn group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)]) -> Markup {
+fn group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withheld: &[LetterId]) -> Markup {
     let first = &letters[0].0;
     let list = |letters: &[&(Letter, Option<String>)]| {
         let rows = letters.iter().map(|(letter, time)| {
@@ -162,7 +163,11 @@ fn group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)]) -> Markup {
                     (list(others))
                 }
             }
-            (buttons(visit, &first.id(), letters.len()))
+            @if letters.iter().all(|(letter, _)| withheld.contains(&letter.id())) {
+                (super::effects::instead_of_requeue(visit))
+            } @else {
+                (buttons(visit, &first.id(), letters.len()))
+            }
         }
     }
 }

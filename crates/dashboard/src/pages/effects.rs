@@ -1,11 +1,19 @@
-//! HTTP calls that are in doubt or were executed twice, and the latest results.
+//! HTTP calls that are in doubt or were executed twice, the latest results, and the decisions about them.
 
+use consign_config::OutboxConfig;
+use consign_core::event::EventId;
+use consign_operations::dead::{Letter, LetterId, Verb};
 use consign_operations::effects;
-use maud::html;
+use consign_store::Outbox;
+use maud::{Markup, html};
 
-use super::frame;
-use super::parts::{Level, ROWS, command, date, event_link, prose, table, tabs, text};
-use super::visit::{Answer, Visit};
+use super::act::incomplete;
+use super::parts::{
+    Level, ROWS, actions, actions_with_note, command, date, event_link, prose, table, tabs, text,
+};
+use super::visit::{Answer, Failure, Visit};
+use super::{filter, frame, task};
+use crate::reply::Reply;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
     let (config, chosen) = (visit.config, visit.outbox()?);
@@ -23,7 +31,14 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             text(&*open.destination),
             level.mark(state),
             text(&*open.key),
-            prose(&open.text),
+            html! {
+                (prose(&open.text))
+                @if open.kind == "doubled" && visit.may_act() {
+                    form method="post" action=(visit.link("effects", &[("outbox", &chosen.name), ("id", &open.event_id)])) {
+                        (actions(visit, &[("undone", visit.say("Mark as handled", "标记为已处理"))]))
+                    }
+                }
+            },
         ]
     });
     let result_rows = results.iter().map(|result| {
@@ -62,4 +77,116 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         (command(visit, &["effects", "list"]))
     };
     Ok(frame::page(visit, visit.say("HTTP calls", "HTTP 调用"), &content))
+}
+
+/// Returns the dead letters that a requeue would refuse, because their call may have been executed.
+pub async fn withheld(
+    visit: &Visit<'_>,
+    letters: &[(Letter, Option<String>)],
+) -> Result<Vec<LetterId>, Failure> {
+    let (config, mut found) = (visit.config, Vec::new());
+    for chosen in config.outboxes.iter().filter(|_| visit.may_act()) {
+        let own = letters.iter().filter_map(|(letter, _)| match letter {
+            Letter::Event { outbox, event, .. } if *outbox == chosen.name => {
+                Some(EventId::stored(&*event.event_id))
+            }
+            Letter::Event { .. } | Letter::Delivery(_) => None,
+        });
+        let ids: Vec<EventId> = own.collect();
+        if !ids.is_empty() {
+            let why =
+                effects::withheld(config, &visit.store(Some(chosen)).await?.outbox(chosen)?, &ids).await?;
+            found.extend(why.keys().map(|id| LetterId::of_event(config, chosen, id.as_str())));
+        }
+    }
+    Ok(found)
+}
+
+/// Renders the end of the form of a group of [`withheld`] dead letters.
+pub fn instead_of_requeue(visit: &Visit<'_>) -> Markup {
+    html! {
+        p {
+            (visit.say(
+                "These HTTP calls may have been executed, so they cannot be requeued. Open each event to resolve it.",
+                "这些 HTTP 调用可能已执行，因此不能重新入队。请逐个打开事件进行处理。",
+            ))
+        }
+        (actions_with_note(visit, &[("discard", visit.say("Discard", "丢弃"))], &["discard"]))
+    }
+}
+
+/// Renders the actions on a DEAD event whose call is in doubt or cannot be sent again. Returns `None` for other
+/// events, which are ordinary dead letters.
+pub async fn decisions(
+    visit: &Visit<'_>,
+    outbox: &OutboxConfig,
+    store: &Outbox,
+    id: &str,
+) -> Result<Option<Markup>, Failure> {
+    let (config, ids) = (visit.config, [EventId::stored(id)]);
+    if !visit.may_act() || !config.has_effects() {
+        return Ok(None);
+    }
+    let records = store.effects(&ids).await?;
+    let in_doubt = records.doubts.get(id).filter(|record| record.doubt.is_some());
+    let is_withheld = !effects::withheld(config, store, &ids).await?.is_empty();
+    if in_doubt.is_none() && !is_withheld {
+        return Ok(None);
+    }
+    let link = visit.link("effects", &[("outbox", &outbox.name), ("id", id)]);
+    let follow_ups =
+        in_doubt.map(|record| effects::follow_ups(config, &record.destination)).unwrap_or_default();
+    let buttons = [
+        ("requeue", visit.say("Requeue", "重新入队")),
+        ("renew", visit.say("Send as a new call", "作为新调用发送")),
+        ("discard", visit.say("Discard", "丢弃")),
+    ];
+    Ok(Some(html! {
+        @if let Some(record) = in_doubt {
+            form.card method="post" action=(link) {
+                h2 { (visit.say("The provider executed the call", "服务商已执行该调用")) }
+                p { (visit.say("Look up this idempotency key at the provider: ", "请在服务商处查询此幂等键：")) code { (text(&*record.key())) } }
+                div.actions {
+                    label { (visit.say("Provider's reference", "服务商单号")) input name="reference" required maxlength="255" autocomplete="off"; }
+                    @if follow_ups.len() > 1 {
+                        label { (visit.say("Follow-up event", "后续事件")) select name="event" { @for event in follow_ups { option { (event) } } } }
+                    }
+                }
+                (actions(visit, &[("done", visit.say("Mark as done", "标记为已完成"))]))
+            }
+        }
+        form.card method="post" action=(link) {
+            h2 { (visit.say("The provider did not execute the call", "服务商未执行该调用")) }
+            p {
+                (visit.say(
+                    "A new call has a new idempotency key, so the provider executes it even if it executed the first.",
+                    "新调用使用新的幂等键：即使第一次调用已执行，服务商也会再次执行。",
+                ))
+            }
+            (actions_with_note(visit, &buttons[usize::from(is_withheld)..], &["requeue", "renew", "discard"]))
+        }
+    }))
+}
+
+pub async fn act(visit: &Visit<'_>) -> Answer {
+    let (config, chosen) = (visit.config, visit.outbox()?);
+    let id = filter::value(visit, "id")?.ok_or_else(|| incomplete(visit))?;
+    let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
+    let verb = match visit.field("action") {
+        Some("done") => {
+            let reference = effects::reference(visit.field("reference").unwrap_or_default().trim())?;
+            let answer = (&*reference, visit.field("event").map(str::to_owned));
+            effects::resolve(config, &outbox, &EventId::stored(id), answer, &visit.audit()).await?;
+            return Ok(Reply::see_other(&visit.link("event", &[("id", id)])));
+        }
+        Some("undone") if outbox.resolve_double(&EventId::stored(id), &visit.audit()).await? => {
+            return Ok(Reply::see_other(&visit.link("effects", &[("outbox", &chosen.name)])));
+        }
+        Some("undone") => return Err(visit.not_found()),
+        Some("requeue") => Verb::Requeue,
+        Some("renew") => Verb::Renew,
+        Some("discard") => Verb::Discard,
+        _ => return Err(incomplete(visit)),
+    };
+    task::start(visit, verb, vec![LetterId::of_event(config, chosen, id)], visit.audit_with_note()?)
 }

@@ -141,7 +141,11 @@ async fn row(visit: &Visit<'_>, outbox: &OutboxConfig, id: &str) -> Result<Marku
             @let body = event.payload.as_deref().unwrap_or_default();
             (payload::message(visit, &event.headers, body, body.len() as u64))
         }
-        @if traced.status == "DEAD" { (dead::form(visit, &LetterId::of_event(visit.config, outbox, id))) }
+        @if traced.status == "NEW" { (super::act::retry_one(visit, outbox, &store, id).await?) }
+        @if traced.status == "DEAD" {
+            @let decisions = super::effects::decisions(visit, outbox, &store, id).await?;
+            (decisions.unwrap_or_else(|| dead::form(visit, &LetterId::of_event(visit.config, outbox, id))))
+        }
         @if traced.status == "SENT" {
             form method="post" action=(visit.link("event", &[("outbox", &outbox.name), ("id", id)])) {
                 (actions(visit, &[("replay", visit.say("Replay with the same id", "以相同 ID 重放"))]))

@@ -51,6 +51,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         ("oldest", visit.say("Oldest first", "最早在前")),
     ];
     let kept = [("outbox", &*outbox.name), ("status", visit.field("status").map_or("", |_| status))];
+    let retry = super::act::retry_matching(visit, outbox, status).await?;
     let content = html! {
         @if visit.config.outboxes.len() > 1 {
             (tabs(visit.config.outboxes.iter().map(|it| (it.name.as_str(), link(&it.name, status, &[]), it.name == outbox.name))))
@@ -66,6 +67,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
                      consumers applied it.", "SENT 只表示中间件已接收；消费者是否已处理，请看各事件的页面。"))
             }
         }
+        (retry)
         (list(visit, &outbox.name, &page.items, false))
         @if let Some(next) = &page.next {
             @let link = link(&outbox.name, status, &[("order", order), ("due", &next.due_at), ("id", &next.event_id)]);
@@ -138,7 +140,8 @@ fn stuck_events(visit: &Visit<'_>, outbox: &str) -> Markup {
     let found = lock(&visit.site.dashboard.stuck).get(outbox).cloned().unwrap_or_default();
     let rows = found.shown().iter().map(|group| {
         [
-            Level::Bad.mark(html! { (group.count) @if found.truncated { "+" } }),
+            if group.cause == consign_operations::stuck::Cause::Paused { Level::Warning } else { Level::Bad }
+                .mark(html! { (group.count) @if found.truncated { "+" } }),
             text(group.target.as_deref()),
             text(duration(group.age.as_secs_f64()).as_str()),
             event_link(visit, group.example.as_deref()),

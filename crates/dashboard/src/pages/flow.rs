@@ -1,7 +1,8 @@
 //! The state of processes, destinations, queues, partitions and blocked aggregates.
 
 use consign::metrics::catalog::{
-    ACCEPTING, FAILING_EVENTS, INBOX_OPEN, OTHER_QUEUE_MESSAGES, QUEUE_CONSUMERS, QUEUE_MESSAGES,
+    ACCEPTING, DESTINATION_PAUSED, FAILING_EVENTS, INBOX_OPEN, OTHER_QUEUE_MESSAGES, QUEUE_CONSUMERS,
+    QUEUE_MESSAGES,
 };
 use consign_config::OutboxConfig;
 use consign_core::relay::Order;
@@ -39,6 +40,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     let destinations = config.destinations.keys().map(|name| {
         let failing = figures.sum(FAILING_EVENTS, &[name.as_str()]).unwrap_or_default();
         let state = match figures.sum(ACCEPTING, &[name.as_str()]) {
+            _ if figures.sum(DESTINATION_PAUSED, &[name.as_str()]) > Some(0.0) => Level::Warning.mark(visit.say("paused", "已暂停")),
             _ if failing > 0.0 => Level::Bad.mark(html! {
                 a href=(visit.link("events", &[("status", "NEW"), ("destination", name.as_str())])) { (visit.say("failing events: ", "发送失败的事件：")) (grouped(failing)) }
             }),
@@ -61,6 +63,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             number(INBOX_OPEN, &[name, "parked"]),
         ]
     });
+    let pauses = super::act::pauses(visit).await;
     let content = html! {
         (table(visit.say(["Process", "Command", "Version", "State"], ["进程", "命令", "版本", "状态"]), processes))
         p.quiet { (visit.say("Processes are listed when their config has [dashboard].", "只列出配置中含有 [dashboard] 的进程。")) }
@@ -70,6 +73,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         (table(visit.say(["Destination", "State"], ["目的地", "状态"]), destinations))
         (table(visit.say(["Consumer", "Queue", "Handling", "Messages", "Connected consumers", "Waiting for retry"], ["消费者", "队列", "处理方式", "消息数", "连接数", "暂存"]), queues))
         (other_queues(visit, &figures))
+        (pauses)
         @for order in orders { (order) }
         (command(visit, &["status"]))
     };

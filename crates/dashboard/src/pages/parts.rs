@@ -191,7 +191,7 @@ pub fn actions_with_note(visit: &Visit<'_>, buttons: &[(&str, &str)], noted: &[&
                     (visit.say("Note", "备注")) @if !labels.is_empty() { " *" }
                     input name="note" maxlength="250" autocomplete="off" required[!labels.is_empty()] pattern=".*\\S.*";
                 }
-                @for (action, label) in buttons { button name="action" value=(action) formnovalidate[!noted.contains(action)] { (label) } }
+                @for (action, label) in buttons { button name="action" value=(action) formnovalidate[!labels.is_empty() && !noted.contains(action)] { (label) } }
             }
             @if !labels.is_empty() { div.quiet { (visit.say("* A note is required for: ", "* 以下操作必须填写备注：")) (labels.join(" · ")) } }
         }

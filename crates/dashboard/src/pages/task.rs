@@ -64,7 +64,7 @@ pub fn show(visit: &Visit<'_>) -> Answer {
     let content = html! {
         p { progress value=(lines.len()) max=(task.letters.len()) {} " " (lines.len()) " / " (task.letters.len()) }
         @if let Some(end) = &end {
-            (ending(visit, end))
+            (ending(visit, end, lines.iter().any(|(_, result)| result.is_err())))
         } @else if visit.may_act() {
             form.actions method="post" action=(link(visit, &task)) { button autofocus { (visit.say("Stop", "停止")) } }
         }
@@ -78,8 +78,14 @@ pub fn show(visit: &Visit<'_>) -> Answer {
     Ok(if end.is_some() { page } else { page.with(REFRESH, "2") })
 }
 
-fn ending(visit: &Visit<'_>, end: &End) -> Markup {
+fn ending(visit: &Visit<'_>, end: &End, has_refusals: bool) -> Markup {
     let why = match end {
+        End::Finished if has_refusals => {
+            return Level::Warning.notice(
+                visit
+                    .say("Finished, but some dead letters were not changed.", "已完成，但部分死信未作改动。"),
+            );
+        }
         End::Finished => return Level::Good.notice(visit.say("Finished.", "已完成。")),
         End::Stopped => html! { (visit.say("An operator stopped the task.", "有人要求停止。")) },
         End::DeadAgain(id, reason) => {

@@ -1,8 +1,7 @@
 //! Finds the events that a relay has postponed, and makes them due for an operator's retry or resume. Events
 //! that their producer has scheduled are never among them.
 
-use std::collections::HashSet;
-use std::hash::BuildHasher;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use consign_core::event::EventId;
 use consign_core::ports::StoreError;
@@ -18,14 +17,14 @@ use crate::sql::{EVENT_RETRY, POSTPONED_FIND, POSTPONED_PAGE};
 use crate::statement::text::Text;
 
 const PAGE_ROWS: u32 = 1_000;
+/// Bounds the memory of one call of [`Outbox::wake`].
+const WOKEN_MAX: usize = 250_000;
 
 /// The position of a scan over the events that are not due.
 #[derive(Clone, Debug, Default)]
 pub struct Scan {
     behind: Option<(String, String)>,
     ended: bool,
-    /// Hashes of the ids found so far. A relay may postpone an event again, and the scan must still end.
-    found: HashSet<u64>,
 }
 
 impl Scan {
@@ -46,7 +45,8 @@ impl<D: Backend> Outbox<D> {
 
     /// Reads the next 1,000 events that are not due. Returns those that match and wait for a retry.
     pub async fn retriable(&self, criteria: &Criteria, scan: &mut Scan) -> Result<Vec<EventId>, StoreError> {
-        self.scan(criteria, &[], |select| select.set("pause", PAUSE_PREFIX), scan).await
+        let rows = self.scan(criteria, &[], |select| select.set("pause", PAUSE_PREFIX), scan).await?;
+        Ok(rows.into_iter().map(|(_, id)| EventId::stored(id)).collect())
     }
 
     /// Returns whether the table has the columns by which [`Self::wake`] finds all rows that a pause postpones.
@@ -55,45 +55,46 @@ impl<D: Backend> Outbox<D> {
         Ok(prepared.shape.has("last_error") && (order == Order::Competing || prepared.shape.saves_delays()))
     }
 
-    /// Makes the events due that were postponed by a pause of the `resumed` destinations. In ordered mode, also
-    /// those that wait for an earlier event of their aggregate; a claim postpones them again if they still must.
-    pub async fn wake(&self, resumed: &[DestinationName], order: Order) -> Result<(), StoreError> {
+    /// Makes up to 250,000 events due that were postponed by a pause of the `resumed` destinations. In ordered
+    /// mode, also those that wait for an earlier event of their aggregate; a claim postpones them again if they
+    /// still must. Returns a hash of their ids, or `None` if there were none.
+    pub async fn wake(&self, resumed: &[DestinationName], order: Order) -> Result<Option<u64>, StoreError> {
         let (prepared, ordered) = (self.prepared().await?, order != Order::Competing);
         let reasons = resumed.iter().map(pause_reason).chain(ordered.then(|| BEHIND.to_owned()));
         let errors: Vec<String> = reasons.filter_map(|reason| prepared.last_error(&reason)).collect();
-        let update = Text::with_words(
-            self.dialect(),
-            EVENT_RETRY,
-            &prepared.names,
-            &prepared.shape,
-            prepared.update_words(),
-        );
-        let (flags, mut scan) = ([("waking", true), ("followers", ordered)], Scan::default());
+        let (flags, all) = ([("waking", true), ("followers", ordered)], Criteria::new("NEW"));
+        let (mut rows, mut scan) = (Vec::new(), Scan::default());
         while !scan.ended && (ordered || !errors.is_empty()) {
-            let mut ids = self
-                .scan(&Criteria::new("NEW"), &flags, |select| select.cases("errors", &errors), &mut scan)
-                .await?;
-            // Change rows in key order to avoid deadlocks.
-            ids.sort_unstable_by(|one, other| one.as_str().cmp(other.as_str()));
-            if !ids.is_empty() {
-                let update =
-                    query(&update).list("ids", prepared.ids.bind_all(ids.iter().map(EventId::as_str)));
-                let unit = self.store().transact(Purpose::General, move |session| {
-                    async move { Ok(update.execute(session).await?) }.boxed()
-                });
-                unit.await?;
+            rows.extend(self.scan(&all, &flags, |select| select.cases("errors", &errors), &mut scan).await?);
+            if scan.ended || rows.len() >= 2 * WOKEN_MAX {
+                // Oldest first: a claim would postpone an event again if an earlier one were not due yet.
+                rows.sort_unstable();
+                rows.truncate(WOKEN_MAX);
             }
         }
-        Ok(())
+        let (names, shape) = (&prepared.names, &prepared.shape);
+        let update = Text::with_words(self.dialect(), EVENT_RETRY, names, shape, prepared.update_words());
+        for page in rows.chunks(PAGE_ROWS as usize) {
+            let mut ids: Vec<&str> = page.iter().map(|(_, id)| id.as_str()).collect();
+            // Change rows in key order to avoid deadlocks.
+            ids.sort_unstable();
+            let update = query(&update).list("ids", prepared.ids.bind_all(ids));
+            let unit = self.store().transact(Purpose::General, move |session| {
+                async move { Ok(update.execute(session).await?) }.boxed()
+            });
+            unit.await?;
+        }
+        Ok((!rows.is_empty()).then(|| BuildHasherDefault::<DefaultHasher>::default().hash_one(&rows)))
     }
 
+    /// Returns the chosen rows of the next page, each as its place in the order of insertion and its id.
     async fn scan(
         &self,
         criteria: &Criteria,
         flags: &[(&'static str, bool)],
         bind: impl FnOnce(Query) -> Query,
         scan: &mut Scan,
-    ) -> Result<Vec<EventId>, StoreError> {
+    ) -> Result<Vec<(Option<i64>, String)>, StoreError> {
         let prepared = self.prepared().await?;
         let flags = [&criteria.flags(), flags, &[("behind", scan.behind.is_some())]].concat();
         let select = self.search_query(POSTPONED_PAGE, &prepared, flags).set("limit", PAGE_ROWS);
@@ -101,15 +102,13 @@ impl<D: Backend> Outbox<D> {
         if let Some((due_at, id)) = &scan.behind {
             select = select.set("due_at", due_at).set("id", prepared.ids.bind(id));
         }
-        let read =
-            |row: &Row| Ok((prepared.ids.find(row, "event_id")?, row.get("due_at")?, row.get("chosen")?));
-        let rows: Vec<(Option<String>, Option<String>, bool)> = self.store().list(select, read).await?;
+        let read = |row: &Row| {
+            let chosen = row.get::<bool>("chosen")?.then_some(row.get::<Option<i64>>("place")?);
+            Ok((prepared.ids.find(row, "event_id")?, row.get::<Option<String>>("due_at")?, chosen))
+        };
+        let rows = self.store().list(select, read).await?;
         scan.behind = rows.iter().rev().find_map(|(id, due_at, _)| due_at.clone().zip(id.clone()));
         scan.ended = rows.len() < PAGE_ROWS as usize || scan.behind.is_none();
-        let chosen = rows.into_iter().filter_map(|(id, _, chosen)| id.filter(|_| chosen));
-        Ok(chosen
-            .filter(|id| scan.found.insert(scan.found.hasher().hash_one(id)))
-            .map(EventId::stored)
-            .collect())
+        Ok(rows.into_iter().filter_map(|(id, _, chosen)| chosen.zip(id)).collect())
     }
 }

@@ -16,7 +16,7 @@ on_every_database!(
 
 /// Returns the number of statements that create the outbox table, the marker table and consign's internal tables.
 fn steps(place: Place) -> usize {
-    if place == Place::File { 10 } else { 12 }
+    if place == Place::File { 11 } else { 13 }
 }
 
 /// Returns the names of all tables: once per column on a server, and together with the indexes on SQLite.

@@ -13,7 +13,7 @@ pub struct Arguments {
     #[arg(value_name = "ID")]
     id: String,
     /// The provider's reference for the completed call, such as a refund id.
-    #[arg(long, value_name = "REFERENCE", value_parser = reference)]
+    #[arg(long, value_name = "REFERENCE", value_parser = effects::reference)]
     done: String,
     /// Type of the follow-up event [default: the type configured for the lookup or for 2xx responses].
     #[arg(long, value_name = "TYPE")]
@@ -23,10 +23,6 @@ pub struct Arguments {
     /// Print one JSON document.
     #[arg(long)]
     json: bool,
-}
-
-fn reference(text: &str) -> Result<String, &'static str> {
-    (1..=255).contains(&text.len()).then(|| text.to_owned()).ok_or("use 1 to 255 bytes")
 }
 
 pub async fn run(

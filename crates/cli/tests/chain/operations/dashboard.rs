@@ -33,12 +33,15 @@ const PAGES: [&str; 13] = [
     "/doctor",
     "/audit",
 ];
-const ACTIONS: [(&str, &str); 5] = [
+const ACTIONS: [(&str, &str); 8] = [
     ("/dead", "action=try&id=delivery:1"),
     ("/dead", "action=discard&id=delivery:1&note=T-1"),
     ("/event?id=e-2", "action=replay"),
     ("/conflict/1", "action=keep"),
     ("/reconcile", "action=run"),
+    ("/flow?consumer=points-award", "action=pause"),
+    ("/flow?consumer=points-award", "action=resume"),
+    ("/events?type=OrderPaid", "action=retry_all"),
 ];
 const OPERATOR: &str = "the-token-of-an-operator";
 const VIEWER: &str = "the-token-of-a-viewer";
@@ -102,7 +105,9 @@ async fn every_route_checks_the_token_and_the_origin() {
             "{seen:?}"
         );
     }
-    for (path, form) in ACTIONS.into_iter().chain([("/task/1", "")]) {
+    for (path, form) in
+        ACTIONS.into_iter().chain([("/task/1", ""), ("/effects?id=e-1", "action=done&reference=r")])
+    {
         for (client, status) in [
             (pretender.on_a_page(), 401),
             (viewer.on_a_page(), 403),
@@ -133,7 +138,7 @@ async fn every_route_checks_the_token_and_the_origin() {
         let done = operator.on_a_page().post(path, form).await;
         assert!(matches!(done.status(), 200 | 303), "{done:?}");
     }
-    site.until("SELECT COUNT(DISTINCT action) FROM consign_audit WHERE actor = 'mei'", 5).await;
+    site.until("SELECT COUNT(DISTINCT action) FROM consign_audit WHERE actor = 'mei'", 7).await;
     assert_eq!(operator.on_a_page().post("/conflict/1", "action=reprocess&note=late").await.status(), 409);
     operator.until("/reconcile", "consistent").await;
     assert!(!program.log().contains("the-token-of"));

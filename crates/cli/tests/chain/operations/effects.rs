@@ -185,6 +185,35 @@ async fn an_in_doubt_call_is_looked_up_or_left_to_an_operator(site: Site) {
     assert_eq!(site.texts("SELECT event_id FROM consign_effect_result").await, ["e-4"]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_page_of_an_in_doubt_call_offers_the_actions_that_succeed() {
+    let site = Site::on_sqlite_and_embedded().await;
+    let stub = provider(&site).await;
+    site.configure(crate::metrics::LISTEN);
+    request(&site, "blind", 1, &["hang-up"]).await;
+    request(&site, "blind", 2, &["drop"]).await;
+    let relay = site.start();
+    assert_eq!(dead(&site).await, ["e-1", "e-2"]);
+    let client = Client::of(&relay).await.on_a_page();
+    let offered = async |path| crate::web::quoted(&client.get(path).await.body, "name=\"action\" value=");
+
+    assert_eq!(offered("/event?id=e-1").await, ["done", "renew", "discard"]);
+    assert!(!offered("/dead").await.contains(&"requeue".into()));
+    for (id, form, status) in [
+        ("e-1", "action=done&reference=+", 422),
+        ("e-1", "action=done&reference=re_1&event=Unknown", 422),
+        ("e-1", "action=done&reference=re_1", 303),
+        ("e-1", "action=done&reference=re_2", 422),
+        ("e-2", "action=renew", 400),
+        ("e-2", "action=renew&note=T-1", 303),
+    ] {
+        assert_eq!(client.post(&format!("/effects?id={id}"), form).await.status(), status, "{form}");
+    }
+
+    site.until(FOLLOW_UPS, 2).await;
+    assert_eq!(charged(&stub).await, [1, 2]);
+}
+
 async fn a_call_executed_twice_is_detected_and_reported(site: Site) {
     let stub = provider(&site).await;
     site.configure("[dashboard]\nlisten = '127.0.0.1:0'");

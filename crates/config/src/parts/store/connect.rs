@@ -47,7 +47,7 @@ pub async fn open_store_to(config: &Config, reach: Reach) -> anyhow::Result<Stor
             elsewhere.insert(outbox.name.clone(), opened);
         }
     }
-    Ok(Store { home, elsewhere })
+    Ok(Store { home, elsewhere, pauses: std::sync::Arc::default() })
 }
 
 /// `reach` applies only to servers. A SQLite file is always opened immediately.

@@ -6,6 +6,8 @@
 --   postponed behind another row, which have no error.
 SELECT @index_hint(listed, "idx_pending") listed."event_id" AS event_id,
     @printed(listed."available_at") AS due_at,
+-- ? sequence: @integer("sequence") AS place,
+-- ? !sequence: @epoch_micros("created_at") AS place,
     COALESCE(
 -- ? !waking: @can_retry AND @matches
 -- ? waking: @is_postponed AND (FALSE

@@ -1,0 +1,104 @@
+//! `consign retry`: ends the backoff of events that wait for their next attempt.
+
+use anyhow::ensure;
+use consign_config::{ConfigArguments, parts};
+use consign_core::route::DestinationName;
+use consign_operations::dead::{LetterId, letter};
+use consign_operations::output::{Decisions, Exit, Form};
+use consign_operations::retry;
+use consign_store::criteria::Criteria;
+use consign_store::destination::DestinationFilter;
+use consign_store::diagnostic::counted;
+use serde_json::Map;
+
+use crate::actor::ActorArguments;
+
+#[derive(Debug, clap::Args)]
+#[command(
+    group = clap::ArgGroup::new("selection").required(true).multiple(true),
+    after_help = "Examples:\n  consign retry e-17\n  consign retry --destination points --error unroutable\n  consign \
+         retry --all --dry-run\n\nThe attempt counts as usual, and an open circuit breaker still applies. Events \
+         that their producer has scheduled are never sent early. For DEAD events, use `consign dead requeue`."
+)]
+pub struct Arguments {
+    #[command(flatten)]
+    config: ConfigArguments,
+    /// Event ids. Write a number as `outbox:17`, and name one of several outboxes as `outbox/NAME:ID`.
+    #[arg(value_name = "ID", group = "selection", conflicts_with_all = ["event_type", "destination", "error", "all", "outbox"])]
+    ids: Vec<String>,
+    /// Only events of this type.
+    #[arg(long = "type", value_name = "TYPE", group = "selection")]
+    event_type: Option<String>,
+    /// Only events for this destination.
+    #[arg(long, value_name = "NAME", group = "selection")]
+    destination: Option<String>,
+    /// Only events whose last error contains this text.
+    #[arg(long, value_name = "TEXT", group = "selection", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    error: Option<String>,
+    /// All events that wait for a retry.
+    #[arg(long, group = "selection")]
+    all: bool,
+    /// Only events of this outbox [default: all outboxes].
+    #[arg(long, value_name = "NAME")]
+    outbox: Option<String>,
+    /// Maximum number of events per outbox that a filter selects, up to 1,000,000.
+    #[arg(long, value_name = "N", default_value_t = retry::EVENTS_MAX, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
+    limit: u32,
+    /// List the events, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    actor: ActorArguments,
+    /// Print one JSON document.
+    #[arg(long)]
+    json: bool,
+}
+
+pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
+    let Arguments {
+        config, ids, event_type, destination, error, outbox, limit, dry_run, actor, json, ..
+    } = arguments;
+    let config = config.load()?;
+    let store = parts::open_store(&config).await?;
+    let (mut decisions, mut chosen, mut more) = (Decisions::new(Form::of(json)), Vec::new(), false);
+    for text in &ids {
+        let (outbox, id) = letter::event(&config, text)?;
+        match retry::check(&store.outbox(outbox)?, &id).await {
+            Ok(()) => chosen.push((outbox, vec![id])),
+            Err(error) => decisions.failed(text.as_str(), &error),
+        }
+    }
+    if ids.is_empty() {
+        let only = outbox.map(|name| letter::outbox(&config, Some(&name))).transpose()?;
+        if let Some(name) = &destination {
+            let known: Vec<&str> = config.destinations.keys().map(DestinationName::as_str).collect();
+            ensure!(
+                known.contains(&name.as_str()),
+                "there is no destination {name:?}: this config has {known:?}"
+            );
+        }
+        let mut criteria = Criteria::new("NEW");
+        (criteria.event_type, criteria.error) = (event_type, error);
+        criteria.destination = destination.map(|name| DestinationFilter::new(name, &config.routes));
+        for outbox in config.outboxes.iter().filter(|outbox| only.is_none_or(|only| only == *outbox)) {
+            let (ids, has_more) = retry::matching(&store.outbox(outbox)?, &criteria, limit).await?;
+            more |= has_more;
+            chosen.push((outbox, ids));
+        }
+    }
+    let (word, text) =
+        if dry_run { ("planned", "nothing was changed") } else { ("retried", "it is due now") };
+    for (outbox, ids) in chosen {
+        let ids = if dry_run {
+            ids
+        } else {
+            retry::now(&config, &store.outbox(outbox)?, &ids, &actor.audit()).await?
+        };
+        for id in ids {
+            decisions.done(LetterId::of_event(&config, outbox, id.as_str()).to_string(), word, text)?;
+        }
+    }
+    let rest = if more { "; more match, so raise --limit" } else { "" };
+    eprintln!("{word} {}{rest}", counted(decisions.count(), "event"));
+    Ok(decisions.end(word, Map::from_iter([("more".to_owned(), more.into())]))?)
+}

@@ -1,0 +1,177 @@
+//! Runs the consumers of each queue, except while an operator has paused one of them.
+//!
+//! A pause is a graceful shutdown of these consumers, and a resume is a new start. A paused consumer therefore
+//! holds no message and is not connected, so no time limit of a broker applies to it.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroU16;
+use std::pin::pin;
+use std::time::Duration;
+
+use consign_core::ports::{InboxStore, Parking};
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, OptionFuture, join, join_all};
+use tokio::task::JoinError;
+use tokio::time::sleep;
+
+use super::{AnyBroker, AnySource, OpenError};
+use crate::clock::ProcessClock;
+use crate::consumer::{ConsumerEnd, SharedQueue, UnhandledPolicy};
+use crate::pause::{CHECK_EVERY, Pausable, Pause, Pauses};
+use crate::shutdown::{Shutdown, shutdown};
+
+/// A consumer and the queue that it reads. Public only for the command line: it may gain fields.
+#[doc(hidden)]
+pub struct Reader {
+    pub broker: AnyBroker,
+    pub broker_name: String,
+    pub consumer: String,
+    pub queue: String,
+    /// The consumer's share of the queue. `None` takes every message.
+    pub event_types: Option<Vec<String>>,
+    pub prefetch: NonZeroU16,
+    pub held_bytes: usize,
+}
+
+/// Runs a consumer on an open source. It is called again after each resume.
+#[doc(hidden)]
+pub type Start = Box<dyn Fn(AnySource, Shutdown) -> BoxFuture<'static, ConsumerEnd> + Send + Sync>;
+
+/// The consumers of one queue. Resolves to the name and the end of each.
+#[doc(hidden)]
+pub type Consuming = BoxFuture<'static, Vec<(String, ConsumerEnd)>>;
+
+impl Reader {
+    /// Opens the whole queue.
+    pub async fn open(&self, prefetch: NonZeroU16) -> Result<AnySource, OpenError> {
+        let source = self.broker.source(&self.queue, prefetch, self.held_bytes).await;
+        source.map_err(|error| OpenError::new(format_args!("consumer {:?}: {error}", self.consumer)))
+    }
+}
+
+/// Opens the queues that are not paused, and returns one future per queue, which the caller must run. Messages
+/// that no reader of a shared queue handles are parked in `store` for at most `patience`.
+#[doc(hidden)]
+pub async fn consume<S: InboxStore + Parking + Clone + 'static>(
+    consumers: Vec<(Reader, Start)>,
+    (store, patience): (&S, Duration),
+    clock: ProcessClock,
+    pauses: &Pauses,
+    shutdown: &Shutdown,
+) -> Result<Vec<Consuming>, OpenError> {
+    let mut by_queue = BTreeMap::<_, Vec<_>>::new();
+    for (reader, start) in consumers {
+        let name = UnhandledPolicy::name_of(&reader.broker_name, &reader.queue);
+        by_queue.entry(name).or_default().push((reader, start));
+    }
+    let (mut running, mut stop) = (Vec::new(), shutdown.clone());
+    tokio::select! {
+        () = pauses.until(|_| true) => {}
+        () = stop.requested() => return Ok(running),
+    }
+    for (name, consumers) in by_queue {
+        let queue =
+            Queue { consumers, store: store.clone(), policy: UnhandledPolicy { name, patience }, clock };
+        let is_paused = queue.names().any(|name| pauses.of(Pausable::Consumer, name).is_some());
+        let opened = if is_paused { None } else { Some(queue.open().await?) };
+        running.push(queue.run(opened, pauses.clone(), shutdown.clone()).boxed());
+    }
+    Ok(running)
+}
+
+struct Queue<S> {
+    consumers: Vec<(Reader, Start)>,
+    store: S,
+    policy: UnhandledPolicy,
+    clock: ProcessClock,
+}
+
+/// The source of each consumer, and the reader that feeds them if they share the queue.
+type Opened<S> = (Vec<AnySource>, Option<SharedQueue<AnySource, S>>);
+
+impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
+    fn names(&self) -> impl Iterator<Item = &str> {
+        self.consumers.iter().map(|(reader, _)| reader.consumer.as_str())
+    }
+
+    fn is_paused(&self, pauses: &[Pause]) -> bool {
+        self.names().any(|name| pauses.iter().any(|pause| pause.is(Pausable::Consumer, name)))
+    }
+
+    async fn open(&self) -> Result<Opened<S>, OpenError> {
+        let (mut sources, mut shared) = (Vec::new(), None);
+        let total = self.consumers.iter().fold(0_u16, |sum, (it, _)| sum.saturating_add(it.prefetch.get()));
+        for (reader, _) in &self.consumers {
+            let Some(event_types) = &reader.event_types else {
+                sources.push(reader.open(reader.prefetch).await?);
+                continue;
+            };
+            if shared.is_none() {
+                let source = reader.open(NonZeroU16::new(total).unwrap_or(reader.prefetch)).await?;
+                shared = Some(SharedQueue::new(source, self.store.clone(), self.policy.clone(), self.clock));
+            }
+            let part = shared.as_mut().map(|queue| queue.part(&reader.consumer, event_types, total));
+            sources.extend(part.map(AnySource::Shared));
+        }
+        Ok((sources, shared))
+    }
+
+    /// Opens the queue once it is not paused.
+    async fn reopen(&self, pauses: &Pauses) -> Opened<S> {
+        loop {
+            pauses.until(|now| !self.is_paused(now)).await;
+            match self.open().await {
+                Ok(opened) => return opened,
+                Err(error) => tracing::error!(%error, "cannot resume consuming; retrying"),
+            }
+            sleep(CHECK_EVERY * 5).await;
+        }
+    }
+
+    async fn run(
+        self,
+        mut opened: Option<Opened<S>>,
+        pauses: Pauses,
+        mut stop: Shutdown,
+    ) -> Vec<(String, ConsumerEnd)> {
+        let mut ends: Vec<_> = self.names().map(|name| (name.to_owned(), ConsumerEnd::default())).collect();
+        loop {
+            let reopening =
+                async { if let Some(opened) = opened.take() { opened } else { self.reopen(&pauses).await } };
+            let (sources, shared) = tokio::select! {
+                biased;
+                opened = reopening => opened,
+                () = stop.requested() => return ends,
+            };
+            let (trigger, stopping) = shutdown();
+            let consumers = self.consumers.iter().zip(sources);
+            let consumers = consumers
+                .map(|((_, start), source)| tokio::spawn(start(source, stopping.clone())).map(joined));
+            let shared =
+                OptionFuture::from(shared.map(|queue| tokio::spawn(queue.run(stopping.clone())).map(joined)));
+            let mut running = pin!(join(join_all(consumers), shared));
+            let (ended, is_last) = tokio::select! {
+                ended = &mut running => (Some(ended), true),
+                () = stop.requested() => (None, true),
+                () = pauses.until(|now| self.is_paused(now)) => (None, false),
+            };
+            trigger.request();
+            let (consumers, _) = if let Some(ended) = ended { ended } else { running.await };
+            for ((_, all), end) in ends.iter_mut().zip(consumers) {
+                all.totals += end.totals;
+                all.halted = end.halted;
+            }
+            if is_last || ends.iter().any(|(_, end)| end.halted.is_some()) {
+                return ends;
+            }
+            tracing::info!(queue = self.policy.name, "the consumers of this queue have stopped for a pause");
+        }
+    }
+}
+
+/// Passes on the panic of a task. A task is cancelled only when the runtime shuts down.
+fn joined<T: Default>(result: Result<T, JoinError>) -> T {
+    result.unwrap_or_else(|error| {
+        error.try_into_panic().map_or_else(|_| T::default(), |panic| std::panic::resume_unwind(panic))
+    })
+}

@@ -1,0 +1,160 @@
+//! The forms that pause, resume and retry, and their actions. A form appears only where its action can succeed.
+
+use consign_config::OutboxConfig;
+use consign_core::event::EventId;
+use consign_operations::pause::{self, Pausable, Pause};
+use consign_operations::retry;
+use consign_store::{Outbox, Scan};
+use hyper::StatusCode;
+use maud::{Markup, html};
+
+use super::parts::{Level, actions, date, duration, grouped, prose, table, text};
+use super::visit::{Answer, Failure, Visit};
+use super::{filter, frame};
+use crate::real;
+use crate::reply::Reply;
+
+/// Lists every destination and consumer with its pause, and the button that changes it.
+pub async fn pauses(visit: &Visit<'_>) -> Markup {
+    let found = async { Ok::<_, Failure>(pause::list(visit.config, visit.store(None).await?).await?) };
+    let content = match found.await {
+        Ok(Some(pauses)) => pause_table(visit, &pauses),
+        Ok(None) => Level::Warning.notice(prose(visit.say(
+            "To pause destinations and consumers, run `consign migrate`.",
+            "要暂停目的地和消费者，请先运行 `consign migrate`。",
+        ))),
+        Err(failure) => Level::Bad.notice(prose(&failure.text)),
+    };
+    html! { section #pauses { h2 { (visit.say("Pause and resume", "暂停与恢复")) } (content) } }
+}
+
+fn pause_table(visit: &Visit<'_>, pauses: &[Pause]) -> Markup {
+    let mut rows = Vec::new();
+    for &kind in Pausable::ALL {
+        let mut names = pause::names(visit.config, kind);
+        let paused = || pauses.iter().filter(|pause| pause.kind == kind);
+        let unknown: Vec<&str> =
+            paused().map(|pause| &*pause.name).filter(|name| !names.contains(name)).collect();
+        names.extend(unknown);
+        for name in names {
+            let own = paused().find(|pause| pause.name == name);
+            let mut sharing = pause::together(visit.config, kind, name);
+            sharing.retain(|other| *other != name);
+            let state = match (own, paused().find(|pause| sharing.contains(&&*pause.name))) {
+                (Some(Pause { by, since, age, .. }), _) => html! {
+                    (Level::Warning.mark(html! { (visit.say("paused for ", "已暂停 ")) (duration(age.as_secs_f64())) }))
+                    p.quiet { (text(&*by.actor)) ", " (date(&**since)) " UTC" @if let Some(note) = &by.detail { ": " (text(&**note)) } }
+                },
+                (None, Some(other)) => Level::Warning.mark(
+                    html! { (visit.say("paused together with ", "随此消费者暂停：")) (text(&*other.name)) },
+                ),
+                (None, None) => text(visit.say("not paused", "未暂停")),
+            };
+            let button = match own {
+                Some(_) => ("resume", visit.say("Resume", "恢复")),
+                None => ("pause", visit.say("Pause", "暂停")),
+            };
+            let word = visit.say(kind.word(), if kind == Pausable::Consumer { "消费者" } else { "目的地" });
+            let subject = html! {
+                span.quiet { (word) " " } (text(name))
+                @if !sharing.is_empty() { p.quiet { (visit.say("shares its queue with ", "共用队列：")) (text(&*sharing.join(", "))) } }
+            };
+            let form = html! {
+                @if visit.may_act() {
+                    form method="post" action=(visit.link("flow", &[(kind.word(), name)])) { (actions(visit, &[button])) }
+                }
+            };
+            rows.push([subject, state, form]);
+        }
+    }
+    let [name, state, action] = visit.say(["Name", "State", "Action"], ["名称", "状态", "操作"]);
+    if visit.may_act() {
+        table([name, state, action], rows)
+    } else {
+        table([name, state], rows.into_iter().map(|[name, state, _]| [name, state]))
+    }
+}
+
+pub async fn set_paused(visit: &Visit<'_>) -> Answer {
+    let subject = Pausable::ALL.iter().find_map(|kind| Some((*kind, visit.field(kind.word())?)));
+    let (Some((kind, name)), Some(action @ ("pause" | "resume"))) = (subject, visit.field("action")) else {
+        return Err(incomplete(visit));
+    };
+    pause::set((visit.config, visit.store(None).await?), kind, name, action == "pause", &visit.audit())
+        .await?;
+    Ok(Reply::see_other(&format!("{}#pauses", visit.link("flow", &[]))))
+}
+
+/// Renders "Retry now" if the event waits for a retry.
+pub async fn retry_one(
+    visit: &Visit<'_>,
+    outbox: &OutboxConfig,
+    store: &Outbox,
+    id: &str,
+) -> Result<Markup, Failure> {
+    let is_offered = visit.may_act() && store.can_retry(&EventId::stored(id)).await?;
+    Ok(html! {
+        @if is_offered {
+            form method="post" action=(visit.link("events", &[("outbox", &outbox.name), ("event", id)])) {
+                (actions(visit, &[("retry", visit.say("Retry now", "立即重试"))]))
+            }
+        }
+    })
+}
+
+/// Renders the button that retries the events of the current filter. Only the 1,000 events that are due next
+/// are read to decide whether any of them can be retried.
+pub async fn retry_matching(
+    visit: &Visit<'_>,
+    outbox: &OutboxConfig,
+    status: &str,
+) -> Result<Markup, Failure> {
+    if status != "NEW" || !visit.may_act() || !visit.config.produces() {
+        return Ok(html! {});
+    }
+    let (criteria, mut scan) = (filter::criteria(visit, Some(outbox), "NEW").await?, Scan::default());
+    let found = visit.store(Some(outbox)).await?.outbox(outbox)?.retriable(&criteria, &mut scan).await?.len();
+    let number = format!("{}{}", grouped(real(found as u64)), if scan.has_ended() { "" } else { "+" });
+    let label = visit.say(format!("Retry {number} now"), format!("立即重试 {number} 个事件"));
+    let fields = [&[("outbox", &*outbox.name)], &filter::fields(visit)[..]].concat();
+    Ok(html! {
+        @if found > 0 {
+            form method="post" action=(visit.link("events", &fields)) { (actions(visit, &[("retry_all", &label)])) }
+        }
+    })
+}
+
+pub async fn retry(visit: &Visit<'_>) -> Answer {
+    let (chosen, audit) = (visit.outbox()?, visit.audit());
+    let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
+    match (visit.field("action"), filter::value(visit, "event")?) {
+        (Some("retry"), Some(id)) => {
+            let ids = [EventId::stored(id)];
+            retry::check(&outbox, &ids[0]).await?;
+            retry::now(visit.config, &outbox, &ids, &audit).await?;
+            Ok(Reply::see_other(&visit.link("event", &[("id", id)])))
+        }
+        (Some("retry_all"), None) => {
+            let criteria = filter::criteria(visit, Some(chosen), "NEW").await?;
+            let (ids, more) = retry::matching(&outbox, &criteria, retry::EVENTS_MAX).await?;
+            let number = grouped(real(retry::now(visit.config, &outbox, &ids, &audit).await?.len() as u64));
+            let fields =
+                [&[("outbox", &*chosen.name), ("status", "NEW")], &filter::fields(visit)[..]].concat();
+            let content = html! {
+                (Level::Good.notice(html! { (visit.say("Events that are due now: ", "已到期的事件：")) (number) }))
+                @if more { (Level::Warning.notice(visit.say("More events match. Retry again for the next ones.", "还有更多匹配的事件，请再次重试。"))) }
+                p { a href=(visit.link("events", &fields)) { (visit.say("Back to the list", "返回列表")) } }
+            };
+            Ok(frame::page(visit, visit.say("Retry", "重试"), &content))
+        }
+        _ => Err(incomplete(visit)),
+    }
+}
+
+pub fn incomplete(visit: &Visit<'_>) -> Failure {
+    visit.failure(
+        StatusCode::BAD_REQUEST,
+        "Nothing was changed, because the form lacks its action or its subject. Reload the page.",
+        "未执行任何操作：表单缺少操作或对象。请重新加载页面。",
+    )
+}

@@ -1,0 +1,49 @@
+//! Shows the pauses that this process knows in its metrics, and keeps them from failing its readiness check.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use consign::metrics::catalog::{CONSUMER_PAUSED, DESTINATION_PAUSED};
+use consign_config::parts::Store;
+use consign_operations::pause::{self, Pausable, Pause};
+use tokio::task::JoinSet;
+
+use crate::{Dashboard, Part};
+
+impl Dashboard {
+    /// Starts following the pauses of the parts that this process watches. It adds no statement to a relay's.
+    pub fn follow_pauses(self: &Arc<Self>, store: &Store, part: Part, tasks: &mut JoinSet<()>) {
+        let kinds = [
+            (part.watches_outboxes, Pausable::Destination, DESTINATION_PAUSED),
+            (part.watches_inbox, Pausable::Consumer, CONSUMER_PAUSED),
+        ];
+        for (_, kind, metric) in kinds.into_iter().filter(|(is_watched, ..)| *is_watched) {
+            let places = store.pause_places(&self.config, kind);
+            let places: Vec<_> = places.into_iter().map(|(outbox, _)| store.pauses(outbox)).collect();
+            let dashboard = Arc::clone(self);
+            tasks.spawn(async move {
+                let Self { config, registry, health, .. } = &*dashboard;
+                loop {
+                    for name in pause::names(config, kind) {
+                        let together = pause::together(config, kind, name);
+                        let pauses = places
+                            .iter()
+                            .flat_map(|place| together.iter().filter_map(|it| place.of(kind, it)));
+                        let oldest = pauses.max_by_key(|pause| pause.age);
+                        let seconds = oldest.as_ref().map(|pause| pause.age.as_secs_f64().max(1.0));
+                        if seconds.is_some() && kind == Pausable::Consumer {
+                            health.excuse(format!("queue of {name}"));
+                        }
+                        let running = places.iter().any(consign::pause::Pauses::are_known).then_some(0.0);
+                        let gauge = registry.gauge(metric, &[(kind.word(), name)]);
+                        gauge.set(seconds.or(running));
+                        gauge.explain(oldest.map(|Pause { name, by, .. }| {
+                            format!("{} paused {name}. {}", by.actor, by.detail.unwrap_or_default())
+                        }));
+                    }
+                    tokio::time::sleep(Duration::from_millis(500)).await;
+                }
+            });
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Pauses and resumes destinations and consumers.
+
+use anyhow::{Context, bail};
+use consign_config::Config;
+use consign_config::parts::Store;
+use consign_core::ports::StoreError;
+use consign_core::route::DestinationName;
+pub use consign_store::pause::{Pausable, Pause};
+use consign_store::record::Audit;
+
+/// Returns the names in the config that can be paused.
+pub fn names(config: &Config, kind: Pausable) -> Vec<&str> {
+    if kind == Pausable::Consumer {
+        return config.consumers.iter().map(|consumer| consumer.consumer.name()).collect();
+    }
+    config.destinations.keys().filter(|_| config.produces()).map(DestinationName::as_str).collect()
+}
+
+/// Returns the names whose pause also stops `name`: itself, and the consumers that share its queue.
+pub fn together<'c>(config: &'c Config, kind: Pausable, name: &'c str) -> Vec<&'c str> {
+    let consumers = || config.own_consumers().filter(|_| kind == Pausable::Consumer);
+    let Some(own) = consumers().find(|it| it.consumer.name() == name) else { return vec![name] };
+    consumers()
+        .filter(|it| it.source == own.source && it.queue == own.queue)
+        .map(|it| it.consumer.name())
+        .collect()
+}
+
+/// Returns all pauses, or `None` if the table is missing. An outbox's own database is skipped if it is unavailable.
+pub async fn list(config: &Config, store: &Store) -> Result<Option<Vec<Pause>>, StoreError> {
+    let (mut all, mut has_table) = (Vec::<Pause>::new(), true);
+    for &kind in Pausable::ALL {
+        for (outbox, database) in store.pause_places(config, kind) {
+            let is_elsewhere =
+                config.outboxes.iter().any(|it| Some(&*it.name) == outbox && it.database.is_some());
+            match database.pauses().await {
+                Ok(mut pauses) => {
+                    pauses
+                        .retain(|new| new.kind == kind && !all.iter().any(|known| known.is(kind, &new.name)));
+                    all.append(&mut pauses);
+                }
+                Err(StoreError::Schema(_)) => has_table = false,
+                Err(StoreError::Unavailable(_)) if is_elsewhere => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+    Ok((has_table || !all.is_empty()).then_some(all))
+}
+
+/// Pauses or resumes in every database concerned. Returns whether anything changed, and a text for the operator.
+pub async fn set(
+    (config, store): (&Config, &Store),
+    kind: Pausable,
+    name: &str,
+    paused: bool,
+    audit: &Audit,
+) -> anyhow::Result<(bool, String)> {
+    let (word, known) = (kind.word(), names(config, kind));
+    let pauses = list(config, store).await?.unwrap_or_default();
+    let is_paused = |name: &str| pauses.iter().any(|pause| pause.is(kind, name));
+    // A name that has left the config can still be resumed.
+    if !known.contains(&name) && (paused || !is_paused(name)) {
+        bail!("there is no {word} {name:?} to pause or resume: this config has {known:?}");
+    }
+    let (mut changed, mut failure) = (false, Ok(()));
+    let places = store.pause_places(config, kind);
+    for &(outbox, database) in &places {
+        match database.set_paused(kind, name, paused, audit).await {
+            Ok(now) => changed |= now,
+            Err(error) if places.len() == 1 => return Err(error.into()),
+            Err(error) => {
+                let place = outbox.unwrap_or_default();
+                failure = Err(error).context(format!(
+                    "the database of outbox {place:?} was not changed, so repeat this later"
+                ));
+            }
+        }
+    }
+    failure?;
+    let others: Vec<&str> = together(config, kind, name).into_iter().filter(|other| *other != name).collect();
+    let is_external =
+        kind == Pausable::Consumer && config.own_consumers().all(|it| it.consumer.name() != name);
+    let text = match others.iter().find(|other| is_paused(other)) {
+        _ if !changed => {
+            format!("nothing changed, because it {} paused", if paused { "was already" } else { "is not" })
+        }
+        Some(other) if !paused => {
+            format!("it still waits for the paused consumer {other}, whose queue it shares")
+        }
+        _ if !paused => "all processes continue within seconds".into(),
+        _ if is_external => {
+            "it has external = true, so it stops only if your service uses the consign library".into()
+        }
+        _ if others.is_empty() => "all processes stop within seconds, until `consign resume`".into(),
+        _ => format!("it stops within seconds, and so does {}, which shares its queue", others.join(", ")),
+    };
+    Ok((changed, text))
+}
