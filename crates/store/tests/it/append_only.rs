@@ -376,6 +376,9 @@ async fn large_rows_and_the_retry_table_get_their_turns_within_the_byte_limit(pl
     }
 
     assert_eq!(turns, ["ab", "123", "cd", "45", "e"]);
+    // The next pass finds a lower key, and no row that a receipt names.
+    site.run(&insert("0")).await;
+    assert_eq!((send(&relay, 9).await.as_str(), left(&site).await.as_str()), ("0", ""));
 }
 
 /// <https://github.com/eventuate-foundation/eventuate-cdc/issues/77>: columns change while the relay runs.

@@ -193,7 +193,7 @@ impl Leased {
             rows = rows.len(),
             event_id,
             reason,
-            "rows stay in the append-only table and will be tried again; `consign status` lists them"
+            "rows stay in the append-only table and will be tried again; the table consign_passed_by lists them"
         );
         let rows: BTreeMap<_, _> =
             rows.iter().filter_map(|row| Some((self.layout.row_key(&row.0.id)?, row))).collect();

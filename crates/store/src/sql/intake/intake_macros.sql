@@ -29,7 +29,9 @@
 -- @define intake_checksum
 -- ? id_uuid: 0
 -- ? id_bytes: 0
--- ? !id_uuid !id_bytes: CASE WHEN @row_key LIKE '________-____-____-____-____________' THEN 0 ELSE @content_checksum END
+-- ? !id_uuid !id_bytes: CASE WHEN @id_characters LIKE '________-____-____-____-____________' THEN 0 ELSE @content_checksum END
+-- @define id_characters
+@row_key
 
 -- A value of the row's entry in consign_passed_by; NULL without an entry.
 

@@ -12,6 +12,11 @@ LEFT({value}, 65536)
 -- ? id_number: @text(intake."event_id" + 0)
 -- ? !id_bytes !id_number: LEFT(@text(intake."event_id"), 255)
 
+-- Bytes are compared faster than characters.
+
+-- @define id_characters
+CAST(intake."event_id" AS BINARY)
+
 -- @define content_checksum
 CRC32(CONCAT_WS(' ', CRC32(intake."event_id"),
 -- * column: COALESCE(CRC32(intake."column"), -1),
