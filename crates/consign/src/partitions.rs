@@ -21,6 +21,8 @@ pub const LEASE: Duration = Duration::from_secs(10);
 
 /// Maximum renewal interval. A relay that joins or leaves is noticed within two renewals.
 const RENEW_EVERY_MAX: Duration = Duration::from_secs(1);
+/// The same while no event is due. Renewals are the most expensive thing that an idle relay does.
+const IDLE_RENEW_EVERY_MAX: Duration = Duration::from_secs(4);
 
 /// An outbox that relays share through leases.
 pub trait Partitioned: Send + Sync {
@@ -30,6 +32,11 @@ pub trait Partitioned: Send + Sync {
 
     /// Releases all leases of this process. After an error, they expire on their own.
     fn release(&self) -> impl Future<Output = Result<(), StoreError>> + Send;
+
+    /// Returns whether no event is due, so that the leases may be renewed less often.
+    fn is_idle(&self) -> bool {
+        false
+    }
 
     /// Makes the next claim inspect the table schema again, for example after a migration.
     fn look_again(&self);
@@ -51,13 +58,17 @@ pub async fn keep<O: Partitioned, D: Destination>(
     let every = (lease / 3).min(RENEW_EVERY_MAX);
     let mut accepted = Instant::now();
     let mut takes_part = true;
+    let mut rests_until = accepted;
     loop {
         if destinations.is_empty() || destinations.iter().any(|destination| accepts(&**destination)) {
             accepted = Instant::now();
         }
-        if accepted.elapsed() < lease {
+        let rests = store.is_idle() && Instant::now() < rests_until;
+        if accepted.elapsed() < lease && !rests {
             takes_part = true;
-            match store.hold(lease).await {
+            let (asked, held) = (Instant::now(), store.hold(lease).await);
+            rests_until = if held.is_ok() { asked + (lease / 3).min(IDLE_RENEW_EVERY_MAX) } else { asked };
+            match held {
                 Ok(None) => return,
                 Ok(Some(holdings)) if holdings.taken > 0 || holdings.gone > 0 => tracing::info!(
                     outbox,
@@ -70,7 +81,7 @@ pub async fn keep<O: Partitioned, D: Destination>(
                 Ok(Some(_)) => {}
                 Err(error) => tracing::warn!(outbox, %error, "cannot renew partition leases; retrying"),
             }
-        } else if takes_part {
+        } else if accepted.elapsed() >= lease && takes_part {
             takes_part = false;
             tracing::warn!(outbox, "all destinations are down; releasing partitions to other relays");
             release(&outbox, &*store).await;
@@ -110,7 +121,7 @@ mod tests {
     use crate::shutdown::shutdown;
 
     #[derive(Default)]
-    struct Share(AtomicBool);
+    struct Share(AtomicBool, AtomicBool);
 
     impl Share {
         fn is_held(&self) -> bool {
@@ -127,6 +138,10 @@ mod tests {
         async fn release(&self) -> Result<(), StoreError> {
             self.0.store(false, Ordering::SeqCst);
             Ok(())
+        }
+
+        fn is_idle(&self) -> bool {
+            self.1.load(Ordering::SeqCst)
         }
 
         fn look_again(&self) {
@@ -181,6 +196,16 @@ mod tests {
         sleep(RENEW_EVERY_MAX * 2).await;
         assert!(share.is_held());
 
+        // An idle relay renews every fourth second.
+        share.1.store(true, Ordering::SeqCst);
+        let mut renewals = 0;
+        for _ in 0..=12 {
+            renewals += u8::from(share.0.swap(false, Ordering::SeqCst));
+            sleep(RENEW_EVERY_MAX).await;
+        }
+        assert_eq!(renewals, 1 + 3);
+
+        share.0.store(true, Ordering::SeqCst);
         trigger.request();
         keeper.await.expect("the task ends on shutdown");
         assert!(!share.is_held());

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use consign_core::finding::{Finding, Severity};
 use consign_core::lease::ClaimRequest;
@@ -54,6 +54,10 @@ mod walk;
 
 /// A busy relay also has an empty claim now and then, and a poll before its next claim would add latency.
 const EMPTY_CLAIMS_UNTIL_IDLE: u8 = 2;
+/// The number of empty claims after a poll has found no due row.
+const IDLE: u8 = u8::MAX;
+/// A poll that takes longer counts as a full scan. A faster one may have spent its time on the network.
+const SLOW_POLL: Duration = Duration::from_millis(20);
 
 /// An outbox table. Clones share all state.
 ///
@@ -188,6 +192,11 @@ impl<D: Backend> Outbox<D> {
         self.shared.prepared.get(reading).await
     }
 
+    /// Returns whether the relay's last poll found no due event.
+    pub fn is_idle(&self) -> bool {
+        self.shared.empty_claims.load(Ordering::Relaxed) == IDLE
+    }
+
     /// Returns whether `select` finds a row. The next poll sees any row that this one misses.
     async fn poll(&self, select: &Text) -> Result<bool, StoreError> {
         let select = query(select).set("limit", 1_u32);
@@ -210,8 +219,10 @@ impl<D: Backend> Outbox<D> {
         // A poll starts at the oldest row, so the bookmark's limit on full scans applies to it.
         if self.dialect().locks_all || empty >= EMPTY_CLAIMS_UNTIL_IDLE && bookmark.may_scan(began) {
             if !self.poll(poll).await? {
-                bookmark.scanned(began, Instant::now());
-                empty_claims.store(empty, Ordering::Relaxed);
+                if began.elapsed() > SLOW_POLL {
+                    bookmark.scanned(began, Instant::now());
+                }
+                empty_claims.store(IDLE, Ordering::Relaxed);
                 return Ok(Claimed::default());
             }
             empty = 0;

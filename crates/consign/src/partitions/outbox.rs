@@ -173,6 +173,10 @@ impl<D: Backend> Partitioned for RelayOutbox<D> {
         }
     }
 
+    fn is_idle(&self) -> bool {
+        self.table().is_idle()
+    }
+
     fn look_again(&self) {
         match self {
             Self::Competing(outbox) => outbox.look_again(),

@@ -207,6 +207,8 @@ impl<D: Backend> ExclusiveOutbox<D> {
     /// Makes [`hold`](Self::hold) release the outbox, to yield to a relay with a route that this one lacks.
     pub fn stand_by(&self, standing_by: bool) {
         self.shared.standing_by.store(standing_by, Ordering::Relaxed);
+        // An idle relay would hand its leases over late.
+        self.outbox.shared.empty_claims.store(0, Ordering::Relaxed);
     }
 
     /// Renews the leader lease, or rejoins after [`release`](Self::release). Call it several times per lease.

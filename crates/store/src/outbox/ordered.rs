@@ -151,6 +151,8 @@ impl<D: Backend> OutboxStore for OrderedOutbox<D> {
 
     fn stand_by(&self, standing_by: bool) {
         self.shared.standing_by.store(standing_by, Ordering::Relaxed);
+        // An idle relay would hand its leases over late.
+        self.outbox.shared.empty_claims.store(0, Ordering::Relaxed);
     }
 }
 
