@@ -16,6 +16,13 @@ function duration(seconds) {
   return seconds ? `${short(seconds / length)} ${unit}` : "0";
 }
 
+// The distances between the ticks of a value axis: whole messages, and round durations.
+const WHOLE = [...Array(16).keys()].flatMap((power) => [1, 2, 5].map((digit) => digit * 10 ** power));
+const TICKS = {
+  count: WHOLE,
+  seconds: [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21600, 43200, ...WHOLE.map((days) => days * 86400)],
+};
+
 const DAY = { month: "short", day: "numeric" };
 const MINUTE = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
 const SECOND = { ...MINUTE, second: "2-digit" };
@@ -60,15 +67,15 @@ function create(figure) {
     cursor: { y: false, drag: { x: false } },
     scales: {
       x: { range: ({ data: [times] }) => times.length ? [Math.min(times[0], times.at(-1) - 5 * stepSeconds), times.at(-1)] : [null, null] },
-      y: { range: (_plot, _least, most) => [0, Math.max(1.1 * most, unit === "count" ? 4 : 0) || 1] },
+      y: { range: (_plot, _least, most) => [0, Math.max(1.1 * most, 4 * (TICKS[unit]?.[0] ?? 0)) || 1] },
     },
     axes: [
       { ...axis, space: 80, size: 26, values: timeLabels },
       {
         ...axis,
-        size: 58,
+        size: 60,
         values: (_plot, ticks) => ticks.map((tick) => unit === "seconds" ? duration(tick) : short(tick)),
-        ...unit === "count" && { incrs: [...Array(16).keys()].flatMap((power) => [1, 2, 5].map((digit) => digit * 10 ** power)) },
+        ...TICKS[unit] && { incrs: TICKS[unit] },
       },
     ],
     series: [{}, ...names.map((name, line) => ({
