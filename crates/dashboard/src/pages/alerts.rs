@@ -95,7 +95,8 @@ pub fn all(visit: &Visit<'_>, figures: &Figures) -> Vec<Markup> {
             let failure = || figures.cause(FAILING_EVENTS, &own).filter(|_| metric == ACCEPTING);
             let cause = figures.cause(metric, &own).or_else(failure).filter(|cause| !cause.is_empty());
             let status = (page == "events").then_some(("status", "NEW"));
-            let link = visit.link(page, &Vec::from_iter(status.into_iter().chain(field.zip(Some(name)))));
+            let fields: Vec<_> = status.into_iter().chain(field.zip(Some(name))).collect();
+            let link = visit.link(page, &fields);
             let line = format!("{name} · {headline}{number}");
             raise(level, format!("need {rule} {name}"), link, line, cause.as_deref().unwrap_or(usual));
         }
