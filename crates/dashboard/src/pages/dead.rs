@@ -19,6 +19,8 @@ use super::{filter, frame, payload, task};
 
 /// Maximum number of dead letters per page from each outbox and from the consumers, oldest first.
 const SHOWN: u32 = 500;
+/// Number of dead letters shown of a long group until it is expanded.
+const PREVIEWED: usize = 3;
 /// Characters to percent-encode, because browsers rewrite line breaks in form values.
 const IN_FORM: &AsciiSet = &CONTROLS.add(b'%');
 
@@ -148,7 +150,7 @@ fn group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withheld: &[L
             rows,
         )
     };
-    let (oldest, others) = letters.split_at(letters.len().min(LONG));
+    let (oldest, others) = letters.split_at(if letters.len() > LONG { PREVIEWED } else { letters.len() });
     html! {
         form.card.letters method="post" action=(visit.link("dead", &filter::fields(visit))) {
             h2 { span.step { (letters.len()) } (text(owner(first))) " · " (text(first.letter_type())) }

@@ -33,6 +33,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         .into_iter()
         .find(|status| visit.field("status").is_some_and(|it| it.eq_ignore_ascii_case(status)))
         .or_else(|| preferred.into_iter().find(|status| matched(status) > 0))
+        .or_else(|| preferred.into_iter().find(|status| count(status).is_some_and(|count| count.is_capped)))
         .unwrap_or("NEW");
     criteria.status = status;
     let newest = visit.field("order").map_or(is_finished(status), |order| order == "newest");
@@ -123,7 +124,7 @@ pub fn list(visit: &Visit<'_>, outbox: &str, events: &[FoundEvent], shows_status
             destination.map_or_else(|| text(None), |name| only("destination", name)),
             search_link(visit, event.aggregate_id.as_deref()),
             date(due_at.as_deref()),
-            text(age.map(|age| duration(age.as_secs_f64())).as_deref()),
+            html! { span.date { (text(age.map(|age| duration(age.as_secs_f64())).as_deref())) } },
             html! { (event.attempts) },
             text(event.last_error.as_ref().map(|reason| shortened(reason, REASON_SHOWN)).as_deref()),
         ]
@@ -132,7 +133,7 @@ pub fn list(visit: &Visit<'_>, outbox: &str, events: &[FoundEvent], shows_status
         ["Event", "Type", "Destination", "Aggregate", "Due", "Age", "Attempts", "Last error"],
         ["事件", "类型", "目的地", "聚合", "到期时间", "已存在", "尝试次数", "最近的错误"],
     );
-    table(headings, rows)
+    html! { @if !events.is_empty() { div.events { (table(headings, rows)) } } }
 }
 
 /// Renders the groups from the sampler's last poll, if this process samples the outbox.

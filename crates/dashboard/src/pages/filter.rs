@@ -96,7 +96,7 @@ pub fn form<'t>(
                     span.quiet { (label) }
                     input name=(name) value=[visit.field(name)] maxlength=(LENGTH_MAX) autocomplete="off"
                         list=[lists.iter().any(|list| list.0 == name).then(|| format!("{name}s"))]
-                        placeholder=[matches!(name, "from" | "to").then_some("2h, 2026-03-01 12:30")];
+                        placeholder=[matches!(name, "from" | "to").then(|| visit.say("2h or 2026-03-01", "2h 或 2026-03-01"))];
                 }
             }
             @for (name, values) in &lists { datalist id={ (name) "s" } { @for value in values { option value=(value) {} } } }

@@ -299,7 +299,7 @@ async fn pages_read_few_rows_and_are_not_blocked_by_other_clients() {
         // The tabs count 5,000 SENT, 5,000 DEAD and 2,000 NEW rows.
         ("/events", 12_025..=12_040),
         (&middle, 12_025..=12_040),
-        ("/events?status=SENT&type=none", 22_000..=22_020),
+        ("/events?type=none", 22_000..=22_020),
         ("/event/e-77", 1..=20),
         ("/search?q=nobody", 1..=32_300),
         ("/conflicts", 0..=60),
