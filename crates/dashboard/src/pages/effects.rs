@@ -9,7 +9,7 @@ use maud::{Markup, html};
 
 use super::act::incomplete;
 use super::parts::{
-    Level, ROWS, actions, actions_with_note, command, date, event_link, prose, table, tabs, text,
+    Level, ROWS, actions, actions_with_note, command, date, event_link, linked, table, tabs, text,
 };
 use super::visit::{Answer, Failure, Visit};
 use super::{filter, frame, task};
@@ -32,7 +32,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             level.mark(state),
             text(&*open.key),
             html! {
-                (prose(&open.text))
+                (linked(visit, &open.text))
                 @if open.kind == "doubled" && visit.may_act() {
                     form method="post" action=(visit.link("effects", &[("outbox", &chosen.name), ("id", &open.event_id)])) {
                         (actions(visit, &[("undone", visit.say("Mark as handled", "标记为已处理"))]))

@@ -9,7 +9,7 @@ use consign_core::relay::Order;
 use maud::{Markup, html};
 
 use super::frame;
-use super::parts::{Level, command, grouped, prose, table, text};
+use super::parts::{Level, command, grouped, linked, table, text};
 use super::visit::{Answer, Failure, Visit};
 use crate::board::Figures;
 use crate::sampler;
@@ -21,7 +21,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             orders.push(
                 order(visit, outbox)
                     .await
-                    .unwrap_or_else(|failure| Level::Bad.notice(prose(failure.text.as_str()))),
+                    .unwrap_or_else(|failure| Level::Bad.notice(linked(visit, failure.text.as_str()))),
             );
         }
     }
@@ -68,7 +68,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         (table(visit.say(["Process", "Command", "Version", "State"], ["进程", "命令", "版本", "状态"]), processes))
         p.quiet { (visit.say("Processes are listed when their config has [dashboard].", "只列出配置中含有 [dashboard] 的进程。")) }
         @if let Some(why) = board.exchange_error() {
-            (Level::Warning.notice(html! { (visit.say("Cannot list other processes: ", "无法得知其他进程：")) (prose(why.as_str())) }))
+            (Level::Warning.notice(html! { (visit.say("Cannot list other processes: ", "无法得知其他进程：")) (linked(visit, why.as_str())) }))
         }
         (table(visit.say(["Destination", "State"], ["目的地", "状态"]), destinations))
         (table(visit.say(["Consumer", "Queue", "Handling", "Messages", "Connected consumers", "Waiting for retry"], ["消费者", "队列", "处理方式", "消息数", "连接数", "暂存"]), queues))

@@ -10,7 +10,7 @@ use hyper::header::REFRESH;
 use maud::{Markup, html};
 
 use super::frame;
-use super::parts::{Level, letter_link, prose, table, text};
+use super::parts::{Level, letter_link, linked, table, text};
 use super::visit::{Answer, Failure, Visit};
 use crate::bulk::{End, Task};
 use crate::lock;
@@ -59,7 +59,7 @@ pub fn show(visit: &Visit<'_>) -> Answer {
     let lines = lock(&task.lines).clone();
     let rows = lines.iter().rev().map(|(id, result)| match result {
         Ok(meaning) => [letter_link(visit, id), Level::Good.mark(format!("{}: {meaning}", task.verb.done()))],
-        Err(why) => [letter_link(visit, id), Level::Warning.mark(prose(why.as_str()))],
+        Err(why) => [letter_link(visit, id), Level::Warning.mark(linked(visit, why.as_str()))],
     });
     let content = html! {
         p { progress value=(lines.len()) max=(task.letters.len()) {} " " (lines.len()) " / " (task.letters.len()) }
@@ -95,7 +95,7 @@ fn ending(visit: &Visit<'_>, end: &End, has_refusals: bool) -> Markup {
             (letter_link(visit, id))
             (visit.say(" has not been processed: it is still failing, or no relay or consumer is running.", " 尚未通过：它仍被拒绝，或没有进程在处理它。"))
         },
-        End::Failed(why) => prose(why.as_str()),
+        End::Failed(why) => linked(visit, why.as_str()),
     };
     Level::Bad
         .notice(html! { (visit.say("Stopped. The remaining dead letters are unchanged. ", "已停止，其余未作改动。")) (why) })
