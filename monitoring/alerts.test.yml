@@ -45,6 +45,20 @@ tests:
               runbook: docs/operations/monitoring.md#eventslate
       - { alertname: EventsLate, eval_time: 17m, exp_alerts: [] }
 
+  - name: one row that another program deleted alerts, and a small backlog does not
+    interval: 1m
+    input_series:
+      - { series: 'consign_append_only_rows{job="shop",instance="a",outbox="outbox",state="waiting"}', values: "500x10" }
+      - { series: 'consign_append_only_rows{job="shop",instance="a",outbox="outbox",state="deleted_by_others"}', values: "1x10" }
+    alert_rule_test:
+      - alertname: AppendOnlyRows
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: page, job: shop, outbox: outbox, state: deleted_by_others }
+            exp_annotations:
+              summary: "shop: the append-only table of outbox outbox has rows in the state deleted_by_others"
+              runbook: docs/operations/monitoring.md#appendonlyrows
+
   - name: an idle relay alerts while events wait, even if another service has an outbox with the same name
     interval: 1m
     input_series:

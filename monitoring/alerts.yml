@@ -14,6 +14,18 @@ groups:
           summary: "{{ $labels.job }}: an event in outbox {{ $labels.outbox }} has waited for {{ $value | humanizeDuration }}"
           runbook: docs/operations/monitoring.md#eventslate
 
+      # Rows of an append-only table have no age, so EventsLate does not see them.
+      - alert: AppendOnlyRows
+        expr: |
+          max by (job, outbox, state) (
+            consign_append_only_rows{state!="waiting"} > 0 or consign_append_only_rows{state="waiting"} > 10000
+          )
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.job }}: the append-only table of outbox {{ $labels.outbox }} has rows in the state {{ $labels.state }}"
+          runbook: docs/operations/monitoring.md#appendonlyrows
+
       # A relay also stops claiming while all destinations are down, which DestinationClosed reports. The second
       # half covers an outbox whose relays have all exited while other processes of the service still run.
       - alert: NoRelay

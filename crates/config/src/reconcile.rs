@@ -174,6 +174,12 @@ fn purged(side: &Side, other: &Side, outboxes: &[OutboxConfig]) -> Option<&'stat
     if !matches!((&side.source, &side.database), (Source::Events(_), None)) {
         return None;
     }
+    if outboxes.iter().any(|outbox| outbox.append_only.is_some()) {
+        return Some(
+            "cannot compare events, because the published rows of an append-only table are not kept: compare with \
+             deduplication records, or use the trigger of `consign migrate --print --copy-trigger` instead",
+        );
+    }
     if outboxes.iter().any(|outbox| outbox.on_sent == OnSent::Delete) {
         return Some(
             "cannot compare events that are deleted as soon as they are sent: replace on_sent = \"delete\" \

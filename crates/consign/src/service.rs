@@ -23,7 +23,6 @@ use crate::adapters::{self, AnyDestination, AnySource, OpenError, consume};
 use crate::clock::ProcessClock;
 use crate::consumer::{ConsumerEnd, ConsumerRuntime, DeadLetters, Interpret, NoObserver, UnhandledPolicy};
 use crate::dialect::{Change, Supported};
-use crate::faults;
 use crate::inbox::consumer;
 use crate::opening::{is_away, patiently};
 use crate::partitions;
@@ -341,7 +340,7 @@ impl<DB: Supported> Consign<DB> {
         });
         let (watched, stop, outbox_name) = (outbox.clone(), shutdown.clone(), name.clone());
         parts.spawn(async move {
-            faults::report(&outbox_name, || watched.faults(), stop).await;
+            watched.report_faults(&outbox_name, stop).await;
             Ended::Support
         });
         let destination_name = DestinationName::new(broker_name);

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign::metrics::catalog::{
-    BLOCKED_AGGREGATES, EFFECTS_OPEN, EVENTS, FAILING_EVENTS, FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING,
-    OTHER_QUEUE_MESSAGES, QUEUE_CONSUMERS, QUEUE_MESSAGES, QUEUE_PARTITIONS, UNROUTED_EVENTS,
+    APPEND_ONLY_ROWS, BLOCKED_AGGREGATES, EFFECTS_OPEN, EVENTS, FAILING_EVENTS, FREE_PARTITIONS, INBOX_OPEN,
+    OLDEST_PENDING, OTHER_QUEUE_MESSAGES, QUEUE_CONSUMERS, QUEUE_MESSAGES, QUEUE_PARTITIONS, UNROUTED_EVENTS,
 };
 use consign::metrics::{Gauge, Metric};
 use consign::partitions::RelayOutbox;
@@ -18,7 +18,7 @@ use consign_operations::dead::dead_letter_queues;
 use consign_operations::stuck::{self, Cause, Group};
 use consign_store::record::DeadFilter;
 use consign_store::status::{OpenDeliveries, UnsentRows};
-use consign_store::{Inbox, OrderedOutbox, Outbox};
+use consign_store::{AppendOnlyTable, Inbox, Intake, OrderedOutbox, Outbox};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -62,7 +62,8 @@ impl Pace {
 enum Query {
     /// The string is the outbox name.
     OldestPending(Outbox, String),
-    Unsent(Outbox),
+    /// Counts events by status, and then the rows of an append-only table by state.
+    Unsent(Outbox, Option<Box<(Intake, AppendOnlyTable)>>),
     /// Counts the named outbox's unrouted events, then its failing events per destination.
     Stuck(Outbox, String, Arc<Dashboard>),
     /// The string is the provider name.
@@ -108,7 +109,12 @@ pub fn poll_stores(
         let of_store = polls.entry(store_of(outbox)).or_default();
         let oldest = Query::OldestPending(opened.table().clone(), name.clone());
         of_store.push(Poll::new(oldest, vec![gauge(OLDEST_PENDING, &[own])]));
-        of_store.push(Poll::new(Query::Unsent(opened.table().clone()), events.into()));
+        let intake = outbox.append_only.clone().map(|it| Box::new((opened.table().intake(it.clone()), it)));
+        let states =
+            ["waiting", "not_adopted", "passed_by", "deleted_by_others"].iter().filter(|_| intake.is_some());
+        let rows = states.map(|state| gauge(APPEND_ONLY_ROWS, &[own, ("state", state)]));
+        let gauges = events.into_iter().chain(rows).collect();
+        of_store.push(Poll::new(Query::Unsent(opened.table().clone(), intake), gauges));
         let failing =
             config.destinations.keys().map(|to| gauge(FAILING_EVENTS, &[("destination", to.as_str()), own]));
         let stuck = std::iter::once(gauge(UNROUTED_EVENTS, &[own])).chain(failing).collect();
@@ -290,13 +296,20 @@ impl Query {
             Self::OldestPending(outbox, _) => {
                 vec![Some(outbox.oldest_pending().await?.unwrap_or_default().as_secs_f64())]
             }
-            Self::Unsent(outbox) => {
+            Self::Unsent(outbox, append_only) => {
                 let UnsentRows { new, sending, dead } = outbox.unsent().await?;
                 if needs_cause(&gauges[2], dead) {
                     let oldest = outbox.dead(&oldest_dead(None)).await.unwrap_or_default().pop();
                     gauges[2].explain(oldest.and_then(|event| event.last_error));
                 }
-                [new, sending, dead].map(number).into()
+                let Some((intake, table)) = append_only.as_deref() else {
+                    return Ok([new, sending, dead].map(number).into());
+                };
+                let (rows, deleted) = (intake.status(100_000).await?, outbox.deleted_by_others(table).await?);
+                let not_adopted = if rows.adopted.is_none() { rows.waiting } else { 0 };
+                [new + rows.waiting, sending, dead, rows.waiting, not_adopted, rows.passed_by, deleted]
+                    .map(number)
+                    .into()
             }
             Self::Stuck(outbox, name, dashboard) => {
                 let config = dashboard.latest_config();
@@ -383,7 +396,7 @@ impl Query {
                 }
                 is_ready
             }
-            Self::Unsent(_) | Self::Stuck(..) | Self::Effects(..) | Self::Order(_) | Self::Open(..) => true,
+            Self::Unsent(..) | Self::Stuck(..) | Self::Effects(..) | Self::Order(_) | Self::Open(..) => true,
         }
     }
 }

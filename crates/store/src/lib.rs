@@ -35,6 +35,7 @@ pub mod transaction;
 pub use crate::driver::modules::*;
 pub use crate::driver::{Backend, Database, SqlxBackend};
 pub use crate::inbox::{Inbox, Transaction, demand};
+pub use crate::operators::append_only::DeleteWatch;
 pub use crate::operators::{
     criteria, destination, history, pause, reconcile, record, replay, retention, status, trace, walk,
 };

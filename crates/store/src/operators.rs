@@ -1,5 +1,6 @@
 //! The records, filters and scans behind operator commands and the dashboard.
 
+pub(crate) mod append_only;
 pub(crate) mod audit;
 pub mod criteria;
 pub mod destination;

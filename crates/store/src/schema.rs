@@ -266,9 +266,11 @@ impl Tables {
             if self.append_only && !session.dialect().locks_all {
                 let receipts =
                     session.dialect().receipts.then_some(("consign_receipt", sql::CREATE_CONSIGN_RECEIPT));
+                let deleted = ("consign_foreign_delete", sql::CREATE_CONSIGN_FOREIGN_DELETE);
                 let passed = ("consign_passed_by", sql::CREATE_CONSIGN_PASSED_BY);
-                for (table, file) in
-                    [("consign_intake", sql::CREATE_CONSIGN_INTAKE), passed].into_iter().chain(receipts)
+                for (table, file) in [("consign_intake", sql::CREATE_CONSIGN_INTAKE), passed, deleted]
+                    .into_iter()
+                    .chain(receipts)
                 {
                     statements.extend(own_table(session, table, file).await?);
                 }

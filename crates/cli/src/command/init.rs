@@ -59,6 +59,12 @@ pub struct Arguments {
     /// Kafka's SASL mechanism [default: scram-sha-512].
     #[arg(long, value_parser = ["scram-sha-512", "scram-sha-256", "plain"])]
     sasl_mechanism: Option<String>,
+    /// For Debezium's table and Kafka: the connector's key converter [default: json].
+    #[arg(long, value_parser = ["string", "json"])]
+    key_converter: Option<String>,
+    /// The connector's value converter [default: json].
+    #[arg(long, value_parser = ["string", "json"])]
+    value_converter: Option<String>,
     /// The certificate authorities of the broker (PEM), relative to the config [default: the system's].
     #[arg(long, value_name = "FILE")]
     tls_ca_file: Option<String>,
@@ -131,7 +137,8 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     }
     let errors = outbox?;
     broker::section(&mut draft, arguments, name).await?;
-    let table = draft.config()?.outboxes.remove(0).table;
+    let outbox = draft.config()?.outboxes.remove(0);
+    let table = outbox.append_only.map_or(outbox.table, |it| it.table.to_string());
     write(file, &draft.text, arguments.force).with_context(|| format!("cannot write {}", file.display()))?;
 
     let exit = if errors.is_empty() { Exit::Fine } else { Exit::Findings };

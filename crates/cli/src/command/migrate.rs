@@ -3,13 +3,14 @@
 use std::io::{IsTerminal, stderr, stdin};
 
 use anyhow::{anyhow, ensure};
-use consign_config::{ConfigArguments, parts};
+use consign_config::{Config, ConfigArguments, parts};
 use consign_core::ports::StoreError;
 use consign_operations::output::{self, Exit};
 use consign_store::diagnostic::counted;
 use consign_store::{Migration, Rebuilds};
 
 #[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 #[command(
     after_help = "Examples:\n  consign migrate --config consign.toml --print\n  consign migrate --config \
          consign.toml\n\nMigrations never delete rows and are safe to repeat. Your own tables only gain \
@@ -23,6 +24,9 @@ pub struct Arguments {
     /// Print the SQL statements without running them.
     #[arg(long)]
     print: bool,
+    /// With --print: add a trigger that copies each new row of the append-only table into the outbox table.
+    #[arg(long, requires = "print")]
+    copy_trigger: bool,
     /// Do not ask before rebuilding a table or blocking writes.
     #[arg(long, conflicts_with = "online")]
     yes: bool,
@@ -33,12 +37,20 @@ pub struct Arguments {
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
+    if arguments.copy_trigger && config.outboxes.iter().all(|outbox| outbox.append_only.is_none()) {
+        output::print_error(
+            "--copy-trigger needs the table to copy from: add [outbox.append_only] to the config",
+        );
+        return Ok(Exit::Usage);
+    }
     let store = parts::open_store(&config).await?;
     let migrations = store.migrations(&config).await?;
     if arguments.print {
+        let triggers = triggers(&config, &store, arguments.copy_trigger).await?;
         for (elsewhere, migration) in &migrations {
             print(elsewhere.as_deref(), migration)?;
         }
+        output::print(triggers)?;
         return Ok(Exit::Fine);
     }
     let mut rebuilding = false;
@@ -73,6 +85,32 @@ fn print(elsewhere: Option<&str>, migration: &Migration) -> anyhow::Result<()> {
         output::print(format!("{};\n", step.statement.trim_end()))?;
     }
     Ok(())
+}
+
+/// Returns the copy trigger of each append-only table if it is `wanted`, and otherwise a comment that offers it.
+async fn triggers(config: &Config, store: &parts::Store, wanted: bool) -> anyhow::Result<String> {
+    let mut texts = Vec::new();
+    for outbox in &config.outboxes {
+        let Some(table) = &outbox.append_only else { continue };
+        let (name, from, to) = (&outbox.name, &table.table, &outbox.table);
+        texts.push(if wanted {
+            format!(
+                "-- In the database of outbox {name}: copies each new row of {from} into {to}.\n\
+                 -- Next, remove [outbox.append_only] from the config; until then, events are published twice.\n\
+                 -- On PostgreSQL, first grant INSERT on {to} to the producers.\n{};\n",
+                store.outbox(outbox)?.copy_trigger(table).await.map_err(|error| match error {
+                    StoreError::Schema(text) => anyhow!(text),
+                    other => other.into(),
+                })?
+            )
+        } else {
+            format!(
+                "-- Note: if you need order or replay, or producers delete their rows from {from}, add \
+                 --copy-trigger for a trigger that copies each row into {to}.\n"
+            )
+        });
+    }
+    Ok(texts.concat())
 }
 
 /// Decides whether tables may be rebuilt. A script cannot answer a prompt, so without a terminal they may.

@@ -117,6 +117,12 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         return Ok(Exit::Usage);
     }
     let outbox = outbox(&config, &arguments.selection)?;
+    if let Some(table) = &outbox.append_only {
+        let (table, retries) = (&table.table, &outbox.table);
+        eprintln!(
+            "note: published rows of {table} are not kept, so only events that moved to {retries} can be replayed"
+        );
+    }
     let store = parts::open_store(&config).await?;
     let mut replay = Replay::open(&store, &config, outbox, &arguments).await?;
     let plan = replay.plan(&config).await?;

@@ -11,7 +11,6 @@ use anyhow::{Context, bail};
 use consign::adapters::{AnyDestination, Start};
 use consign::clock::ProcessClock;
 use consign::consumer::{ConflictPolicy, ConsumerEnd, ConsumerRuntime, ConsumerSettings, DeadLetters};
-use consign::faults;
 use consign::metrics::consumed::MeasuredConsumer;
 use consign::metrics::counters;
 use consign::metrics::measured::measured;
@@ -221,7 +220,7 @@ async fn serve(
             shutdown.clone(),
         ));
         let (watched, outbox, stop) = (Arc::clone(&store), name.clone(), shutdown.clone());
-        keepers.spawn(async move { faults::report(&outbox, || watched.faults(), stop).await });
+        keepers.spawn(async move { watched.report_faults(&outbox, stop).await });
         let (pauses, table) = (databases.pauses(Some(&name)), store.table().clone());
         let (store, destinations) = measured(&dashboard.registry, &name, store, &destinations);
         let runtime = RelayRuntime {

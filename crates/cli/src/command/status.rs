@@ -82,7 +82,9 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         };
         let owner = store.outbox(outbox)?.owner().await?;
         notes.extend(leader_note(config.has_leader(outbox), name, owner.as_deref()));
+        let append_only = waiting::append_only(store, outbox, &mut notes).await?;
         outboxes.push(json!({
+            "append_only": append_only,
             "name": name, "new": status.new, "sending": status.sending, "sent": status.sent,
             "dead": status.dead, "discarded": status.discarded, "expired": status.expired,
             "oldest_pending_seconds": status.oldest_pending.map(|age| age.as_secs_f64()),
@@ -292,6 +294,12 @@ fn print(document: &Value) -> anyhow::Result<()> {
     ];
     print_rows(&outbox, &document["outbox"])?;
     for outbox in document["outbox"].as_array().into_iter().flatten() {
+        if outbox["append_only"].is_object() {
+            print_rows(
+                &["table", "waiting", "passed_by", "deleted_by_others"],
+                &json!([outbox["append_only"]]),
+            )?;
+        }
         let mut untaken = outbox["untaken"].as_array().cloned().unwrap_or_default();
         for row in &mut untaken {
             row["outbox"] = outbox["name"].clone();
@@ -354,7 +362,8 @@ fn print_rows(columns: &[&str], rows: &Value) -> anyhow::Result<()> {
         output::print(table.styled(|heading, cell| match heading {
             _ if cell == heading => Some(Style::Bold),
             _ if matches!(cell, "0" | "-") => None,
-            "dead" | "dead_deliveries" | "conflicts" | "doubled" | "error" | "lost" => Some(Style::Red),
+            "dead" | "dead_deliveries" | "conflicts" | "doubled" | "error" | "lost" | "passed_by"
+            | "deleted_by_others" => Some(Style::Red),
             "expired" | "parked_deliveries" | "doubtful" | "reason" => Some(Style::Yellow),
             _ => None,
         }))?;

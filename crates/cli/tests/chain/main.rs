@@ -1,6 +1,6 @@
 //! End-to-end tests that run the `consign` binary against real databases and brokers.
 //!
-//! - Relay: `rows`, `routing`, `ordered`, `exclusive`, `many_relays`, `shards`, `deployment`, `reloading`
+//! - Relay: `rows`, `routing`, `ordered`, `exclusive`, `append_only`, `many_relays`, `shards`, `deployment`, `reloading`
 //! - Consumer: `consumer`, `consumer_options`, `shared_queue`
 //! - Faults: `crash`, `consumer_kills`, `lost_confirms`, `recovery`, `row_locks`, `constraints`, `clock`,
 //!   `signals`
@@ -13,6 +13,7 @@
 //! - Documentation: `manual` (the README and the tutorial)
 //! - Fixtures: `harness`, `post` (queue access and configs), `web` (an HTTP client)
 
+mod append_only;
 mod brokers;
 mod browser;
 mod clock;

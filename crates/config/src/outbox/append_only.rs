@@ -64,8 +64,8 @@ pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], store: Option
         }
         if mode == "ordered" {
             let text = format!(
-                "an append-only table keeps no order: remove this key, or remove {key} and install the copy \
-                 trigger that `consign migrate --print --copy-trigger {table}` prints"
+                "an append-only table keeps no order: remove this key. For order, then install the trigger that \
+                 `consign migrate --print --copy-trigger` prints, remove {key}, and set this key again"
             );
             checker.reject("relay.mode", text);
         }

@@ -216,6 +216,9 @@ impl Store {
         }
         let store = self.outbox(outbox)?;
         findings.extend(store.findings().await?);
+        if let Some(table) = &outbox.append_only {
+            findings.extend(store.append_only_findings(table).await?);
+        }
         if let Ok(Some(owner)) = store.owner().await {
             let text = format!("{owner} is the leader of this outbox in exclusive mode");
             findings.push(if config.has_leader(outbox) {

@@ -26,6 +26,29 @@ fn id_prefixes_that_could_collide_are_rejected() {
 }
 
 #[test]
+fn an_append_only_table_is_validated_and_gives_only_its_own_outbox_a_leader() {
+    let server = |text: String| replaced(&text, LEAST, "[store]\nurl = \"mysql://app@db/shop\"\n");
+    for (one, two, problem) in [
+        ("append_only.table = 'b'", "", "outbox[0].append_only.table: table b is already used"),
+        (
+            "append_only = {}",
+            "append_only = {}",
+            "outbox[1].append_only.table: table outboxevent is already used",
+        ),
+        ("append_only.table = 'a b'", "", "not a valid SQL name"),
+        ("append_only.columns.status = 's'", "", "outbox[0].append_only.columns.status"),
+        ("append_only.header_columns = { \"it's\" = 'c' }", "", "not a valid header name"),
+        ("append_only.header_columns.h = 'c;'", "", "not a valid SQL name"),
+    ] {
+        let found = error_messages(&server(outboxes(one, two)));
+        assert!(found.len() == 1 && found[0].contains(problem), "{found:?}");
+    }
+    let config = read(&server(outboxes("append_only = {}", ""))).unwrap();
+    assert!(config.has_leader(&config.outboxes[0]) && !config.has_leader(&config.outboxes[1]));
+    assert!(error_messages(&outboxes("append_only = {}", ""))[0].contains("requires a database server"));
+}
+
+#[test]
 fn the_prefix_of_an_id_identifies_its_outbox() {
     let config = read(&outboxes("id_prefix = \"x-\"", "id_prefix = \"x-y-\"")).unwrap();
     let named = |id| OutboxConfig::named_by(&config.outboxes, id).map(|outbox| outbox.name.as_str());

@@ -10,10 +10,15 @@ use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_core::time::Draw;
 use consign_store::order::OrderSettings;
-use consign_store::{AppendOnlyTable, Backend, Database, ExclusiveOutbox, OrderedOutbox, Outbox};
+use consign_store::{
+    AppendOnlyOutbox, AppendOnlyTable, Backend, Database, DeleteWatch, ExclusiveOutbox, OrderedOutbox, Outbox,
+};
+use tokio::time::{Instant, timeout};
 
 use super::{Holdings, PARTITIONS, Partitioned};
 use crate::draw::SystemDraw;
+use crate::faults;
+use crate::shutdown::Shutdown;
 
 /// An outbox together with the mode in which a relay claims its events.
 #[derive(Clone, Debug)]
@@ -70,9 +75,9 @@ impl<D: Backend> RelayOutbox<D> {
         lease: Duration,
         relay: &str,
     ) -> Self {
-        let (name, held_max) = (unique_name(relay), settings.held_max());
-        let both = outbox.clone().append_only(table, name.clone(), lease, held_max);
-        Self::Exclusive(outbox.exclusive(name, lease, held_max).with_append_only(both))
+        Self::Exclusive(
+            outbox.append_only(table, unique_name(relay), lease, settings.held_max()).into_exclusive(),
+        )
     }
 
     /// Inspects the tables now, so that an unreachable database or a wrong schema is reported at startup.
@@ -101,7 +106,45 @@ impl<D: Backend> RelayOutbox<D> {
             let findings = ordered.ordered_findings().await?;
             faults.extend(findings.into_iter().filter(|finding| finding.severity == Severity::Error));
         }
+        if let Some(both) = self.with_intake() {
+            let findings = self.table().append_only_findings(both.table()).await?;
+            faults.extend(findings.into_iter().filter(|finding| finding.severity != Severity::Fine));
+        }
         Ok(faults)
+    }
+
+    /// Logs the [`faults`](Self::faults) under the name `outbox` until shutdown. With an append-only table, also
+    /// watches for other programs that delete its rows.
+    pub async fn report_faults(&self, outbox: &str, stop: Shutdown) {
+        let deletes = async {
+            let Some(both) = self.with_intake() else { return };
+            let (mut watch, mut stop, mut last_logged) =
+                (DeleteWatch::default(), stop.clone(), None::<Instant>);
+            loop {
+                match watch.look(both).await {
+                    Ok(rows @ 1..) if last_logged.is_none_or(|at| at.elapsed() >= Duration::from_mins(1)) => {
+                        last_logged = Some(Instant::now());
+                        tracing::error!(
+                            outbox, table = %both.table().table, rows,
+                            "another program deletes rows of the append-only table, and events that it deletes \
+                             before the relay reads them are lost; run `consign doctor`"
+                        );
+                    }
+                    Ok(_) => {}
+                    Err(error) => {
+                        tracing::debug!(outbox, %error, "cannot read the server's count of deletes");
+                    }
+                }
+                if timeout(DeleteWatch::EVERY, stop.requested()).await.is_ok() {
+                    return;
+                }
+            }
+        };
+        tokio::join!(faults::report(outbox, || self.faults(), stop.clone()), deletes);
+    }
+
+    fn with_intake(&self) -> Option<&AppendOnlyOutbox<D>> {
+        if let Self::Exclusive(exclusive) = self { exclusive.append_only() } else { None }
     }
 
     /// Returns the underlying outbox table.

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use consign::metrics::Metric;
 use consign::metrics::catalog::{
-    ACCEPTING, BLOCKED_AGGREGATES, CONSUMER_PAUSED, DESTINATION_PAUSED, DISCREPANCIES, EFFECTS_OPEN, EVENTS,
-    FAILING_EVENTS, FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING, OTHER_QUEUE_MESSAGES, PUBLISHES,
-    QUEUE_CONSUMERS, QUEUE_PARTITIONS, UNROUTED_EVENTS,
+    ACCEPTING, APPEND_ONLY_ROWS, BLOCKED_AGGREGATES, CONSUMER_PAUSED, DESTINATION_PAUSED, DISCREPANCIES,
+    EFFECTS_OPEN, EVENTS, FAILING_EVENTS, FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING, OTHER_QUEUE_MESSAGES,
+    PUBLISHES, QUEUE_CONSUMERS, QUEUE_PARTITIONS, UNROUTED_EVENTS,
 };
 use consign_operations::dead::dead_letter_queues;
 use consign_operations::output::printable;
@@ -31,11 +31,14 @@ const WAITING: Link = ("events", Some("outbox"));
 const FAILING: Link = ("events", Some("destination"));
 
 #[rustfmt::skip]
-const RULES: [Rule; 19] = [
+const RULES: [Rule; 22] = [
     (Bad, (OLDEST_PENDING, &[], late), WAITING, ["the oldest event has waited for ", "No relay is running, or the relays cannot keep up."], ["最早的事件已等待 ", "没有 relay 在运行，或 relay 处理不过来。"]),
     (Bad, (ACCEPTING, &[], none), FAILING, ["the destination is not accepting messages", "A relay is not connected to it, or has opened its circuit breaker."], ["目的地不接收消息", "relay 未连接，或熔断器已打开。"]),
     (Bad, (FAILING_EVENTS, &[], any), FAILING, ["failing events: ", "Their last publish attempt failed."], ["发送失败的事件：", "最近一次发送失败。"]),
     (Bad, (UNROUTED_EVENTS, &[], any), WAITING, ["events without a route: ", "No [[route]] matches their type."], ["没有路由的事件：", "没有匹配其类型的 [[route]]。"]),
+    (Bad, (APPEND_ONLY_ROWS, &["*", "not_adopted"], any), ("doctor", None), ["rows that wait for a choice: ", "They may already be published. Run consign adopt."], ["等待选择的行：", "它们可能已经发布过。请运行 consign adopt。"]),
+    (Bad, (APPEND_ONLY_ROWS, &["*", "passed_by"], any), ("doctor", None), ["rows that the relay passes by: ", "They cannot be read, moved or deleted."], ["被 relay 跳过的行：", "无法读取、移动或删除这些行。"]),
+    (Bad, (APPEND_ONLY_ROWS, &["*", "deleted_by_others"], any), ("doctor", None), ["rows deleted by another program: ", "Their events may be lost."], ["被其他程序删除的行：", "对应的事件可能已丢失。"]),
     (Bad, (QUEUE_CONSUMERS, &[], none), ("flow", None), ["no consumer is connected to its queue", "The consumer is not running, or cannot reach the broker."], ["队列没有消费者", "消费者未运行，或无法连接中间件。"]),
     (Bad, (FREE_PARTITIONS, &[], any), ("flow", None), ["partitions without a relay: ", "Their events wait until a running relay takes them over."], ["没有 relay 的分区：", "其中的事件要等到有 relay 接管。"]),
     (Bad, (BLOCKED_AGGREGATES, &[], any), ("flow", None), ["aggregates blocked by a dead event: ", "Their later events wait until you requeue or discard the dead event."], ["被死信阻塞的聚合：", "重新入队或丢弃该死信后，后续事件才会发送。"]),

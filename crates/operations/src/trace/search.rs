@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use consign_config::OutboxConfig;
 use consign_core::event::EventId;
+use consign_core::ports::StoreError;
 use consign_store::diagnostic::counted;
 use consign_store::retention::OnSent;
 use consign_store::trace::{Searched, Sought, TracedKey};
@@ -103,10 +104,52 @@ async fn by_id(tracer: Tracer<'_>, report: &mut Report, text: &str) -> Answer<bo
             Ok(None) | Err(_) => {}
         }
     }
-    if followed != Ok(true) && by_remaining_records(tracer, report, id).await {
+    if followed != Ok(true)
+        && (by_waiting_row(tracer, report, text).await || by_remaining_records(tracer, report, id).await)
+    {
         return Ok(true);
     }
     followed
+}
+
+/// Traces an event that is in an append-only table. Returns whether one has it.
+async fn by_waiting_row(tracer: Tracer<'_>, report: &mut Report, id: &str) -> bool {
+    for Sender { name, outbox, store, .. } in &tracer.places.senders {
+        let (Ok(store), Some(table)) = (store, &outbox.append_only) else { continue };
+        let (intake, table, mut lines) = (store.intake(table.clone()), &table.table, Lines::of(id, report));
+        let why = query(async {
+            if !intake.is_waiting(id).await? {
+                return Ok::<_, StoreError>(None);
+            }
+            Ok(Some(match intake.passed_by(Some(id), 1).await?.pop() {
+                Some(row) => {
+                    format!("the relay passes the row by: {}", row.reason)
+                }
+                None if intake.status(1).await?.adopted.is_none() => {
+                    format!("{table} waits for `consign adopt`")
+                }
+                None => "no publish is confirmed yet; the leader may be publishing the event now".into(),
+            }))
+        });
+        match why.await {
+            Ok(None) => continue,
+            Ok(Some(why)) => {
+                lines.fact(
+                    (Handoff::Intent, name),
+                    Evidence::Recorded,
+                    None,
+                    format!("the event waits in {table}"),
+                );
+                lines.fact((Handoff::Broker, "broker"), Evidence::Missing, None, why);
+            }
+            Err(failure) => {
+                lines.gap(format!("whether the event waits in {table}"), failure.reason, failure.text);
+                continue;
+            }
+        }
+        return true;
+    }
+    false
 }
 
 /// A database that only consumers use has no outbox.
@@ -205,7 +248,11 @@ async fn searched(Tracer { places, depth, .. }: Tracer<'_>, sought: Sought<'_>) 
             Ok(found) => {
                 if found.events.is_empty() {
                     let text = format!("no row has this {what}; {}", deletion(&sender.outbox));
-                    lines.fact(here, Evidence::Missing, None, text);
+                    if sender.outbox.append_only.is_some() {
+                        lines.unknown(here, Reason::RowGone, &text);
+                    } else {
+                        lines.fact(here, Evidence::Missing, None, text);
+                    }
                 }
                 if found.more {
                     let why = format!("only the newest {EVENTS_MAX} events are traced");
@@ -245,6 +292,10 @@ fn not_found(report: &mut Report, text: &str, results: &[(&Receiver, Answer<Trac
 /// Describes when the outbox's sent rows are deleted.
 fn deletion(outbox: &OutboxConfig) -> String {
     match (outbox.on_sent, outbox.retention) {
+        _ if outbox.append_only.is_some() => {
+            "published rows of an append-only table are not kept, and waiting ones are found only by id"
+                .into()
+        }
         (OnSent::Delete, _) => "sent rows are deleted immediately (on_sent = \"delete\")".into(),
         (OnSent::Keep, Some(kept)) => format!("sent rows are deleted after {} (retention_days)", days(kept)),
         (OnSent::Keep, None) => "sent rows are only deleted by `consign purge --sent`".into(),

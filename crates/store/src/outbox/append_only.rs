@@ -87,6 +87,22 @@ impl<D: Backend> AppendOnlyOutbox<D> {
         &self.intake
     }
 
+    /// Returns the names of the append-only table and its columns.
+    pub fn table(&self) -> &AppendOnlyTable {
+        &self.intake.table
+    }
+
+    /// Returns the lease's token while this relay publishes the table, and how many rows it has tried to delete.
+    pub(crate) fn deleting(&self) -> (Option<u128>, u64) {
+        let token = self.retries.shared.leader_token();
+        (token.filter(|_| token == self.term().token), self.intake.deletes.load(Ordering::SeqCst))
+    }
+
+    /// Returns the retry table in exclusive mode, with a link back to this outbox.
+    pub fn into_exclusive(self) -> ExclusiveOutbox<D> {
+        ExclusiveOutbox { fed_by: Some(Arc::new(self.clone())), ..self.retries }
+    }
+
     /// Checks both tables, and adopts the append-only table if it is empty.
     pub async fn check(&self) -> Result<(), StoreError> {
         let layout = self.intake.layout().await?;

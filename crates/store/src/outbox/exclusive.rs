@@ -37,9 +37,9 @@ const IDLE_TAKEOVER_INTERVAL: Duration = Duration::from_secs(1);
 /// An outbox on a server that one leader publishes while the other relays stand by. Clones share all state.
 #[derive(Clone, Debug)]
 pub struct ExclusiveOutbox<D = Database> {
-    outbox: Outbox<D>,
+    pub(super) outbox: Outbox<D>,
     pub(super) shared: Arc<Shared>,
-    fed_by: Option<Arc<crate::AppendOnlyOutbox<D>>>,
+    pub(super) fed_by: Option<Arc<crate::AppendOnlyOutbox<D>>>,
 }
 
 #[derive(Debug)]
@@ -131,13 +131,6 @@ impl<D: Backend> ExclusiveOutbox<D> {
     /// Returns the underlying outbox. Sweeps and systemic failures work as in competing mode.
     pub const fn outbox(&self) -> &Outbox<D> {
         &self.outbox
-    }
-
-    /// Marks this outbox as the retry table of `both`. Not a stable interface.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_append_only(self, both: crate::AppendOnlyOutbox<D>) -> Self {
-        Self { fed_by: Some(Arc::new(both)), ..self }
     }
 
     /// Returns the append-only outbox whose retry table this is. A relay must then use that outbox instead.

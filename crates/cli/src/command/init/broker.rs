@@ -64,6 +64,11 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
             ));
             topic = Some(name);
         }
+        ("kafka" | "kafkas", _) if draft.debezium.is_some() && arguments.name.is_none() => {
+            server(draft, arguments, "kafka", &given)?;
+            debezium(draft, arguments)?;
+            topic = Some("outbox.event.{aggregate_type}".into());
+        }
         ("kafka" | "kafkas", _) => {
             server(draft, arguments, "kafka", &given)?;
             // This fails in a build without Kafka.
@@ -100,6 +105,23 @@ fn server(draft: &mut Draft, arguments: &Arguments, kind: &str, url: &str) -> an
             draft.set(key, value.as_str());
         }
     }
+    Ok(())
+}
+
+fn debezium(draft: &mut Draft, arguments: &Arguments) -> anyhow::Result<()> {
+    draft.add("\n# Debezium's record format. docs/guides/debezium.md maps your connector's settings to it.\n[destination.main.debezium]");
+    for (part, given) in [("key", &arguments.key_converter), ("value", &arguments.value_converter)] {
+        let question = format!("What is the connector's {part}.converter: string or json?");
+        let answer =
+            draft.ask(given.as_deref(), &question, &format!("--{part}-converter NAME"), Some("json"))?;
+        draft.set(&format!("{part}_converter"), answer);
+    }
+    for key in draft.debezium.take().unwrap_or_default() {
+        draft.set(key, true);
+    }
+    draft.notes.push(
+        "compare [destination.main.debezium] with your connector: another converter changes partitions and values.".into(),
+    );
     Ok(())
 }
 

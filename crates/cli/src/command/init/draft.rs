@@ -33,6 +33,8 @@ pub struct Draft {
     pub notes: Vec<String>,
     /// The variables that the user has to set, each with a description of its value.
     pub unset: BTreeMap<String, String>,
+    /// Set for Debezium's table: the keys of the Kafka preset that its column types turn on.
+    pub debezium: Option<Vec<&'static str>>,
     /// The process's variables, and those of `unset`.
     environment: Environment,
     file: PathBuf,
@@ -49,6 +51,7 @@ impl Draft {
             text: text.into(),
             notes: Vec::new(),
             unset: BTreeMap::new(),
+            debezium: None,
             environment,
             file: file.into(),
             yes,

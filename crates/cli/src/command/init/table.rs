@@ -63,6 +63,17 @@ pub async fn section(
         }
         return Ok(Vec::new());
     };
+    if let consign_config::Database::MySql { url, .. } = place
+        && arguments.column.is_empty()
+        && let Some([_, _, key, _, payload]) = debezium(draft, arguments, &table, &columns)
+    {
+        let keys = [
+            ("numeric_key", key == ColumnKind::Integer),
+            ("mysql_json", payload == ColumnKind::Json && !url.is_postgres()),
+        ];
+        draft.debezium = Some(keys.iter().filter(|it| it.1).map(|it| it.0).collect());
+        return Ok(Vec::new());
+    }
     let mapped = map_columns(draft, arguments, &table, &columns)?;
     let mut mapping = OutboxMapping::new(table.clone());
     for (standard, actual) in &mapped {
@@ -111,6 +122,49 @@ pub async fn section(
         draft.set("id_bytes", order.word());
     }
     Ok(errors)
+}
+
+/// Writes the section for Debezium's table, which has no status. Returns the kinds of its five columns, or
+/// `None` for any other table.
+fn debezium(
+    draft: &mut Draft,
+    arguments: &Arguments,
+    table: &Identifier,
+    columns: &[(Column, bool)],
+) -> Option<[ColumnKind; 5]> {
+    const STANDARD: [&str; 5] = ["event_id", "aggregate_type", "aggregate_id", "event_type", "payload"];
+    const NAMES: [&str; 5] = ["id", "aggregatetype", "aggregateid", "type", "payload"];
+    let find = |name: &&str| columns.iter().map(|it| &it.0).find(|it| it.name.eq_ignore_ascii_case(name));
+    let found = NAMES.iter().map(find).collect::<Option<Vec<_>>>()?;
+    if ["status", "state", "lease_token"].iter().any(|name| find(name).is_some()) {
+        return None;
+    }
+    draft.add("\n# Events that fail move to this table. `consign migrate` creates it.\n[[outbox]]");
+    let is_taken = table.local().eq_ignore_ascii_case(OutboxMapping::TABLE);
+    draft.set("table", if is_taken { "outbox_retry" } else { OutboxMapping::TABLE });
+    // Consumers already know the ids without a prefix.
+    if let Some(prefix) =
+        arguments.id_prefix.as_deref().or((found[0].kind == ColumnKind::Integer).then_some(""))
+    {
+        draft.set("id_prefix", prefix);
+    }
+    draft.add("\n# Debezium's table, unchanged. The relay deletes each row that it has published.\n[outbox.append_only]");
+    draft.set("table", table.as_str());
+    for (standard, column) in STANDARD.iter().zip(&found).filter(|(_, it)| !NAMES.contains(&it.name.as_str()))
+    {
+        draft.set(&format!("columns.{standard}"), column.name.as_str());
+    }
+    let unused: Vec<_> = columns.iter().filter(|it| !found.contains(&&it.0)).map(|it| &it.0.name).collect();
+    if !unused.is_empty() {
+        draft.comment(&format!(
+            "To publish one of {unused:?} as a header, write header_columns.HEADER = \"COLUMN\"."
+        ));
+    }
+    draft.notes.push(format!(
+        "{table} is Debezium's table. Producers must not delete their rows, and existing rows wait for `consign \
+         adopt`. Read docs/guides/debezium.md before you start the relay."
+    ));
+    Some(std::array::from_fn(|at| found[at].kind))
 }
 
 /// Only a table that is called an outbox is a default: a table of `events` may be an inbox or a log.

@@ -38,6 +38,24 @@ pub async fn events(
     Ok(documents)
 }
 
+/// Describes the outbox's append-only table, if it has one, and adds its problems to `notes`.
+pub async fn append_only(
+    store: &Store,
+    outbox: &OutboxConfig,
+    notes: &mut Vec<String>,
+) -> anyhow::Result<Value> {
+    const COUNTED_MAX: u32 = 1_000_000;
+    let Some(table) = &outbox.append_only else { return Ok(Value::Null) };
+    let retries = store.outbox(outbox)?;
+    let status = retries.intake(table.clone()).status(COUNTED_MAX).await?;
+    let problems = retries.append_only_findings(table).await?.into_iter().filter(|it| !it.fix.is_empty());
+    notes.extend(problems.map(|it| format!("{}: {}; {}", it.subject, it.text, it.fix)));
+    Ok(json!({
+        "table": table.table.as_str(), "adopted": status.adopted.is_some(), "waiting": status.waiting,
+        "passed_by": status.passed_by, "deleted_by_others": retries.deleted_by_others(table).await?,
+    }))
+}
+
 pub async fn messages(config: &Config, store: &Store, notes: &mut Vec<String>) -> anyhow::Result<Vec<Value>> {
     let found = stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await;
     Ok(documents(&noted(found, "inbox", notes)?, "consumer"))

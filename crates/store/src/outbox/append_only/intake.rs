@@ -1,7 +1,7 @@
 //! An append-only table as operators see it: its state, and the choice about its existing rows.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -24,10 +24,12 @@ const EXISTING_ROWS_MAX: u32 = 1_000_000;
 pub struct Intake {
     /// The retry table.
     pub(super) outbox: Outbox,
-    table: Arc<AppendOnlyTable>,
+    pub(super) table: Arc<AppendOnlyTable>,
     pub(super) layout: Arc<Cached<Layout>>,
     /// Whether the leader's reads have to look for rows that were passed by.
     pub(super) passing: Arc<AtomicBool>,
+    /// The number of rows that the leader has tried to delete, counted before each statement.
+    pub(super) deletes: Arc<AtomicU64>,
 }
 
 /// What happens to the rows that an append-only table has before consign first publishes it.
@@ -72,6 +74,7 @@ impl<D: Backend> Outbox<D> {
             table: Arc::new(table),
             layout: Arc::default(),
             passing: Arc::default(),
+            deletes: Arc::default(),
         }
     }
 }

@@ -119,6 +119,7 @@ impl Leased {
 
     /// Returns whether every row was removed.
     async fn remove_group(&self, rows: &[Key], how: Removal) -> Result<bool, StoreError> {
+        self.intake.deletes.fetch_add(rows.len() as u64, Ordering::SeqCst);
         if how == Removal::Delete {
             let delete = self.fenced(self.layout.delete(rows, true));
             return Ok(self.intake.execute(delete).await? == rows.len() as u64);

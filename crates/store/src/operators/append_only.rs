@@ -1,0 +1,198 @@
+//! Guards the switch to an append-only table: its findings, and the copy trigger as an alternative.
+
+use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use crate::driver::session::query;
+use crate::sql::COPY_TRIGGER;
+use crate::statement::text::{Text, taken};
+use crate::table::diagnostic::counted;
+use crate::table::ids::UuidBytes;
+use crate::table::introspection::{ColumnKind, catalog};
+use crate::table::mapping::{Identifier, OutboxMapping};
+use crate::{AppendOnlyTable, Backend, Outbox};
+
+mod deletes;
+
+pub use deletes::DeleteWatch;
+
+const STOP_DELETING: &str = "make producers keep their rows (Quarkus: \
+    quarkus.debezium-outbox.remove-after-insert=false), stop clean-up jobs, and revoke their DELETE privilege; or \
+    install the trigger of `consign migrate --print --copy-trigger`";
+
+impl<D: Backend> Outbox<D> {
+    /// Checks the append-only `table`, and this outbox as its retry table.
+    pub async fn append_only_findings(&self, table: &AppendOnlyTable) -> Result<Vec<Finding>, StoreError> {
+        let (intake, name) = (self.intake(table.clone()), table.table.as_str());
+        let status = match intake.status(1).await {
+            Err(StoreError::Schema(text)) => {
+                let fix = "run `consign migrate`, or correct [outbox.append_only] or the table";
+                return Ok(vec![Finding::error("append-only-table", name, text, fix)]);
+            }
+            status => status?,
+        };
+        let mut findings = self.retry_findings(table).await?;
+        if status.adopted.is_none() && status.waiting > 0 {
+            let text =
+                "the table has rows that may already be published, so no relay publishes any of its rows";
+            let fix =
+                "run `consign adopt --existing-rows publish`, or `consign adopt --existing-rows delete`";
+            findings.push(Finding::error("append-only-not-adopted", name, text, fix));
+        }
+        if let Some(row) = intake.passed_by(None, 1).await?.pop() {
+            let (rows, id, reason) = (counted(status.passed_by, "row"), row.event_id, row.reason);
+            let text = format!("the relay passes by {rows}, such as {id:?}: {reason}");
+            let fix = "correct the retry table or the row; the relay tries again by itself";
+            findings.push(Finding::error("append-only-passed-by", name, text, fix));
+        }
+        if let rows @ 1.. = self.deleted_by_others(table).await? {
+            let text = format!(
+                "another program has deleted {}, and may have lost their events",
+                counted(rows, "row")
+            );
+            let fix =
+                format!("{STOP_DELETING}. Then clear this error with `DELETE FROM consign_foreign_delete`");
+            findings.push(Finding::error("append-only-rows-deleted", name, text, fix));
+        }
+        match deletes::count(self.store(), &table.table).await? {
+            Err(why) => findings.push(Finding::warning(
+                "append-only-counters",
+                name,
+                format!("consign cannot detect producers that delete their rows, whose events would be lost: {why}"),
+                "on MySQL and MariaDB, turn on performance_schema and grant SELECT on \
+                 performance_schema.table_io_waits_summary_by_table; on PostgreSQL, turn on track_counts; or revoke \
+                 the producers' DELETE privilege, so that they cannot delete",
+            )),
+            Ok(count) if count.deletes > 0 && status.adopted.is_none() => {
+                let text = format!(
+                    "the server has counted {} before the first start; a row that its producer deletes is never published",
+                    counted(count.deletes, "deleted row")
+                );
+                findings.push(Finding::warning("append-only-deletes", name, text, STOP_DELETING));
+            }
+            Ok(_) => {}
+        }
+        if findings.is_empty() {
+            findings.push(Finding::fine("append-only", name, "relays can publish and delete its rows"));
+        }
+        Ok(findings)
+    }
+
+    /// Checks that rows can move from `table` to this outbox.
+    async fn retry_findings(&self, table: &AppendOnlyTable) -> Result<Vec<Finding>, StoreError> {
+        let shape = match self.shape().await {
+            // The outbox's own findings report this.
+            Err(StoreError::Schema(_)) => return Ok(Vec::new()),
+            shape => shape?,
+        };
+        let (mut findings, quote, retries) = (Vec::new(), self.dialect().quote, self.mapping().table());
+        let (from, to) = (table.table.quoted(quote), retries.quoted(quote));
+        let id = self.mapping().names()["event_id"].quoted(quote);
+        // EXPLAIN checks the privileges, and fires no trigger.
+        for (right, subject, probe) in [
+            ("DELETE", &table.table, format!("EXPLAIN DELETE FROM {from} WHERE 1 = 0")),
+            ("INSERT", retries, format!("EXPLAIN INSERT INTO {to} ({id}) SELECT {id} FROM {to} WHERE 1 = 0")),
+        ] {
+            let probe = query(&Text::written(self.dialect(), probe)).once();
+            let probing = self.store().read(|session| async { Ok(probe.fetch_all(session).await?) }.boxed());
+            if let Err(StoreError::Schema(text)) = probing.await {
+                let fix = format!("GRANT {right} ON {subject} to the relay's account");
+                findings.push(Finding::error("append-only-rights", subject.as_str(), text, fix));
+            }
+        }
+        let sources = self.store().table_columns(table.table.clone()).await?;
+        let mut unfit = Vec::new();
+        for (standard, source) in [
+            ("event_id", &table.event_id),
+            ("aggregate_type", &table.aggregate_type),
+            ("aggregate_id", &table.aggregate_id),
+            ("event_type", &table.event_type),
+            ("payload", &table.payload),
+        ] {
+            let Some((source, _)) = sources.iter().find(|it| it.0.name.eq_ignore_ascii_case(source.as_str()))
+            else {
+                continue;
+            };
+            let is_text = matches!(source.kind, ColumnKind::Text | ColumnKind::Bytes)
+                && source.declared != "binary(16)";
+            // A UUID has 36 characters, and longer names than 255 cannot be published.
+            let length = if is_text { source.length.unwrap_or(u64::MAX) } else { 36 };
+            let length = if standard == "payload" { length } else { length.min(255) };
+            let fits = shape.column(standard).is_some_and(|column| {
+                let is_open = [source.kind, ColumnKind::Text, ColumnKind::Bytes].contains(&column.kind);
+                is_open
+                    && column.length.is_none_or(|limit| limit >= length)
+                    && (column.nullable || !source.nullable || standard.starts_with("event_"))
+            });
+            unfit.extend((!fits).then(|| self.mapping().names()[standard].as_str()));
+        }
+        if !unfit.is_empty() {
+            findings.push(Finding::warning(
+                "retry-table-narrow",
+                retries.as_str(),
+                format!("these columns cannot take every value of {}: {}", table.table, unfit.join(", ")),
+                "give them the types of the append-only table's columns, or name a new table in [[outbox]] and run \
+                 `consign migrate`",
+            ));
+        }
+        Ok(findings)
+    }
+
+    /// Returns the SQL of a trigger that copies each new row of `table` into this outbox, as migrated.
+    pub async fn copy_trigger(&self, table: &AppendOnlyTable) -> Result<String, StoreError> {
+        let (dialect, mut names) = (self.dialect(), self.mapping().names().clone());
+        let sources = self.store().table_columns(table.table.clone()).await?;
+        let is_bytes = |name: &Identifier| {
+            sources
+                .iter()
+                .any(|(it, _)| it.name.eq_ignore_ascii_case(name.as_str()) && it.kind == ColumnKind::Bytes)
+        };
+        let refusal = if sources.is_empty() {
+            Some("it does not exist: correct [outbox.append_only]")
+        } else if is_bytes(&table.event_id) && table.ids.bytes != UuidBytes::InOrder {
+            Some("the trigger cannot reorder the bytes of an id: remove id_bytes")
+        } else {
+            table
+                .header_columns
+                .iter()
+                .any(|it| it.0.contains(['\'', '\\', '$']))
+                .then_some("rename its headers")
+        };
+        if let Some(why) = refusal {
+            return Err(StoreError::Schema(format!("cannot write a trigger for {}: {why}", table.table)));
+        }
+        let own = names.clone();
+        let shape = self
+            .store()
+            .read(|session| async move { catalog::shape(session, OutboxMapping::TABLE, &own).await }.boxed());
+        let payload = shape.await?.and_then(|shape| Some(shape.column("payload")?.kind));
+        let trigger = format!("consign_copy_{:.50}", table.table.local());
+        names.insert("copy_name", Identifier::joined(table.table.schema(), &trigger));
+        for (standard, actual) in [
+            ("from_table", &table.table),
+            ("from_id", &table.event_id),
+            ("from_aggregate_type", &table.aggregate_type),
+            ("from_aggregate_id", &table.aggregate_id),
+            ("from_type", &table.event_type),
+            ("from_payload", &table.payload),
+            ("from_headers", table.headers.as_ref().unwrap_or(&table.payload)),
+        ] {
+            names.insert(standard, actual.clone());
+        }
+        let words = taken([
+            ("binary_id", is_bytes(&table.event_id)),
+            ("from_bytes", is_bytes(&table.payload)),
+            ("from_headers", table.headers.is_some()),
+            ("json", payload == Some(ColumnKind::Json)),
+            ("text_payload", payload == Some(ColumnKind::Text)),
+        ])
+        .collect();
+        let pair = |(header, column): &(String, Identifier)| {
+            dialect.rendering().render(&format!("'{header}', @text(NEW.\"{column}\")"))
+        };
+        let pairs: Vec<String> = table.header_columns.iter().map(pair).collect();
+        let sql = dialect.rendering().names(&names).present(&words).render(dialect.template(COPY_TRIGGER));
+        Ok(sql.replace("{pairs}", &pairs.join(", ")))
+    }
+}

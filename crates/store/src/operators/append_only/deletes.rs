@@ -1,0 +1,154 @@
+//! Detects programs that delete rows of an append-only table, such as producers that insert and delete in one
+//! transaction. No query ever sees those rows, but the server counts them.
+//!
+//! The leader compares the server's count of deleted rows with the deletes that it has sent itself. A count of
+//! inserts would also grow with each rollback.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use crate::driver::database::{Database, Purpose};
+use crate::driver::session::query;
+use crate::sql::{FOREIGN_DELETE_ADD, FOREIGN_DELETE_SELECT, INTROSPECT_DELETES};
+use crate::statement::text::Text;
+use crate::table::introspection::catalog;
+use crate::table::mapping::Identifier;
+use crate::{AppendOnlyOutbox, AppendOnlyTable, Backend, Outbox};
+
+/// The number of looks after which the server has certainly counted a delete that was sent.
+const COUNTED_AFTER: usize = 24;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Count {
+    server: String,
+    pub(super) deletes: u64,
+    /// How late the server may count a delete.
+    delay: Duration,
+}
+
+/// Reads the server's counter. The inner error says why that is not possible.
+pub(super) async fn count(
+    database: &Database,
+    table: &Identifier,
+) -> Result<Result<Count, String>, StoreError> {
+    let table = table.clone();
+    let reading = database.read(|session| {
+        async move {
+            let Some(row) = catalog::about(session, INTROSPECT_DELETES, &table).await?.pop() else {
+                return Ok(Err("the server does not count deletes".to_owned()));
+            };
+            let number = |name: &str| row.get::<i64>(name).map(i64::unsigned_abs);
+            let delay = Duration::from_secs(number("delay_seconds")?);
+            Ok(Ok(Count { server: row.get("server")?, deletes: number("deletes")?, delay }))
+        }
+        .boxed()
+    });
+    match reading.await {
+        Err(StoreError::Schema(why) | StoreError::Data(why)) => Ok(Err(why)),
+        other => other,
+    }
+}
+
+/// One relay's comparison of the two counts.
+#[derive(Debug, Default)]
+pub struct DeleteWatch {
+    /// The leader's term, and the server's count at the last look.
+    last: (u128, Count),
+    /// The looks at this server in this term.
+    looks: u32,
+    /// An upper bound on the server's count less this relay's, unless another program deletes.
+    excess_max: Option<i128>,
+    /// This relay's count at each of the last looks.
+    sent: VecDeque<u64>,
+}
+
+impl DeleteWatch {
+    /// The interval at which to call [`look`](Self::look).
+    pub const EVERY: Duration = Duration::from_secs(3);
+
+    /// Returns how many rows other programs have deleted since the last look, at least, and records them.
+    pub async fn look<D: Backend>(&mut self, outbox: &AppendOnlyOutbox<D>) -> Result<u64, StoreError> {
+        let (database, table) = (outbox.outbox().store(), &outbox.table().table);
+        let (before, _) = outbox.deleting();
+        if before.is_none() {
+            return Ok(0);
+        }
+        let Ok(count) = count(database, table).await? else { return Ok(0) };
+        // Read after the server's count, so that it includes all of this relay's share in that count.
+        let (Some(term), sent) = outbox.deleting() else { return Ok(0) };
+        let rows = if before == Some(term) { self.compare(term, count, sent) } else { 0 };
+        if rows > 0 {
+            let add = query(&Text::own(database.dialect(), FOREIGN_DELETE_ADD));
+            let add = add.set("name", table.as_str()).set("rows", i64::try_from(rows).unwrap_or(i64::MAX));
+            let adding = database
+                .transact(Purpose::General, |session| async { Ok(add.execute(session).await?) }.boxed());
+            // The log still reports the rows if the account cannot record them.
+            if let Err(error) = adding.await {
+                tracing::warn!(%error, "cannot record deleted rows in consign_foreign_delete");
+            }
+        }
+        Ok(rows)
+    }
+
+    fn compare(&mut self, term: u128, count: Count, sent: u64) -> u64 {
+        if term != self.last.0 || count.server != self.last.1.server || count.deletes < self.last.1.deletes {
+            (self.looks, self.excess_max) = (0, None);
+        }
+        let excess = |sent: u64| i128::from(count.deletes) - i128::from(sent);
+        let foreign = self.excess_max.and_then(|max| u64::try_from(excess(sent) - max).ok()).unwrap_or(0);
+        self.sent.push_back(sent);
+        let counted = if self.sent.len() > COUNTED_AFTER { self.sent.pop_front() } else { None };
+        // Until then, the server may still be counting the previous leader's deletes.
+        if Self::EVERY * self.looks >= count.delay {
+            let known = self.excess_max.map_or(i128::MAX, |max| max + i128::from(foreign));
+            self.excess_max = Some(known.min(excess(counted.unwrap_or(0))));
+        }
+        (self.last, self.looks) = ((term, count), self.looks.saturating_add(1));
+        foreign
+    }
+}
+
+impl<D: Backend> Outbox<D> {
+    /// Returns how many rows leaders have seen other programs delete from the append-only `table`.
+    pub async fn deleted_by_others(&self, table: &AppendOnlyTable) -> Result<u64, StoreError> {
+        let select =
+            query(&Text::own(self.dialect(), FOREIGN_DELETE_SELECT)).set("name", table.table.as_str());
+        let rows = self.store().list(select, |row| row.get::<i64>("deleted_rows")).await?;
+        Ok(rows.first().map_or(0, |rows| rows.unsigned_abs()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The term, the server, its count, the relay's count, and the rows to report.
+    type Look = (u128, &'static str, u64, u64, u64);
+
+    #[test]
+    fn only_deletes_of_other_programs_are_reported() {
+        let cases: [(&str, &[Look]); 5] = [
+            (
+                "a producer",
+                &[(1, "a", 90, 0, 0), (1, "a", 101, 10, 1), (1, "a", 101, 10, 0), (1, "a", 104, 10, 3)],
+            ),
+            (
+                "a late count",
+                &[(1, "a", 90, 10, 0), (1, "a", 100, 10, 0), (1, "a", 100, 20, 0), (1, "a", 110, 20, 0)],
+            ),
+            ("another leader", &[(1, "a", 90, 0, 0), (2, "a", 500, 0, 0), (2, "a", 501, 0, 1)]),
+            ("a failover", &[(1, "a", 90, 0, 0), (1, "b", 500, 0, 0), (1, "b", 501, 0, 1)]),
+            ("a reset", &[(1, "a", 90, 0, 0), (1, "a", 0, 0, 0), (1, "a", 2, 0, 2)]),
+        ];
+        for (name, looks) in cases {
+            let mut watch = DeleteWatch::default();
+            for &(term, server, deletes, sent, foreign) in looks {
+                let count = Count { server: server.into(), deletes, delay: Duration::ZERO };
+                assert_eq!(watch.compare(term, count, sent), foreign, "{name}, at {deletes}");
+            }
+        }
+    }
+}
