@@ -1,5 +1,6 @@
 //! `consign bench relay`: measures how fast a relay drains a backlog to the broker.
 
+mod append_only;
 mod drain;
 mod measure;
 mod scratch;
@@ -23,7 +24,9 @@ use scratch::Scratch;
      --config kafka.toml --against amqp://127.0.0.1/\n\n--against compares exclusive mode. store_limit is the rate \
      of claiming rows and marking them SENT in sequence, with no other work. pipelined is the rate of the \
      whole relay engine without a broker, which a machine with few cores cannot reach with one. \
-     attempt_log_cost is the fraction of that rate lost to attempt_log = \"all\".\n\nCosts per event cover \
+     attempt_log_cost is the fraction of that rate lost to attempt_log = \"all\". append_only drains \
+     Debezium's table and counts until the last event is sent; postponed_deletes are the sent rows of a round \
+     that were still in the table then, and postponed_seconds is the time to delete them.\n\nCosts per event cover \
      the whole database server, and CPU covers all brokers and all databases of the store's kind on this \
      machine, so measure on an otherwise idle machine. Costs that only MySQL reports are null on \
      PostgreSQL.\n\nNeeds a MySQL or PostgreSQL store and a RabbitMQ, RocketMQ or Kafka destination, and uses \
@@ -62,10 +65,12 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Repor
 }
 
 fn report(arguments: &Arguments, figures: &Figures) -> Report {
-    let [competing, exclusive, deleting] = figures
+    let [competing, exclusive, deleting, append_only] = figures
         .drains
         .each_ref()
         .map(|drains| drains.iter().map(|drain| drain.per_second).collect::<Vec<_>>());
+    let postponed = figures.drains[3].iter().map(|drain| (drain.postponed.rows, drain.postponed.seconds));
+    let (postponed_rows, postponed_seconds): (Vec<_>, Vec<_>) = postponed.unzip();
     let memory = figures.drains.iter().flatten().map(|drain| drain.peak_rss_mib).fold(0.0, f64::max);
     let (logged, unlogged) = (&figures.logged_per_second, &figures.unlogged_per_second);
     let mut report = Report::default()
@@ -76,6 +81,9 @@ fn report(arguments: &Arguments, figures: &Figures) -> Report {
         .rate("drain_per_second", &competing)
         .rate("exclusive_per_second", &exclusive)
         .rate("exclusive_delete_per_second", &deleting)
+        .rate("append_only_per_second", &append_only)
+        .rate("append_only_postponed_deletes", &postponed_rows)
+        .rate("append_only_postponed_seconds", &postponed_seconds)
         .rate("store_limit_per_second", &figures.store_limit_per_second)
         .rate("one_by_one_per_second", &figures.one_by_one_per_second)
         .ratio("ratio_to_store_limit", &competing, &figures.store_limit_per_second)

@@ -8,8 +8,9 @@ use futures_util::FutureExt;
 use futures_util::future::{select_all, try_join_all};
 use sqlx::{MySqlPool, Row};
 
+use super::append_only::{self, Postponed};
 use super::measure::draining;
-use super::scratch::{OUTBOX, Scratch};
+use super::scratch::{APPEND_ONLY, OUTBOX, Scratch};
 use crate::database::Database;
 use crate::relay_process::{RelayProcess, numbers, on_store, peak_mib};
 use crate::{median, rounded};
@@ -17,10 +18,11 @@ use crate::{median, rounded};
 /// The name in the report, and the values of `mode` and `on_sent`.
 pub type Mode = (&'static str, &'static str, &'static str);
 
-pub const MODES: [Mode; 3] = [
+pub const MODES: [Mode; 4] = [
     ("competing", "competing", "keep"),
     ("exclusive", "exclusive", "keep"),
     ("exclusive_delete", "exclusive", "delete"),
+    ("append_only", "exclusive", "keep"),
 ];
 
 /// Linux reports CPU time in hundredths of a second.
@@ -34,7 +36,9 @@ type Counters = BTreeMap<&'static str, f64>;
 pub struct Drain {
     pub per_second: f64,
     pub peak_rss_mib: f64,
+    /// Includes the cost of the postponed deletes.
     pub per_event: Counters,
+    pub postponed: Postponed,
 }
 
 /// Drains `rows` from each shard with `relays` relays per shard. Server counters come from the first shard.
@@ -46,12 +50,17 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
         scratch.database.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
         backlogs.push(scratch.fill(OUTBOX, rows).await?);
     }
+    let is_append_only = mode.0 == "append_only";
+    if is_append_only {
+        append_only::take_rows(first).await?;
+    }
     let before = counters(first).await?;
     let each = shards.iter().flat_map(|scratch| (0..relays).map(move |_| start(scratch, mode)));
     let mut relays = each.collect::<anyhow::Result<Vec<_>>>()?;
     let watches = shards.iter().zip(&backlogs).map(|(scratch, backlog)| draining(scratch, backlog));
-    let drained = tokio::select! {
-        drained = try_join_all(watches) => drained?,
+    let (drained, postponed) = tokio::select! {
+        drained = try_join_all(watches), if !is_append_only => (drained?, Postponed::default()),
+        drained = append_only::draining(first), if is_append_only => drained.map(|(one, later)| (vec![one], later))?,
         (error, ..) = select_all(relays.iter_mut().map(|relay| relay.ended().boxed())) => return Err(error),
     };
     let (mut per_event, mut peak_rss_mib) = (counters(first).await?, 0.0);
@@ -80,12 +89,18 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
         *count = (*count - before.get(name).unwrap_or(&0.0)) / events;
     }
     let longest = drained.into_iter().map(|(elapsed, _)| elapsed).max().unwrap_or_default();
-    Ok(Drain { per_second: events / longest.as_secs_f64(), peak_rss_mib, per_event })
+    Ok(Drain { per_second: events / longest.as_secs_f64(), peak_rss_mib, per_event, postponed })
 }
 
-fn start(scratch: &Scratch, (_, mode, on_sent): Mode) -> anyhow::Result<RelayProcess> {
-    let sections =
-        format!("[[outbox]]\ntable = \"{OUTBOX}\"\non_sent = \"{on_sent}\"\n[relay]\nmode = \"{mode}\"\n");
+fn start(scratch: &Scratch, (name, mode, on_sent): Mode) -> anyhow::Result<RelayProcess> {
+    let intake = if name == "append_only" {
+        format!("append_only.table = \"{APPEND_ONLY}\"\n")
+    } else {
+        String::new()
+    };
+    let sections = format!(
+        "[[outbox]]\ntable = \"{OUTBOX}\"\non_sent = \"{on_sent}\"\n{intake}[relay]\nmode = \"{mode}\"\n"
+    );
     let sections = sections + &numbers(&scratch.config) + &scratch.queue.sections();
     let (mut command, folder) = on_store("relay", &scratch.config, &sections)?;
     command.env(consign_config::scratch::Scratch::URL, &scratch.queue.scratch.url);

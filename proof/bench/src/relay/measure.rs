@@ -33,7 +33,8 @@ const EXCLUSIVE: usize = 1;
 /// Rows per round for the row-by-row relay, which is too slow for a full backlog.
 const ONE_BY_ONE_ROWS: u32 = 300;
 /// Time limit for draining the backlog.
-const DEADLINE: Duration = Duration::from_mins(10);
+pub const DEADLINE: Duration = Duration::from_mins(10);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(15);
 
 #[derive(Debug, Default)]
 pub struct Figures {
@@ -203,7 +204,6 @@ pub async fn draining(
     scratch: &Scratch,
     Backlog { first, last }: &Backlog,
 ) -> anyhow::Result<(Duration, u32)> {
-    const POLL_INTERVAL: Duration = Duration::from_millis(15);
     let mut polls = 0;
     let asked = Instant::now();
     // A leader in exclusive mode changes no row before its first settle.

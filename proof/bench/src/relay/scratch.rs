@@ -17,6 +17,8 @@ pub const OUTBOX: &str = "consign_bench_outbox";
 pub const HISTORY: &str = "consign_bench_history";
 /// An outbox table with no SENT rows.
 pub const FRESH: &str = "consign_bench_fresh";
+/// The append-only table, whose retry table is [`OUTBOX`].
+pub const APPEND_ONLY: &str = "consign_bench_append_only";
 
 /// The first and last events of a backlog, in claim order.
 pub struct Backlog {
@@ -51,7 +53,7 @@ impl Scratch {
     }
 
     pub async fn remove(&self) -> anyhow::Result<()> {
-        self.database.drop_tables(&[OUTBOX, HISTORY, FRESH]).await?;
+        self.database.drop_tables(&[OUTBOX, HISTORY, FRESH, APPEND_ONLY]).await?;
         self.queue.delete().await
     }
 
