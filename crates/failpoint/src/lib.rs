@@ -13,6 +13,9 @@ pub const EFFECT_POINTS: [&str; 3] = ["effect.before_doubt", "effect.after_doubt
 /// The crash points of a request to an idempotent API.
 pub const ONCE_POINTS: [&str; 3] = ["once.after_marker", "once.before_commit", "once.after_commit"];
 
+/// The crash points of a receipt for rows of an append-only table: after its commit, and after its rows' delete.
+pub const RECEIPT_POINTS: [&str; 2] = ["receipt.after_commit", "receipt.after_delete"];
+
 /// The crash points of relays and consumers, in execution order.
 pub const POINTS: [&str; 15] = [
     "claim.before_begin",
@@ -107,7 +110,7 @@ mod tests {
             collect(&folder, &mut passed);
         }
 
-        let listed = [&POINTS[..], &EFFECT_POINTS, &ONCE_POINTS, &RECONCILE_POINTS].concat();
+        let listed = [&POINTS[..], &EFFECT_POINTS, &ONCE_POINTS, &RECEIPT_POINTS, &RECONCILE_POINTS].concat();
         assert_eq!(passed, listed.into_iter().map(str::to_owned).collect());
     }
 }

@@ -173,8 +173,14 @@ pub async fn audit(
 }
 
 pub async fn query_findings(database: &Database, mode: Mode) -> Result<Findings> {
-    let unexplained = UNEXPLAINED.replace('?', if mode == Mode::Exclusive { "1" } else { "0" });
-    let number = async |query: &str| database.number(query).await;
+    let unlogged = match mode {
+        Mode::Competing | Mode::Ordered => "0",
+        Mode::Exclusive => "1",
+        // Only the second crash in a row makes a leader move all inherited rows to the retry table.
+        Mode::AppendOnly => "2",
+    };
+    let unexplained = UNEXPLAINED.replace('?', unlogged);
+    let number = async |query: &str| database.number(&mode.query(query)).await;
     Ok(Findings {
         committed: number(COMMITTED).await?,
         lost: number(LOST).await?,

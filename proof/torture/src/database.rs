@@ -3,11 +3,14 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use consign_testkit::random::unique_suffix;
 use serde::Serialize;
+use sqlx::error::DatabaseError;
 use sqlx::mysql::MySqlConnectOptions;
 use sqlx::pool::PoolOptions;
 use sqlx::postgres::PgConnectOptions;
 use sqlx::{AssertSqlSafe, ConnectOptions, MySqlPool, PgPool, Row, raw_sql};
+use tokio::time::sleep;
 
 use crate::servers::{MYSQL, POSTGRES};
 use crate::stage::QUERY_TIMEOUT;
@@ -81,9 +84,42 @@ impl Database {
         on_pool!(self, |pool| {
             let mut tx = pool.begin().await?;
             raw_sql(AssertSqlSafe(sql)).execute(&mut *tx).await?;
-            tokio::time::sleep(hold).await;
+            sleep(hold).await;
             if commit { tx.commit().await } else { tx.rollback().await }
         })
+    }
+
+    /// Like [`Self::transact`], with a two-phase commit. The transaction stays prepared for `hold`.
+    pub async fn transact_prepared(&self, sql: &str, hold: Duration, commit: bool) -> sqlx::Result<()> {
+        let (kind, id) = (self.kind(), unique_suffix());
+        let prepare = kind.either(
+            format!("XA START '{id}'; {sql}; XA END '{id}'; XA PREPARE '{id}'"),
+            format!("BEGIN; {sql}; PREPARE TRANSACTION '{id}'"),
+        );
+        let end = |verb| kind.either(format!("XA {verb} '{id}'"), format!("{verb} PREPARED '{id}'"));
+        let both_phases = async {
+            on_pool!(self, |pool| {
+                let mut connection = pool.acquire().await?;
+                // After an error, the session may still be inside the transaction.
+                connection.close_on_drop();
+                raw_sql(AssertSqlSafe(prepare)).execute(&mut *connection).await?;
+                sleep(hold).await;
+                let end = end(if commit { "COMMIT" } else { "ROLLBACK" });
+                raw_sql(AssertSqlSafe(end)).execute(&mut *connection).await.map(drop)
+            })
+        };
+        let Err(error) = both_phases.await else { return Ok(()) };
+        // A prepared transaction outlives its session and a crash of the server, and keeps its locks.
+        let is_unknown = |error: sqlx::Error| {
+            error
+                .as_database_error()
+                .and_then(DatabaseError::code)
+                .is_some_and(|it| it == kind.either("XAE04", "42704"))
+        };
+        while !self.run(&end("ROLLBACK")).await.map_or_else(is_unknown, |()| true) {
+            sleep(hold).await;
+        }
+        Err(error)
     }
 
     /// Returns the first column of a query as text.

@@ -97,7 +97,8 @@ pub struct Entry {
 
 /// Returns the faults of `--short`: every failpoint, and a kill of each process and server. Exclusive mode
 /// gets one crash, one shutdown and one freeze, because every takeover waits for a lease. On PostgreSQL it
-/// also gets a kill of the server and a failover. On Kafka, every mode also loses a partition leader.
+/// also gets a kill of the server and a failover. Append-only mode gets the crash after a receipt.
+/// On Kafka, every mode also loses a partition leader.
 pub fn short(mode: Mode) -> Vec<Entry> {
     let is_short = |entry: &Entry| match mode {
         Mode::Competing | Mode::Ordered => {
@@ -111,6 +112,7 @@ pub fn short(mode: Mode) -> Vec<Entry> {
                 | Fault::KillServer(POSTGRES)
                 | Fault::PromoteReplica
         ),
+        Mode::AppendOnly => entry.fault == Fault::Point("receipt.after_commit"),
     };
     FAULTS
         .iter()
@@ -138,6 +140,8 @@ pub const FAULTS: &[Entry] = &[
     point("settle.before_update"),
     point("settle.after_update_before_commit"),
     point("settle.after_commit"),
+    point("receipt.after_commit"),
+    point("receipt.after_delete"),
     point("sweep.mid_batch"),
     point("sweep.after_commit"),
     point("consume.before_commit"),
@@ -200,8 +204,11 @@ impl Fault {
         }
     }
 
-    pub fn applies_to(self, database: Kind, broker: Broker) -> bool {
+    pub fn applies_to(self, database: Kind, broker: Broker, mode: Mode) -> bool {
         match self {
+            Self::Point(name) if name.starts_with("receipt.") => {
+                mode == Mode::AppendOnly && database == Kind::Mysql
+            }
             Self::KillServer(name) | Self::RestartServer(name) | Self::FreezeServer(name) => {
                 (name == RABBITMQ && broker == Broker::Rabbitmq) || name == database.server()
             }
@@ -259,7 +266,10 @@ mod tests {
             .filter_map(|entry| if let Fault::Point(name) = entry.fault { Some(name) } else { None })
             .collect();
 
-        assert_eq!(faults, consign_failpoint::POINTS.into_iter().collect());
+        assert_eq!(
+            faults,
+            consign_failpoint::POINTS.into_iter().chain(consign_failpoint::RECEIPT_POINTS).collect()
+        );
     }
 
     #[test]

@@ -32,6 +32,19 @@ pub enum Mode {
     Competing,
     Exclusive,
     Ordered,
+    /// Exclusive mode, with producers that write Debezium's table.
+    AppendOnly,
+}
+
+impl Mode {
+    pub fn has_leader(self) -> bool {
+        matches!(self, Self::Exclusive | Self::AppendOnly)
+    }
+
+    /// Adapts a query of `outbox_event`, so that it also finds the events of the append-only table.
+    pub fn query(self, sql: &str) -> String {
+        if self == Self::AppendOnly { sql.replace("outbox_event", "all_events") } else { sql.into() }
+    }
 }
 
 /// The paths of the program and its configs.

@@ -3,6 +3,9 @@
 //! Some transactions are rolled back on purpose, and their events must never be delivered. After an error,
 //! the outcome of COMMIT is unknown, so the producer looks it up in the ledger. Each producer has aggregates of its
 //! own, so the events of an aggregate commit in the order of their numbers.
+//!
+//! In append-only mode the producers write Debezium's table. Some of their transactions end late, and half of
+//! those use a two-phase commit (XA).
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,12 +19,16 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use crate::database::Database;
+use crate::fleet::Mode;
 
 const WRITERS: u64 = 4;
 const AGGREGATES_PER_WRITER: u64 = 25;
 /// Maximum number of events per transaction.
 const EVENTS_MAX: u64 = 20;
 const ROLLED_BACK_ONE_IN: u64 = 40;
+/// In append-only mode, one transaction in so many ends only after [`LATE`], and one in so many rolls back.
+const LATE_ONE_IN: u64 = 10;
+const LATE: Duration = Duration::from_millis(300);
 const PAUSE: Duration = Duration::from_millis(50);
 /// Number of steps in which a grant is released.
 const SLICES: u32 = 20;
@@ -34,6 +41,7 @@ pub struct Load {
 
 struct Shared {
     database: Database,
+    mode: Mode,
     permits: Semaphore,
     next: AtomicU64,
     granted: AtomicU64,
@@ -44,9 +52,10 @@ struct Shared {
 }
 
 impl Load {
-    pub fn start(database: Database, random: &mut Random) -> Self {
+    pub fn start(database: Database, mode: Mode, random: &mut Random) -> Self {
         let shared = Arc::new(Shared {
             database,
+            mode,
             permits: Semaphore::new(0),
             next: AtomicU64::new(1),
             granted: AtomicU64::new(0),
@@ -73,6 +82,14 @@ impl Load {
                 sleep(time / SLICES).await;
             }
         });
+    }
+
+    /// Commits further events in one transaction, so that they appear as a backlog.
+    pub async fn write_at_once(&self, events: u64, random: &mut Random) {
+        self.shared.granted.fetch_add(events, Ordering::SeqCst);
+        let numbers = self.shared.numbers(events);
+        self.shared.commit(WRITERS, numbers.clone(), random).await;
+        self.shared.committed().extend(numbers);
     }
 
     pub fn granted(&self) -> u64 {
@@ -132,15 +149,16 @@ impl Shared {
                 permit.forget();
                 events += 1;
             }
-            if random.below(ROLLED_BACK_ONE_IN) == 0 {
+            let append_only = self.mode == Mode::AppendOnly;
+            if random.below(if append_only { LATE_ONE_IN } else { ROLLED_BACK_ONE_IN }) == 0 {
                 let numbers = self.numbers(events);
                 // An error also rolls the transaction back.
-                if self.insert(writer, numbers, false).await.is_ok() {
+                if self.insert(writer, numbers, false, &mut random).await.is_ok() {
                     self.rolled_back.fetch_add(events, Ordering::SeqCst);
                 }
             }
             let numbers = self.numbers(events);
-            self.commit(writer, numbers.clone()).await;
+            self.commit(writer, numbers.clone(), &mut random).await;
             self.committed().extend(numbers);
         }
     }
@@ -151,8 +169,8 @@ impl Shared {
     }
 
     /// Retries until the events are known to be committed.
-    async fn commit(&self, writer: u64, numbers: Range<u64>) {
-        while self.insert(writer, numbers.clone(), true).await.is_err() {
+    async fn commit(&self, writer: u64, numbers: Range<u64>, random: &mut Random) {
+        while self.insert(writer, numbers.clone(), true, random).await.is_err() {
             self.unknown.fetch_add(1, Ordering::SeqCst);
             sleep(PAUSE).await;
             let count = format!("SELECT COUNT(*) FROM ledger WHERE number = {}", numbers.start);
@@ -168,23 +186,46 @@ impl Shared {
         }
     }
 
-    async fn insert(&self, writer: u64, numbers: Range<u64>, commit: bool) -> sqlx::Result<()> {
+    async fn insert(
+        &self,
+        writer: u64,
+        numbers: Range<u64>,
+        commit: bool,
+        random: &mut Random,
+    ) -> sqlx::Result<()> {
+        let append_only = self.mode == Mode::AppendOnly;
+        // The multiplication spreads the keys as random UUIDs are spread.
+        let uuid =
+            |number: u64| format!("{:08x}-0000-4000-8000-{number:012}", number * 0x9e37_79b1 % (1 << 32));
+        let id = |number| if append_only { uuid(number) } else { format!("e-{number:09}") };
+        let (table, rest) = if append_only {
+            ("outboxevent (id, aggregateid, type, payload, aggregatetype)", "'Order'")
+        } else {
+            (
+                "outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)",
+                "'NEW', CURRENT_TIMESTAMP(6), CURRENT_TIMESTAMP(6)",
+            )
+        };
         let rows = |row: &dyn Fn(u64) -> String| numbers.clone().map(row).collect::<Vec<_>>().join("), (");
         let orders = rows(&|number| format!("{number}, {}, {}", user(number), amount(number)));
         let events = rows(&|number| {
-            let (user, amount, now) = (user(number), amount(number), "CURRENT_TIMESTAMP(6)");
+            let (user, amount) = (user(number), amount(number));
             let payload = format!(r#"{{"number": {number}, "userId": {user}, "amount": {amount}}}"#);
             let aggregate = format!("{writer}-{}", number % AGGREGATES_PER_WRITER);
-            format!("'e-{number:09}', '{aggregate}', 'OrderPaid', '{payload}', 'NEW', {now}, {now}")
+            format!("'{}', '{aggregate}', 'OrderPaid', '{payload}', {rest}", id(number))
         });
-        let ledger = rows(&|number| format!("{number}, 'e-{number:09}'"));
+        let ledger = rows(&|number| format!("{number}, '{}'", id(number)));
         let sql = format!(
             "INSERT INTO purchase_order (number, user_id, amount) VALUES ({orders});
-             INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
-             VALUES ({events});
+             INSERT INTO {table} VALUES ({events});
              INSERT INTO ledger (number, event_id) VALUES ({ledger})"
         );
-        self.database.transact(&sql, Duration::ZERO, commit).await
+        // Every rollback is late, so that a leader has time to read its rows by mistake.
+        let late = append_only && (!commit || random.below(LATE_ONE_IN) == 0);
+        if late && random.below(2) == 0 {
+            return self.database.transact_prepared(&sql, LATE, commit).await;
+        }
+        self.database.transact(&sql, if late { LATE } else { Duration::ZERO }, commit).await
     }
 }
 

@@ -55,7 +55,7 @@ struct Arguments {
     /// Number of rounds.
     #[arg(long, default_value_t = 1)]
     rounds: u64,
-    /// Number of events per round and mode, at least 1000.
+    /// Number of events per round and mode, at least 1000. With --short, the modes share them.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1000..))]
     events: u64,
     /// Inject only this fault. May be repeated.
@@ -67,7 +67,7 @@ struct Arguments {
     /// The broker. Kafka runs as a cluster of three nodes.
     #[arg(long, value_enum, default_value = "rabbitmq")]
     broker: Broker,
-    /// Run only this relay mode. May be repeated [default: competing and exclusive; for Kafka, also ordered].
+    /// Run only this relay mode. May be repeated [default: all for Kafka; all but ordered for RabbitMQ].
     #[arg(long, value_enum)]
     mode: Vec<Mode>,
     /// Inject only the failpoints and a kill of each process and server.
@@ -98,12 +98,17 @@ async fn run(arguments: &Arguments) -> Result<bool> {
     let _alone = lock_servers(&arguments.services)?;
     let faults = chosen(&arguments.only)?;
     let database = arguments.database.unwrap_or(Kind::Mysql);
-    if let Some(entry) = faults
-        .iter()
-        .find(|entry| !arguments.only.is_empty() && !entry.fault.applies_to(database, arguments.broker))
-    {
+    let modes: &[Mode] = match (arguments.mode.as_slice(), arguments.broker) {
+        ([], Broker::Rabbitmq) => &[Mode::Competing, Mode::Exclusive, Mode::AppendOnly],
+        ([], Broker::Kafka) => &[Mode::Competing, Mode::Exclusive, Mode::AppendOnly, Mode::Ordered],
+        (chosen, _) => chosen,
+    };
+    let applies =
+        |entry: &Entry| modes.iter().any(|&mode| entry.fault.applies_to(database, arguments.broker, mode));
+    if let Some(entry) = faults.iter().find(|entry| !arguments.only.is_empty() && !applies(entry)) {
         bail!(
-            "the fault `{}` does not apply to {} with this broker: choose another --database or --broker",
+            "the fault `{}` does not apply to {} with this broker and mode: choose another --database, --broker \
+             or --mode",
             entry.name,
             database.server()
         );
@@ -111,11 +116,6 @@ async fn run(arguments: &Arguments) -> Result<bool> {
     let seed = match arguments.seed {
         Some(seed) => seed,
         None => u64::from(u32::from_le_bytes(random_bytes())),
-    };
-    let modes: &[Mode] = match (arguments.mode.as_slice(), arguments.broker) {
-        ([], Broker::Rabbitmq) => &[Mode::Competing, Mode::Exclusive],
-        ([], Broker::Kafka) => &[Mode::Competing, Mode::Exclusive, Mode::Ordered],
-        (chosen, _) => chosen,
     };
     let mut outcome = Outcome::default();
     for round in 0..arguments.rounds {
@@ -165,7 +165,7 @@ fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Setup, Mode), s
     // One short run covers both databases.
     let usual = if arguments.short && mode == Mode::Exclusive { Kind::Postgres } else { Kind::Mysql };
     let database = arguments.database.unwrap_or(usual);
-    let faults = faults.iter().filter(|entry| entry.fault.applies_to(database, arguments.broker));
+    let faults = faults.iter().filter(|entry| entry.fault.applies_to(database, arguments.broker, mode));
     let here = |place: Setup| faults.clone().filter(move |entry| entry.fault.place() == place).copied();
     let mut random = Random::new(seed);
     // Each pass injects all faults in a new random order.
@@ -183,7 +183,7 @@ fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Setup, Mode), s
     let others = Setup::ALL.iter().filter(|&&other| other != Setup::Usual && here(other).next().is_some());
     let (others, usual) = (others.count() as u64, here(Setup::Usual).next().is_some());
     let events = match place {
-        Setup::Usual if arguments.short && mode == Mode::Exclusive => arguments.events / 5,
+        Setup::Usual if arguments.short => arguments.events / 5 * if mode.has_leader() { 1 } else { 3 },
         Setup::Usual => arguments.events - arguments.events / 10 * others,
         _ if usual => arguments.events / 10,
         _ => arguments.events / others,

@@ -142,8 +142,7 @@ async fn inject_faults(stage: &mut Stage, plan: &Plan) -> Result<Injected> {
         }
         eprintln!(", {} events", stage.load.committed());
     }
-    let rest = stage.spare();
-    stage.load.grant(rest, spread(rest));
+    stage.load.grant(stage.spare(), Duration::ZERO);
     Ok((injected, recovery))
 }
 
@@ -156,6 +155,8 @@ fn spread(events: u64) -> Duration {
 /// Waits until all events are processed, stops the processes and runs the audit.
 async fn conclude(stage: &mut Stage) -> Result<Findings> {
     let acknowledged = stage.load.finish(FINISH_LIMIT).await?;
+    // An event that committed late may have been missed by the earlier checks.
+    stage.finished = 1;
     stage.recovered().await?;
     stage.fleet.stop()?;
     let reading = async {

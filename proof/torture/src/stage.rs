@@ -13,7 +13,7 @@ use consign_testkit::servers::{address, with_address, with_database};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::database::Database;
+use crate::database::{Database, Kind};
 use crate::fault::Setup;
 use crate::fleet::{Fleet, Mode, Paths};
 use crate::kafka::Cluster;
@@ -41,6 +41,23 @@ CREATE INDEX idx_number ON effect (number);
 CREATE TABLE copy (id SERIAL, event_id VARCHAR(64) NOT NULL, body TEXT NOT NULL, marked BOOL NOT NULL DEFAULT FALSE,
     partition_number INT NOT NULL DEFAULT 0, resent BOOL NOT NULL DEFAULT FALSE);
 CREATE INDEX idx_event ON copy (event_id);";
+
+/// Returns the SQL for Debezium's table, and for a view that gives each committed event the status and payload
+/// that it would have in an ordinary outbox. An event that is in neither table counts as SENT.
+pub fn append_only_tables(kind: Kind) -> String {
+    let [uuid, json, object] =
+        kind.either(["CHAR(36)", "JSON", "JSON_OBJECT"], ["uuid", "jsonb", "jsonb_build_object"]);
+    format!(
+        "CREATE TABLE outboxevent (id {uuid} PRIMARY KEY, aggregatetype VARCHAR(255) NOT NULL,
+            aggregateid VARCHAR(255) NOT NULL, type VARCHAR(255) NOT NULL, payload {json});
+        CREATE VIEW all_events AS
+        SELECT ledger.event_id, CASE WHEN outboxevent.id IS NULL THEN COALESCE(status, 'SENT') ELSE 'NEW' END AS status,
+            {object}('number', number, 'userId', user_id, 'amount', amount) AS payload
+        FROM ledger JOIN purchase_order USING (number) LEFT JOIN outbox_event USING (event_id)
+        LEFT JOIN outboxevent ON outboxevent.id = {};",
+        kind.either("ledger.event_id", "CAST(ledger.event_id AS uuid)")
+    )
+}
 
 /// Counts, by outbox status, the events in a range of numbers that are not yet both sent and applied. A count under SENT
 /// means that no consumer has applied those events.
@@ -108,7 +125,7 @@ pub struct Stage {
     events: u64,
     folder: TempDir,
     /// All events below this number are known to be sent and applied.
-    finished: u64,
+    pub finished: u64,
 }
 
 impl Stage {
@@ -150,10 +167,15 @@ impl Stage {
             folder: folder.path().into(),
         };
         run(program, &["migrate"], &paths.relay_config).await?;
+        if mode == Mode::AppendOnly {
+            database.run(&append_only_tables(kind)).await?;
+            // The producers may write before the first relay could adopt the empty table.
+            run(program, &["adopt", "--existing-rows", "publish"], &paths.relay_config).await?;
+        }
         run(program, &["topology", "apply"], &paths.relay_config).await?;
         let declared = Instant::now();
         let fleet = Fleet::start(paths, RELAYS, CONSUMERS)?;
-        let load = Load::start(database.clone(), &mut random);
+        let load = Load::start(database.clone(), mode, &mut random);
         Ok(Self {
             name,
             database,
@@ -178,8 +200,11 @@ impl Stage {
     pub async fn recovered(&mut self) -> Result<f64> {
         let started = Instant::now();
         let end = self.load.next_number();
-        let query =
-            UNFINISHED.replace(":first", &self.finished.to_string()).replace(":end", &end.to_string());
+        let query = self
+            .mode
+            .query(UNFINISHED)
+            .replace(":first", &self.finished.to_string())
+            .replace(":end", &end.to_string());
         let mut last_report = started;
         loop {
             self.fleet.tend()?;
@@ -237,7 +262,15 @@ async fn run(program: &Path, words: &[&str], config: &Path) -> Result<()> {
 }
 
 fn config(name: &str, store: &str, broker: &str, plan: &Plan) -> String {
-    let mode = format!("{:?}", plan.mode).to_lowercase();
+    // Small limits make a backlog of a thousand events large enough for receipts.
+    let (mode, limits, outbox) = match plan.mode {
+        Mode::AppendOnly => (
+            "exclusive".into(),
+            "batch_rows = 50\nheld_rows = 150",
+            "[[outbox]]\n[outbox.append_only]\ntable = \"outboxevent\"",
+        ),
+        mode => (format!("{mode:?}").to_lowercase(), "batch_rows = 200", ""),
+    };
     let slowness = plan.broker.slowness();
     let (lease, partition_lease) = (2 * slowness, 3 * slowness);
     let store = with_database(store, name);
@@ -245,10 +278,12 @@ fn config(name: &str, store: &str, broker: &str, plan: &Plan) -> String {
         r#"[store]
 url = "{store}"
 
+{outbox}
+
 [relay]
 mode = "{mode}"
 partition_lease_seconds = {partition_lease}
-batch_rows = 200
+{limits}
 lease_seconds = {lease}
 publish_deadline_seconds = {slowness}
 margin_seconds = {slowness}

@@ -65,6 +65,7 @@ pub fn server(site: &Site, service: Service, program: &Program) -> Result<Comman
     command.args(["--unix-socket-directories=", "--jit=off", "--wal-keep-size=256MB"]);
     command.args(["--shared-buffers=512MB", "--max-connections=500", "--timezone=UTC"]);
     command.args(std::env::var(WAL_LEVEL).map(|level| format!("--wal-level={level}")));
+    command.arg("--max-prepared-transactions=16");
     if service.tls_port(site.port_base).is_some() {
         command.args(["--ssl=on", &format!("--ssl-cert-file={}/server.pem", tls.display())]);
         command.arg(format!("--ssl-key-file={}/server.key", tls.display()));

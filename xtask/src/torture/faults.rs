@@ -11,7 +11,7 @@ const CATALOGUE: &str = include_str!("../../../docs/internals/proof/faults.md");
 /// The source file that defines the torture's faults.
 const FAULTS: &str = "proof/torture/src/fault.rs";
 /// The expected number of faults for each id prefix.
-const KINDS: [(char, usize); 4] = [('F', 16), ('D', 22), ('B', 29), ('E', 18)];
+const KINDS: [(char, usize); 4] = [('F', 17), ('D', 23), ('B', 29), ('E', 18)];
 
 #[derive(Debug, PartialEq, Eq)]
 struct Fault {
@@ -152,7 +152,7 @@ mod tests {
 
         let findings = findings(&faults, |file| std::fs::read_to_string(workspace::root().join(file)).ok());
 
-        assert_eq!(faults.len(), 85);
+        assert_eq!(faults.len(), 87);
         assert_eq!(findings, [""; 0]);
     }
 

@@ -222,7 +222,9 @@ impl<D: Backend> AppendOnlyOutbox<D> {
             may.then(|| leased.receipt(keys)).flatten().inspect(|_| term.has_receipts = true)
         };
         let passed = if let Some(receipt) = receipt {
-            (self.intake.execute(receipt).await? == 1).then(Vec::new)
+            let is_written = self.intake.execute(receipt).await? == 1;
+            failpoint::pass("receipt.after_commit");
+            is_written.then(Vec::new)
         } else {
             drop(writing);
             leased.remove(keys, Removal::Delete).await?

@@ -3,7 +3,7 @@
 use consign_testkit::{mysql, postgres};
 
 use super::*;
-use crate::stage::TABLES;
+use crate::stage::{TABLES, append_only_tables};
 
 /// The parts of consign's tables that the audit reads.
 const PRODUCT: &str = "
@@ -38,7 +38,15 @@ async fn findings(damage: &str) -> Findings {
 
 async fn findings_in(mode: Mode, damage: &str) -> Findings {
     let audit = async |database: Database| {
-        database.run(&format!("{TABLES} {PRODUCT} {HEALTHY} {damage}")).await.expect("the SQL is valid");
+        // The view of append-only mode joins UUIDs.
+        let (more, id) = match mode {
+            Mode::AppendOnly => (append_only_tables(database.kind()), "'00000000-0000-4000-8000-00000000000"),
+            _ => (String::new(), "'e-"),
+        };
+        database
+            .run(&format!("{TABLES} {PRODUCT} {more} {HEALTHY} {damage}").replace("'e-", id))
+            .await
+            .expect("the SQL is valid");
         query_findings(&database, mode).await.expect("the audit queries succeed")
     };
     let (mysql, postgres) =
@@ -78,6 +86,16 @@ async fn exclusive_mode_explains_one_unlogged_duplicate_with_the_repeat_header()
 
     assert_eq!(findings_in(Mode::Exclusive, copies).await.unexplained_duplicates, 2);
     assert_eq!(findings(copies).await.unexplained_duplicates, 3);
+}
+
+#[tokio::test]
+async fn append_only_mode_finds_rows_that_are_left_and_rows_that_were_deleted_without_a_copy() {
+    let damage = "DELETE FROM outbox_event; DELETE FROM copy WHERE event_id = 'e-2';
+        INSERT INTO outboxevent VALUES ('e-1', 'Order', '1', 'OrderPaid', '{}')";
+
+    let found = findings_in(Mode::AppendOnly, damage).await;
+
+    assert_eq!((found.unfinished, found.sent_unseen), (1, 1));
 }
 
 #[tokio::test]

@@ -81,7 +81,7 @@ async fn observe(
         reacted.context("the cluster did not replace the stopped leader")?;
     }
     let count = async |status: &str| {
-        let events = "SELECT COUNT(*) FROM ledger JOIN outbox_event USING (event_id)";
+        let events = stage.mode.query("SELECT COUNT(*) FROM ledger JOIN outbox_event USING (event_id)");
         stage.database.number(&format!("{events} WHERE number >= {first} AND status {status}")).await
     };
     let (sent, waiting) = (count("= 'SENT'").await?, count("<> 'SENT'").await?);

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use consign_testkit::process::Signal;
 use tokio::time::{Instant, sleep};
 
-use crate::fleet::{Mode, Role};
+use crate::fleet::Role;
 use crate::stage::Stage;
 
 /// Time limit for a process to reach its failpoint or to shut down.
@@ -14,6 +14,9 @@ const EFFECT_LIMIT: Duration = Duration::from_mins(1);
 /// Events to write per attempt to reach a failpoint. The number of attempts depends on chance and on the
 /// machine, so these events may exceed the round's total.
 const EVENTS_PER_ATTEMPT: u64 = 10;
+/// A leader writes receipts only in a backlog, and a new leader first moves some rows to the retry table.
+const BACKLOG: u64 = 600;
+const BACKLOG_INTERVAL: Duration = Duration::from_secs(4);
 /// Longer than the row lease (2 s) and the leader lease (3 s). Scaled for Kafka, it also outlasts a consumer's session.
 const FROZEN: Duration = Duration::from_millis(3500);
 const STORM_KILLS: u64 = 60;
@@ -58,7 +61,7 @@ pub async fn crash(stage: &mut Stage, point: &'static str) -> Result<()> {
     let reached = if unit == "sweep" {
         leave_rows_to_sweep(stage, slot).await?
     } else {
-        feed_until_aborted(stage, slot, EFFECT_LIMIT).await?
+        feed_until_aborted(stage, slot, EFFECT_LIMIT, unit == "receipt").await?
     };
     ensure!(reached, "the failpoint was not reached within {EFFECT_LIMIT:?}");
     Ok(())
@@ -76,10 +79,10 @@ async fn leave_rows_to_sweep(stage: &mut Stage, slot: usize) -> Result<bool> {
         for &other in &others {
             let point = format!("publish.after_outcome=abort@{}", stage.random.between(1, 3));
             stage.fleet.replace(other, Some(&point))?;
-            let aborted = feed_until_aborted(stage, other, EFFECT_LIMIT).await?;
+            let aborted = feed_until_aborted(stage, other, EFFECT_LIMIT, false).await?;
             ensure!(aborted, "the relay did not complete a publish within {EFFECT_LIMIT:?}");
         }
-        if feed_until_aborted(stage, slot, SWEPT_WITHIN * stage.broker.slowness()).await? {
+        if feed_until_aborted(stage, slot, SWEPT_WITHIN * stage.broker.slowness(), false).await? {
             return Ok(true);
         }
     }
@@ -87,22 +90,25 @@ async fn leave_rows_to_sweep(stage: &mut Stage, slot: usize) -> Result<bool> {
 }
 
 /// Writes events until the process in `slot` aborts at its failpoint. Returns false on timeout.
-async fn feed_until_aborted(stage: &mut Stage, slot: usize, limit: Duration) -> Result<bool> {
+async fn feed_until_aborted(stage: &mut Stage, slot: usize, limit: Duration, backlog: bool) -> Result<bool> {
     // A standby relay reaches no failpoint, so freeze the other relays to make this one the leader.
     let mut others = stage.fleet.slots(Role::Relay);
-    let must_lead = stage.mode == Mode::Exclusive && others.contains(&slot);
+    let must_lead = stage.mode.has_leader() && others.contains(&slot);
     others.retain(|&other| must_lead && other != slot);
     others.iter().try_for_each(|&other| stage.fleet.signal(other, Signal::STOP))?;
-    let reached = feed(stage, slot, limit).await?;
+    let reached = feed(stage, slot, limit, backlog).await?;
     others.iter().try_for_each(|&other| stage.fleet.signal(other, Signal::CONT))?;
     Ok(reached)
 }
 
-async fn feed(stage: &mut Stage, slot: usize, limit: Duration) -> Result<bool> {
+async fn feed(stage: &mut Stage, slot: usize, limit: Duration, backlog: bool) -> Result<bool> {
     const ATTEMPT_INTERVAL: Duration = Duration::from_millis(200);
     let started = Instant::now();
     while started.elapsed() < limit {
-        if stage.fleet.aborted(slot, ATTEMPT_INTERVAL).await? {
+        if backlog {
+            stage.load.write_at_once(BACKLOG, &mut stage.random).await;
+        }
+        if stage.fleet.aborted(slot, if backlog { BACKLOG_INTERVAL } else { ATTEMPT_INTERVAL }).await? {
             return Ok(true);
         }
         stage.load.grant(EVENTS_PER_ATTEMPT, ATTEMPT_INTERVAL);

@@ -92,7 +92,12 @@ pub async fn read_only(Stage { server, .. }: &mut Stage) -> Result<()> {
 pub async fn locked_rows(stage: &mut Stage) -> Result<()> {
     let in_flight = if stage.mode == Mode::Exclusive { "NEW" } else { "SENDING" };
     let lock = format!("SELECT event_id FROM outbox_event WHERE status = '{in_flight}' LIMIT 200 FOR UPDATE");
-    Ok(stage.database.transact(&lock, FAULT_DURATION, false).await?)
+    let lock = if stage.mode == Mode::AppendOnly {
+        "SELECT id FROM outboxevent LIMIT 200 FOR UPDATE"
+    } else {
+        &lock
+    };
+    Ok(stage.database.transact(lock, FAULT_DURATION, false).await?)
 }
 
 async fn control(stage: &Stage, arguments: &[&str]) -> Result<()> {

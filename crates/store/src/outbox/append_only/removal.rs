@@ -245,6 +245,7 @@ impl Leased {
             if self.remove(&rows, Removal::Delete).await?.is_none() {
                 break;
             }
+            failpoint::pass("receipt.after_delete");
             self.intake.execute(self.layout.query(sql::RECEIPT_DELETE, &[]).set("id", id)).await?;
             after = id;
         }
