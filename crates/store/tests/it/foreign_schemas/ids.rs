@@ -160,6 +160,21 @@ impl Shop {
         }
     }
 
+    /// Asserts that the start of an id finds its events, and that wildcards find none.
+    async fn assert_found_by_prefix(&self) {
+        let form = self.form;
+        let (prefix, mut numbers) = match form {
+            Form::Number => ("orders-2", [2].into_iter().chain(20..30).chain(200..300).collect()),
+            _ => ("0190A1B2-c3d4-7e5f-8000-00000000001", (0x10..0x20).collect::<Vec<_>>()),
+        };
+        for prefix in [prefix, "0190a1b2_", "%", "orders-02"] {
+            let found = self.outbox.find_by_prefix(prefix, None, 111).await.unwrap().items.into_iter();
+            let found: BTreeSet<_> = found.map(|found| found.event.event_id).collect();
+            let wanted = self.names(std::mem::take(&mut numbers));
+            assert_eq!(found, wanted.into_iter().collect(), "{form:?} {prefix}");
+        }
+    }
+
     /// Inserts events numbered from 1, all due at the same time, round-robin over `aggregates`.
     async fn insert(&self, events: usize, aggregates: usize) {
         let due = self.site.ago(Duration::from_mins(1));
@@ -283,16 +298,7 @@ async fn the_event_lifecycle_works_with_every_id_type(place: Place) {
             let found = outbox.dead_event(&EventId::stored(malformed)).await;
             assert_eq!(found, Ok(None), "{form:?} {malformed:?}");
         }
-        let (prefix, mut numbers) = match form {
-            Form::Number => ("orders-2", [2].into_iter().chain(20..30).chain(200..300).collect()),
-            _ => ("0190A1B2-c3d4-7e5f-8000-00000000001", (0x10..0x20).collect::<Vec<_>>()),
-        };
-        for prefix in [prefix, "0190a1b2_", "%", "orders-02"] {
-            let found = outbox.find_by_prefix(prefix, None, 111).await.unwrap().items.into_iter();
-            let found: BTreeSet<_> = found.map(|found| found.event.event_id).collect();
-            let wanted = shop.names(std::mem::take(&mut numbers));
-            assert_eq!(found, wanted.into_iter().collect(), "{form:?} {prefix}");
-        }
+        shop.assert_found_by_prefix().await;
         let ids = events(&listed);
         assert_eq!(outbox.requeue_dead(&ids[..1], &audit).await, Ok(ids[..1].to_vec()), "{form:?}");
         assert_eq!(outbox.discard(&ids, &audit).await, Ok(ids.clone()), "{form:?}");
