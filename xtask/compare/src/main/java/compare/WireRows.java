@@ -49,7 +49,8 @@ final class WireRows {
                     "h":0.1234567890123456789}""", true),
             new Sample("nulls", "47", 47L,
                     "{\"a\":null,\"b\":[null,1],\"c\":[null],\"d\":[{\"x\":1},{\"y\":2,\"z\":null}]}", true),
-            new Sample("uneven objects", "54", 54L, "{\"d\":[{\"x\":1},{\"y\":2,\"z\":null}]}", true),
+            // One object has all fields, in one order. Otherwise Debezium takes their order from a HashSet.
+            new Sample("uneven objects", "54", 54L, "{\"d\":[{\"x\":1},{\"x\":3,\"y\":2,\"z\":null}]}", true),
             new Sample("mixed numbers", "55", 55L, "{\"prices\":[1.5,2]}", true),
             new Sample("empty object", "48", 48L, "{}", true),
             new Sample("array", "49", 49L, "[1, 2, 3]", true),
