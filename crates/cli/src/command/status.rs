@@ -63,9 +63,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 }
 
 async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
-    let mut outboxes = Vec::new();
-    let mut orders = Vec::new();
-    let mut notes = Vec::new();
+    let (mut outboxes, mut orders, mut notes) = (Vec::new(), Vec::new(), Vec::new());
     let (mut stuck, mut effects, mut waiting_events) = (Vec::new(), Vec::new(), Vec::new());
     for outbox in &config.outboxes {
         let name = &outbox.name;
