@@ -36,7 +36,7 @@ async fn the_example_publishes_the_record_that_its_readme_shows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_column_chooses_the_partition_and_an_event_for_a_missing_partition_is_dead() {
+async fn a_column_chooses_the_partition_and_an_event_for_a_missing_partition_fails() {
     let format = "tombstone_on_empty_payload = true\npartition_header = 'eventType'";
     let shop = shop(&[("expand_json_payload = true", format)]).await;
     let mut program = shop.start().await;
@@ -45,9 +45,13 @@ async fn a_column_chooses_the_partition_and_an_event_for_a_missing_partition_is_
         .await;
 
     shop.until(PATIENCE, WAITING, 0).await;
-    shop.until(PATIENCE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD'", 1).await;
+    shop.until(
+        PATIENCE,
+        "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%has no partition 12%'",
+        1,
+    )
+    .await;
     program.drain(PATIENCE).await;
-    assert_contains(&shop.lines("SELECT last_error FROM outbox_event").await[0], &["has no partition 12"]);
     let [record] = &shop.records(".order")[..] else { panic!("the topic must have one record") };
     assert!(record["partition"] == 11 && record["payload"].is_null(), "{record}");
     assert_eq!(header(record, "eventType"), None);
