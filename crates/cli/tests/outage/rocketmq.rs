@@ -245,15 +245,21 @@ async fn a_check_back_commits_a_transaction_whose_end_reached_another_proxy() {
         connected().await;
         let refused = producer.end(half, resolution, Instant::now() + ANSWER).await.unwrap_err();
         let orphans = producer.orphans();
-        let question = loop {
+        loop {
             let question =
                 timeout(DEADLINE, orphans.next()).await.expect("the broker sends a check-back").unwrap();
             // The broker may repeat the check-back for the previous message.
             if question.message_id == id {
-                break question;
+                match question.answer(resolution, Instant::now() + ANSWER).await {
+                    // A stalled proxy forgets a check-back before the answer arrives. The broker then asks again.
+                    Err(error) if error.to_string().contains("transaction data") => {}
+                    answered => {
+                        answered.unwrap();
+                        break;
+                    }
+                }
             }
-        };
-        question.answer(resolution, Instant::now() + ANSWER).await.unwrap();
+        }
 
         assert!(refused.to_string().contains("transaction data"), "{refused}");
     }
