@@ -122,7 +122,7 @@ async fn advance(duration: Duration) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_idle_relay_claims_about_every_80_milliseconds() {
+async fn an_idle_relay_claims_about_every_90_milliseconds() {
     let running = Running::start(Semaphore::MAX_PERMITS / 2);
     advance(Duration::from_secs(10)).await;
     let before = running.claims();
@@ -130,7 +130,7 @@ async fn an_idle_relay_claims_about_every_80_milliseconds() {
     advance(Duration::from_mins(1)).await;
 
     let claims = running.claims() - before;
-    assert!((700..=751).contains(&claims), "{claims} claims in a minute");
+    assert!((620..=667).contains(&claims), "{claims} claims in a minute");
     running.stop().await;
 }
 

@@ -78,7 +78,7 @@ impl Default for RelaySettings {
             lease: Duration::from_secs(30),
             publish: PublishLimits { deadline: Duration::from_secs(15), margin: Duration::from_secs(5) },
             poll_min: Duration::from_millis(5),
-            poll_max: Duration::from_millis(80),
+            poll_max: Duration::from_millis(90),
             settle_linger: Duration::from_millis(50),
             sweep_every: Duration::from_secs(2),
             sweep_rows: 500,

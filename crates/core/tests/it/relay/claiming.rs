@@ -93,7 +93,7 @@ fn a_claim_that_only_put_rows_off_is_followed_by_the_next_at_once() {
 }
 
 #[test]
-fn idle_polling_slows_down_from_5_milliseconds_to_80() {
+fn idle_polling_slows_down_from_5_milliseconds_to_90() {
     let mut harness = Harness::with_defaults();
     let mut pauses = Vec::new();
 
@@ -105,7 +105,7 @@ fn idle_polling_slows_down_from_5_milliseconds_to_80() {
 
     assert!(pauses[0] <= millis(10), "{pauses:?}");
     assert!(pauses.is_sorted(), "{pauses:?}");
-    assert_eq!(*pauses.last().unwrap(), millis(80));
+    assert_eq!(*pauses.last().unwrap(), millis(90));
 }
 
 #[test]
