@@ -158,7 +158,9 @@ pub fn pause(site: &Site, service: Service) -> Result<()> {
     let _lock = site.lock_service(service)?;
     let leader = running(site, service)?;
     leader.signal_all(Signal::STOP)?;
-    ensure!(until(END_LIMIT, || leader.is_paused()), "{}: some processes were not suspended", service.name());
+    // A child that was forked between the listing and its parent's signal needs another round.
+    let is_paused = until(END_LIMIT, || leader.signal_all(Signal::STOP).is_ok() && leader.is_paused());
+    ensure!(is_paused, "{}: some processes were not suspended", service.name());
     progress(&format!("{}: paused", service.name()));
     Ok(())
 }
