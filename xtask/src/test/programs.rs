@@ -58,6 +58,8 @@ pub struct Finished {
     pub passed: u64,
     pub took: Duration,
     pub failure: Option<String>,
+    /// The start of each panic message, which names the test.
+    pub panics: Vec<String>,
 }
 
 /// Returns the cargo setting that starts test binaries through [`launch`].
@@ -153,7 +155,8 @@ impl Program {
             Ok(status) => Some(status.to_string()),
             Err(error) => Some(format!("cannot run {}: {error}", self.path.display())),
         };
-        Finished { name: self.name.clone(), passed: passed(&output_text), took, failure }
+        let panics = if failure.is_some() { panics(&output_text) } else { Vec::new() };
+        Finished { name: self.name.clone(), passed: passed(&output_text), took, failure, panics }
     }
 }
 
@@ -211,9 +214,28 @@ fn passed(output_text: &str) -> u64 {
     output_text.lines().filter_map(count).sum()
 }
 
+/// Returns the first lines of the first panics in the output.
+fn panics(output_text: &str) -> Vec<String> {
+    const PANICS_MAX: usize = 5;
+    const LINES_MAX: usize = 4;
+    const WIDTH_MAX: usize = 300;
+    let lines: Vec<&str> = output_text.lines().collect();
+    let starts = (0..lines.len()).filter(|&at| lines[at].contains(" panicked at ")).take(PANICS_MAX);
+    let message = |start: usize| lines[start..].iter().take(LINES_MAX).take_while(|line| !line.is_empty());
+    starts.flat_map(message).map(|line| line.chars().take(WIDTH_MAX).collect()).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn panic_messages_are_cut_out_of_the_output() {
+        let output =
+            "test a ... FAILED\n\nthread 'a' (7) panicked at a.rs:1:1:\ntimed out\n\nfailures:\n    a\n";
+
+        assert_eq!(panics(output), ["thread 'a' (7) panicked at a.rs:1:1:", "timed out"]);
+    }
 
     #[test]
     fn program_round_trips_through_the_list() {

@@ -43,11 +43,15 @@ impl Summary {
         self.programs.sort_by_key(|program| std::cmp::Reverse(program.took));
         // Omit binaries that ran no tests, unless they failed.
         let shown = self.programs.iter().filter(|program| program.passed > 0 || program.failure.is_some());
-        for Finished { name, passed, took, failure } in shown {
+        for Finished { name, passed, took, failure, .. } in shown {
             println!("{name:<34} {:>7.1} s  {passed:>5} passed  {}", took.as_secs_f64(), verdict(failure));
         }
         for (name, took, failure) in &self.rows {
             println!("{name:<34} {:>7.1} s  {}", took.as_secs_f64(), verdict(failure));
+        }
+        // CI systems often keep only the end of a long log.
+        for line in self.programs.iter().flat_map(|program| &program.panics) {
+            println!("FAILURE:  {line}");
         }
         if !servers.used.is_empty() {
             println!("servers:  {}", servers.used.join(", "));
