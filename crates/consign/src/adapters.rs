@@ -69,9 +69,10 @@ pub enum AnyDestination {
 
 impl Destination for AnyDestination {
     async fn publish(&self, lane: PublishMode, publish: Publish) -> Outcome {
-        on_each!(self, destination => destination.publish(lane, publish).await,
+        // Boxed, so that each publish allocates the size of its own adapter's future and not that of the largest.
+        on_each!(self, destination => Box::pin(destination.publish(lane, publish)).await,
             #[cfg(feature = "http")]
-            [Self::Http(effects)] => effects.publish(lane, publish).await)
+            [Self::Http(effects)] => Box::pin(effects.publish(lane, publish)).await)
     }
 
     async fn readiness_after(&self, known: &Readiness) -> Readiness {
