@@ -37,9 +37,12 @@ pub mod rabbitmq;
 pub mod rocketmq;
 
 /// Declares the destination types. A type with `if "feature"` has its keys in every build, but can be used
-/// only in a build with that cargo feature.
+/// only in a build with that cargo feature. `window` raises the default of `relay.window`.
 macro_rules! brokers {
-    ($($name:literal => $variant:ident($config:ty) in $module:ident reads $reads:ident $(if $feature:literal)?,)*) => {
+    ($(
+        $name:literal => $variant:ident($config:ty) in $module:ident reads $reads:ident
+        $(window $window:literal)? $(if $feature:literal)?,
+    )*) => {
         /// A validated `[destination.NAME]`. It dereferences to [`BrokerConfig`].
         #[derive(Clone, Debug)]
         // Programs that were written before the feature existed match on all other variants.
@@ -70,6 +73,9 @@ macro_rules! brokers {
 
         /// Each `type`, with what its consumers read.
         pub const TYPES: &[(&str, Reads)] = &[$(($name, Reads::$reads),)*];
+
+        /// The types that need more publishes in flight than the relay's default, and how many.
+        pub const WINDOWS: &[(&str, u64)] = &[$($(($name, $window),)?)*];
 
         /// The keys specific to one destination type.
         #[derive(serde::Serialize)]
@@ -123,7 +129,7 @@ macro_rules! brokers {
 brokers! {
     "rabbitmq" => RabbitMq(Box<rabbitmq::RabbitMqConfig>) in rabbitmq reads Queues,
     "rocketmq" => RocketMq(Box<rocketmq::RocketMqConfig>) in rocketmq reads Groups,
-    "kafka" => Kafka(Box<kafka::KafkaConfig>) in kafka reads Groups if "kafka",
+    "kafka" => Kafka(Box<kafka::KafkaConfig>) in kafka reads Groups window 1000 if "kafka",
     "embedded" => Embedded(embedded::EmbeddedConfig) in embedded reads Queues,
     "http" => Http(Box<consign::effects::Options>) in http reads Nothing,
 }

@@ -282,6 +282,7 @@ impl Config {
 
     /// Reports all errors to `checker`. Returns `None` if an invalid section has no stand-in value.
     fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Self> {
+        relay::fit_window(checker, &mut raw);
         let written = Written::of(&raw);
         let store = store::store(checker, raw.store);
         if store.as_ref().is_some_and(|store| store.database.postgres_url().is_some()) {

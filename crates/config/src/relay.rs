@@ -7,8 +7,9 @@ use consign_core::lease::PublishLimits;
 use consign_core::relay::{DeadHead, Order, RelaySettings};
 use consign_core::retry::RetryPolicy;
 
+use super::broker::WINDOWS;
 use super::checker::Checker;
-use super::raw::{RawRelay, milliseconds};
+use super::raw::{Raw, RawRelay, milliseconds};
 use super::{OutboxConfig, StoreConfig};
 
 /// The upper bound for the relay's durations, in seconds.
@@ -97,6 +98,16 @@ pub fn relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) -> Re
         partitions,
         partition_lease,
         wakeup,
+    }
+}
+
+/// Raises an unset window for a broker that stores in batches, which a small window would keep small.
+pub fn fit_window(checker: &Checker<'_>, raw: &mut Raw) {
+    let is_used =
+        |kind| raw.destination.values().any(|destination| destination.kind.as_deref() == Some(kind));
+    let window = WINDOWS.iter().filter(|(kind, _)| is_used(*kind)).map(|(_, window)| *window).max();
+    if let Some(window) = window.filter(|_| !checker.has("relay.window")) {
+        raw.relay.window = window;
     }
 }
 

@@ -47,6 +47,9 @@ pub struct DestinationOptions {
     pub content_type: String,
     /// The compression of record batches.
     pub compression: Compression,
+    /// How long a record waits for others to join its batch. The default is only 1 ms, because an ordered chain
+    /// waits this long for each of its events.
+    pub linger: Duration,
     /// Whether brokers drop the duplicates that the client's own retries would cause. Defaults to true.
     pub idempotence: bool,
     /// Maximum size of a record with its key and headers, before compression: 1,000 to 1,000,000,000. A larger
@@ -67,6 +70,7 @@ impl DestinationOptions {
             source: "consign".into(),
             content_type: envelope::JSON.to_owned(),
             compression: Compression::None,
+            linger: Duration::from_millis(1),
             idempotence: true,
             message_bytes_max: MESSAGE_BYTES_MAX,
             delivery_timeout: Duration::from_secs(12),

@@ -52,6 +52,8 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettin
     let mut options = DestinationOptions::new(connect);
     options.compression =
         checker.valid(&format!("{key}.compression"), raw.compression.parse()).unwrap_or_default();
+    options.linger =
+        checker.milliseconds(&format!("{key}.linger_milliseconds"), raw.linger_milliseconds, 0..=100);
     options.idempotence = raw.idempotence;
     options.fit_deadline(relay.publish.deadline);
     if let Some(bytes) = raw.message_bytes_max {

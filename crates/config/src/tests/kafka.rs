@@ -48,6 +48,14 @@ fn servers_and_passwords_come_from_the_url_or_from_variables_and_are_not_printed
 
 #[cfg(feature = "kafka")]
 #[test]
+fn the_default_window_is_larger_with_kafka() {
+    let window = |text: &str| read(text).unwrap().relay.settings.window;
+
+    assert_eq!([WHOLE, CLUSTER, &format!("relay.window = 256\n{CLUSTER}")].map(window), [256, 1000, 256]);
+}
+
+#[cfg(feature = "kafka")]
+#[test]
 fn each_mistake_is_one_error_at_its_key() {
     const SECOND: &str = "[destination.copy]\ntype = 'kafka'\nurl = 'kafka://one:9093'\ntopic = [{ name = 'a' }]\n\
                           group = [{ name = 'points', topic = 'a' }]\n[[consumer]]";

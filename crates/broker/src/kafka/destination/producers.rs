@@ -62,8 +62,7 @@ impl Producers {
             // The Java client's partitioner. librdkafka's default would put a key in another partition.
             .set("partitioner", "murmur2_random")
             .set("compression.type", options.compression.name())
-            // An ordered chain pays the linger for each of its events.
-            .set("linger.ms", "1")
+            .set("linger.ms", options.linger.as_millis().to_string())
             .set("message.max.bytes", options.message_bytes_max.to_string())
             .set(
                 "queue.buffering.max.kbytes",

@@ -9,6 +9,7 @@ sections! {
         pub tls_client_cert_file: Option<String>,
         pub tls_client_key_file: Option<String>,
         pub compression: String = "none".into(),
+        pub linger_milliseconds: u64 = 1,
         pub idempotence: bool = true,
         pub message_bytes_max: Option<u64>,
         pub content_type: Option<String>,

@@ -24,10 +24,11 @@ pub fn describe(
         (login, format!("\nsasl_mechanism = {:?}", sasl.mechanism.name()))
     });
     let keys = format!(
-        "type = \"kafka\"\ncompression = {:?}\nidempotence = {}\nmessage_bytes_max = {}\n\
+        "type = \"kafka\"\ncompression = {:?}\nlinger_milliseconds = {}\nidempotence = {}\nmessage_bytes_max = {}\n\
          topic = [{{ name = {name:?}, partitions = {partitions}, replicas = {} }}]\n\
          group = [{{ name = {name:?}, topic = {name:?}, session_timeout_seconds = {SESSION_SECONDS} }}]{mechanism}",
         options.compression.name(),
+        options.linger.as_millis(),
         options.idempotence,
         options.message_bytes_max,
         first.map_or(1, |topic| topic.replicas),
