@@ -101,7 +101,7 @@ pub fn relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) -> Re
     }
 }
 
-/// Raises an unset window for a broker that stores in batches, which a small window would keep small.
+/// Raises the default of `relay.window` if a destination needs more publishes in flight to fill its batches.
 pub fn fit_window(checker: &Checker<'_>, raw: &mut Raw) {
     let is_used =
         |kind| raw.destination.values().any(|destination| destination.kind.as_deref() == Some(kind));
