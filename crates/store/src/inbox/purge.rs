@@ -129,12 +129,18 @@ impl<D: Backend> Inbox<D> {
         let reading = self.store().read(move |session| {
             async move {
                 let shape = dated(session, &mapping).await?;
+                let key = ["consumer_name", "business_key"];
+                let keyed = catalog::keyed(session, mapping.table(), &shape, &key).await?;
                 let row = query(&session.own(MARKER_PURGE_LIMIT))
                     .set("retention", retention)
                     .fetch_one(session)
                     .await?;
                 let cutoff_micros = row.get::<Option<i64>>(1)?.unwrap_or_default();
-                Ok((Texts::new(session.dialect(), &mapping, &shape), row.get::<String>(0)?, cutoff_micros))
+                Ok((
+                    Texts::new(session.dialect(), &mapping, &shape, keyed),
+                    row.get::<String>(0)?,
+                    cutoff_micros,
+                ))
             }
             .boxed()
         });
@@ -214,12 +220,12 @@ impl<D: Backend> Inbox<D> {
 }
 
 impl Texts {
-    fn new(dialect: Dialect, mapping: &MarkerMapping, shape: &TableShape) -> Self {
+    fn new(dialect: Dialect, mapping: &MarkerMapping, shape: &TableShape, keyed: (&str, bool)) -> Self {
         let page = |after| Text::with_words(dialect, MARKER_PAGE, mapping.names(), shape, [("after", after)]);
         Self {
             first_page: page(false),
             next_page: page(true),
-            purge: Text::new(dialect, MARKER_PURGE, mapping.names(), shape),
+            purge: Text::with_words(dialect, MARKER_PURGE, mapping.names(), shape, [keyed]),
         }
     }
 }

@@ -111,6 +111,7 @@ impl Prepared {
             ("room", shape.others.contains_key(PADDING_COLUMN)),
             ("whole", whole),
             ("view", is_view),
+            catalog::keyed(session, mapping.table(), &shape, &["event_id"]).await?,
             ("enum_status", status_column::declared(&shape.columns["status"]).is_some()),
         ];
         own_words.extend(preserved_timestamps(session, mapping, &shape, is_view).await?);

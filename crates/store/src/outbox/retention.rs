@@ -40,9 +40,11 @@ impl<D: Backend> Retention for Outbox<D> {
         // Change rows in key order to avoid deadlocks.
         ids.sort_unstable();
         let prepared = self.prepared().await?;
-        let delete = query(&Text::new(self.dialect(), SENT_PURGE, &prepared.names, &prepared.shape))
-            .list("ids", prepared.ids.bind_all(ids.iter().map(String::as_str)))
-            .set("before", before);
+        let (names, shape) = (&prepared.names, &prepared.shape);
+        let delete =
+            query(&Text::with_words(self.dialect(), SENT_PURGE, names, shape, prepared.update_words()))
+                .list("ids", prepared.ids.bind_all(ids.iter().map(String::as_str)))
+                .set("before", before);
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let started = Instant::now();

@@ -64,6 +64,11 @@ FOR SHARE
 -- @define force_index(index)
 -- @define index_hint(alias, index)
 
+-- Begins a DELETE of rows that are listed by their primary key.
+
+-- @define delete_listed(table)
+DELETE FROM {table}
+
 -- Inserts. @upsert is followed by assignments, which read the rejected row with @new and the stored row with @old.
 -- @unless_taken belongs to statements that `Query::insert_new` runs.
 

@@ -1,5 +1,5 @@
 -- Purpose: deletes the in-doubt records of the listed events' HTTP calls.
 -- Locks: the rows, by primary key ascending.
 -- Index: primary key.
-DELETE FROM "consign_effect_doubt"
+@delete_listed("consign_effect_doubt")
 WHERE "event_id" IN (:ids) AND "outbox" = :outbox;

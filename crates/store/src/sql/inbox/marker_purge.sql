@@ -2,7 +2,8 @@
 -- Locks: the listed rows. Uncommitted markers are never listed, so no consumer waits.
 -- Index: primary key.
 -- Guards: the age check of marker_page.sql, so that a marker that was rewritten in the meantime is kept.
-DELETE FROM "consumed_operation"
+-- ? keyed: @delete_listed("consumed_operation")
+-- ? !keyed: DELETE FROM "consumed_operation"
 WHERE "consumer_name" = :consumer
     AND "business_key" IN (:keys)
     AND @is_dated("applied_at")

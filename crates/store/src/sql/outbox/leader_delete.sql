@@ -3,6 +3,7 @@
 -- Locks: rows by id ascending, then their index entries.
 -- Index: the key on the id.
 -- Guards: the rows must still be NEW and have unchanged checksums.
-DELETE FROM "outbox_event"
+-- ? keyed: @delete_listed("outbox_event")
+-- ? !keyed: DELETE FROM "outbox_event"
 WHERE "event_id" IN (:ids)
     AND @is_unchanged;

@@ -2,5 +2,6 @@
 -- Locks: rows by id ascending, then their index entries.
 -- Index: the key on the id.
 -- Guards: `status` and `lease_token`, so that only rows that this claim still holds are deleted.
-DELETE FROM "outbox_event"
+-- ? keyed: @delete_listed("outbox_event")
+-- ? !keyed: DELETE FROM "outbox_event"
 WHERE @is_held;

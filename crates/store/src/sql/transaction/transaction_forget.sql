@@ -2,6 +2,6 @@
 -- Locks: the listed rows, by primary key ascending.
 -- Index: primary key.
 -- Guards: the age by `created_at`, which never changes, so that markers needed for a check-back are kept.
-DELETE FROM "consign_transaction"
+@delete_listed("consign_transaction")
 WHERE "transaction_key" IN (:keys)
     AND "created_at" < @before(@utc_now, :age);

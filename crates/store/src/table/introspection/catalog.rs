@@ -173,6 +173,19 @@ pub(crate) async fn has_unique_id(
     Ok(indexes.iter().any(|index| index.unique && !index.partial && index.columns() == only_id))
 }
 
+/// Returns the template flag `keyed`, which is set if these standard columns are the table's primary key.
+pub(crate) async fn keyed(
+    session: &mut Session<'_>,
+    table: &Identifier,
+    shape: &TableShape,
+    columns: &[&str],
+) -> Result<(&'static str, bool), UnitError> {
+    let actual = |column: &&str| shape.column(column).map(|column| column.name.to_ascii_lowercase());
+    let wanted: Option<Vec<String>> = columns.iter().map(actual).collect();
+    let primary = session.indexes(table).await?.into_iter().find(|index| index.name == "PRIMARY");
+    Ok(("keyed", primary.is_some_and(|index| Some(index.columns()) == wanted)))
+}
+
 /// Runs an introspection query, which gets the table as `:schema` and `:name`, and quoted as `:table`.
 pub(crate) async fn about(
     session: &mut Session<'_>,

@@ -14,15 +14,22 @@ on_both_servers!(
     a_numeric_timestamp_column_is_rejected,
 );
 
-/// Uncommitted markers can lie between old ones in key order.
+/// Uncommitted markers can lie between old ones in key order. A server is most inclined to scan the table if
+/// all of its markers are old.
 async fn uncommitted_markers_do_not_block_a_purge(server: Server) {
+    for (markers, old) in [(900, 300), (100, 100)] {
+        purge_beside_uncommitted_markers(server, markers, old).await;
+    }
+}
+
+async fn purge_beside_uncommitted_markers(server: Server, markers: u64, old: u64) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
     bench
-        .run(
+        .run(&format!(
             "INSERT INTO consumed_operation (consumer_name, business_key, applied_at)
-             WITH RECURSIVE at (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM at WHERE n < 900)
-             SELECT 'c', LPAD(n * 2, 6, '0'), NOW(6) - INTERVAL IF(n <= 300, 8, 6) DAY FROM at",
-        )
+             WITH RECURSIVE at (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM at WHERE n < {markers})
+             SELECT 'c', LPAD(n * 2, 6, '0'), NOW(6) - INTERVAL IF(n <= {old}, 8, 6) DAY FROM at"
+        ))
         .await;
     bench.run("ANALYZE TABLE consumed_operation").await;
     let mut holder = bench.begin().await;
@@ -33,7 +40,7 @@ async fn uncommitted_markers_do_not_block_a_purge(server: Server) {
 
     let report = bench.inbox().purge_markers(&beyond_a_week(500)).await.unwrap();
 
-    assert_eq!((report.examined, report.purged, report.pages), (900, 300, 1));
+    assert_eq!((report.examined, report.purged, report.pages), (markers, old, 1));
     holder.commit().await.unwrap();
 }
 

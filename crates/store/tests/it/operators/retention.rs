@@ -21,7 +21,10 @@ on_every_database!(
     every_finished_attempt_is_logged_in_the_same_transaction,
     old_attempts_are_purged_oldest_first,
 );
-on_every_server!(a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log);
+on_every_server!(
+    a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log,
+    deleting_nearly_all_rows_does_not_wait_for_a_producer,
+);
 
 /// Creates twenty sent rows, half of them sent eight days ago. One of those was replayed, and one was due
 /// before it was sent.
@@ -65,6 +68,31 @@ async fn old_sent_rows_are_purged_at_any_step_size_and_recent_or_replayed_ones_s
         let kept = format!("SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' OR sent_at > {young}");
         assert_eq!(site.number(&kept).await, 12);
         assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event").await, 12);
+    }
+}
+
+async fn deleting_nearly_all_rows_does_not_wait_for_a_producer(place: Place) {
+    for (on_sent, exclusive) in [(OnSent::Delete, false), (OnSent::Delete, true), (OnSent::Keep, false)] {
+        let site = Site::migrated(place).await;
+        let ids: Vec<String> = (0..100).map(|number| format!("e{number:02}")).collect();
+        site.insert_all(&ids.iter().map(String::as_str).collect::<Vec<_>>()).await;
+        let producer = site.hold("INSERT INTO outbox_event (event_id, event_type) VALUES ('z', 'T')").await;
+        let outbox = site.outbox_keeping(Keeping { on_sent, ..Keeping::default() }).await;
+
+        let settled = if exclusive {
+            let leader = outbox.clone().exclusive("ada".into(), DAY, 100);
+            let claims = leader.claim(request(100)).await.unwrap().claims;
+            let batch = SettleBatch { settlements: claims.into_iter().map(sent).collect(), repeat: false };
+            leader.settle(&batch).await.unwrap()
+        } else {
+            settle(&outbox, claim(&outbox, 100).await.claims.into_iter().map(sent).collect()).await
+        };
+        assert_eq!(settled, [Settled::Applied; 100]);
+        let purged = outbox.purge_sent(&outbox.before(Duration::ZERO).await.unwrap(), None, 100).await;
+
+        assert_eq!(purged.unwrap().purged, if on_sent == OnSent::Keep { 100 } else { 0 });
+        assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event").await, 0);
+        producer.release().await;
     }
 }
 

@@ -42,6 +42,12 @@ FORCE INDEX ({index})
 -- @define index_hint(alias, index)
 /*+ INDEX({alias} {index}) */
 
+-- If a list names most rows of a table, both servers would scan it and wait for every uncommitted row. Only the multi-table
+-- form of DELETE accepts FORCE INDEX.
+
+-- @define delete_listed(table)
+DELETE {table} FROM {table} FORCE INDEX (PRIMARY)
+
 -- @define upsert(key)
 ON DUPLICATE KEY UPDATE
 -- @define new(column)
