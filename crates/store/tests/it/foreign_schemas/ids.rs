@@ -17,6 +17,7 @@ use consign_store::order::OrderSettings;
 use consign_store::record::{Audit, DeadFilter};
 use consign_store::replay::ReplayFilter;
 use consign_store::retention::Retention;
+use consign_store::statement::Statement;
 use consign_store::{Outbox, PayloadColumn, Schema};
 use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Row};
@@ -492,12 +493,13 @@ async fn ids_are_found_by_their_index(place: Place) {
                 || place == Place::MARIADB && name == "ordered_chains");
             // This statement lists the ids that it does not read.
             let usable = usable && name != "leader_read";
-            (usable && sql.contains("outbox_events")).then(|| (name, sql, sql[..at].matches('?').count()))
+            (usable && sql.contains("outbox_events"))
+                .then(|| (name, statement, sql[..at].matches('?').count()))
         });
         let by_id: Vec<_> = by_id.collect();
         assert!(by_id.len() > 10, "too few statements select events by id");
         let Site::Server(bench) = &shop.site else {
-            for (name, sql, _) in by_id {
+            for (name, Statement { sql, .. }, _) in by_id {
                 let plan = format!("{:?}", shop.site.rows(&format!("EXPLAIN QUERY PLAN {sql}")).await);
                 let by_id = plan.contains("(id=?)") || plan.contains("INTEGER PRIMARY KEY (rowid=?)");
                 assert!(by_id && !plan.contains("SCAN outbox_events"), "{form:?} {name}: {plan}");
@@ -511,11 +513,11 @@ async fn ids_are_found_by_their_index(place: Place) {
         // be changing.
         bench.run("ALTER TABLE outbox_events FORCE").await;
         bench.run("ANALYZE TABLE outbox_events").await;
-        for (name, sql, before) in by_id {
+        for (name, Statement { sql, parameters, .. }, before) in by_id {
             let mut explain = sqlx::query(AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {sql}")));
-            for value in 0..sql.matches('?').count() {
+            for (value, parameter) in parameters.iter().enumerate() {
                 explain = match form.bound(ROWS) {
-                    _ if value < before => explain.bind(100_i64),
+                    _ if value < before || parameter == "checksums" => explain.bind(100_i64),
                     _ if value > before && sql.contains("LIMIT ?") => explain.bind(100_i64),
                     _ if value > before => explain.bind("2030-01-01"),
                     Bound::Number(number) => explain.bind(number),
