@@ -1,7 +1,5 @@
 //! `consign pause`, `resume` and `retry`, next to running processes.
 
-use consign_conformance::waiting::eventually;
-
 use super::site::{Site, drain};
 use crate::harness::{Child, assert_contains};
 use crate::metrics::LISTEN;
@@ -31,21 +29,20 @@ async fn pauses_hold_in_exclusive_mode() {
     pauses_hold_in_two_processes_and_after_a_restart(Site::on_mysql_and_rabbitmq().await, "exclusive").await;
 }
 
-async fn logs(program: &Child, text: &str) {
-    eventually(SOON, || async { program.log().contains(text) }).await;
-}
-
 async fn pauses_hold_in_two_processes_and_after_a_restart(site: Site, mode: &str) {
     site.config_with("consign.toml", |text| format!("{OTHER}{text}\n{LISTEN}"));
     let environment = [("CONSIGN__RELAY__MODE", mode), ("CONSIGN__SETUP__ON_START", "true")];
     let start = || Child::start("run", &site.config, &environment);
-    let (first, second) = (start(), start());
+    let (mut first, mut second) = (start(), start());
+    // A process that starts during a pause has no consumers to stop.
+    first.ready().await;
+    second.ready().await;
     site.pay("e-1", 1, 7, 1).await;
     site.until(APPLIED, 1).await;
 
     site.json(&["pause", "--consumer", "points-award", "--actor", "mei", "--note", "T-1"]);
-    logs(&first, "have stopped for a pause").await;
-    logs(&second, "have stopped for a pause").await;
+    first.until_logged(SOON, "have stopped for a pause").await;
+    second.until_logged(SOON, "have stopped for a pause").await;
     site.pay("e-2", 2, 7, 1).await;
     site.until(SENT, 2).await;
     site.json(&["pause", "--destination", "main"]);
