@@ -56,6 +56,20 @@ fn the_default_window_is_larger_with_kafka() {
 
 #[cfg(feature = "kafka")]
 #[test]
+fn the_linger_is_that_of_the_library_unless_it_is_set() {
+    let options = |text: &str| match read(text).unwrap().destinations.into_values().next() {
+        Some(DestinationConfig::Kafka(cluster)) => cluster.options,
+        other => panic!("{other:?}"),
+    };
+    let unset = options(CLUSTER);
+    let set = options(&replaced(CLUSTER, "topic = [", "linger_milliseconds = 20\ntopic = ["));
+
+    assert_eq!(unset.linger, consign_broker::kafka::DestinationOptions::new(unset.connect).linger);
+    assert_eq!(set.linger.as_millis(), 20);
+}
+
+#[cfg(feature = "kafka")]
+#[test]
 fn each_mistake_is_one_error_at_its_key() {
     const SECOND: &str = "[destination.copy]\ntype = 'kafka'\nurl = 'kafka://one:9093'\ntopic = [{ name = 'a' }]\n\
                           group = [{ name = 'points', topic = 'a' }]\n[[consumer]]";
@@ -77,6 +91,7 @@ fn each_mistake_is_one_error_at_its_key() {
         ("app:s3cr3t@one:9093,[::1]\"", "one\"\nsasl_mechanism = 'plain'", "bus.sasl_mechanism: has no effect"),
         (url, concat!("tls_ca_file = '", env!("CARGO_MANIFEST_PATH"), "'\nurl = \"kafka:"), "bus.url: TLS files are set"),
         (topic, "compression = 'brotli'\ntopic = [", "bus.compression: unknown compression"),
+        (topic, "linger_milliseconds = 101\ntopic = [", "bus.linger_milliseconds: 101 is out of range"),
         (topic, "message_bytes_max = 999\ntopic = [", "bus.message_bytes_max: 999 is out of range"),
         (topic, "topic = [{ name = 'a b' }, ", "topic[0].name: \"a b\" is not a legal"),
         (topic, "topic = [{ name = '..' }, ", "topic[0].name: \"..\" is not a legal"),
