@@ -67,8 +67,8 @@ fn bound(
     let select = sqlx::query(AssertSqlSafe(format!("{prefix}{}", statement.sql)));
     statement.parameters.iter().fold(select, |select, name| match name.as_str() {
         "applied_before" | "before" | "due_at" => select.bind("2030-01-01"),
-        "age" | "bytes_max" | "delay" | "depth" | "duration" | "first" | "from" | "last" | "lease"
-        | "length" | "lengths" | "limit" | "payload_bytes" | "within" => select.bind(limit),
+        "age" | "bytes_max" | "checksums" | "delay" | "depth" | "duration" | "first" | "from" | "last"
+        | "lease" | "length" | "lengths" | "limit" | "payload_bytes" | "within" => select.bind(limit),
         "status" => select.bind("SENT"),
         _ => select.bind(text.to_owned()),
     })
