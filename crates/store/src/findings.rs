@@ -3,6 +3,7 @@
 use consign_core::finding::{Finding, Severity};
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 
 use crate::driver::database::Database;
 use crate::driver::dialect::Dialect;
@@ -51,14 +52,24 @@ const OWN_TABLES: [(&str, &str); 5] = [
     ("consign_audit", "operators cannot resolve conflicts or requeue dead letters"),
 ];
 
-pub(crate) async fn outbox(database: &Database, mapping: &OutboxMapping) -> Result<Vec<Finding>, StoreError> {
-    let mapping = mapping.clone();
-    database.read(move |session| async move { outbox_findings(session, &mapping).await }.boxed()).await
+pub(crate) fn outbox<'a>(
+    database: &'a Database,
+    mapping: &'a OutboxMapping,
+) -> BoxFuture<'a, Result<Vec<Finding>, StoreError>> {
+    Box::pin(async move {
+        let mapping = mapping.clone();
+        database.read(move |session| async move { outbox_findings(session, &mapping).await }.boxed()).await
+    })
 }
 
-pub(crate) async fn inbox(database: &Database, mapping: &MarkerMapping) -> Result<Vec<Finding>, StoreError> {
-    let mapping = mapping.clone();
-    database.read(move |session| async move { inbox_findings(session, &mapping).await }.boxed()).await
+pub(crate) fn inbox<'a>(
+    database: &'a Database,
+    mapping: &'a MarkerMapping,
+) -> BoxFuture<'a, Result<Vec<Finding>, StoreError>> {
+    Box::pin(async move {
+        let mapping = mapping.clone();
+        database.read(move |session| async move { inbox_findings(session, &mapping).await }.boxed()).await
+    })
 }
 
 async fn outbox_findings(

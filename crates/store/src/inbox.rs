@@ -8,6 +8,7 @@ use consign_core::operation::{Operation, StoredMarker};
 use consign_core::ports::{DeadDelivery, InboxStore, StoreError};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Backend, Database, Purpose};
 use crate::findings;
@@ -53,6 +54,15 @@ pub(crate) struct Shared {
     pushes: Option<Outbox>,
     prepared: Cached<Prepared>,
     cutoffs: Cutoffs,
+}
+
+impl Shared {
+    fn read_definition(&self) -> BoxFuture<'_, Result<Prepared, StoreError>> {
+        let mapping = self.mapping.clone();
+        Box::pin(
+            self.database.read(move |session| async move { Prepared::read(session, mapping).await }.boxed()),
+        )
+    }
 }
 
 impl<D: Backend> Inbox<D> {
@@ -119,10 +129,7 @@ impl<D: Backend> Inbox<D> {
     }
 
     async fn prepared(&self) -> Result<Arc<Prepared>, StoreError> {
-        let mapping = self.shared.mapping.clone();
-        let reading =
-            self.store().read(move |session| async move { Prepared::read(session, mapping).await }.boxed());
-        self.shared.prepared.get(reading).await
+        self.shared.prepared.get(async { self.shared.read_definition().await }).await
     }
 }
 

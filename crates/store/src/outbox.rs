@@ -10,6 +10,7 @@ use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Backend, Database, Purpose};
 use crate::driver::dialect::Dialect;
@@ -82,6 +83,24 @@ struct Shared {
     careful: AtomicBool,
     /// Payloads above this size are not read.
     payload_bytes_max: AtomicU64,
+}
+
+impl Shared {
+    fn read_definition(self: &Arc<Self>) -> BoxFuture<'_, Result<Prepared, StoreError>> {
+        let shared = Arc::clone(self);
+        let reading = self.database.read(move |session| {
+            async move {
+                let careful = shared.careful.load(Ordering::Relaxed);
+                let prepared =
+                    Prepared::read(session, &shared.mapping, shared.keeping, &shared.relay, careful).await?;
+                let payload_bytes_max = shared.payload_bytes_max.load(Ordering::Relaxed);
+                let time_zone = shared.database.time_zone().map(str::to_owned);
+                Ok(Prepared { time_zone, payload_bytes_max, ..prepared })
+            }
+            .boxed()
+        });
+        Box::pin(reading)
+    }
 }
 
 impl<D: Backend> Outbox<D> {
@@ -177,19 +196,7 @@ impl<D: Backend> Outbox<D> {
 
     /// Returns the cached table definition and statements.
     pub(crate) async fn prepared(&self) -> Result<Arc<Prepared>, StoreError> {
-        let shared = Arc::clone(&self.shared);
-        let reading = self.store().read(move |session| {
-            async move {
-                let careful = shared.careful.load(Ordering::Relaxed);
-                let prepared =
-                    Prepared::read(session, &shared.mapping, shared.keeping, &shared.relay, careful).await?;
-                let payload_bytes_max = shared.payload_bytes_max.load(Ordering::Relaxed);
-                let time_zone = shared.database.time_zone().map(str::to_owned);
-                Ok(Prepared { time_zone, payload_bytes_max, ..prepared })
-            }
-            .boxed()
-        });
-        self.shared.prepared.get(reading).await
+        self.shared.prepared.get(async { self.shared.read_definition().await }).await
     }
 
     /// Returns whether the relay's last poll found no due event.

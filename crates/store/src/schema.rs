@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Backend, Database};
 use crate::driver::dialect::Dialect;
@@ -213,44 +214,48 @@ impl Tables {
         database.read(move |session| async move { self.migration(session).await }.boxed()).await
     }
 
-    async fn migrate(
+    fn migrate<'a>(
         self,
-        database: &Database,
-        session: &mut Session<'_>,
+        database: &'a Database,
+        session: &'a mut Session<'_>,
         rebuilds: Rebuilds,
-    ) -> Result<Vec<String>, UnitError> {
-        session.lock_schema().await?;
-        let statements = if session.features().await?.separate_lock {
-            let steps = self.plan(database).await?.steps;
-            let mut connection = database.dedicated().await?;
-            let result = steps::run(&mut connection.session(), steps, rebuilds).await;
-            connection.close().await;
-            result?
-        } else {
-            let steps = self.migration(session).await?.steps;
-            steps::run(session, steps, rebuilds).await?
-        };
-        session.unlock_schema().await?;
-        Ok(statements)
+    ) -> BoxFuture<'a, Result<Vec<String>, UnitError>> {
+        Box::pin(async move {
+            session.lock_schema().await?;
+            let statements = if session.features().await?.separate_lock {
+                let steps = self.plan(database).await?.steps;
+                let mut connection = database.dedicated().await?;
+                let result = steps::run(&mut connection.session(), steps, rebuilds).await;
+                connection.close().await;
+                result?
+            } else {
+                let steps = self.migration(session).await?.steps;
+                steps::run(session, steps, rebuilds).await?
+            };
+            session.unlock_schema().await?;
+            Ok(statements)
+        })
     }
 
-    async fn migration(&self, session: &mut Session<'_>) -> Result<Migration, UnitError> {
-        let statements = self.missing(session).await?;
-        let (mut migration, server) = (Migration::default(), session.features().await?);
-        if let Some(mapping) = &self.outbox {
-            let mapped = *mapping != OutboxMapping::default();
-            migration
-                .notes
-                .extend(notes::about(session, server, mapping.table(), mapped, &statements).await?);
-        }
-        if let Some(mapping) = &self.markers {
-            let mapped = *mapping != MarkerMapping::default();
-            migration
-                .notes
-                .extend(notes::about(session, server, mapping.table(), mapped, &statements).await?);
-        }
-        migration.steps = session.steps(statements).await?;
-        Ok(migration)
+    fn migration<'a>(&'a self, session: &'a mut Session<'_>) -> BoxFuture<'a, Result<Migration, UnitError>> {
+        Box::pin(async move {
+            let statements = self.missing(session).await?;
+            let (mut migration, server) = (Migration::default(), session.features().await?);
+            if let Some(mapping) = &self.outbox {
+                let mapped = *mapping != OutboxMapping::default();
+                migration
+                    .notes
+                    .extend(notes::about(session, server, mapping.table(), mapped, &statements).await?);
+            }
+            if let Some(mapping) = &self.markers {
+                let mapped = *mapping != MarkerMapping::default();
+                migration
+                    .notes
+                    .extend(notes::about(session, server, mapping.table(), mapped, &statements).await?);
+            }
+            migration.steps = session.steps(statements).await?;
+            Ok(migration)
+        })
     }
 
     async fn missing(&self, session: &mut Session<'_>) -> Result<Vec<String>, UnitError> {

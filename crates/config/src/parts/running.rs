@@ -1,7 +1,6 @@
 //! Runs the relay and consumers as boxed futures.
 //!
-//! A future is compiled in the crate that polls it. Boxing compiles these large futures once, here, so the
-//! crates that start them can be built without optimisation (see `[profile.release]`).
+//! A future is compiled in the crate that polls it. Boxing compiles these large futures once, here.
 
 use std::pin::Pin;
 

@@ -11,7 +11,7 @@ use crate::driver::dialect::Dialect;
 use crate::driver::failure::{migrated, store_error};
 pub(crate) use crate::driver::session::{Dedicated, Live};
 use crate::driver::session::{Query, Row, Session};
-use crate::driver::unit::{self, UnitError, shielded};
+use crate::driver::unit::{self, UnitError, Work, shielded};
 pub(crate) use crate::driver::{Backend, Database};
 
 /// Selects a connection pool on a server. Each purpose has its own pool, so that none can starve another.
@@ -78,12 +78,15 @@ impl Database {
         W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>> + Send + 'static,
     {
         let (work, found) = unit::work(unit);
+        self.transact_erased(purpose, work).await?;
+        Ok(found.take())
+    }
+
+    fn transact_erased(&self, purpose: Purpose, work: Work) -> BoxFuture<'static, Result<(), StoreError>> {
         let ended = || Err(StoreError::CommitUnknown("the async runtime shut down".into()));
         let database = self.clone();
-        shielded(async move { database.driver().transact(purpose, work).await })
-            .await
-            .unwrap_or_else(ended)?;
-        Ok(found.take())
+        let task = shielded(async move { database.driver().transact(purpose, work).await });
+        Box::pin(async move { task.await.unwrap_or_else(ended) })
     }
 
     /// Runs read-only queries in a separate task. The queries never wait for a writer.
@@ -93,10 +96,15 @@ impl Database {
         W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>> + Send + 'static,
     {
         let (work, found) = unit::work(unit);
+        self.read_erased(work).await?;
+        Ok(found.take())
+    }
+
+    fn read_erased(&self, work: Work) -> BoxFuture<'static, Result<(), StoreError>> {
         let ended = || Err(StoreError::Unavailable("the async runtime shut down".into()));
         let database = self.clone();
-        shielded(async move { database.driver().read(work).await }).await.unwrap_or_else(ended)?;
-        Ok(found.take())
+        let task = shielded(async move { database.driver().read(work).await });
+        Box::pin(async move { task.await.unwrap_or_else(ended) })
     }
 
     pub(crate) async fn list<T>(
@@ -104,9 +112,12 @@ impl Database {
         select: Query,
         read: impl Fn(&Row) -> Result<T, sqlx::Error>,
     ) -> Result<Vec<T>, StoreError> {
-        let rows =
-            self.read(|session| async { select.fetch_all(session).await.map_err(migrated) }.boxed()).await?;
+        let rows = self.read_rows(select).await?;
         rows.iter().map(|row| read(row).map_err(|error| store_error(&error))).collect()
+    }
+
+    fn read_rows(&self, select: Query) -> BoxFuture<'_, Result<Vec<Row>, StoreError>> {
+        Box::pin(self.read(|session| async { select.fetch_all(session).await.map_err(migrated) }.boxed()))
     }
 
     pub(crate) async fn dedicated(&self) -> Result<Dedicated, StoreError> {

@@ -1,7 +1,8 @@
 //! Runs database work to completion, even if the caller is cancelled.
 //!
-//! All work is boxed into one task type. Instantiating tokio and sqlx for each closure made up two thirds of
-//! the binary and most of the build time.
+//! An `async fn` is compiled again in every crate that awaits it, and a generic one for each of its types. All
+//! work is therefore boxed into one task type. For the same reason, the large functions behind the stores'
+//! methods return a `BoxFuture`, which is compiled once, in this crate.
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;

@@ -33,36 +33,38 @@ const OVERHEAD_BYTES_MAX: usize = 16 * 1024;
 pub(super) const WHOLE_PAYLOAD: i32 = i32::MAX;
 
 /// Records a conflict in the current transaction, with the applied event's payload if it is available.
-pub(super) async fn conflict(
-    session: &mut Session<'_>,
-    draft: &ConflictDraft,
-    outbox: Option<&OutboxMapping>,
-) -> Result<(), UnitError> {
-    let existing = match (outbox, &draft.existing_event_id) {
-        (Some(outbox), Some(event_id)) => {
-            let (outbox, event_id) = (outbox.clone(), event_id.clone());
-            // Errors are ignored, because the conflict record is useful without the payload.
-            attempt(session, |session| payload(session, outbox, event_id).boxed()).await.ok().flatten()
-        }
-        (Some(_), None) | (None, _) => None,
-    };
-    let (existing, existing_bytes) = existing.unzip();
-    described(query(&session.own(CONFLICT_RECORD)), &draft.message)
-        .set("consumer", &draft.consumer)
-        .set("key", &draft.key)
-        .set("digest", &draft.digest)
-        .set("event_id", Bind::lossy(&draft.event_id))
-        .set("existing_event_id", &draft.existing_event_id)
-        .set("comparison", Bind::lossy(&draft.comparison))
-        .set("existing", Bind::lossy(&draft.existing))
-        .set("payload", draft.message.body_within(PAYLOAD_BYTES_MAX))
-        .set("payload_bytes", draft.message.body_bytes())
-        .set("existing_payload", existing)
-        .set("existing_payload_bytes", existing_bytes)
-        .execute(session)
-        .await
-        .map_err(migrated)?;
-    Ok(())
+pub(super) fn conflict<'a>(
+    session: &'a mut Session<'_>,
+    draft: &'a ConflictDraft,
+    outbox: Option<&'a OutboxMapping>,
+) -> BoxFuture<'a, Result<(), UnitError>> {
+    Box::pin(async move {
+        let existing = match (outbox, &draft.existing_event_id) {
+            (Some(outbox), Some(event_id)) => {
+                let (outbox, event_id) = (outbox.clone(), event_id.clone());
+                // Errors are ignored, because the conflict record is useful without the payload.
+                attempt(session, |session| payload(session, outbox, event_id).boxed()).await.ok().flatten()
+            }
+            (Some(_), None) | (None, _) => None,
+        };
+        let (existing, existing_bytes) = existing.unzip();
+        described(query(&session.own(CONFLICT_RECORD)), &draft.message)
+            .set("consumer", &draft.consumer)
+            .set("key", &draft.key)
+            .set("digest", &draft.digest)
+            .set("event_id", Bind::lossy(&draft.event_id))
+            .set("existing_event_id", &draft.existing_event_id)
+            .set("comparison", Bind::lossy(&draft.comparison))
+            .set("existing", Bind::lossy(&draft.existing))
+            .set("payload", draft.message.body_within(PAYLOAD_BYTES_MAX))
+            .set("payload_bytes", draft.message.body_bytes())
+            .set("existing_payload", existing)
+            .set("existing_payload_bytes", existing_bytes)
+            .execute(session)
+            .await
+            .map_err(migrated)?;
+        Ok(())
+    })
 }
 
 /// Sets the parameters that describe a message to operators. Its headers are JSON, which escapes NUL.
@@ -137,16 +139,21 @@ pub(super) async fn check_packet(session: &mut Session<'_>, message: &MessageDra
 }
 
 /// Records a dead letter. An oversized message is stored in parts, because no other copy is kept.
-pub(super) async fn dead(session: &mut Session<'_>, draft: &DeadDraft) -> Result<(), UnitError> {
-    let Some(largest) = smaller_limit(session, &draft.message).await? else {
-        return dead_part(session, draft).await;
-    };
-    let largest = usize::try_from(largest).unwrap_or(usize::MAX);
-    let part_bytes = largest.saturating_sub(draft.message.headers.len()).max(OVERHEAD_BYTES_MAX);
-    for part in draft.parts(part_bytes) {
-        dead_part(session, &part).await?;
-    }
-    Ok(())
+pub(super) fn dead<'a>(
+    session: &'a mut Session<'_>,
+    draft: &'a DeadDraft,
+) -> BoxFuture<'a, Result<(), UnitError>> {
+    Box::pin(async move {
+        let Some(largest) = smaller_limit(session, &draft.message).await? else {
+            return dead_part(session, draft).await;
+        };
+        let largest = usize::try_from(largest).unwrap_or(usize::MAX);
+        let part_bytes = largest.saturating_sub(draft.message.headers.len()).max(OVERHEAD_BYTES_MAX);
+        for part in draft.parts(part_bytes) {
+            dead_part(session, &part).await?;
+        }
+        Ok(())
+    })
 }
 
 async fn dead_part(session: &mut Session<'_>, draft: &DeadDraft) -> Result<(), UnitError> {
@@ -174,33 +181,38 @@ pub(super) async fn open(session: &mut Session<'_>) -> Result<Vec<OpenDeliveries
 }
 
 /// Counts markers and records. A count is `None` if its table does not exist or its query timed out.
-pub(super) async fn status(database: &Database, mapping: &MarkerMapping) -> Result<InboxStatus, StoreError> {
-    let own = |name| Identifier::table(name).expect("the constant is a valid table name");
-    let dialect = database.dialect();
-    let own_text = |file| Text::own(dialect, file);
-    let markers = Text::new(dialect, MARKER_COUNT, mapping.names(), &TableShape::default());
-    let mut counter = Counter::new(database);
-    let mut status = InboxStatus::default();
-    for (name, table, text, number) in [
-        ("markers", mapping.table().clone(), markers, &mut status.markers),
-        ("conflicts", own("consign_conflict"), own_text(CONFLICT_COUNT), &mut status.conflicts),
-        (
-            "dead_deliveries",
-            own("consign_dead_delivery"),
-            own_text(DEAD_DELIVERY_COUNT),
-            &mut status.dead_deliveries,
-        ),
-        ("parked_deliveries", own("consign_parked_delivery"), own_text(PARKED_COUNT), &mut status.parked),
-    ] {
-        let exists =
-            database.read(move |session| async move { catalog::exists(session, &table).await }.boxed());
-        if exists.await? {
-            *number = counter.number(name, &text).await?;
+pub(super) fn status<'a>(
+    database: &'a Database,
+    mapping: &'a MarkerMapping,
+) -> BoxFuture<'a, Result<InboxStatus, StoreError>> {
+    Box::pin(async move {
+        let own = |name| Identifier::table(name).expect("the constant is a valid table name");
+        let dialect = database.dialect();
+        let own_text = |file| Text::own(dialect, file);
+        let markers = Text::new(dialect, MARKER_COUNT, mapping.names(), &TableShape::default());
+        let mut counter = Counter::new(database);
+        let mut status = InboxStatus::default();
+        for (name, table, text, number) in [
+            ("markers", mapping.table().clone(), markers, &mut status.markers),
+            ("conflicts", own("consign_conflict"), own_text(CONFLICT_COUNT), &mut status.conflicts),
+            (
+                "dead_deliveries",
+                own("consign_dead_delivery"),
+                own_text(DEAD_DELIVERY_COUNT),
+                &mut status.dead_deliveries,
+            ),
+            ("parked_deliveries", own("consign_parked_delivery"), own_text(PARKED_COUNT), &mut status.parked),
+        ] {
+            let exists =
+                database.read(move |session| async move { catalog::exists(session, &table).await }.boxed());
+            if exists.await? {
+                *number = counter.number(name, &text).await?;
+            }
         }
-    }
-    if status.parked.is_some_and(|parked| parked > 0) {
-        status.held = database.read(|session| held(session).boxed()).await?;
-    }
-    status.gave_up = counter.gave_up;
-    Ok(status)
+        if status.parked.is_some_and(|parked| parked > 0) {
+            status.held = database.read(|session| held(session).boxed()).await?;
+        }
+        status.gave_up = counter.gave_up;
+        Ok(status)
+    })
 }

@@ -272,68 +272,85 @@ impl Open {
         self.failed.get_or_insert(error).clone()
     }
 
-    async fn mark_all(&mut self, operations: &[&Operation]) -> Result<Mark, StoreError> {
-        let prepared = Arc::clone(&self.prepared);
-        for (insert, operations) in self.shared.prepared.reset_if_stale(prepared.inserts(operations))? {
-            let step = self.step(move |session| async move { Ok(insert.insert_new(session).await?) }.boxed());
-            if let Insertion::Taken { rows, error } = step.await.map_err(|error| self.classify(&error))? {
-                return self.taken(&operations[rows], error).await;
+    fn mark_all<'a>(&'a mut self, operations: &'a [&Operation]) -> BoxFuture<'a, Result<Mark, StoreError>> {
+        Box::pin(async move {
+            let prepared = Arc::clone(&self.prepared);
+            for (insert, operations) in self.shared.prepared.reset_if_stale(prepared.inserts(operations))? {
+                let step =
+                    self.step(move |session| async move { Ok(insert.insert_new(session).await?) }.boxed());
+                if let Insertion::Taken { rows, error } = step.await.map_err(|error| self.classify(&error))? {
+                    return self.taken(&operations[rows], error).await;
+                }
             }
-        }
-        Ok(Mark::Inserted)
+            Ok(Mark::Inserted)
+        })
     }
 
-    async fn lock_progress(
-        &mut self,
-        consumer: &str,
-        aggregates: &[&str],
-    ) -> Result<Vec<Option<Progress>>, StoreError> {
-        let wanted = Wanted::new(consumer, aggregates)?;
-        let prepared = Arc::clone(&self.prepared);
-        let step = self.step(move |session| {
-            async move { prepared.progress.lock(session, &wanted).await.map_err(migrated) }.boxed()
-        });
-        step.await.map_err(|error| self.classify(&error))
+    fn lock_progress<'a>(
+        &'a mut self,
+        consumer: &'a str,
+        aggregates: &'a [&str],
+    ) -> BoxFuture<'a, Result<Vec<Option<Progress>>, StoreError>> {
+        Box::pin(async move {
+            let wanted = Wanted::new(consumer, aggregates)?;
+            let prepared = Arc::clone(&self.prepared);
+            let step = self.step(move |session| {
+                async move { prepared.progress.lock(session, &wanted).await.map_err(migrated) }.boxed()
+            });
+            step.await.map_err(|error| self.classify(&error))
+        })
     }
 
-    async fn save_progress(&mut self, consumer: &str, advances: &[Advance<'_>]) -> Result<(), StoreError> {
-        let saving = self.prepared.progress.saving(consumer, advances)?;
-        if self.exposed {
-            // Progress that is autocommitted without its marker would make the next attempt look stale.
-            self.require_open().await?;
-        }
-        let prepared = Arc::clone(&self.prepared);
-        let step =
-            self.step(move |session| async move { prepared.progress.save(session, saving).await }.boxed());
-        step.await.map_err(|error| self.classify(&error)).map_err(|error| self.fail(error))
+    fn save_progress<'a>(
+        &'a mut self,
+        consumer: &'a str,
+        advances: &'a [Advance<'_>],
+    ) -> BoxFuture<'a, Result<(), StoreError>> {
+        Box::pin(async move {
+            let saving = self.prepared.progress.saving(consumer, advances)?;
+            if self.exposed {
+                // Progress that is autocommitted without its marker would make the next attempt look stale.
+                self.require_open().await?;
+            }
+            let prepared = Arc::clone(&self.prepared);
+            let step = self
+                .step(move |session| async move { prepared.progress.save(session, saving).await }.boxed());
+            step.await.map_err(|error| self.classify(&error)).map_err(|error| self.fail(error))
+        })
     }
 
     /// Runs a statement from the config or the handler. Payload fields are passed as bound values.
-    pub(crate) async fn execute(&mut self, sql: &str, values: &[Value]) -> Result<u64, StoreError> {
-        let may_end = may_end_transactions(sql);
-        if may_end {
-            self.watch().await?;
-        }
-        let check = may_end && self.database().dialect().errors_abort;
-        let (prepared, sql, values) = (Arc::clone(&self.prepared), sql.to_owned(), values.to_vec());
-        let step = self.step(move |session| {
-            async move {
-                let rows = session.handle(&prepared.plans, &sql, &values).await?;
-                if check {
-                    // Later statements would be autocommitted. This check keeps the handler's own savepoints.
-                    session.run(IS_OPEN).await?;
+    pub(crate) fn execute<'a>(
+        &'a mut self,
+        sql: &'a str,
+        values: &'a [Value],
+    ) -> BoxFuture<'a, Result<u64, StoreError>> {
+        Box::pin(async move {
+            let may_end = may_end_transactions(sql);
+            if may_end {
+                self.watch().await?;
+            }
+            let check = may_end && self.database().dialect().errors_abort;
+            let (prepared, sql, values) = (Arc::clone(&self.prepared), sql.to_owned(), values.to_vec());
+            let step = self.step(move |session| {
+                async move {
+                    let rows = session.handle(&prepared.plans, &sql, &values).await?;
+                    if check {
+                        // Later statements would be autocommitted. This check keeps the handler's own savepoints.
+                        session.run(IS_OPEN).await?;
+                    }
+                    Ok(rows)
                 }
-                Ok(rows)
+                .boxed()
+            });
+            match step.await {
+                Ok(rows) => Ok(rows),
+                Err(UnitError::Sql(error)) if check && is_savepoint_gone(&error) => {
+                    Err(self.fail(ended_by_handler()))
+                }
+                Err(error) => Err(self.classify_statement(&error).await),
             }
-            .boxed()
-        });
-        match step.await {
-            Ok(rows) => Ok(rows),
-            Err(UnitError::Sql(error)) if check && is_savepoint_gone(&error) => {
-                Err(self.fail(ended_by_handler()))
-            }
-            Err(error) => Err(self.classify_statement(&error).await),
-        }
+        })
     }
 
     /// Runs `statement` separately for the operations at the indexes `members`, and stores their row counts.
@@ -351,35 +368,39 @@ impl Open {
         Ok(())
     }
 
-    async fn commit(mut self) -> Result<(), CommitError> {
-        if let Err(error) = self.usable() {
-            // Nothing is committed, whether the rollback succeeds or the connection is lost.
-            let _ = self.rollback().await;
-            return Err(CommitError::RolledBack(error));
-        }
-        let Some(live) = self.live.take() else { return Err(CommitError::RolledBack(abandoned())) };
-        let (limit, watched) = (self.database().unit_timeout(), self.watched);
-        failpoint::pass("consume.before_commit");
-        let unknown = |reason: &str| CommitError::Unknown(StoreError::CommitUnknown(reason.into()));
-        match shielded(async move { tokio::time::timeout(limit, live.commit(watched)).await }).await {
-            Some(Ok(Ok(()))) => Ok(()),
-            Some(Ok(Err(error))) if is_savepoint_gone(&error) => {
-                Err(CommitError::RolledBack(ended_by_handler()))
+    fn commit(mut self) -> BoxFuture<'static, Result<(), CommitError>> {
+        Box::pin(async move {
+            if let Err(error) = self.usable() {
+                // Nothing is committed, whether the rollback succeeds or the connection is lost.
+                let _ = self.rollback().await;
+                return Err(CommitError::RolledBack(error));
             }
-            Some(Ok(Err(error))) => Err(self.database().classify_commit(&error)),
-            Some(Err(_)) => Err(unknown("the server did not respond to COMMIT")),
-            None => Err(unknown("the async runtime shut down")),
-        }
+            let Some(live) = self.live.take() else { return Err(CommitError::RolledBack(abandoned())) };
+            let (limit, watched) = (self.database().unit_timeout(), self.watched);
+            failpoint::pass("consume.before_commit");
+            let unknown = |reason: &str| CommitError::Unknown(StoreError::CommitUnknown(reason.into()));
+            match shielded(async move { tokio::time::timeout(limit, live.commit(watched)).await }).await {
+                Some(Ok(Ok(()))) => Ok(()),
+                Some(Ok(Err(error))) if is_savepoint_gone(&error) => {
+                    Err(CommitError::RolledBack(ended_by_handler()))
+                }
+                Some(Ok(Err(error))) => Err(self.database().classify_commit(&error)),
+                Some(Err(_)) => Err(unknown("the server did not respond to COMMIT")),
+                None => Err(unknown("the async runtime shut down")),
+            }
+        })
     }
 
-    async fn rollback(mut self) -> Result<(), StoreError> {
-        let Some(live) = self.live.take() else { return Ok(()) };
-        let limit = self.database().unit_timeout();
-        match shielded(async move { tokio::time::timeout(limit, live.rollback()).await }).await {
-            Some(Ok(result)) => result.map_err(|error| self.database().classify(&error.into())),
-            Some(Err(_)) => Err(StoreError::Unavailable("the server did not respond to ROLLBACK".into())),
-            None => Err(ended()),
-        }
+    fn rollback(mut self) -> BoxFuture<'static, Result<(), StoreError>> {
+        Box::pin(async move {
+            let Some(live) = self.live.take() else { return Ok(()) };
+            let limit = self.database().unit_timeout();
+            match shielded(async move { tokio::time::timeout(limit, live.rollback()).await }).await {
+                Some(Ok(result)) => result.map_err(|error| self.database().classify(&error.into())),
+                Some(Err(_)) => Err(StoreError::Unavailable("the server did not respond to ROLLBACK".into())),
+                None => Err(ended()),
+            }
+        })
     }
 }
 

@@ -2,6 +2,7 @@
 
 use consign_core::event::{EventId, NewEvent};
 use consign_core::ports::StoreError;
+use futures_util::future::BoxFuture;
 
 use crate::driver::dialect::Dialect;
 use crate::driver::failure::store_error;
@@ -108,37 +109,41 @@ pub(crate) struct Appending<'a> {
 
 impl Appending<'_> {
     /// Checks all events, then inserts them in as few statements as the packet limit allows.
-    pub(crate) async fn run(
-        &self,
-        session: &mut Session<'_>,
+    pub(crate) fn run<'a>(
+        &'a self,
+        session: &'a mut Session<'_>,
         events: Vec<NewEvent>,
-    ) -> Result<Vec<EventId>, AppendError> {
-        let Prepared { ids, shape, .. } = self.prepared;
-        let events = events.into_iter().map(|event| Appended::new(ids.give(event, shape)?, shape));
-        let mut events = events.collect::<Result<Vec<_>, _>>()?;
-        if session.dialect().rejects_unstorable {
-            events.iter().try_for_each(|event| event.check_nul(shape))?;
-        }
-        let packet = self.prepared.packet_bytes_max.unwrap_or(usize::MAX);
-        if let Some(event) = events.iter().find(|event| event.weight() > packet) {
-            // The server would close the connection instead of returning an error.
-            let length = event.payload.as_ref().map_or(0, bytes::Bytes::len) as u64;
-            return Err(AppendError::TooLong { field: "payload", length, limit: packet as u64 });
-        }
-        if events.iter().any(|event| self.is_numbered(event)) {
-            // Insert one by one, because a multi-row INSERT's auto-increment values may have gaps.
-            for event in &mut events {
-                if self.is_numbered(event) {
-                    event.id =
-                        self.insert_numbered(session, event).await.map_err(|error| store_error(&error))?;
-                } else {
-                    self.insert(session, std::slice::from_ref(event)).await?;
-                }
+    ) -> BoxFuture<'a, Result<Vec<EventId>, AppendError>> {
+        Box::pin(async move {
+            let Prepared { ids, shape, .. } = self.prepared;
+            let events = events.into_iter().map(|event| Appended::new(ids.give(event, shape)?, shape));
+            let mut events = events.collect::<Result<Vec<_>, _>>()?;
+            if session.dialect().rejects_unstorable {
+                events.iter().try_for_each(|event| event.check_nul(shape))?;
             }
-        } else {
-            self.insert(session, &events).await?;
-        }
-        Ok(events.into_iter().map(|event| event.id).collect())
+            let packet = self.prepared.packet_bytes_max.unwrap_or(usize::MAX);
+            if let Some(event) = events.iter().find(|event| event.weight() > packet) {
+                // The server would close the connection instead of returning an error.
+                let length = event.payload.as_ref().map_or(0, bytes::Bytes::len) as u64;
+                return Err(AppendError::TooLong { field: "payload", length, limit: packet as u64 });
+            }
+            if events.iter().any(|event| self.is_numbered(event)) {
+                // Insert one by one, because a multi-row INSERT's auto-increment values may have gaps.
+                for event in &mut events {
+                    if self.is_numbered(event) {
+                        event.id = self
+                            .insert_numbered(session, event)
+                            .await
+                            .map_err(|error| store_error(&error))?;
+                    } else {
+                        self.insert(session, std::slice::from_ref(event)).await?;
+                    }
+                }
+            } else {
+                self.insert(session, &events).await?;
+            }
+            Ok(events.into_iter().map(|event| event.id).collect())
+        })
     }
 
     /// Returns whether the table assigns the event's id.

@@ -9,6 +9,7 @@ use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Query, Row, Session, query};
@@ -25,22 +26,24 @@ use crate::statement::text::Text;
 pub(crate) const SUSPECT_ATTEMPTS: i64 = 2;
 
 /// Runs a claim in one transaction, and returns its rows only after COMMIT.
-pub(crate) async fn claim(
+pub(crate) fn claim(
     database: &Database,
     prepared: Arc<Prepared>,
     bookmark: Arc<Bookmark>,
     request: ClaimRequest,
-) -> Result<Claimed, StoreError> {
-    let request = Arc::new(request);
-    let unit = |skipped: Skipped| {
-        let (request, bookmark) = (Arc::clone(&request), Arc::clone(&bookmark));
-        let (table, to_reset) = (Arc::clone(&prepared), Arc::clone(&bookmark));
-        let claiming = database.transact(Purpose::Claim, move |session| {
-            async move { claim_in(session, &table, &bookmark, &skipped, &request).await }.boxed()
-        });
-        async move { claiming.await.inspect_err(|_| to_reset.clear()) }
-    };
-    prepared.rejected_rows.around(unit).await
+) -> BoxFuture<'_, Result<Claimed, StoreError>> {
+    Box::pin(async move {
+        let request = Arc::new(request);
+        let unit = |skipped: Skipped| {
+            let (request, bookmark) = (Arc::clone(&request), Arc::clone(&bookmark));
+            let (table, to_reset) = (Arc::clone(&prepared), Arc::clone(&bookmark));
+            let claiming = database.transact(Purpose::Claim, move |session| {
+                async move { claim_in(session, &table, &bookmark, &skipped, &request).await }.boxed()
+            });
+            async move { claiming.await.inspect_err(|_| to_reset.clear()) }
+        };
+        prepared.rejected_rows.around(unit).await
+    })
 }
 
 async fn claim_in(

@@ -7,6 +7,7 @@ use consign_core::ports::StoreError;
 use consign_core::settle::Settled;
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Query, Session, query};
@@ -20,36 +21,38 @@ use crate::outbox::settling::{Change, Groups, Order, Selection, groups};
 
 /// Settles a batch. If the database rejects a single settlement with a provider's response, retries with less
 /// of the response. The relay engine splits a rejected batch down to such a settlement.
-pub(crate) async fn settle(
-    database: &Database,
+pub(crate) fn settle<'a>(
+    database: &'a Database,
     prepared: Arc<Prepared>,
-    batch: &Selection<'_>,
+    batch: &'a Selection<'_>,
     unclaimed: Option<Arc<Unclaimed>>,
-) -> Result<Vec<Settled>, StoreError> {
-    let attempt = |detail| settle_with(database, Arc::clone(&prepared), batch, unclaimed.clone(), detail);
-    let error = match attempt(Detail::Full).await {
-        Err(error) if is_rejection(&error) => error,
-        result => return result,
-    };
-    if let [only] = &batch.settlements[..]
-        && only.ending().is_some()
-    {
-        for detail in Detail::REDUCED {
-            match attempt(detail).await {
-                Ok(answers) => {
-                    let (event_id, omitted) = (only.id().as_str(), detail.omitted());
-                    tracing::warn!(
-                        event_id, omitted, %error,
-                        "the database rejected the provider's full response, so only part of it was recorded"
-                    );
-                    return Ok(answers);
+) -> BoxFuture<'a, Result<Vec<Settled>, StoreError>> {
+    Box::pin(async move {
+        let attempt = |detail| settle_with(database, Arc::clone(&prepared), batch, unclaimed.clone(), detail);
+        let error = match attempt(Detail::Full).await {
+            Err(error) if is_rejection(&error) => error,
+            result => return result,
+        };
+        if let [only] = &batch.settlements[..]
+            && only.ending().is_some()
+        {
+            for detail in Detail::REDUCED {
+                match attempt(detail).await {
+                    Ok(answers) => {
+                        let (event_id, omitted) = (only.id().as_str(), detail.omitted());
+                        tracing::warn!(
+                            event_id, omitted, %error,
+                            "the database rejected the provider's full response, so only part of it was recorded"
+                        );
+                        return Ok(answers);
+                    }
+                    Err(other) if !is_rejection(&other) => return Err(other),
+                    Err(_) => {}
                 }
-                Err(other) if !is_rejection(&other) => return Err(other),
-                Err(_) => {}
             }
         }
-    }
-    Err(error)
+        Err(error)
+    })
 }
 
 /// Settles a batch in one transaction. The fast path assumes that every row still has its lease token. If one

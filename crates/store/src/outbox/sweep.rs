@@ -8,6 +8,7 @@ use consign_core::ports::StoreError;
 use consign_core::settle::{SweepRequest, Swept};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Session, query};
@@ -19,18 +20,20 @@ use crate::statement::text::Text;
 
 const RETURNED: &str = "the lease expired before the result of the attempt was recorded";
 
-pub(crate) async fn sweep(
+pub(crate) fn sweep(
     database: &Database,
     prepared: Arc<Prepared>,
     request: SweepRequest,
-) -> Result<Swept, StoreError> {
-    let unit = |skipped: Skipped| {
-        let prepared = Arc::clone(&prepared);
-        database.transact(Purpose::Settle, move |session| {
-            async move { sweep_in(session, &prepared, &skipped, request).await }.boxed()
-        })
-    };
-    prepared.rejected_rows.around(unit).await
+) -> BoxFuture<'_, Result<Swept, StoreError>> {
+    Box::pin(async move {
+        let unit = |skipped: Skipped| {
+            let prepared = Arc::clone(&prepared);
+            database.transact(Purpose::Settle, move |session| {
+                async move { sweep_in(session, &prepared, &skipped, request).await }.boxed()
+            })
+        };
+        prepared.rejected_rows.around(unit).await
+    })
 }
 
 async fn sweep_in(

@@ -6,6 +6,7 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Database, Purpose};
 use crate::driver::failure::migrated;
@@ -26,38 +27,40 @@ use crate::table::mapping::{Identifier, OutboxMapping};
 const REASON_BYTES_MAX: usize = 4096;
 
 /// Writes this process's notes and returns the shared state. `owner` names the outbox or consumer.
-pub(crate) async fn share(
-    database: &Database,
+pub(crate) fn share<'a>(
+    database: &'a Database,
     purpose: Purpose,
     owner: String,
-    notes: &[SystemicFailureNote],
-) -> Result<Vec<SystemicFailure>, StoreError> {
-    if notes.is_empty() {
-        return database.read(move |session| async move { known(session, &owner).await }.boxed()).await;
-    }
-    let (notes, started) = (notes.to_vec(), Instant::now());
-    let unit = database.transact(purpose, move |session| {
-        async move {
-            let mut probes = Vec::new();
-            query(&session.own(SYSTEMIC_PURGE))
-                .set("owner", &owner)
-                .execute(session)
-                .await
-                .map_err(migrated)?;
-            for note in &notes {
-                if write(session, &owner, note, started).await.map_err(migrated)? {
-                    probes.push(note.scope());
-                }
-            }
-            let mut known = known(session, &owner).await?;
-            for failure in &mut known {
-                failure.probe = probes.contains(&failure.scope.as_str());
-            }
-            Ok(known)
+    notes: &'a [SystemicFailureNote],
+) -> BoxFuture<'a, Result<Vec<SystemicFailure>, StoreError>> {
+    Box::pin(async move {
+        if notes.is_empty() {
+            return database.read(move |session| async move { known(session, &owner).await }.boxed()).await;
         }
-        .boxed()
-    });
-    unit.await
+        let (notes, started) = (notes.to_vec(), Instant::now());
+        let unit = database.transact(purpose, move |session| {
+            async move {
+                let mut probes = Vec::new();
+                query(&session.own(SYSTEMIC_PURGE))
+                    .set("owner", &owner)
+                    .execute(session)
+                    .await
+                    .map_err(migrated)?;
+                for note in &notes {
+                    if write(session, &owner, note, started).await.map_err(migrated)? {
+                        probes.push(note.scope());
+                    }
+                }
+                let mut known = known(session, &owner).await?;
+                for failure in &mut known {
+                    failure.probe = probes.contains(&failure.scope.as_str());
+                }
+                Ok(known)
+            }
+            .boxed()
+        });
+        unit.await
+    })
 }
 
 /// Writes one note. Returns true if it requested a probe and the request was granted.

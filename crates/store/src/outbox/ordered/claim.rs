@@ -8,6 +8,7 @@ use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 
 use super::partition::Fence;
 use super::{ChainTexts, Texts};
@@ -36,15 +37,21 @@ pub(super) struct Claiming {
 
 impl Claiming {
     /// Runs the claim in one transaction, and returns its rows only after COMMIT.
-    pub(super) async fn run(self, database: &Database, request: ClaimRequest) -> Result<Claimed, StoreError> {
-        let (claiming, request) = (Arc::new(self), Arc::new(request));
-        let unit = |skipped: Skipped| {
-            let (claiming, request) = (Arc::clone(&claiming), Arc::clone(&request));
-            database.transact(Purpose::Claim, move |session| {
-                async move { claiming.claim(session, &skipped, &request).await }.boxed()
-            })
-        };
-        claiming.prepared.rejected_rows.around(unit).await
+    pub(super) fn run(
+        self,
+        database: &Database,
+        request: ClaimRequest,
+    ) -> BoxFuture<'_, Result<Claimed, StoreError>> {
+        Box::pin(async move {
+            let (claiming, request) = (Arc::new(self), Arc::new(request));
+            let unit = |skipped: Skipped| {
+                let (claiming, request) = (Arc::clone(&claiming), Arc::clone(&request));
+                database.transact(Purpose::Claim, move |session| {
+                    async move { claiming.claim(session, &skipped, &request).await }.boxed()
+                })
+            };
+            claiming.prepared.rejected_rows.around(unit).await
+        })
     }
 
     async fn claim(

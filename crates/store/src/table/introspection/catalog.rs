@@ -2,6 +2,7 @@
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 
 use crate::driver::dialect::Dialect;
 use crate::driver::session::{Row, Session, query};
@@ -40,31 +41,33 @@ pub(crate) trait Catalog {
 }
 
 /// Reads the columns of the table whose standard name is `standard_table`; `None` if it does not exist.
-pub(crate) async fn shape(
-    session: &mut Session<'_>,
+pub(crate) fn shape<'a>(
+    session: &'a mut Session<'_>,
     standard_table: &'static str,
-    names: &Names,
-) -> Result<Option<TableShape>, UnitError> {
-    let table = &names[standard_table];
-    let columns = session.columns(table).await?;
-    let wanted = || names.iter().filter(|(standard, _)| *standard != standard_table);
-    let dialect = session.dialect();
-    check_names(dialect, table, &wanted().map(|(_, actual)| actual).collect::<Vec<_>>(), &columns)?;
-    if columns.is_empty() {
-        return Ok(None);
-    }
-    let mut shape = TableShape::default();
-    for column in columns {
-        let standard = wanted().find(|(_, actual)| {
-            actual.as_str() == column.name
-                || !dialect.exact_names && actual.as_str().eq_ignore_ascii_case(&column.name)
-        });
-        match standard {
-            Some((standard, _)) => shape.columns.insert(standard.into(), column),
-            None => shape.others.insert(column.name.to_ascii_lowercase(), column),
-        };
-    }
-    Ok(Some(shape))
+    names: &'a Names,
+) -> BoxFuture<'a, Result<Option<TableShape>, UnitError>> {
+    Box::pin(async move {
+        let table = &names[standard_table];
+        let columns = session.columns(table).await?;
+        let wanted = || names.iter().filter(|(standard, _)| *standard != standard_table);
+        let dialect = session.dialect();
+        check_names(dialect, table, &wanted().map(|(_, actual)| actual).collect::<Vec<_>>(), &columns)?;
+        if columns.is_empty() {
+            return Ok(None);
+        }
+        let mut shape = TableShape::default();
+        for column in columns {
+            let standard = wanted().find(|(_, actual)| {
+                actual.as_str() == column.name
+                    || !dialect.exact_names && actual.as_str().eq_ignore_ascii_case(&column.name)
+            });
+            match standard {
+                Some((standard, _)) => shape.columns.insert(standard.into(), column),
+                None => shape.others.insert(column.name.to_ascii_lowercase(), column),
+            };
+        }
+        Ok(Some(shape))
+    })
 }
 
 /// Rejects configured names that the database would truncate, or that miss a column only by their case. A
@@ -134,27 +137,29 @@ pub(crate) async fn has_pending_index(
 
 /// Returns the name of a complete outbox index that begins with these standard columns. A trailing `event_id`
 /// is optional if the database appends it as the primary key.
-pub(crate) async fn index_on(
-    session: &mut Session<'_>,
-    mapping: &OutboxMapping,
-    columns: &[&str],
-) -> Result<Option<String>, UnitError> {
-    let wanted: Vec<String> =
-        columns.iter().map(|column| mapping.names()[column].as_str().to_ascii_lowercase()).collect();
-    let indexes = session.indexes(mapping.table()).await?;
-    let is_primary = |id: &String| {
-        session.dialect().indexes_end_with_primary_key
-            && indexes.iter().any(|index| index.name == "PRIMARY" && index.columns() == [id.as_str()])
-    };
-    let least = match (columns.last(), wanted.split_last()) {
-        (Some(&"event_id"), Some((id, before))) if is_primary(id) => before,
-        _ => &wanted[..],
-    };
-    let mut fitting = indexes.into_iter().filter(|index| {
-        let columns = index.columns();
-        !index.partial && (columns.starts_with(&wanted) || columns == least)
-    });
-    Ok(fitting.next().map(|index| index.name))
+pub(crate) fn index_on<'a>(
+    session: &'a mut Session<'_>,
+    mapping: &'a OutboxMapping,
+    columns: &'a [&str],
+) -> BoxFuture<'a, Result<Option<String>, UnitError>> {
+    Box::pin(async move {
+        let wanted: Vec<String> =
+            columns.iter().map(|column| mapping.names()[column].as_str().to_ascii_lowercase()).collect();
+        let indexes = session.indexes(mapping.table()).await?;
+        let is_primary = |id: &String| {
+            session.dialect().indexes_end_with_primary_key
+                && indexes.iter().any(|index| index.name == "PRIMARY" && index.columns() == [id.as_str()])
+        };
+        let least = match (columns.last(), wanted.split_last()) {
+            (Some(&"event_id"), Some((id, before))) if is_primary(id) => before,
+            _ => &wanted[..],
+        };
+        let mut fitting = indexes.into_iter().filter(|index| {
+            let columns = index.columns();
+            !index.partial && (columns.starts_with(&wanted) || columns == least)
+        });
+        Ok(fitting.next().map(|index| index.name))
+    })
 }
 
 /// Returns whether a key prevents duplicate ids. A unique key on a prefix of the id does; one with additional
