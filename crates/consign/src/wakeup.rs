@@ -26,6 +26,8 @@
 mod address;
 mod listener;
 mod notifier;
+#[cfg(unix)]
+mod socket_file;
 
 use std::sync::Arc;
 
@@ -34,6 +36,12 @@ use tokio::sync::Notify;
 pub use address::{Address, InvalidAddress};
 pub use listener::{ListenError, listen};
 pub use notifier::Notifier;
+
+#[cfg(not(unix))]
+fn unix_sockets_unsupported() -> std::io::Error {
+    let advice = "this platform has no Unix datagram sockets: use an address such as udp:127.0.0.1:7171";
+    std::io::Error::new(std::io::ErrorKind::Unsupported, advice)
+}
 
 /// Wakes a relay for each NOTIFY on `channel`, until `shutdown`. The listener has a connection of its own,
 /// which must not go through a pooler in transaction mode, and reconnects by itself.

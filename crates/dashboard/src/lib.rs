@@ -182,8 +182,7 @@ impl Dashboard {
 
 /// Returns `host[pid]`, which is all that distinguishes processes with the same config.
 fn process_name() -> String {
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    format!("{}[{}]", host.trim(), std::process::id())
+    format!("{}[{}]", rustix::system::uname().nodename().to_string_lossy(), std::process::id())
 }
 
 /// Returns the config's name for the database of an outbox.

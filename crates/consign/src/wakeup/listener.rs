@@ -1,22 +1,20 @@
 //! Receives wake-up datagrams for a relay.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::future::Future;
 use std::io;
-use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
-use std::os::unix::net as unix;
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use tokio::net::{UdpSocket, UnixDatagram};
+use tokio::net::UdpSocket;
+#[cfg(unix)]
+use tokio::net::UnixDatagram;
 
 use crate::shutdown::Shutdown;
 
+#[cfg(unix)]
+use super::socket_file::{SocketFile, remove_stale};
 use super::{Address, Wakeup};
 
-/// Allows the owner and the group of the socket file to send wake-ups.
-const MODE: u32 = 0o660;
 /// How often to retry binding an address that is in use.
 const RETRY: Duration = Duration::from_secs(1);
 /// Maximum number of packets read before pausing for [`FLOOD_PAUSE`].
@@ -86,14 +84,12 @@ fn wake_all(wakeups: &BTreeMap<String, Wakeup>) {
 }
 
 #[derive(Debug)]
-struct Listener {
-    socket: Socket,
-    _file: Option<SocketFile>,
-}
-
-#[derive(Debug)]
-enum Socket {
-    Unix(UnixDatagram),
+enum Listener {
+    #[cfg(unix)]
+    Unix {
+        socket: UnixDatagram,
+        _file: SocketFile,
+    },
     Udp(UdpSocket),
 }
 
@@ -104,19 +100,20 @@ impl Listener {
             _ => ListenError::Refused(address.clone(), error),
         };
         match address {
+            #[cfg(not(unix))]
+            Address::Unix(_) => Err(refused(super::unix_sockets_unsupported())),
+            #[cfg(unix)]
             Address::Unix(path) => {
                 remove_stale(address, path)?;
-                let socket = unix::UnixDatagram::bind(path).map_err(refused)?;
+                let socket = std::os::unix::net::UnixDatagram::bind(path).map_err(refused)?;
                 let file = SocketFile::open_to_group(path).map_err(refused)?;
                 socket.set_nonblocking(true).map_err(refused)?;
-                let socket = Socket::Unix(UnixDatagram::from_std(socket).map_err(refused)?);
-                Ok(Self { socket, _file: Some(file) })
+                Ok(Self::Unix { socket: UnixDatagram::from_std(socket).map_err(refused)?, _file: file })
             }
             Address::Udp(address) => {
                 let socket = std::net::UdpSocket::bind(address).map_err(refused)?;
                 socket.set_nonblocking(true).map_err(refused)?;
-                let socket = Socket::Udp(UdpSocket::from_std(socket).map_err(refused)?);
-                Ok(Self { socket, _file: None })
+                Ok(Self::Udp(UdpSocket::from_std(socket).map_err(refused)?))
             }
         }
     }
@@ -124,9 +121,10 @@ impl Listener {
     async fn run(self, wakeups: &BTreeMap<String, Wakeup>) -> io::Error {
         let mut packet = [0; 256];
         loop {
-            let first = match &self.socket {
-                Socket::Unix(socket) => socket.recv(&mut packet).await,
-                Socket::Udp(socket) => socket.recv(&mut packet).await,
+            let first = match &self {
+                #[cfg(unix)]
+                Self::Unix { socket, .. } => socket.recv(&mut packet).await,
+                Self::Udp(socket) => socket.recv(&mut packet).await,
             };
             let mut received = first;
             let mut packets = 0;
@@ -141,9 +139,10 @@ impl Listener {
                     tokio::time::sleep(FLOOD_PAUSE).await;
                     break;
                 }
-                received = match &self.socket {
-                    Socket::Unix(socket) => socket.try_recv(&mut packet),
-                    Socket::Udp(socket) => socket.try_recv(&mut packet),
+                received = match &self {
+                    #[cfg(unix)]
+                    Self::Unix { socket, .. } => socket.try_recv(&mut packet),
+                    Self::Udp(socket) => socket.try_recv(&mut packet),
                 };
             }
         }
@@ -155,48 +154,6 @@ fn wake(wakeups: &BTreeMap<String, Wakeup>, packet: &[u8]) {
     match wakeups.get(name) {
         Some(wakeup) => wakeup.wake(),
         None => wake_all(wakeups),
-    }
-}
-
-/// Removes a socket file left by a process that has exited. Fails if a process still listens on it.
-fn remove_stale(address: &Address, path: &Path) -> Result<(), ListenError> {
-    let refused = |error| ListenError::Refused(address.clone(), error);
-    let metadata = match fs::symlink_metadata(path) {
-        Ok(metadata) => metadata,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(refused(error)),
-    };
-    if !metadata.file_type().is_socket() {
-        return Err(ListenError::NotSocket(address.clone()));
-    }
-    match unix::UnixDatagram::unbound().and_then(|probe| probe.connect(path)) {
-        Ok(()) => Err(ListenError::Taken(address.clone())),
-        Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
-            fs::remove_file(path).map_err(refused)
-        }
-        Err(error) => Err(refused(error)),
-    }
-}
-
-/// Removes the socket file on drop, unless another file has replaced it.
-#[derive(Debug)]
-struct SocketFile {
-    path: PathBuf,
-    inode: u64,
-}
-
-impl SocketFile {
-    fn open_to_group(path: &Path) -> io::Result<Self> {
-        fs::set_permissions(path, fs::Permissions::from_mode(MODE))?;
-        Ok(Self { path: path.into(), inode: fs::symlink_metadata(path)?.ino() })
-    }
-}
-
-impl Drop for SocketFile {
-    fn drop(&mut self) {
-        if fs::symlink_metadata(&self.path).is_ok_and(|metadata| metadata.ino() == self.inode) {
-            let _ = fs::remove_file(&self.path);
-        }
     }
 }
 

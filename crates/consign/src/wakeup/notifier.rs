@@ -2,9 +2,9 @@
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
-use std::os::unix::net::UnixDatagram;
-use std::path::PathBuf;
 use std::sync::Arc;
+#[cfg(unix)]
+use std::{os::unix::net::UnixDatagram, path::PathBuf};
 
 use super::Address;
 
@@ -17,6 +17,7 @@ pub struct Notifier {
 
 #[derive(Debug)]
 enum Socket {
+    #[cfg(unix)]
     Unix(UnixDatagram, PathBuf),
     Udp(UdpSocket, SocketAddr),
 }
@@ -25,6 +26,9 @@ impl Notifier {
     /// Creates a notifier and its socket. The relay need not be listening at `address` yet.
     pub fn new(address: Address) -> io::Result<Self> {
         let socket = match address {
+            #[cfg(not(unix))]
+            Address::Unix(_) => return Err(super::unix_sockets_unsupported()),
+            #[cfg(unix)]
             Address::Unix(path) => {
                 let socket = UnixDatagram::unbound()?;
                 socket.set_nonblocking(true)?;
@@ -53,6 +57,7 @@ impl Notifier {
     pub fn notify(&self) {
         let packet = self.outbox.as_bytes();
         let _ = match self.socket.as_ref() {
+            #[cfg(unix)]
             Socket::Unix(socket, path) => socket.send_to(packet, path),
             Socket::Udp(socket, address) => socket.send_to(packet, address),
         };

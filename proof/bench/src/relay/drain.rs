@@ -43,6 +43,10 @@ pub struct Drain {
 
 /// Drains `rows` from each shard with `relays` relays per shard. Server counters come from the first shard.
 pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> anyhow::Result<Drain> {
+    ensure!(
+        cfg!(target_os = "linux"),
+        "this benchmark reads CPU time and memory from /proc: run it on Linux"
+    );
     let first = shards.first().context("there is no database to drain")?;
     first.queue.renew().await?;
     let mut backlogs = Vec::new();

@@ -25,8 +25,7 @@ const SHARED: [(u64, &str); 13] = [
 /// Reports a file that is on a file system that other machines may share.
 pub fn finding(file: &Path) -> Option<Finding> {
     // Report nothing if the file system is unknown.
-    let kind = u64::try_from(rustix::fs::statfs(file).ok()?.f_type).ok()?;
-    shared(kind).map(|system| {
+    shared(file_system_type(file)?).map(|system| {
         Finding::warning(
             "sqlite-file-system",
             file.display().to_string(),
@@ -37,6 +36,17 @@ pub fn finding(file: &Path) -> Option<Finding> {
             "move the file to a local disk of the machine that runs all these processes, or use MySQL",
         )
     })
+}
+
+#[cfg(target_os = "linux")]
+fn file_system_type(file: &Path) -> Option<u64> {
+    u64::try_from(rustix::fs::statfs(file).ok()?.f_type).ok()
+}
+
+/// Only Linux has the magic numbers.
+#[cfg(not(target_os = "linux"))]
+fn file_system_type(_: &Path) -> Option<u64> {
+    None
 }
 
 fn shared(kind: u64) -> Option<&'static str> {
