@@ -152,11 +152,10 @@ impl ConnectOptions {
             (None, Some(_)) => "sasl_plaintext",
             (Some(_), Some(_)) => "sasl_ssl",
         };
-        if self.tls.is_some() || self.sasl.is_some() {
-            // By default OpenSSL frees its state when the process exits, which could crash librdkafka's threads.
-            // This call sets OPENSSL_INIT_NO_ATEXIT; see OPENSSL_init_crypto(3).
-            openssl_sys::init();
-        }
+        // By default OpenSSL frees its state when the process exits, which can crash librdkafka's threads. They
+        // use it even without TLS, for random numbers (`rd_seed` in rdrand.c). This call sets
+        // OPENSSL_INIT_NO_ATEXIT; see OPENSSL_init_crypto(3).
+        openssl_sys::init();
         let mut config = ClientConfig::new();
         config
             .set_log_level(RDKafkaLogLevel::Warning)
