@@ -10,6 +10,7 @@ use consign::adapters::AnyReceipt;
 use consign_amqp::{Channel, Connection, DeliveryHandle, Properties, Publication, Publisher, Verdict};
 use sqlx::SqlitePool;
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePoolOptions};
+use sqlx::{ConnectOptions as _, Connection as _};
 use tokio::time::Instant;
 
 use super::database::Database;
@@ -23,7 +24,6 @@ pub const ROUTE: &str = "OrderPaid";
 const QUIET: Duration = Duration::from_millis(600);
 const POLL_INTERVAL: Duration = Duration::from_millis(15);
 const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
-const BUSY: Duration = Duration::from_millis(700);
 /// Time limit for the next message to arrive.
 const TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -73,8 +73,7 @@ impl QueueClient {
     ) -> anyhow::Result<Self> {
         let kind = match &sandbox.broker {
             Broker::File(path) => {
-                // A file that stays locked for longer than this counts as an unresponsive broker.
-                let options = SqliteConnectOptions::new().filename(path).busy_timeout(BUSY);
+                let options = SqliteConnectOptions::new().filename(path).busy_timeout(REPLY_TIMEOUT);
                 Kind::File(SqlitePoolOptions::new().max_connections(3).connect_with(options).await?)
             }
             Broker::RabbitMq(_) => {
@@ -104,15 +103,19 @@ impl QueueClient {
                      SELECT queue, ?, 'OrderPaid', '[]', CAST(unixepoch('subsec') * 1000 AS INTEGER), ?
                      FROM consign_queue_binding WHERE topic = 'OrderPaid'",
                 );
-                let inserting = inserting.bind(id.to_owned()).bind(body.as_bytes().to_vec()).execute(file);
-                match tokio::time::timeout(within, inserting).await {
-                    Ok(Ok(inserted)) if inserted.rows_affected() == 0 => Ok(Answer::NoQueue),
-                    Ok(Ok(_)) => Ok(Answer::Taken),
-                    Ok(Err(sqlx::Error::Database(error))) if error.message().contains("locked") => {
+                // A file that stays locked stands for a broker that does not reply. SQLite itself must give up,
+                // because an abandoned INSERT would still succeed once the lock is released.
+                let options = file.connect_options().as_ref().clone().busy_timeout(within);
+                let mut connection = options.connect().await?;
+                let inserted = inserting.bind(id).bind(body.as_bytes()).execute(&mut connection).await;
+                connection.close().await?;
+                match inserted {
+                    Ok(inserted) if inserted.rows_affected() == 0 => Ok(Answer::NoQueue),
+                    Ok(_) => Ok(Answer::Taken),
+                    Err(sqlx::Error::Database(error)) if error.message().contains("locked") => {
                         Ok(Answer::None)
                     }
-                    Ok(Err(error)) => Err(error.into()),
-                    Err(_) => Ok(Answer::None),
+                    Err(error) => Err(error.into()),
                 }
             }
             Kind::RabbitMq { publisher, .. } => {
