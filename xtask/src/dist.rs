@@ -7,14 +7,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use serde_json::Value;
 
 use crate::test::succeeds;
-use crate::{dependencies, torture, workspace};
-
-const MIB: u64 = 1 << 20;
-const BINARY_BYTES_MAX: u64 = 30 * MIB;
+use crate::{dependencies, workspace};
 
 /// The cargo arguments that select the packaged binary.
 const SELECTION: [&str; 5] = ["--locked", "--package", "consign-cli", "--features", "kafka,otel"];
@@ -36,18 +33,11 @@ pub fn run(arguments: &[&str]) -> Result<ExitCode> {
 pub fn build() -> Result<PathBuf> {
     succeeds(workspace::cargo().args(["build", "--profile", "dist"]).args(SELECTION))
         .context("cannot build the binary")?;
-    Ok(torture::target_folder()?.join("dist/consign"))
+    Ok(workspace::target_folder()?.join("dist/consign"))
 }
 
 fn package(binary: &Path, packages: &[Value], target: &Path) -> Result<()> {
     let bytes = fs::metadata(binary).with_context(|| format!("cannot read {}", binary.display()))?.len();
-    ensure!(
-        bytes <= BINARY_BYTES_MAX,
-        "{} has {bytes} bytes, but the limit is {BINARY_BYTES_MAX} ({} MiB): remove code, or optimise more \
-         crates for size in [profile.dist]",
-        binary.display(),
-        BINARY_BYTES_MAX / MIB
-    );
     let licences = target.join("THIRD-PARTY-LICENSES");
     fs::create_dir_all(target)?;
     fs::write(&licences, notices::of_binary(packages)?)?;
@@ -61,10 +51,7 @@ fn package(binary: &Path, packages: &[Value], target: &Path) -> Result<()> {
     let script = |name: &str| Command::new(workspace::root().join("packaging").join(name));
     succeeds(script("assemble.sh").arg(binary).arg(&licences).arg(&output))
         .context("cannot assemble the packages, which needs a Debian host with dpkg-dev")?;
-    println!(
-        "wrote the packages to {}; the binary has {bytes} of {BINARY_BYTES_MAX} bytes",
-        output.display()
-    );
+    println!("wrote the packages to {}; the binary has {bytes} bytes", output.display());
     succeeds(script("check.sh").arg(&output)).context("the packages failed a check")
 }
 

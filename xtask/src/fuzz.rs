@@ -6,7 +6,7 @@ use std::process::{ExitCode, Stdio};
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 
-use crate::test::FEATURES;
+use crate::test::build::FEATURES;
 use crate::workspace;
 
 /// The prefix of the line that a target prints when it passes; see `proof/fuzz`.
@@ -43,6 +43,12 @@ impl Options {
         }
         Ok(options)
     }
+}
+
+/// Runs the `fuzz` step of `cargo xtask test --full`.
+pub fn run_briefly() -> Result<()> {
+    ensure!(run(&["--seconds", "2"])? == ExitCode::SUCCESS, "a fuzz target failed");
+    Ok(())
 }
 
 pub fn run(words: &[&str]) -> Result<ExitCode> {

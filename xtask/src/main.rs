@@ -1,7 +1,7 @@
 //! The task runner of this repository: `cargo xtask services|test|tidy|model|explore|mutants|fuzz|torture|compare|dist`.
 //!
 //! - [`services`] runs real servers for the tests, from privately unpacked Debian packages.
-//! - [`test`] runs every CI check, including [`tidy`] (layout and style) and [`dependencies`] (`deny.toml`).
+//! - [`test`] runs the tests that need servers, and linters such as [`tidy`] (layout and style) and [`dependencies`] (`deny.toml`).
 //! - [`model`], [`simulate`], [`fuzz`] and [`torture`] start the model checker, the simulator, the fuzz
 //!   targets and the crash test.
 //! - [`compare`] measures consign against Debezium.
@@ -43,9 +43,13 @@ usage: cargo xtask <command>
         kafka kafka-cluster (the nodes kafkac1 kafkac2 kafkac3)
         `up` and `fetch` default to: mysql mariadb postgres pgbouncer rabbitmq rabbitmq4
 
-  test [--only STEP]... [--keep] [-- ARG...]
-        start the servers and run the steps fmt, tidy, deny, clippy, features, test, browser, sim, torture;
-        ARGs are passed to `cargo test`; --keep leaves the servers running afterwards
+  test [--full] [--only STEP]... [--keep]
+        run the linters, and the tests that `cargo test` ignores on one server of each product
+        STEP: fmt tidy deny clippy test examples browser torture, and with --full: features sim fuzz
+        --full adds further server versions and table layouts; --keep leaves the servers running
+  test [--full] [--keep] -- ARG...
+        start the servers and run `cargo test ARG...`, including the ignored tests
+  kafka-toolchain              check for the packages that the feature `kafka` needs; install them as root
   model [--ci | --full] [--json] [--trace GUARD]
         check every state of the protocol models, then check that disabling each guard causes a violation
   explore [--seeds N] [--from SEED]
@@ -54,7 +58,7 @@ usage: cargo xtask <command>
         disable each guard of the engines in turn and check that the simulator detects the bug
   tidy                         check crate dependencies, file length, banned names and words, and SQL files
   fuzz [--target T] [--seconds N] [--seed N] [--json]
-        run each fuzz target whose name starts with T for N seconds (default 600; `test` uses 2)
+        run each fuzz target whose name starts with T for N seconds (default 600; `test --full` uses 2)
   torture [--database mysql|postgres] [--broker rabbitmq|kafka] [--short] [--rounds N] [--events N]
           [--only FAULT]... [--seed N] [--json]
         kill relays, consumers and servers under load, then audit the data (100000 events per round)
@@ -80,8 +84,7 @@ fn main() -> ExitCode {
     let outcome = match words.as_slice() {
         ["services", rest @ ..] => services::run(rest),
         ["test", rest @ ..] => test::run(rest),
-        // Internal: `xtask test` makes cargo start each test binary through this command.
-        [test::LAUNCH, rest @ ..] => test::launch(rest),
+        ["kafka-toolchain"] => services::host::kafka_toolchain().map(|()| ExitCode::SUCCESS),
         ["tidy"] => tidy::run(),
         ["model", rest @ ..] => model::run(rest),
         ["explore", rest @ ..] => simulate::explore(rest),

@@ -21,7 +21,7 @@ mod kafka;
 mod maven;
 mod postgres;
 mod probe;
-mod process;
+pub mod process;
 pub mod program;
 mod rabbitmq;
 mod relocation;

@@ -10,12 +10,12 @@ use serde_json::{Value, json};
 
 use crate::workspace;
 
-/// The seeds of every test run. They are fixed, so that the same code always gives the same result.
+/// The seeds of the `sim` step. They are fixed, so that the same code always gives the same result.
 const TEST_SEEDS: Range<u64> = 0..100_000;
 /// The default number of seeds for `cargo xtask explore`.
 const EXPLORED_SEEDS: u64 = 1_000_000;
 
-/// Runs the `sim` step of `cargo xtask test`: the fixed seeds, the regression seeds and the mutants.
+/// Runs the `sim` step of `cargo xtask test --full`: the fixed seeds, the regression seeds and the mutants.
 pub fn run() -> Result<()> {
     simulate(&TEST_SEEDS, None)
 }

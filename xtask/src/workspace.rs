@@ -3,9 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Options for jemalloc, the compiler's allocator: use huge pages, and keep freed memory until the process ends.
-/// In a virtual machine, where page faults are expensive, this saves about a sixth of the compiler's CPU time.
-const HUGE_PAGES: &str = "thp:always,metadata_thp:always,dirty_decay_ms:-1,muzzy_decay_ms:-1";
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
 
 /// Returns the workspace root above the current folder, or else the workspace that xtask was built in.
 pub fn root() -> PathBuf {
@@ -27,13 +26,6 @@ pub fn runner() -> PathBuf {
 pub fn cargo() -> Command {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.current_dir(root());
-    if cfg!(target_os = "linux") && std::env::var_os("MALLOC_CONF").is_none() {
-        command.env("MALLOC_CONF", HUGE_PAGES);
-    }
-    if std::env::var_os("CI").is_some() {
-        // Incremental data only speeds up a second build, and is more than half of the build output.
-        command.env("CARGO_INCREMENTAL", "0");
-    }
     // Remove the variables that cargo set for xtask, which would make build scripts rerun needlessly.
     for (name, _) in std::env::vars_os() {
         let set_by_cargo = name
@@ -44,6 +36,14 @@ pub fn cargo() -> Command {
         }
     }
     command
+}
+
+pub fn target_folder() -> Result<PathBuf> {
+    let output = cargo().args(["metadata", "--no-deps", "--format-version", "1"]).output()?;
+    ensure!(output.status.success(), "cargo metadata failed: {}", String::from_utf8_lossy(&output.stderr));
+    let metadata: Value = serde_json::from_slice(&output.stdout)?;
+    let folder = metadata["target_directory"].as_str().context("cargo metadata lists no target directory")?;
+    Ok(folder.into())
 }
 
 fn is_root(folder: &Path) -> bool {

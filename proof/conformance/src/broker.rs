@@ -22,9 +22,9 @@ pub const NULL_PAYLOAD_HEADER: &str = "consign-null";
 /// Expands the broker suite for a [`BrokerFixture`] into `mod $module`, one `#[test]` per behaviour.
 #[macro_export]
 macro_rules! broker_suite {
-    ($module:ident, $fixture:ident, $kind:expr) => {
+    ($module:ident, $fixture:ident, $kind:expr $(, ignore = $reason:literal)?) => {
         $crate::expand_suite! {
-            $module, $fixture, $kind, broker,
+            $module, $fixture, $kind, [$(#[ignore = $reason])?], broker,
             publish: [
                 a_publish_is_confirmed_and_delivered_once_unchanged,
                 both_publish_modes_confirm,

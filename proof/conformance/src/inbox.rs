@@ -20,9 +20,9 @@ use consign_core::ports::{InboxStore, Parking};
 /// Expands the inbox suite for an [`InboxFixture`] into `mod $module`, one `#[test]` per behaviour.
 #[macro_export]
 macro_rules! inbox_suite {
-    ($module:ident, $fixture:ident, $kind:expr) => {
+    ($module:ident, $fixture:ident, $kind:expr $(, ignore = $reason:literal)?) => {
         $crate::expand_suite! {
-            $module, $fixture, $kind, inbox,
+            $module, $fixture, $kind, [$(#[ignore = $reason])?], inbox,
             process: [
                 a_first_delivery_is_applied_and_later_ones_are_duplicates,
                 the_same_fact_under_another_event_id_is_a_duplicate,

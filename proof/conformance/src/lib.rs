@@ -6,7 +6,7 @@
 //! consign_conformance::store_suite!(sqlite_outbox, Sqlite, MIGRATED);
 //! consign_conformance::ordered_suite!(sqlite_ordered, Ordered, MIGRATED);
 //! consign_conformance::inbox_suite!(sqlite_inbox, Sqlite, MIGRATED);
-//! consign_conformance::broker_suite!(rabbitmq, RabbitMq, (Server::V4, "quorum"));
+//! consign_conformance::broker_suite!(rabbitmq, RabbitMq, (Server::V4, "quorum"), ignore = "needs RabbitMQ");
 //! ```
 //!
 //! - [`store`]: [`OutboxStore`](consign_core::ports::OutboxStore). [`inbox`]: [`InboxStore`](consign_core::ports::InboxStore).
@@ -14,7 +14,7 @@
 //! - [`broker`]: [`Destination`](consign_core::ports::Destination) and [`Source`](consign_core::ports::Source).
 //! - [`proxy`]: a TCP proxy with faults. [`waiting`]: conditions with deadlines.
 //!
-//! No test is skipped. If a fixture declares that a capability is missing, the test checks the fallback behaviour.
+//! Every fixture gets every test. If a fixture declares that a capability is missing, the test checks the fallback behaviour.
 
 pub mod broker;
 pub mod inbox;
@@ -27,16 +27,23 @@ pub use consign_testkit::{proxy, waiting};
 #[doc(hidden)]
 #[macro_export]
 macro_rules! expand_suite {
-    ($module:ident, $fixture:ident, $kind:expr, $suite:ident, $($group:ident: [$($behaviour:ident),* $(,)?])*) => {
+    (@test [$($attribute:tt)*] $name:ident $test:expr) => {
+        #[test]
+        $($attribute)*
+        fn $name() {
+            $crate::waiting::run($test);
+        }
+    };
+    (
+        $module:ident, $fixture:ident, $kind:expr, $attributes:tt, $suite:ident,
+        $($group:ident: [$($behaviour:ident),* $(,)?])*
+    ) => {
         mod $module {
             use super::*;
 
-            $($(
-                #[test]
-                fn $behaviour() {
-                    $crate::waiting::run($crate::$suite::$group::$behaviour::<$fixture>($kind));
-                }
-            )*)*
+            $($($crate::expand_suite! {
+                @test $attributes $behaviour $crate::$suite::$group::$behaviour::<$fixture>($kind)
+            })*)*
         }
     };
 }

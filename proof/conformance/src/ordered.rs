@@ -15,9 +15,9 @@ use crate::store::settlement::sent;
 /// Expands the ordered suite for an [`OrderedFixture`] into `mod $module`, one `#[test]` per behaviour.
 #[macro_export]
 macro_rules! ordered_suite {
-    ($module:ident, $fixture:ident, $kind:expr) => {
+    ($module:ident, $fixture:ident, $kind:expr $(, ignore = $reason:literal)?) => {
         $crate::expand_suite! {
-            $module, $fixture, $kind, ordered,
+            $module, $fixture, $kind, [$(#[ignore = $reason])?], ordered,
             claim: [
                 a_chain_is_claimed_together_in_order,
                 nothing_is_claimed_behind_a_row_that_is_sending,

@@ -17,9 +17,9 @@ use consign_core::ports::OutboxStore;
 /// Expands the store suite for a [`StoreFixture`] into `mod $module`, one `#[test]` per behaviour.
 #[macro_export]
 macro_rules! store_suite {
-    ($module:ident, $fixture:ident, $kind:expr) => {
+    ($module:ident, $fixture:ident, $kind:expr $(, ignore = $reason:literal)?) => {
         $crate::expand_suite! {
-            $module, $fixture, $kind, store,
+            $module, $fixture, $kind, [$(#[ignore = $reason])?], store,
             claim: [
                 a_claim_takes_the_oldest_due_rows_first,
                 a_claim_takes_at_most_its_limit_and_says_that_more_are_due,

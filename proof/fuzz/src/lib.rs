@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 pub use source::Source;
 
 /// The default run time of a target.
-pub const SMOKE: Duration = Duration::from_secs(2);
+pub const SMOKE: Duration = Duration::from_millis(500);
 /// The prefix of the report line that `cargo xtask fuzz` parses.
 pub const REPORT: &str = "fuzz-report ";
 

@@ -1,14 +1,16 @@
 //! Temporary databases on the shared MySQL and MariaDB servers.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 use sqlx::mysql::{MySqlConnectOptions, MySqlPool, MySqlPoolOptions, MySqlSslMode};
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, Executor, MySqlConnection};
 
 use crate::random::unique_suffix;
 use crate::servers::{environment, with_database};
-use crate::sql::Sql;
+use crate::sql::{Sql, layout_id};
 use crate::waiting::clean_up;
+
+/// Lists the databases that wait for another test. The list is on the server, because tests run in many processes.
+const CREATE_IDLE_LIST: &str = "CREATE DATABASE IF NOT EXISTS consign_testkit;
+    CREATE TABLE IF NOT EXISTS consign_testkit.idle (name VARCHAR(64) PRIMARY KEY, layout CHAR(16) NOT NULL)";
 
 /// A database server. Its test user must be allowed to create databases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,7 +63,7 @@ pub struct TestDatabase {
     /// Sessions that use the server's time zone, as an application's sessions would.
     pub pool: MySqlPool,
     sql: Sql,
-    /// The name of the table layout, if another test may reuse the database.
+    /// The id of the table layout, if another test may reuse the database.
     layout: Option<String>,
 }
 
@@ -103,14 +105,10 @@ impl TestDatabase {
     /// Returns an emptied database that an earlier test used with the same `layout`, or else the result of `create`.
     /// Creating tables takes longer than most tests run. The test must not change tables or add triggers.
     pub async fn reused(server: Server, layout: String, create: impl Future<Output = Self>) -> Self {
-        let idle = {
-            let mut reusable = reusable();
-            reusable.in_use += 1;
-            let index = reusable.idle.iter().position(|idle| idle.0 == server && idle.1 == layout);
-            index.map(|index| reusable.idle.swap_remove(index).2)
-        };
-        let mut database = if let Some(name) = idle {
-            let database = Self::open(server, name);
+        let layout = layout_id(&layout);
+        // This drops an idle database of another layout, so that their number stays bounded.
+        let idle = Self::take_idle(server, &layout).await.filter(|(_, found)| *found == layout);
+        let mut database = if let Some((database, _)) = idle {
             let deletes = "SELECT CONCAT('DELETE FROM ', TABLE_NAME) FROM information_schema.TABLES
                            WHERE TABLE_SCHEMA = DATABASE()";
             database.run(&database.lines(deletes).await.join("; ")).await;
@@ -120,6 +118,22 @@ impl TestDatabase {
         };
         database.layout = Some(layout);
         database
+    }
+
+    /// Takes an idle database, preferably one with this layout, and returns it with its layout.
+    async fn take_idle(server: Server, layout: &str) -> Option<(Self, String)> {
+        let mut connection = server.options().connect().await.expect("cannot connect to the database server");
+        let select = sqlx::query_as(
+            "SELECT name, layout FROM consign_testkit.idle ORDER BY layout = ? DESC, RAND() LIMIT 1",
+        )
+        .bind(layout);
+        // The list does not exist until the first test has ended.
+        let (name, layout): (String, String) = select.fetch_one(&mut connection).await.ok()?;
+        // Only one of several tests can delete the row.
+        let delete = sqlx::query("DELETE FROM consign_testkit.idle WHERE name = ?").bind(&name);
+        let is_taken = delete.execute(&mut connection).await.ok()?.rows_affected() == 1;
+        let _ = connection.close().await;
+        is_taken.then(|| (Self::open(server, name), layout))
     }
 
     /// Returns the database's URL.
@@ -140,37 +154,17 @@ impl TestDatabase {
 
 impl Drop for TestDatabase {
     fn drop(&mut self) {
-        let mut unused = vec![(self.server, self.name.clone())];
-        if let Some(layout) = self.layout.take() {
-            let mut reusable = reusable();
-            reusable.in_use -= 1;
-            // The database of a failed test is not reused. The last test to finish drops all idle databases.
-            if !std::thread::panicking() {
-                reusable.idle.push((self.server, layout, self.name.clone()));
-                if reusable.in_use > 0 {
-                    return;
-                }
-                unused = reusable.idle.drain(..).map(|(server, _, name)| (server, name)).collect();
+        let Self { server, name, layout, .. } = &*self;
+        let statements = match layout {
+            Some(layout) if !std::thread::panicking() => {
+                format!("{CREATE_IDLE_LIST}; INSERT INTO consign_testkit.idle VALUES ('{name}', '{layout}')")
             }
-        }
-        for (server, name) in unused {
-            clean_up(async || {
-                let Ok(mut connection) = server.options().connect().await else { return };
-                // A failed test may still hold locks. Its database is then left behind.
-                let drop = format!("SET SESSION lock_wait_timeout = 1; DROP DATABASE {name}");
-                let _ = sqlx::raw_sql(AssertSqlSafe(drop)).execute(&mut connection).await;
-            });
-        }
+            // A failed test may still hold locks. Its database is then left behind.
+            _ => format!("SET SESSION lock_wait_timeout = 1; DROP DATABASE {name}"),
+        };
+        clean_up(async || {
+            let Ok(mut connection) = server.options().connect().await else { return };
+            let _ = sqlx::raw_sql(AssertSqlSafe(statements)).execute(&mut connection).await;
+        });
     }
-}
-
-struct Reusable {
-    in_use: usize,
-    /// The server, layout and name of each database that is waiting for another test.
-    idle: Vec<(Server, String, String)>,
-}
-
-fn reusable() -> MutexGuard<'static, Reusable> {
-    static REUSABLE: Mutex<Reusable> = Mutex::new(Reusable { in_use: 0, idle: Vec::new() });
-    REUSABLE.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -4,15 +4,12 @@
 //! `consign_idle_*`, and a later test renames it again. Only one of several processes can win that rename, and the
 //! clients of the earlier test do not know the new name.
 
-use std::hash::{BuildHasher, RandomState};
-use std::sync::LazyLock;
-
 use sqlx::postgres::{PgConnectOptions, PgPool, PgPoolOptions, PgSslMode};
 use sqlx::{AssertSqlSafe, ConnectOptions, Connection, PgConnection, Postgres, Transaction, raw_sql};
 
 use crate::random::unique_suffix;
 use crate::servers::{environment, parsed, with_database};
-use crate::sql::Sql;
+use crate::sql::{Sql, layout_id};
 use crate::waiting::clean_up;
 
 const SERVER: &str = "CONSIGN_TEST_POSTGRES_URL";
@@ -62,13 +59,11 @@ impl TestDatabase {
         database
     }
 
-    /// Returns the emptied tables that an earlier test of this process used with the same `layout`. If there are none,
+    /// Returns the emptied tables that an earlier test of this binary used with the same `layout`. If there are none,
     /// the error is a database like that of [`TestDatabase::new`], in which the caller must create them. Creating
     /// tables takes longer than most tests run. The test must not change tables or add triggers.
     pub async fn reused(layout: &str) -> Result<Self, Self> {
-        static PROCESS: LazyLock<RandomState> = LazyLock::new(RandomState::new);
-        let (database, has_tables) =
-            Self::take(format!("consign_idle_{:016x}_", PROCESS.hash_one(layout))).await;
+        let (database, has_tables) = Self::take(format!("consign_idle_{}_", layout_id(layout))).await;
         database.run(if has_tables { DELETE_ROWS } else { EMPTY }).await;
         if has_tables { Ok(database) } else { Err(database) }
     }

@@ -1,4 +1,4 @@
-//! Child processes.
+//! Child processes, and the resources that a process uses.
 
 use std::fs::File;
 use std::io;
@@ -8,6 +8,7 @@ use std::time::Duration;
 
 pub use rustix::process::Signal;
 use rustix::process::{Pid, kill_process};
+use rustix::time::{ClockId, clock_gettime};
 
 use crate::waiting::{QUICKLY, poll};
 
@@ -20,6 +21,11 @@ pub fn output(command: &mut Command) -> io::Result<String> {
         return Err(failed(format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr).trim())));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Returns the CPU time that this thread has used. Unlike real time, it does not grow while other processes run.
+pub fn thread_cpu_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().expect("CPU time is not negative")
 }
 
 /// A long-running process. Dropping it kills the process and, if the test is failing, prints the end of its log.

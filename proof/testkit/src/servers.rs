@@ -21,6 +21,20 @@ pub fn environment(name: &str) -> String {
     })
 }
 
+/// Returns whether this is `cargo xtask test --full`, which has several versions of some servers.
+fn is_full_run() -> bool {
+    std::env::var("CONSIGN_TEST_FULL").is_ok_and(|value| value == "1")
+}
+
+/// Returns the variables that hold the URLs of this run's RabbitMQ servers, oldest version first.
+pub fn rabbitmq_variables() -> &'static [&'static str] {
+    if is_full_run() {
+        &["CONSIGN_TEST_RABBITMQ_URL", "CONSIGN_TEST_RABBITMQ4_URL", "CONSIGN_TEST_RABBITMQ43_URL"]
+    } else {
+        &["CONSIGN_TEST_RABBITMQ4_URL"]
+    }
+}
+
 /// Parses the value of [`environment`], usually into a client's connection options.
 pub fn parsed<T: FromStr<Err: Display>>(name: &str) -> T {
     environment(name).parse().unwrap_or_else(|error| panic!("{name} is invalid: {error}"))
@@ -108,14 +122,33 @@ async fn rewrite(mut client: TcpStream, node: SocketAddr, old: Vec<u8>, new: Vec
     }
 }
 
-/// Returns a loopback port that currently has no listener.
+/// Returns a loopback port that refuses connections. No other test can take it before this process exits.
 pub fn closed_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").and_then(|socket| socket.local_addr()).expect("no free port").port()
+    // The client's end of an open connection holds the port.
+    let reserve = || -> io::Result<u16> {
+        let listener = TcpListener::bind("127.0.0.1:0")?;
+        let client = std::net::TcpStream::connect(listener.local_addr()?)?;
+        let port = client.local_addr()?.port();
+        std::mem::forget((client, listener.accept()?));
+        Ok(port)
+    };
+    reserve().expect("no free port")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_closed_port_refuses_connections_and_stays_taken() {
+        let address = SocketAddr::from(([127, 0, 0, 1], closed_port()));
+
+        let connected = std::net::TcpStream::connect(address);
+        let bound = tokio::net::TcpSocket::new_v4().unwrap().bind(address);
+
+        assert_eq!(connected.unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
+        assert_eq!(bound.unwrap_err().kind(), io::ErrorKind::AddrInUse);
+    }
 
     #[test]
     fn with_address_keeps_the_rest_of_the_url() {

@@ -1,5 +1,7 @@
 //! Queries for test setup and assertions, on MySQL, PostgreSQL or SQLite.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
+
 use std::time::Duration;
 
 use sqlx::postgres::PgRow;
@@ -110,4 +112,12 @@ impl Sql {
         });
         assert!(reached.await.is_some(), "{sql}: expected {wanted} within {deadline:?}, last got {last:?}");
     }
+}
+
+/// Identifies a table layout for all processes of this test binary. Another build may create other tables.
+pub(crate) fn layout_id(layout: &str) -> String {
+    let built_at = std::env::current_exe().and_then(|binary| binary.metadata()?.modified());
+    let mut hasher = DefaultHasher::new();
+    (layout, built_at.expect("cannot read the date of the test binary")).hash(&mut hasher);
+    format!("{:016x}", hasher.finish())
 }

@@ -110,13 +110,14 @@ pub fn until(limit: Duration, mut condition: impl FnMut() -> bool) -> bool {
     true
 }
 
-/// Returns the running members of the leader's group and all their descendants.
+/// Returns the leader, the members of its group and all their descendants, as far as they are running.
 fn family(leader: Leader, table: &[Entry]) -> Vec<Entry> {
     let reused = table.iter().any(|entry| entry.pid == leader.pid && entry.started != leader.started);
     if reused {
         return Vec::new();
     }
-    let mut members: Vec<Entry> = table.iter().filter(|entry| entry.group == leader.pid).cloned().collect();
+    let is_member = |entry: &&Entry| entry.pid == leader.pid || entry.group == leader.pid;
+    let mut members: Vec<Entry> = table.iter().filter(is_member).cloned().collect();
     let mut next = 0;
     while let Some(parent) = members.get(next).map(|entry| entry.pid) {
         let children = table.iter().filter(|entry| entry.parent == parent);
@@ -191,6 +192,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux's /proc")]
     fn pause_stops_the_child_of_a_shell_and_kill_ends_both() {
         let mut shell = Command::new("sh").args(["-c", "sleep 600; true"]).process_group(0).spawn().unwrap();
         let leader = Leader::of(shell.id()).unwrap();

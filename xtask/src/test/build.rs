@@ -1,6 +1,7 @@
-//! The build configurations for tests and binaries.
+//! Builds and lints the workspace. The build is that of `cargo test --features kafka`, and reuses its output.
 
 use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
@@ -8,70 +9,108 @@ use serde_json::Value;
 
 use crate::workspace;
 
-/// The end-to-end tests need these features to crash the binary at failpoints and to collect its telemetry.
-pub const FEATURES: &str = "consign-cli/failpoints,consign-cli/otel,consign-cli/kafka";
+/// Kafka is the only feature that `cargo test` leaves out, because it needs CMake and OpenSSL.
+pub const FEATURES: &str = "consign-cli/kafka";
 
-/// The two builds share compiled dependencies and do not invalidate each other's output.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Build {
-    /// The normal `cargo test` build, for quick edit-and-test cycles.
-    Plain,
-    /// For a full run: clippy acts as the compiler, so each crate is compiled once. Clippy optimises less
-    /// than `rustc`, but this profile does not optimise our code anyway.
-    Linted,
+#[derive(Debug, Default)]
+pub struct Build {
+    /// The test binaries in the order in which their tests should start.
+    pub tests: Vec<TestBinary>,
+    /// The number of warnings, including those that cargo had cached.
+    warnings: usize,
 }
 
-impl Build {
-    /// Returns a cargo command configured for this build.
-    pub fn cargo(self) -> Command {
-        let mut cargo = workspace::cargo();
-        if self == Self::Linted {
-            cargo.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
-            // Skip debug info, because panic messages include the line without it.
-            cargo.env("CARGO_PROFILE_TEST_DEBUG", "false").env("CARGO_INCREMENTAL", "0");
-        }
-        cargo
+#[derive(Debug, PartialEq, Eq)]
+pub struct TestBinary {
+    /// The package's folder and the target, such as `store it`.
+    pub name: String,
+    path: PathBuf,
+    package: PathBuf,
+}
+
+impl TestBinary {
+    /// Returns a command that starts the binary in its package's folder, as cargo does.
+    pub fn command(&self) -> Command {
+        let mut command = Command::new(&self.path);
+        command.current_dir(&self.package).env("CARGO_MANIFEST_DIR", &self.package).stdin(Stdio::null());
+        command
+    }
+
+    /// Reads a line of cargo's JSON output. Returns `None` unless the line announces a test binary.
+    fn from_message(message: &Value) -> Option<Self> {
+        let path = message["executable"].as_str().filter(|_| message["profile"]["test"] == true)?;
+        let package = Path::new(message["manifest_path"].as_str()?).parent()?;
+        let name = format!("{} {}", package.file_name()?.display(), message["target"]["name"].as_str()?);
+        Some(Self { name, path: path.into(), package: package.into() })
     }
 }
 
-/// Compiles all targets as [`Build::Linted`] and returns the number of warnings, including cached ones.
-/// Warnings do not fail the build, so the tests still run.
-pub fn linted() -> Result<usize> {
-    let mut cargo = Build::Linted.cargo();
-    cargo.args(["build", "--profile", "test", "--workspace", "--all-targets", "--features", FEATURES]);
+/// Compiles all libraries, programs, tests and examples.
+pub fn all_targets() -> Result<Build> {
+    let mut cargo = workspace::cargo();
+    cargo.args(["build", "--profile", "test", "--all-targets", "--features", FEATURES]);
     cargo.args(["--message-format", "json"]);
     let mut cargo = cargo.stdout(Stdio::piped()).spawn().context("cannot run cargo")?;
-    let mut warnings = 0;
+    let mut build = Build::default();
     for line in BufReader::new(cargo.stdout.take().context("cannot read the output of cargo")?).lines() {
-        if let Some((text, is_warning)) = diagnostic(&line?) {
-            eprint!("{text}");
-            warnings += usize::from(is_warning);
-        }
+        let Ok(message) = serde_json::from_str::<Value>(&line?) else { continue };
+        eprint!("{}", message["message"]["rendered"].as_str().unwrap_or_default());
+        build.record(&message);
     }
     let status = cargo.wait()?;
     ensure!(status.success(), "{status}");
-    Ok(warnings)
+    // The command line has the longest tests. Starting them first keeps all workers busy until the end.
+    build.tests.sort_by_key(|binary| (!binary.name.starts_with("cli "), binary.name.clone()));
+    Ok(build)
 }
 
-/// Extracts the compiler message from a line of cargo's JSON output, and whether it is a warning.
-fn diagnostic(line: &str) -> Option<(String, bool)> {
-    let line: Value = serde_json::from_str(line).ok()?;
-    let message = &line["message"];
-    Some((message["rendered"].as_str()?.to_owned(), message["level"] == "warning"))
+impl Build {
+    fn record(&mut self, message: &Value) {
+        self.warnings += usize::from(message["message"]["level"] == "warning");
+        self.tests.extend(TestBinary::from_message(message));
+    }
+}
+
+/// Returns the folder of the programs that are built with the tests.
+pub fn programs_folder() -> Result<PathBuf> {
+    Ok(workspace::target_folder()?.join("debug"))
+}
+
+/// Fails if clippy has a warning. In `.ci/run` clippy is the compiler, so the build already has the warnings.
+pub fn lint() -> Result<()> {
+    if std::env::var("RUSTC_WORKSPACE_WRAPPER").is_ok_and(|wrapper| wrapper == "clippy-driver") {
+        let warnings = all_targets()?.warnings;
+        ensure!(warnings == 0, "clippy has {warnings} warnings");
+        return Ok(());
+    }
+    let arguments = ["clippy", "--all-targets", "--features", FEATURES, "--", "-D", "warnings"];
+    super::succeeds(workspace::cargo().args(arguments))
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
-    fn warnings_are_distinguished_from_errors_and_artifacts() {
-        let message_line = |level: &str| {
-            format!(r#"{{"reason":"compiler-message","message":{{"level":"{level}","rendered":"text"}}}}"#)
+    fn warnings_and_test_binaries_are_distinguished_from_errors_and_programs() {
+        let artifact = |is_test: bool| {
+            json!({
+                "executable": "/t/it-0a", "manifest_path": "/r/store/Cargo.toml", "target": {"name": "it"},
+                "profile": {"test": is_test},
+            })
         };
+        let diagnostic = |level: &str| json!({"message": {"level": level}});
+        let mut build = Build::default();
 
-        assert_eq!(diagnostic(&message_line("warning")), Some(("text".into(), true)));
-        assert_eq!(diagnostic(&message_line("error")), Some(("text".into(), false)));
-        assert_eq!(diagnostic(r#"{"reason":"compiler-artifact","fresh":true}"#), None);
+        for message in [artifact(true), artifact(false), diagnostic("warning"), diagnostic("error")] {
+            build.record(&message);
+        }
+
+        assert_eq!(build.warnings, 1);
+        let binary =
+            TestBinary { name: "store it".into(), path: "/t/it-0a".into(), package: "/r/store".into() };
+        assert_eq!(build.tests, [binary]);
     }
 }

@@ -3,28 +3,30 @@
 use std::collections::BTreeMap;
 use std::thread;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, ensure};
 
-use crate::services::archive::Unavailable;
+use super::options::{Options, Step};
 use crate::services::catalog::Service;
 use crate::services::server::{self, UpResult};
 use crate::services::site::{FLUSH, Site};
-use crate::services::{self, progress};
-use crate::workspace;
+use crate::{services, workspace};
 
-const SERVICES: [Service; 11] = [
+/// One server of each supported product.
+const ONE_OF_EACH: [Service; 8] = [
     Service::Mysql,
     Service::Mariadb,
     Service::Postgres,
     Service::Pgbouncer,
     Service::Redis,
-    Service::Rabbitmq,
     Service::Rabbitmq4,
-    Service::Rabbitmq43,
     Service::Rocketmq,
-    Service::Rocketmqproxy,
     Service::Kafka,
 ];
+const FOR_FULL_RUN: [Service; 3] = [Service::Rabbitmq, Service::Rabbitmq43, Service::Rocketmqproxy];
+const FOR_EXAMPLES: [Service; 3] = [Service::Mysql, Service::Postgres, Service::Rabbitmq4];
+
+/// Makes the tests that loop over server versions use all of them. See `servers::is_full_run` in testkit.
+const FULL_RUN: &str = "CONSIGN_TEST_FULL";
 
 #[derive(Debug, Default)]
 pub struct Servers {
@@ -34,20 +36,13 @@ pub struct Servers {
     pub started: Vec<Service>,
     /// For the summary: each server's name with its version or source.
     pub used: Vec<String>,
-    /// MariaDB stands in for MySQL, so the torture cannot run.
-    pub lack_mysql: bool,
-    pub warnings: Vec<String>,
 }
 
 impl Servers {
-    pub fn start_all(&mut self, site: &Site) -> Result<()> {
-        self.start(site, &SERVICES)?;
-        // Tests read and write Kafka topics with this independent client.
-        services::host::program("kcat", &["kcat"]).map(drop)
-    }
-
-    /// Starts each of these servers unless an environment variable provides it.
-    pub fn start(&mut self, site: &Site, wanted: &[Service]) -> Result<()> {
+    /// Starts each server that the run needs, unless an environment variable provides it.
+    pub fn start(&mut self, site: &Site, options: &Options) -> Result<()> {
+        let wanted = needed_services(options);
+        self.set(FULL_RUN, u8::from(options.full).to_string());
         self.set("CONSIGN_XTASK", workspace::runner().display().to_string());
         self.variables.extend(site.variables());
         // Tests that restart a server need this setting too.
@@ -63,71 +58,50 @@ impl Servers {
         for service in wanted.iter().copied().filter(|&service| is_given(service)) {
             self.used.push(format!("{} from {}", service.name(), service.url_variable()));
         }
-        let failures: Vec<_> = outcomes
-            .into_iter()
-            .filter_map(|(service, outcome)| self.record(site, service, outcome))
-            .collect();
-        if failures.is_empty() {
-            return Ok(());
+        let mut failures = Vec::new();
+        for (service, outcome) in outcomes {
+            match outcome {
+                Ok(server) => self.record(site, service, &server),
+                Err(error) => failures.push(format!("{error:#}")),
+            }
         }
-        bail!("{}", failures.join("\n"))
+        ensure!(failures.is_empty(), "{}", failures.join("\n"));
+        Ok(())
     }
 
     /// Returns the environment for tests that start and break their own servers.
     pub fn isolated_variables(&self, isolated: &Site) -> BTreeMap<String, String> {
         let mut variables = self.variables.clone();
         variables.extend(isolated.variables());
-        variables.extend(SERVICES.into_iter().flat_map(|service| services::variables(isolated, service)));
+        variables.extend(
+            ONE_OF_EACH
+                .into_iter()
+                .chain(FOR_FULL_RUN)
+                .flat_map(|service| services::variables(isolated, service)),
+        );
         variables
     }
 
-    /// Records a started server. Returns the error if a server that the run needs failed to start.
-    fn record(&mut self, site: &Site, service: Service, outcome: Result<UpResult>) -> Option<String> {
-        let error = match outcome {
-            Ok(raised) => {
-                let version = &raised.program().version;
-                self.used.push(format!("{} {version}", service.name()));
-                if matches!(raised, UpResult::Started(_)) {
-                    self.started.push(service);
-                }
-                self.variables.extend(services::variables(site, service));
-                return None;
-            }
-            Err(error) => error,
-        };
-        let is_unavailable = error.downcast_ref::<Unavailable>().is_some();
-        match service {
-            Service::Mysql if is_unavailable => {
-                let url = std::env::var(Service::Mariadb.url_variable());
-                self.set(
-                    &service.url_variable(),
-                    url.unwrap_or_else(|_| Service::Mariadb.url(site.port_base)),
-                );
-                self.lack_mysql = true;
-                self.warnings.push(format!(
-                    "MySQL IS UNAVAILABLE: its tests ran against MariaDB and prove nothing about MySQL, and \
-                     the torture was skipped ({error:#})"
-                ));
-                None
-            }
-            Service::Rabbitmq43 if is_unavailable => {
-                self.warnings
-                    .push(format!("RabbitMQ 4.3 IS UNAVAILABLE: no tests ran against it ({error:#})"));
-                None
-            }
-            Service::Rocketmq | Service::Rocketmqproxy if is_unavailable => {
-                self.warnings.push(format!("RocketMQ IS UNAVAILABLE: its tests will fail ({error:#})"));
-                None
-            }
-            _ => {
-                progress(&format!("error: {error:#}"));
-                Some(format!("{error:#}"))
-            }
+    fn record(&mut self, site: &Site, service: Service, server: &UpResult) {
+        self.used.push(format!("{} {}", service.name(), server.program().version));
+        if matches!(server, UpResult::Started(_)) {
+            self.started.push(service);
         }
+        self.variables.extend(services::variables(site, service));
     }
 
     fn set(&mut self, name: &str, value: String) {
         self.variables.insert(name.into(), value);
+    }
+}
+
+fn needed_services(options: &Options) -> Vec<Service> {
+    if !options.includes(Step::Test) {
+        FOR_EXAMPLES.to_vec()
+    } else if options.full || options.runs_selected_tests() {
+        [&ONE_OF_EACH[..], &FOR_FULL_RUN].concat()
+    } else {
+        ONE_OF_EACH.to_vec()
     }
 }
 
@@ -145,24 +119,4 @@ fn start_in_parallel(site: &Site, services: &[Service]) -> Vec<(Service, Result<
 /// Returns true if an environment variable provides this server.
 fn is_given(service: Service) -> bool {
     std::env::var(service.url_variable()).is_ok_and(|url| !url.is_empty())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn mariadb_replaces_mysql_only_if_the_download_failed() {
-        let site = Site::from_environment().unwrap();
-        let mut servers = Servers::default();
-        let unavailable = anyhow::anyhow!(Unavailable("no network".into())).context("mysql");
-
-        let fetched = servers.record(&site, Service::Mysql, Err(unavailable));
-        let crashed = servers.record(&site, Service::Mysql, Err(anyhow::anyhow!("ended while starting")));
-
-        assert_eq!(fetched, None);
-        assert!(servers.variables["CONSIGN_TEST_MYSQL_URL"].starts_with("mysql://"));
-        assert_eq!(servers.warnings.len(), 1);
-        assert!(crashed.is_some_and(|reason| reason.contains("ended while starting")));
-    }
 }

@@ -1,69 +1,127 @@
-//! The summary that is printed at the end of a test run.
+//! Times the steps of a test run, and prints their results at the end.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use super::Step;
-use super::programs::Finished;
-use super::servers::Servers;
+use super::cpu_time;
+use super::runner::Finished;
+
+const SLOWEST_TESTS: usize = 20;
 
 #[derive(Debug, Default)]
 pub struct Summary {
-    pub rows: Vec<(&'static str, Duration, Option<String>)>,
-    pub programs: Vec<Finished>,
+    steps: Vec<StepResult>,
+    pub tests: TestResults,
+    /// Each server's name with its version or source.
+    pub servers: Vec<String>,
     /// Checks that could not run.
     pub warnings: Vec<String>,
 }
 
-impl Summary {
-    /// Prints a heading and runs the step.
-    pub fn check(&mut self, (step, check): (Step, impl FnOnce() -> Result<()>)) {
-        eprintln!("\n== {} ==", step.name());
-        self.time(step.name(), check);
-    }
+#[derive(Debug, Default)]
+pub struct TestResults {
+    pub finished: Vec<Finished>,
+    /// The number of tests that were left for `--full`.
+    pub skipped: usize,
+}
 
-    pub fn time(&mut self, name: &'static str, work: impl FnOnce() -> Result<()>) {
+impl TestResults {
+    pub fn failed(&self) -> usize {
+        self.finished.iter().filter(|test| test.failure.is_some()).count()
+    }
+}
+
+#[derive(Debug)]
+struct StepResult {
+    name: &'static str,
+    took: Duration,
+    cpu: Duration,
+    failure: Option<String>,
+}
+
+impl Summary {
+    /// Prints a heading, and runs and times the step. Returns `None` if it failed.
+    pub fn step<T>(&mut self, name: &'static str, work: impl FnOnce() -> Result<T>) -> Option<T> {
+        eprintln!("\n== {name} ==");
         let started = Instant::now();
+        let cpu_before = cpu_time::of_machine();
         let outcome = work();
-        self.rows.push((name, started.elapsed(), outcome.err().map(|error| format!("{error:#}"))));
+        self.steps.push(StepResult {
+            name,
+            took: started.elapsed(),
+            cpu: cpu_time::of_machine().saturating_sub(cpu_before),
+            failure: outcome.as_ref().err().map(|error| format!("{error:#}")),
+        });
+        outcome.ok()
     }
 
     pub fn has_failure(&self) -> bool {
-        let of_step = self.rows.iter().any(|(_, _, failure)| failure.is_some());
-        of_step || self.programs.iter().any(|program| program.failure.is_some())
+        self.steps.iter().any(|step| step.failure.is_some())
     }
 
-    pub fn print(&mut self, servers: &Servers) {
-        let verdict = |failure: &Option<String>| match failure {
-            Some(reason) => format!("FAILED: {reason}"),
-            None => "ok".into(),
-        };
+    pub fn print(&mut self) {
         println!("\n== summary ==");
-        self.programs.sort_by_key(|program| std::cmp::Reverse(program.took));
-        // Omit binaries that ran no tests, unless they failed.
-        let shown = self.programs.iter().filter(|program| program.passed > 0 || program.failure.is_some());
-        for Finished { name, passed, took, failure, .. } in shown {
-            println!("{name:<34} {:>7.1} s  {passed:>5} passed  {}", took.as_secs_f64(), verdict(failure));
+        if !self.tests.finished.is_empty() {
+            self.print_test_times();
         }
-        for (name, took, failure) in &self.rows {
-            println!("{name:<34} {:>7.1} s  {}", took.as_secs_f64(), verdict(failure));
+        print_heading("step (CPU time of the whole machine)");
+        for StepResult { name, took, cpu, failure } in &self.steps {
+            let verdict = failure.as_ref().map_or("ok".into(), |reason| format!("FAILED: {reason}"));
+            print_row(*took, *cpu, &format!("{name}: {verdict}"));
         }
+        let steps = || self.steps.iter();
+        print_row(steps().map(|step| step.took).sum(), steps().map(|step| step.cpu).sum(), "all steps\n");
         // CI systems often keep only the end of a long log.
-        for line in self.programs.iter().flat_map(|program| &program.panics) {
-            println!("FAILURE:  {line}");
+        for Finished { group, name, failure, .. } in &self.tests.finished {
+            if let Some(failure) = failure {
+                println!("FAILED:   {group} {name}: {failure}");
+            }
         }
-        if !servers.used.is_empty() {
-            println!("servers:  {}", servers.used.join(", "));
+        if !self.servers.is_empty() {
+            println!("servers:  {}", self.servers.join(", "));
         }
-        for warning in servers.warnings.iter().chain(&self.warnings) {
+        for warning in &self.warnings {
             println!("WARNING:  {warning}");
         }
-        println!(
-            "{}",
-            if self.has_failure() { "xtask test: FAILED" } else { "xtask test: all steps passed" }
-        );
+        if !self.tests.finished.is_empty() {
+            let failed = self.tests.failed();
+            let passed = self.tests.finished.len() - failed;
+            println!("tests: {passed} passed, {failed} failed, {} skipped", self.tests.skipped);
+        }
+        if self.tests.skipped > 0 {
+            println!("`cargo xtask test --full` also runs the skipped tests");
+        }
+        println!("xtask test: {}", if self.has_failure() { "FAILED" } else { "all steps passed" });
     }
+
+    fn print_test_times(&mut self) {
+        self.tests.finished.sort_by_key(|test| Reverse(test.took));
+        print_heading("slowest tests (CPU time without servers)");
+        for test in self.tests.finished.iter().take(SLOWEST_TESTS) {
+            print_row(test.took, test.cpu, &format!("{} {}", test.group, test.name));
+        }
+        let mut groups: BTreeMap<&str, Vec<&Finished>> = BTreeMap::new();
+        for test in &self.tests.finished {
+            groups.entry(&test.group).or_default().push(test);
+        }
+        print_heading("test binary (sum of its tests, which overlap)");
+        for (group, tests) in groups {
+            let took = tests.iter().map(|test| test.took).sum();
+            let cpu = tests.iter().map(|test| test.cpu).sum();
+            print_row(took, cpu, &format!("{group} ({})", tests.len()));
+        }
+    }
+}
+
+fn print_heading(subject: &str) {
+    println!("\n{:>9} {:>9}  {subject}", "time", "CPU");
+}
+
+fn print_row(took: Duration, cpu: Duration, subject: &str) {
+    println!("{:>7.1} s {:>7.1} s  {subject}", took.as_secs_f64(), cpu.as_secs_f64());
 }
 
 #[cfg(test)]
@@ -75,8 +133,8 @@ mod tests {
     #[test]
     fn failure_of_one_step_fails_the_run_though_later_steps_pass() {
         let mut summary = Summary::default();
-        summary.time("first", || bail!("broken"));
-        summary.time("second", || Ok(()));
+        summary.step::<()>("first", || bail!("broken"));
+        summary.step("second", || Ok(()));
 
         assert!(summary.has_failure());
     }

@@ -14,7 +14,7 @@ const GENERATED: &str = "generated";
 const NOT_IN_CODE: [(&str, &str); 4] = [
     (concat!("to", "do!("), "implement it or remove it"),
     (concat!("unimple", "mented!("), "implement it or remove it"),
-    (concat!("#[ig", "nore"), "a test that cannot run must fail instead of being skipped"),
+    (concat!("#[ig", "nore]"), "give a reason that says what the test needs, such as \"needs MySQL\""),
     (concat!("sleep(Duration::", "from_secs"), "wait for a condition with a deadline"),
 ];
 

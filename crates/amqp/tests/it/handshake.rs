@@ -4,6 +4,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use consign_amqp::{ConnectError, Connection};
+use consign_testkit::servers::closed_port;
 
 use crate::peer::{Listener, Tune, close, connected, soon};
 
@@ -76,9 +77,7 @@ async fn rejected_credentials_and_virtual_hosts_are_distinguished() {
 
 #[tokio::test]
 async fn a_closed_port_is_reported_as_refused() {
-    let listener = Listener::bind().await;
-    let options = listener.options();
-    drop(listener);
+    let options = format!("amqp://app:s3cr3t@127.0.0.1:{}/orders", closed_port()).parse().unwrap();
     let error = soon("an answer", Connection::open(&options)).await.unwrap_err();
     assert!(matches!(error, ConnectError::Refused { .. }), "{error:?}");
     let shown = format!("{error} {error:?} {:?} {options:?}", error.source());

@@ -8,12 +8,10 @@ use consign_amqp::{
     Channel, ChannelError, ConnectError, ConnectOptions, Connection, ConsumeOptions, ExchangeDeclaration,
     FieldTable, FieldValue, Properties, Publication, QueueDeclaration, Verdict,
 };
-use consign_testkit::servers::{environment, parsed};
+use consign_testkit::servers::{environment, parsed, rabbitmq_variables};
 use consign_testkit::waiting::wait_until;
 
 use crate::peer::{TIMEOUT, far, soon};
-
-const BROKERS: [&str; 2] = ["CONSIGN_TEST_RABBITMQ_URL", "CONSIGN_TEST_RABBITMQ4_URL"];
 
 fn options(variable: &str) -> ConnectOptions {
     ConnectOptions { connection_timeout: TIMEOUT, ..parsed(variable) }
@@ -42,8 +40,9 @@ fn to_queue(queue: &str, id: &str, body: impl Into<Bytes>) -> Publication {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn routed_is_acked_and_unrouted_is_returned_in_one_window() {
-    for broker in BROKERS {
+    for &broker in rabbitmq_variables() {
         let connection = connect(broker).await;
         assert_eq!(connection.server().product, "RabbitMQ");
         assert!(connection.server().capabilities.contains("publisher_confirms"));
@@ -69,8 +68,9 @@ async fn routed_is_acked_and_unrouted_is_returned_in_one_window() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn full_queue_that_rejects_nacks() {
-    for broker in BROKERS {
+    for &broker in rabbitmq_variables() {
         let connection = connect(broker).await;
         let channel = connection.open_channel().await.unwrap();
         let arguments = FieldTable::new()
@@ -87,8 +87,9 @@ async fn full_queue_that_rejects_nacks() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn missing_exchange_closes_the_channel_with_404() {
-    for broker in BROKERS {
+    for &broker in rabbitmq_variables() {
         let connection = connect(broker).await;
         let publisher = connection.open_publisher().await.unwrap();
         let publication =
@@ -111,6 +112,7 @@ async fn missing_exchange_closes_the_channel_with_404() {
 
 /// The default size limit is 16 MiB since RabbitMQ 4.0, and 128 MiB before.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn oversized_message_closes_the_channel_with_406() {
     let connection = connect("CONSIGN_TEST_RABBITMQ4_URL").await;
     let channel = connection.open_channel().await.unwrap();
@@ -123,8 +125,9 @@ async fn oversized_message_closes_the_channel_with_406() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn declarations_differ_with_406_and_bindings_route() {
-    for broker in BROKERS {
+    for &broker in rabbitmq_variables() {
         let connection = connect(broker).await;
         let channel = connection.open_channel().await.unwrap();
         let queue = quorum_queue(&channel, "topology").await;
@@ -194,8 +197,9 @@ fn rich_properties() -> Properties {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn message_comes_back_as_it_was_sent_and_again_until_acked() {
-    for broker in BROKERS {
+    for &broker in rabbitmq_variables() {
         let connection = connect(broker).await;
         let channel = connection.open_channel().await.unwrap();
         let queue = quorum_queue(&channel, "round").await;
@@ -228,8 +232,9 @@ async fn message_comes_back_as_it_was_sent_and_again_until_acked() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn many_messages_pass_through_a_small_prefetch_in_order() {
-    for broker in BROKERS {
+    for &broker in rabbitmq_variables() {
         let connection = connect(broker).await;
         let channel = connection.open_channel().await.unwrap();
         let queue = quorum_queue(&channel, "many").await;
@@ -276,9 +281,12 @@ async fn ready_becomes(channel: &Channel, queue: &str, count: u32) {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn queue_holds_exactly_what_was_not_acked_after_mixed_settlements() {
     const MESSAGES: usize = 400;
-    for (broker, kind) in BROKERS.into_iter().flat_map(|broker| [(broker, "classic"), (broker, "quorum")]) {
+    for (broker, kind) in
+        rabbitmq_variables().iter().flat_map(|&broker| [(broker, "classic"), (broker, "quorum")])
+    {
         let connection = connect(broker).await;
         let channel = connection.open_channel().await.unwrap();
         let queue = queue_of_type(&channel, kind, &format!("settle-{kind}")).await;
@@ -330,8 +338,9 @@ async fn queue_holds_exactly_what_was_not_acked_after_mixed_settlements() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn deleted_queue_ends_its_consumer() {
-    for broker in BROKERS {
+    for &broker in rabbitmq_variables() {
         let connection = connect(broker).await;
         let channel = connection.open_channel().await.unwrap();
         let queue = quorum_queue(&channel, "deleted").await;
@@ -344,8 +353,9 @@ async fn deleted_queue_ends_its_consumer() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn wrong_password_and_missing_virtual_host_are_distinguished() {
-    for broker in BROKERS {
+    for &broker in rabbitmq_variables() {
         let wrong = ConnectOptions { password: "not-the-password".to_owned(), ..options(broker) };
         let error = Connection::open(&wrong).await.unwrap_err();
         assert!(matches!(error, ConnectError::AuthenticationRefused { .. }), "{broker}: {error:?}");
@@ -356,6 +366,7 @@ async fn wrong_password_and_missing_virtual_host_are_distinguished() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn tls_connects_with_the_right_authority_only() {
     let mut options = options("CONSIGN_TEST_RABBITMQ4_TLS_URL");
     let mut tls = options.tls.take().expect("CONSIGN_TEST_RABBITMQ4_TLS_URL must be an amqps uri");
@@ -391,10 +402,9 @@ mod versions {
 
     /// RabbitMQ 4.1 raised `FRAME_MIN_SIZE` in `rabbit_framing.hrl` from 4096 to 8192.
     #[tokio::test]
+    #[ignore = "needs RabbitMQ"]
     async fn a_frame_size_from_before_4_1_still_connects() {
-        for broker in
-            ["CONSIGN_TEST_RABBITMQ_URL", "CONSIGN_TEST_RABBITMQ4_URL", "CONSIGN_TEST_RABBITMQ43_URL"]
-        {
+        for &broker in rabbitmq_variables() {
             let small = ConnectOptions { frame_max: 4096, ..options(broker) };
 
             let connection =

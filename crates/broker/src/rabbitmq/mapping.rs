@@ -259,7 +259,9 @@ mod tests {
     }
 
     mod untrusted_headers {
-        use std::time::{Duration, Instant};
+        use std::time::Duration;
+
+        use consign_testkit::process::thread_cpu_time;
 
         use super::*;
 
@@ -272,11 +274,11 @@ mod tests {
         #[test]
         fn too_many_headers_are_rejected_quickly() {
             let (many, too_many) = (with_headers(18_000), with_headers(100_000));
-            let began = Instant::now();
+            let began = thread_cpu_time();
 
             let refused = publication(&too_many).unwrap_err();
 
-            let took = began.elapsed();
+            let took = thread_cpu_time().saturating_sub(began);
             assert!(took < Duration::from_millis(100), "{took:?}");
             assert!(
                 refused.contains("100000 headers have") && refused.contains("at most 131072"),

@@ -98,6 +98,7 @@ fn insert_and_delete(number: u32, payload: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and PostgreSQL"]
 async fn existing_rows_wait_for_a_choice_and_later_rows_are_published() {
     for (server, choice, other, published) in
         [(Some(Server::MySql), "delete", "publish", &[3][..]), (None, "publish", "delete", &[1, 2, 3])]
@@ -176,12 +177,14 @@ async fn producers_that_delete_are_reported_and_rollbacks_are_not(server: Option
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and PostgreSQL"]
 async fn producers_that_delete_are_reported() {
     let on = producers_that_delete_are_reported_and_rollbacks_are_not;
     tokio::join!(on(Some(Server::MySql)), on(None));
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, MariaDB and PostgreSQL"]
 async fn the_copy_trigger_keeps_the_events_of_producers_that_delete_in_order() {
     for (server, payload) in
         [(Some(Server::MySql), "not JSON"), (Some(Server::MariaDb), "é"), (None, "[\"é\"]")]
@@ -210,6 +213,7 @@ async fn the_copy_trigger_keeps_the_events_of_producers_that_delete_in_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL"]
 async fn missing_rights_and_a_narrow_retry_table_are_reported_until_they_are_fixed() {
     let switch = Switch::on(Some(Server::MySql), "").await;
     let Switch { sql, config, .. } = &switch;

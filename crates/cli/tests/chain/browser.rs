@@ -14,6 +14,7 @@ const TOKEN: &str = "the-token-of-mei";
 
 /// All steps share one browser, because starting it takes longer than the steps.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium"]
 async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escapes_html() {
     let site = Site::on_sqlite_and_embedded().await;
     site.config_with("mei.token", |_| TOKEN.into());

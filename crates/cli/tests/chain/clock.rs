@@ -36,7 +36,7 @@ impl Shifted {
         std::fs::write(&shift, "0").unwrap();
         let config = config.set("relay.name", &format!("{name:?}")).write(&format!("{name}.toml"));
         let environment = [("LD_PRELOAD", text(library)), ("CLOCK_SHIFT_FILE", text(&shift))];
-        Self { relay: Child::start("relay", &config, &environment), name, shift, seconds: 0 }
+        Self { relay: Child::monitored("relay", &config, &environment), name, shift, seconds: 0 }
     }
 
     fn set(&mut self, seconds: i64) {
@@ -93,6 +93,7 @@ async fn sweep_by_both(world: &World, relays: [&Shifted; 2], first: u32) -> u32 
 /// leases must stay untouched, both relays must recover expired leases, and no event may be sent early or an
 /// hour late.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_is_right() {
     const HELD: u32 = 20;
     const SHARE: i64 = 50;
@@ -104,7 +105,7 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
     // The proxy withholds confirms and heartbeats, so the first relay keeps its leases.
     let through = format!("{through}?heartbeat=60");
     let right = Shifted::start(&world, &library, "right", unhurried(&world).broker(through));
-    right.relay.until_logged(DEADLINE, "destination is available").await;
+    right.relay.until_destination_available().await;
     proxy.set(Direction::ToClient, Flow::Hold);
     world.insert_many(HELD).await;
     world.until_status(DEADLINE, "SENDING", HELD).await;
@@ -116,8 +117,8 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
 
     let mut ahead = Shifted::start(&world, &library, "ahead", unhurried(&world));
     let mut behind = Shifted::start(&world, &library, "behind", unhurried(&world));
-    ahead.relay.ready().await;
-    behind.relay.ready().await;
+    ahead.relay.until_started().await;
+    behind.relay.until_started().await;
     ahead.set(HOUR);
     behind.set(-HOUR);
     let next = sweep_by_both(&world, [&ahead, &behind], HELD + 1).await;

@@ -46,6 +46,7 @@ fn findings(document: &Value, code: &str) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn config_errors_are_reported_with_line_key_value_and_fix() {
     const SPANS: &str = "lease_seconds = 60\npublish_deadline_seconds = 40";
     const SHORT_LEASE: &str = "lease_seconds = 6\npublish_deadline_seconds = 5";
@@ -124,6 +125,7 @@ async fn schema(world: &World) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn migrate_prints_what_it_would_run_and_changes_nothing() {
     let world = World::unmigrated().await;
     let config = points_config(&world);
@@ -166,6 +168,7 @@ async fn migrate_prints_what_it_would_run_and_changes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn migrate_may_be_repeated_and_keeps_rows() {
     let world = World::unmigrated().await;
     let config = points_config(&world);
@@ -196,6 +199,7 @@ pub fn statements_of(readme: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn the_readme_sql_works_on_unmigrated_tables() {
     // Only the minimal tables exist, because no migration has run.
     let world = World::unmigrated().await;
@@ -227,6 +231,7 @@ async fn the_readme_sql_works_on_unmigrated_tables() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn status_counts_what_is_in_the_tables() {
     let world = World::migrated().await;
     let config = points_config(&world);
@@ -284,6 +289,7 @@ async fn status_counts_what_is_in_the_tables() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn usage_errors_exit_with_2_and_help_with_0() {
     for wrong in [&["publish"] as &[&str], &["status", "--jsno"], &["topology"], &["demo", "--events", "1"]] {
         call(wrong).assert_rejected(2, &["error"]);

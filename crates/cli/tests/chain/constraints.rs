@@ -26,6 +26,7 @@ fn named(relay: &Child, event: &str) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn an_event_that_cannot_be_marked_dead_is_logged_and_blocks_no_other() {
     let (world, config) = prepared(APPLICATION).await;
     let relay = Child::start("relay", &config, &[]);
@@ -45,6 +46,7 @@ async fn an_event_that_cannot_be_marked_dead_is_logged_and_blocks_no_other() {
 
 /// With the test config's retry delay of up to one second, more duplicates would mean a busy loop.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn an_event_that_cannot_be_marked_sent_is_not_published_at_full_speed() {
     let (world, config) = prepared("ENUM('NEW','SENDING','DEAD','DISCARDED') NOT NULL DEFAULT 'NEW'").await;
     let started = std::time::Instant::now();

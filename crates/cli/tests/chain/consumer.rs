@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use consign_testkit::mysql::{Server, TestDatabase};
+use consign_testkit::waiting::wait_for;
 
 use crate::harness::{Broker, Child, World, url};
 use crate::post::{Post, SOON, beginning, cell, must, set_up, write};
@@ -61,9 +62,8 @@ impl Story {
         Self { world, config, post: Post::open(Broker::RabbitMq).await }
     }
 
-    /// Starts the consumers at debug level, which logs the outcome of each delivery.
     fn consume(&self) -> Child {
-        Child::start("consume", &self.config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")])
+        Child::monitored("consume", &self.config, &[])
     }
 
     fn queue(&self, queue: &str) -> String {
@@ -106,21 +106,22 @@ fn paid(order: u64, user: u64, amount: u64) -> String {
 const COLUMNS: &str = "compare = [\"user_id\", \"amount\"]";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn the_same_key_with_another_amount_is_one_recorded_conflict_whose_count_grows() {
     let story = Story::new(COLUMNS, "").await;
     let consumer = story.consume();
     story.send("e-1", &paid(1, 7, 100)).await;
-    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    consumer.until_deliveries("applied", 1).await;
 
     story.send("e-2", &paid(1, 7, 999)).await;
-    consumer.until_lines(SOON, &["processed=Conflict"], 1).await;
+    consumer.until_deliveries("conflict", 1).await;
     story.send("e-3", &paid(1, 7, 999)).await;
-    consumer.until_lines(SOON, &["processed=Conflict"], 2).await;
+    consumer.until_deliveries("conflict", 2).await;
     story.send("e-4", &paid(1, 7, 5)).await;
-    consumer.until_lines(SOON, &["processed=Conflict"], 3).await;
+    consumer.until_deliveries("conflict", 3).await;
     // The marker still holds the first content.
     story.send("e-5", &paid(1, 7, 100)).await;
-    consumer.until_lines(SOON, &["processed=Duplicate"], 1).await;
+    consumer.until_deliveries("duplicate", 1).await;
 
     let rows = "SELECT GROUP_CONCAT(CONCAT_WS('|', consumer_name, business_key, existing, comparison, existing_event_id, event_id, \
                 count) ORDER BY comparison SEPARATOR '\\n') FROM consign_conflict";
@@ -134,11 +135,12 @@ async fn the_same_key_with_another_amount_is_one_recorded_conflict_whose_count_g
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn the_same_content_with_a_new_id_or_formatting_is_a_duplicate() {
     let story = Story::new(COLUMNS, "").await;
     let consumer = story.consume();
     story.send("e-1", &paid(1, 7, 100)).await;
-    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    consumer.until_deliveries("applied", 1).await;
 
     let spellings = [
         paid(1, 7, 100),
@@ -149,7 +151,7 @@ async fn the_same_content_with_a_new_id_or_formatting_is_a_duplicate() {
     for (copy, body) in spellings.iter().enumerate() {
         story.send(&format!("copy-{copy}"), body).await;
     }
-    consumer.until_lines(SOON, &["processed=Duplicate"], spellings.len()).await;
+    consumer.until_deliveries("duplicate", spellings.len()).await;
 
     assert_eq!(story.points(7).await, 100);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_conflict").await, 0);
@@ -159,18 +161,19 @@ async fn the_same_content_with_a_new_id_or_formatting_is_a_duplicate() {
 
 /// Both ids round to the same double, so a JSON parser that uses doubles cannot distinguish them.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn ids_above_two_to_the_53_that_differ_by_one_are_a_conflict() {
     let story = Story::new(COLUMNS, "").await;
     let consumer = story.consume();
     story.send("e-1", &paid(1, 9_007_199_254_740_993, 100)).await;
-    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    consumer.until_deliveries("applied", 1).await;
 
     story.send("e-2", &paid(1, 9_007_199_254_740_992, 100)).await;
-    consumer.until_lines(SOON, &["processed=Conflict"], 1).await;
+    consumer.until_deliveries("conflict", 1).await;
     // As business keys, the two ids identify two orders.
     story.send("e-3", &paid(9_007_199_254_740_992, 7, 1)).await;
     story.send("e-4", &paid(9_007_199_254_740_993, 7, 1)).await;
-    consumer.until_lines(SOON, &["processed=Applied"], 3).await;
+    consumer.until_deliveries("applied", 3).await;
 
     assert_eq!(story.points(9_007_199_254_740_993).await, 100);
     assert_eq!(story.points(9_007_199_254_740_992).await, 0);
@@ -179,39 +182,31 @@ async fn ids_above_two_to_the_53_that_differ_by_one_are_a_conflict() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn two_consumer_processes_apply_many_duplicates_once() {
     const ORDERS: usize = 40;
     const COPIES: usize = 5;
     let story = Story::new(COLUMNS, "").await;
     // Both processes subscribe before the first message is sent.
     let consumers = [story.consume(), story.consume()];
-    for consumer in &consumers {
-        story
-            .world
-            .eventually(SOON, "the consumer has subscribed", async || {
-                mentions(&consumer.log(), "consuming") >= 2
-            })
-            .await;
-    }
+    consumers[0].until_metric("consign_queue_consumers", "points-award", |subscribed| subscribed == 2).await;
     for order in 0..ORDERS {
         for copy in 0..COPIES {
             story.send(&format!("e-{order}-{copy}"), &paid(order as u64, 7, 3)).await;
         }
     }
-    let processed =
-        |word: &str| consumers.iter().map(|consumer| mentions(&consumer.log(), word)).sum::<usize>();
-    story
-        .world
-        .eventually(SOON, "every copy was processed", async || processed("processed=") >= ORDERS * COPIES)
-        .await;
+    let count = async |result| [consumers[0].deliveries(result).await, consumers[1].deliveries(result).await];
+    let (applied, duplicates) = wait_for("every copy was processed", async || {
+        let applied = count("applied").await;
+        let duplicates = count("duplicate").await;
+        (applied.iter().chain(&duplicates).sum::<usize>() >= ORDERS * COPIES).then_some((applied, duplicates))
+    })
+    .await;
 
-    assert_eq!(processed("processed=Applied"), ORDERS);
-    assert_eq!(processed("processed=Duplicate"), ORDERS * (COPIES - 1));
-    for consumer in &consumers {
-        assert!(
-            mentions(&consumer.log(), "processed=") > 0,
-            "one process handled every message, so there was no race"
-        );
+    assert_eq!(applied.iter().sum::<usize>(), ORDERS);
+    assert_eq!(duplicates.iter().sum::<usize>(), ORDERS * (COPIES - 1));
+    for (applied, duplicates) in applied.into_iter().zip(duplicates) {
+        assert!(applied + duplicates > 0, "one process handled every message, so there was no race");
     }
     assert_eq!(story.points(7).await, i64::try_from(ORDERS).unwrap() * 3);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consumed_operation").await, 40);
@@ -219,6 +214,7 @@ async fn two_consumer_processes_apply_many_duplicates_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn an_operation_that_changes_no_row_is_rolled_back_retried_and_dead_lettered() {
     let story = Story::new(COLUMNS, "").await;
     let consumer = story.consume();
@@ -227,7 +223,7 @@ async fn an_operation_that_changes_no_row_is_rolled_back_retried_and_dead_letter
     story.refused(1).await;
     story.send("e-2", &paid(2, 7, 100)).await;
 
-    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    consumer.until_deliveries("applied", 1).await;
     story.world.until(SOON, "SELECT COUNT(*) FROM consign_dead_delivery", 1).await;
     assert_eq!(
         mentions(&consumer.log(), "failed and will be retried"),
@@ -253,12 +249,13 @@ async fn an_operation_that_changes_no_row_is_rolled_back_retried_and_dead_letter
     // Once the account exists, the same message can be sent again and is applied.
     story.world.run("INSERT INTO points_account (user_id, points) VALUES (77, 0)").await;
     story.send("e-1", &paid(1, 77, 100)).await;
-    consumer.until_lines(SOON, &["processed=Applied"], 2).await;
+    consumer.until_deliveries("applied", 2).await;
     assert_eq!(story.points(77).await, 100);
     story.end(vec![consumer]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn dead_letters_reach_their_queue_with_reason_and_consumer_name() {
     let story = Story::new(COLUMNS, DEAD_LETTER).await;
     let consumer = story.consume();
@@ -278,8 +275,8 @@ async fn dead_letters_reach_their_queue_with_reason_and_consumer_name() {
     }
     story.refused(spoiled.len()).await;
     story.send("good", &paid(5, 7, 100)).await;
-    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
-    consumer.until_lines(SOON, &["was dead-lettered;"], spoiled.len()).await;
+    consumer.until_deliveries("applied", 1).await;
+    consumer.until_deliveries("dead", spoiled.len()).await;
 
     let dead = story.post.take_all(&story.queue("dead")).await;
     assert_eq!(dead.len(), spoiled.len());
@@ -305,6 +302,7 @@ async fn dead_letters_reach_their_queue_with_reason_and_consumer_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn invalid_json_is_stored_in_the_table_without_a_dead_letter_queue() {
     let story = Story::new(COLUMNS, "").await;
     let consumer = story.consume();
@@ -313,8 +311,8 @@ async fn invalid_json_is_stored_in_the_table_without_a_dead_letter_queue() {
     story.refused(2).await;
     story.send("good", &paid(5, 7, 100)).await;
 
-    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
-    consumer.until_lines(SOON, &["was dead-lettered;"], 2).await;
+    consumer.until_deliveries("applied", 1).await;
+    consumer.until_deliveries("dead", 2).await;
 
     let rows = "SELECT GROUP_CONCAT(CONCAT_WS('|', message_id, payload_bytes, IFNULL(business_key, '-')) ORDER BY message_id) FROM consign_dead_delivery";
     assert_eq!(cell(&story.world, rows).await, "broken|14|-,empty|0|-");
@@ -324,18 +322,19 @@ async fn invalid_json_is_stored_in_the_table_without_a_dead_letter_queue() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_fingerprint_detects_changed_content_and_ignores_formatting() {
     let story = Story::new("fingerprint = [\"user_id\", \"amount\"]", "").await;
     let consumer = story.consume();
     story.send("e-1", &paid(1, 7, 100)).await;
-    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    consumer.until_deliveries("applied", 1).await;
 
     story.send("e-2", "{\"amount\":1.00e2,  \"userId\":7.0,\"orderId\":1}").await;
-    consumer.until_lines(SOON, &["processed=Duplicate"], 1).await;
+    consumer.until_deliveries("duplicate", 1).await;
     story.send("e-3", &paid(1, 7, 101)).await;
-    consumer.until_lines(SOON, &["processed=Conflict"], 1).await;
+    consumer.until_deliveries("conflict", 1).await;
     story.send("e-4", &paid(1, 9_007_199_254_740_993, 100)).await;
-    consumer.until_lines(SOON, &["processed=Conflict"], 2).await;
+    consumer.until_deliveries("conflict", 2).await;
 
     assert_eq!(story.points(7).await, 100);
     let marker = cell(
@@ -352,25 +351,26 @@ async fn a_fingerprint_detects_changed_content_and_ignores_formatting() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn each_consumer_has_its_own_markers_and_outcomes() {
     let story = Story::new(COLUMNS, "").await;
     let world = &story.world;
-    let everything = Child::start("run", &story.config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")]);
+    let everything = Child::monitored("run", &story.config, &[]);
     // Order 1 succeeds in both consumers. Order 2 has no account, so it gets an SMS but no points. Order 1
     // with another amount is a conflict for `points-award` and a duplicate for `sms`.
     world.insert("e-1", "OrderPaid", &paid(1, 7, 100)).await;
-    everything.until_lines(SOON, &["processed=Applied"], 2).await;
+    everything.until_deliveries("applied", 2).await;
     world.insert("e-2", "OrderPaid", &paid(2, 77, 100)).await;
     world.insert("e-3", "OrderPaid", &paid(1, 7, 5)).await;
-    everything.until_lines(SOON, &["processed=Applied"], 3).await;
-    everything.until_lines(SOON, &["processed=Conflict"], 1).await;
-    everything.until_lines(SOON, &["processed=Duplicate"], 1).await;
+    everything.until_deliveries("applied", 3).await;
+    everything.until_deliveries("conflict", 1).await;
+    everything.until_deliveries("duplicate", 1).await;
     // Once another order is applied, the failure is attributed to order 2 itself.
     everything.until_lines(SOON, &["is not dead-lettered until another"], 1).await;
     world.insert("e-4", "OrderPaid", &paid(3, 7, 1)).await;
-    everything.until_lines(SOON, &["was dead-lettered;"], 1).await;
+    everything.until_deliveries("dead", 1).await;
     // The other consumer and the relay may still be working.
-    everything.until_lines(SOON, &["processed=Applied"], 5).await;
+    everything.until_deliveries("applied", 5).await;
     world.until_sent(SOON, 4).await;
 
     assert_eq!(world.count("SENT").await, 4);
@@ -403,6 +403,7 @@ async fn each_consumer_has_its_own_markers_and_outcomes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, MariaDB and RabbitMQ"]
 async fn the_points_example_runs_on_mariadb() {
     let mariadb = TestDatabase::new(Server::MariaDb).await;
     // The world provides the name, the folder and the queues. The tables are on MariaDB.

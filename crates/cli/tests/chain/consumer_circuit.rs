@@ -93,6 +93,7 @@ const INSERT: &str =
 
 /// The consumer is deployed before its schema migration.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn deliveries_wait_for_a_missing_column() {
     let statement = "INSERT INTO sms_message (order_id, user_id, event_type, sender) VALUES (:order, :user_id, :event_type, 'shop')";
     let shop = Shop::new("orderId", statement).await;
@@ -115,6 +116,7 @@ async fn deliveries_wait_for_a_missing_column() {
 
 /// The statement succeeds but changes no row, because a data migration has not run yet.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn deliveries_wait_for_missing_business_rows() {
     let statement = "INSERT INTO sms_message (order_id, user_id, event_type) SELECT :order, user_id, :event_type FROM points_account WHERE user_id = :user_id";
     let shop = Shop::new("orderId", statement).await;
@@ -130,6 +132,7 @@ async fn deliveries_wait_for_missing_business_rows() {
 
 /// A new release of the producer changes the format of every payload.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_payload_of_a_new_release_waits_for_the_config_that_reads_it() {
     let shop = Shop::new("orderId", INSERT).await;
     shop.order_many("order_number").await;
@@ -145,6 +148,7 @@ async fn a_payload_of_a_new_release_waits_for_the_config_that_reads_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn one_bad_delivery_among_good_ones_is_dead_lettered() {
     let shop = Shop::new("orderId", INSERT).await;
     shop.world.run("ALTER TABLE sms_message ADD CONSTRAINT known CHECK (user_id <> 13)").await;
@@ -163,6 +167,7 @@ async fn one_bad_delivery_among_good_ones_is_dead_lettered() {
 
 /// Without other traffic, the consumer cannot distinguish a poison message from a systemic failure.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_bad_delivery_on_a_quiet_queue_waits_until_another_one_was_applied() {
     let shop = Shop::new("orderId", INSERT).await;
     shop.world.run("ALTER TABLE sms_message ADD CONSTRAINT known CHECK (user_id <> 13)").await;
@@ -182,6 +187,7 @@ async fn a_bad_delivery_on_a_quiet_queue_waits_until_another_one_was_applied() {
 
 /// Two releases read the queue, and the old one does not know the new comparison version.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_marker_of_a_newer_release_is_left_to_that_release_and_stops_nothing() {
     let shop = Shop::new("orderId", INSERT).await;
     let grown = "compare = [\"user_id\"]\ncompare_version = 2\ncompare_history = [{ version = 1, compare = [\"user_id\"] }]";

@@ -159,6 +159,7 @@ async fn assert_exact(world: &World, traffic: &Traffic) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn randomly_killed_consumers_apply_each_order_once() {
     let world = World::migrated().await;
     let config = write(&world, "storm.toml", &config(&world, ""));

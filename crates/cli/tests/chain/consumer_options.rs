@@ -45,13 +45,14 @@ impl Story {
     }
 }
 
-/// Starts the consumer at debug level, which logs the outcome of each delivery.
 fn consume(config: &Path) -> Child {
-    Child::start("consume", config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")])
+    // One test checks that even the debug log contains no values from a payload.
+    Child::monitored("consume", config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")])
 }
 
 /// A retry cannot succeed, and would only delay other messages.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_schema_violation_is_dead_lettered_without_retries() {
     let story = Story::new().await;
     let schema = r#"{"type":"object","properties":{"amount":{"type":"integer","maximum":1000}}}"#;
@@ -63,8 +64,8 @@ async fn a_schema_violation_is_dead_lettered_without_retries() {
     story.send("e-1", r#"{"orderId":1,"userId":7,"amount":1001}"#).await;
     story.send("e-2", r#"{"orderId":2,"userId":7,"amount":1000}"#).await;
 
-    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
-    consumer.until_lines(SOON, &["was dead-lettered;"], 1).await;
+    consumer.until_deliveries("applied", 1).await;
+    consumer.until_deliveries("dead", 1).await;
     assert_eq!(
         cell(&story.world, "SELECT CONCAT_WS('|', message_id, reason) FROM consign_dead_delivery").await,
         "e-1|payload field /amount does not fit the schema: maximum failed, rule \"/properties/amount/maximum\""
@@ -81,6 +82,7 @@ async fn a_schema_violation_is_dead_lettered_without_retries() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn timestamps_are_compared_by_instant_at_the_column_precision() {
     let story = Story::new().await;
     let keys = format!(
@@ -92,11 +94,11 @@ async fn timestamps_are_compared_by_instant_at_the_column_precision() {
         |order: u32, at: &str| format!(r#"{{"orderId":{order},"userId":7,"amount":10,"paidAt":"{at}"}}"#);
 
     story.send("e-1", &paid(1, "2026-02-01T08:59:59.5+09:00")).await;
-    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    consumer.until_deliveries("applied", 1).await;
     story.send("e-2", &paid(1, "2026-01-31T23:59:59.500000Z")).await;
-    consumer.until_lines(SOON, &["processed=Duplicate"], 1).await;
+    consumer.until_deliveries("duplicate", 1).await;
     story.send("e-3", &paid(1, "2026-01-31T23:59:59.500001Z")).await;
-    consumer.until_lines(SOON, &["processed=Conflict"], 1).await;
+    consumer.until_deliveries("conflict", 1).await;
     assert_eq!(
         cell(&story.world, "SELECT CAST(paid_at AS CHAR) FROM consumed_operation").await,
         "2026-01-31 23:59:59.500000"
@@ -106,11 +108,11 @@ async fn timestamps_are_compared_by_instant_at_the_column_precision() {
     story.world.run("ALTER TABLE consumed_operation MODIFY paid_at DATETIME(3) NULL").await;
     let consumer = consume(&config);
     story.send("e-4", &paid(1, "2026-01-31T23:59:59.5Z")).await;
-    consumer.until_lines(SOON, &["processed=Duplicate"], 1).await;
+    consumer.until_deliveries("duplicate", 1).await;
     story.send("e-5", &paid(2, "2026-01-31T23:59:59.9876Z")).await;
-    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    consumer.until_deliveries("applied", 1).await;
     story.send("e-6", &paid(2, "2026-01-31T23:59:59.9876543Z")).await;
-    consumer.until_lines(SOON, &["processed=Duplicate"], 2).await;
+    consumer.until_deliveries("duplicate", 2).await;
     let kept = "SELECT CAST(paid_at AS CHAR) FROM consumed_operation WHERE business_key = 'order:2:paid'";
     assert_eq!(cell(&story.world, kept).await, "2026-01-31 23:59:59.987");
     assert_eq!(story.points().await, 20);
@@ -119,6 +121,7 @@ async fn timestamps_are_compared_by_instant_at_the_column_precision() {
 
 /// Adding a field to the comparison must not turn duplicates of older operations into conflicts.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn old_markers_are_compared_by_their_own_comparison_version() {
     let story = Story::new().await;
     let config = story.prepare(&format!("{KEY}\ncompare = [\"user_id\"]"), "");
@@ -127,7 +130,7 @@ async fn old_markers_are_compared_by_their_own_comparison_version() {
     };
     let consumer = consume(&config);
     story.send("e-1", &paid(1, 7, 10)).await;
-    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    consumer.until_deliveries("applied", 1).await;
     drain(consumer).await;
 
     let grown = "compare = [\"user_id\", \"amount\"]\ncompare_version = 2\n\
@@ -135,13 +138,13 @@ async fn old_markers_are_compared_by_their_own_comparison_version() {
     let config = story.prepare(&format!("{KEY}\n{grown}"), "");
     let consumer = consume(&config);
     story.send("e-2", &paid(1, 7, 99)).await;
-    consumer.until_lines(SOON, &["processed=Duplicate"], 1).await;
+    consumer.until_deliveries("duplicate", 1).await;
     story.send("e-3", &paid(1, 8, 10)).await;
-    consumer.until_lines(SOON, &["processed=Conflict"], 1).await;
+    consumer.until_deliveries("conflict", 1).await;
     story.send("e-4", &paid(2, 7, 10)).await;
-    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    consumer.until_deliveries("applied", 1).await;
     story.send("e-5", &paid(2, 7, 99)).await;
-    consumer.until_lines(SOON, &["processed=Conflict"], 2).await;
+    consumer.until_deliveries("conflict", 2).await;
     assert_eq!(story.points().await, 20);
     let versions =
         "SELECT GROUP_CONCAT(IFNULL(comparison_version, 1) ORDER BY business_key) FROM consumed_operation";
@@ -150,6 +153,7 @@ async fn old_markers_are_compared_by_their_own_comparison_version() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_guard_skips_old_versions_and_rejects_forbidden_states() {
     let story = Story::new().await;
     let keys = "key = \"order:{order_id}:{state}\"\ncompare = []\nattempts_max = 1\n\
@@ -161,15 +165,15 @@ async fn a_guard_skips_old_versions_and_rejects_forbidden_states() {
     let moved = |state: &str| format!(r#"{{"orderId":1,"userId":7,"amount":1,"state":"{state}"}}"#);
 
     story.send("e-1", &moved("NEW")).await;
-    consumer.until_lines(SOON, &["processed=Applied"], 1).await;
+    consumer.until_deliveries("applied", 1).await;
     story.send("e-2", &moved("PAID")).await;
-    consumer.until_lines(SOON, &["processed=Applied"], 2).await;
+    consumer.until_deliveries("applied", 2).await;
     story.send("e-3", &moved("CANCELLED")).await;
     // The line is logged again at attempts 4, 8 and so on.
     consumer.until_lines(SOON, &["is not dead-lettered until another", "attempt=2 "], 1).await;
     let other = r#"{"orderId":2,"userId":7,"amount":1,"state":"NEW"}"#;
     story.send("e-4", other).await;
-    consumer.until_lines(SOON, &["was dead-lettered;"], 1).await;
+    consumer.until_deliveries("dead", 1).await;
 
     assert_eq!(story.points().await, 3);
     assert_eq!(

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::harness::audit::{by_event, repeats};
-use crate::harness::{Child, Copy, World, require_failpoints};
+use crate::harness::{Child, Copy, World};
 use crate::operations::on_both;
 use crate::operations::site::{Site, drain};
 
@@ -16,7 +16,6 @@ const ORDERS: u32 = 30;
 const DEADLINE: Duration = Duration::from_mins(1);
 
 async fn world_with_orders() -> (World, PathBuf) {
-    require_failpoints();
     let (world, config) = World::prepared().await;
     world.insert_many(ORDERS).await;
     (world, config)
@@ -41,6 +40,7 @@ async fn recover(world: &World, config: &Path) -> BTreeMap<String, Vec<Copy>> {
 /// The rows are claimed, but no byte has reached the broker. Each event is published once after its lease
 /// expires.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn relay_crash_before_publishing_causes_no_loss_or_duplicate() {
     let crash_at = async |point| {
         let (world, config) = crashed_relay(point).await;
@@ -55,6 +55,7 @@ async fn relay_crash_before_publishing_causes_no_loss_or_duplicate() {
 /// rabbitmq/rabbitmq-server#1399. The relay crashes after a confirm, or after it has collected the results and
 /// before it runs the UPDATE. The rows stay SENDING, and are published again under the same event ids.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn relay_crash_before_settling_republishes_the_same_events() {
     let crash_at = async |point| {
         let (world, config) = crashed_relay(point).await;
@@ -72,6 +73,7 @@ async fn relay_crash_before_settling_republishes_the_same_events() {
 
 /// A committed result is final, even if the relay never saw the commit return.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn relay_crash_after_settling_does_not_republish_settled_events() {
     let (world, config) = crashed_relay("settle.after_commit").await;
 
@@ -85,6 +87,7 @@ async fn relay_crash_after_settling_does_not_republish_settled_events() {
 
 /// The transaction commits but the ack is never sent. The redelivery must change nothing.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn consumer_crash_between_commit_and_ack_applies_each_effect_once() {
     let (world, config) = world_with_orders().await;
     let _relay = Child::start("relay", &config, &[]);
@@ -93,10 +96,10 @@ async fn consumer_crash_between_commit_and_ack_applies_each_effect_once() {
 
     let committed = world.number("SELECT COUNT(*) FROM consumed_operation").await;
     assert!(committed >= 5, "five operations committed before the crash, but there are {committed} markers");
-    let mut second = Child::start("consume", &config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")]);
+    let mut second = Child::monitored("consume", &config, &[]);
     world.eventually_finished(DEADLINE, ORDERS).await;
-    // Wait for the log, because a duplicate changes no table and may arrive after the tables are complete.
-    second.until_logged(DEADLINE, "processed=Duplicate").await;
+    // Wait for the metric, because a duplicate changes no table and may arrive after the tables are complete.
+    second.until_deliveries_at_least("duplicate", 1).await;
     second.drain(DEADLINE).await;
     assert!(
         total(&second.log(), "duplicates") > 0,
@@ -116,7 +119,6 @@ fn total(log: &str, name: &str) -> u64 {
 
 /// After a crash at any store failpoint, the next process must send every event and apply each one once.
 async fn recovers_from_every_store_failpoint(site: Site) {
-    require_failpoints();
     let expire = "UPDATE outbox_event SET locked_until = {long_ago} WHERE status = 'SENDING'";
     let mut orders = 0;
     for point in consign_failpoint::POINTS.iter().filter(|point| !point.starts_with("publish.")) {
@@ -152,6 +154,7 @@ fn seed() -> u64 {
 
 /// Repeatedly sends SIGKILL to relays and consumers while purchases are being inserted.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn five_hundred_purchases_survive_relays_and_consumers_that_are_killed_at_random() {
     const PURCHASES: u32 = 500;
     const KILL_ONE_IN: u64 = 25;
@@ -160,9 +163,9 @@ async fn five_hundred_purchases_survive_relays_and_consumers_that_are_killed_at_
     let mut random = Random::new(seed);
     let (world, config) = World::prepared().await;
     let commands = ["relay", "relay", "consume", "consume"];
-    let mut children = commands.map(|command| Child::start(command, &config, &[]));
-    for child in &mut children {
-        child.ready().await;
+    let mut children = commands.map(|command| Child::monitored(command, &config, &[]));
+    for child in &children {
+        child.until_started().await;
     }
 
     let mut kills = 0;

@@ -53,16 +53,19 @@ async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn competing_relays_leave_a_new_event_type_to_the_relay_with_its_route() {
     the_old_relay_leaves_a_new_event_type_to_the_new_one("competing").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_leader_leaves_a_new_event_type_to_the_relay_with_its_route() {
     the_old_relay_leaves_a_new_event_type_to_the_new_one("exclusive").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn ordered_relays_leave_a_new_event_type_to_the_relay_with_its_route_in_order() {
     let mut last = BTreeMap::new();
     for (order, step) in the_old_relay_leaves_a_new_event_type_to_the_new_one("ordered").await {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::harness::{Child, World, require_failpoints};
+use crate::harness::{Child, World};
 use crate::operations::site::drain;
 use crate::post::{SOON, run, write};
 
@@ -18,18 +18,19 @@ fn exclusive() -> Vec<(&'static str, &'static str)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_rolling_change_to_exclusive_mode_and_back_causes_no_duplicates() {
     let world = World::migrated().await;
     // Allow a long drain, because a drain that times out causes duplicates.
     let config = world.prepare(world.config().set("relay.drain_seconds", "30"));
     let warns = || run(&["doctor", "--json"], &config).stdout.contains("mode-differs");
     let mut relays =
-        [Child::start("relay", &config, &exclusive()), Child::start("relay", &config, &exclusive())];
-    let mut competing = Child::start("relay", &config, &[]);
-    for relay in &mut relays {
-        relay.ready().await;
+        [Child::monitored("relay", &config, &exclusive()), Child::monitored("relay", &config, &exclusive())];
+    let competing = Child::monitored("relay", &config, &[]);
+    for relay in &relays {
+        relay.until_started().await;
     }
-    competing.ready().await;
+    competing.until_started().await;
     world
         .eventually(SOON, "a relay is the leader", async || {
             run(&["status"], &config).stdout.contains("is the leader;")
@@ -51,8 +52,8 @@ async fn a_rolling_change_to_exclusive_mode_and_back_causes_no_duplicates() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn events_of_a_killed_leader_are_republished_as_duplicates() {
-    require_failpoints();
     let (world, config) = World::prepared().await;
     world.insert_many(300).await;
     let dying =

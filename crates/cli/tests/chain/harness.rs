@@ -2,6 +2,7 @@
 //!
 //! - [`World`]: a test's database, exchange and queues, including an audit queue that receives a copy of every message.
 //! - [`config`] writes consign.toml, [`child`] runs the program, and [`audit`] checks the final state.
+//! - [`monitoring`] waits for the state of a running process.
 //! - [`rocketmq`]: the equivalent of [`World`] for RocketMQ.
 //!
 //! The MySQL and RabbitMQ servers are shared, so a test may only break its own proxies and processes.
@@ -14,6 +15,8 @@ pub mod audit;
 pub mod child;
 #[path = "harness/config.rs"]
 pub mod config;
+#[path = "harness/monitoring.rs"]
+mod monitoring;
 #[path = "harness/rocketmq.rs"]
 pub mod rocketmq;
 
@@ -26,6 +29,7 @@ use std::time::Duration;
 use consign_amqp::{ConnectOptions, Connection, ConsumeOptions, Properties, Publication, Verdict};
 use consign_conformance::proxy::Proxy;
 use consign_testkit::mysql::{Server, TestDatabase};
+use consign_testkit::servers::rabbitmq_variables;
 use consign_testkit::waiting::{clean_up, poll};
 use tempfile::TempDir;
 use tokio::sync::Mutex;
@@ -64,7 +68,7 @@ INSERT INTO points_account (user_id, points) VALUES (7, 0), (8, 0), (9, 0);";
 /// A RabbitMQ test server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Broker {
-    /// The 3.x server.
+    /// The oldest version of this run: 3.x with `--full`, and otherwise the same server as `RabbitMq4`.
     RabbitMq,
     /// The 4.x server.
     RabbitMq4,
@@ -72,15 +76,9 @@ pub enum Broker {
 
 pub fn url(broker: Broker) -> String {
     environment(match broker {
-        Broker::RabbitMq => "CONSIGN_TEST_RABBITMQ_URL",
+        Broker::RabbitMq => rabbitmq_variables()[0],
         Broker::RabbitMq4 => "CONSIGN_TEST_RABBITMQ4_URL",
     })
-}
-
-/// Fails the test unless the program was built with failpoints.
-pub fn require_failpoints() {
-    #[cfg(not(feature = "failpoints"))]
-    panic!("this test needs failpoints: run it with `--features consign-cli/failpoints`");
 }
 
 /// A message that the audit queue received.
@@ -150,7 +148,7 @@ impl World {
         world
     }
 
-    /// Selects the broker. The default is RabbitMQ 3.x.
+    /// Selects the broker. The default is [`Broker::RabbitMq`].
     #[must_use]
     pub fn on(mut self, broker: Broker) -> Self {
         self.broker = broker;

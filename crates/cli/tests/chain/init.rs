@@ -53,6 +53,7 @@ async fn check(name: &str, case: &toml::Value, sql: &Sql, database: &str, folder
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, MariaDB, PostgreSQL and RabbitMQ"]
 async fn each_case_gets_a_working_config_or_an_error_that_says_what_to_do() {
     for (name, case) in &include_str!("init.toml").parse::<toml::Table>().unwrap() {
         let folder = tempfile::tempdir().unwrap();
@@ -76,6 +77,7 @@ async fn each_case_gets_a_working_config_or_an_error_that_says_what_to_do() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn the_first_event_of_a_new_outbox_reaches_a_queue_and_doctor_has_no_warning() {
     let world = World::unmigrated().await.on(Broker::RabbitMq4);
     world.run("DROP TABLE outbox_event").await;

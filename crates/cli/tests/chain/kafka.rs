@@ -62,8 +62,8 @@ impl Shop {
     }
 
     pub async fn start(&self) -> Child {
-        let program = Child::start("run", &self.config, &[]);
-        program.until_logged(PATIENCE, " running ").await;
+        let program = Child::monitored("run", &self.config, &[]);
+        program.until_started().await;
         program
     }
 
@@ -117,6 +117,7 @@ pub fn paid(order: u32, user: u32) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
 async fn the_example_awards_points_skips_other_types_and_moves_a_poison_record_aside() {
     let shop = Shop::new(&[]).await;
     let mut program = shop.start().await;
@@ -150,6 +151,7 @@ async fn the_example_awards_points_skips_other_types_and_moves_a_poison_record_a
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
 async fn ordered_mode_keeps_the_order_of_each_aggregate_over_tls_and_scram() {
     let [url, authority] = ["URL", "CA"].map(|part| environment(&format!("CONSIGN_TEST_KAFKA_TLS_{part}")));
     let secure = format!("url = '{url}'\ntls_ca_file = '{authority}'");
@@ -185,6 +187,7 @@ async fn ordered_mode_keeps_the_order_of_each_aggregate_over_tls_and_scram() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
 async fn a_record_is_pushed_to_a_service_and_left_for_an_external_consumer() {
     let folder = tempfile::tempdir().unwrap();
     let stub = Stub::start(0, &folder.path().join("ledger.db")).await.unwrap();
@@ -224,6 +227,7 @@ async fn a_record_is_pushed_to_a_service_and_left_for_an_external_consumer() {
 
 /// <https://github.com/robinhood/faust/issues/682>: later records are done while the first is still running.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
 async fn a_consumer_that_is_killed_in_a_transaction_applies_each_record_once() {
     let shop = Shop::new(&[
         (&EXAMPLE[EXAMPLE.rfind("[[consumer]]").unwrap()..], ""),
@@ -250,6 +254,7 @@ async fn a_consumer_that_is_killed_in_a_transaction_applies_each_record_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
 async fn init_writes_a_config_that_works_on_a_single_node() {
     let shop = Shop::new(&[]).await;
     let url = environment("CONSIGN_TEST_KAFKA_URL");

@@ -25,6 +25,7 @@ fn lab(flag: &str, variable: &str, only: &[&str]) -> (Vec<Value>, bool) {
 }
 
 #[test]
+#[ignore = "needs MySQL, RabbitMQ and Redis"]
 fn every_scenario_fails_without_consign_and_passes_with_it() {
     let (scenarios, passed) = lab("--mysql", "CONSIGN_TEST_MYSQL_URL", &["redis"]);
 
@@ -38,6 +39,7 @@ fn every_scenario_fails_without_consign_and_passes_with_it() {
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, RabbitMQ and Redis"]
 fn scenarios_run_on_postgres() {
     let only = ["commit-then-send", "lost-ack-without-marker", "purge-before-horizon"];
 

@@ -12,6 +12,7 @@ const DEADLINE: Duration = Duration::from_mins(1);
 /// OpenSDN-io/community#129, rabbitmq/rabbitmq-dotnet-client#1928, amqp-node/amqplib#530. A publish must time
 /// out if its confirm never arrives.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn withheld_confirms_cause_duplicates_that_are_applied_once() {
     const ORDERS: u32 = 20;
     let world = World::migrated().await;
@@ -21,8 +22,8 @@ async fn withheld_confirms_cause_duplicates_that_are_applied_once() {
     let _consumers = Child::start("consume", &direct, &[]);
     // Keep the lease long. Otherwise a sweep could recover the rows before their unknown outcome is recorded.
     let [_, short_deadline] = HURRIED;
-    let relay = Child::start("relay", &proxied, &[short_deadline]);
-    relay.until_logged(DEADLINE, "destination is available").await;
+    let relay = Child::monitored("relay", &proxied, &[short_deadline]);
+    relay.until_destination_available().await;
 
     proxy.set(Direction::ToClient, Flow::Swallow);
     world.insert_many(ORDERS).await;
@@ -40,6 +41,7 @@ async fn withheld_confirms_cause_duplicates_that_are_applied_once() {
 
 /// Resets the connection several times while publishes are in flight.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn connection_that_is_reset_under_load_loses_nothing() {
     const ORDERS: u32 = 3_000;
     const CUTS: i64 = 4;
@@ -67,6 +69,7 @@ async fn connection_that_is_reset_under_load_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn broker_outage_counts_no_attempts() {
     const ORDERS: u32 = 100;
     const TRIES: u64 = 5;

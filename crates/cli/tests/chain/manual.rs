@@ -47,8 +47,8 @@ async fn follow(page: &str, world: &World, environment: &[(&str, &str)]) -> usiz
                 let output = shell(before_run.unwrap_or(code));
                 assert!(output.status.success(), "{code} failed: {output:?}");
                 if before_run.is_some() {
-                    let mut program = Child::start("run", &folder.join("consign.toml"), environment);
-                    program.ready().await;
+                    let program = Child::monitored("run", &folder.join("consign.toml"), environment);
+                    program.until_started().await;
                     running.push(program);
                 }
             }
@@ -68,6 +68,7 @@ async fn follow(page: &str, world: &World, environment: &[(&str, &str)]) -> usiz
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn the_tutorial_prints_what_it_shows() {
     let world = World::unmigrated().await;
 
@@ -77,6 +78,7 @@ async fn the_tutorial_prints_what_it_shows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn the_readme_publishes_an_event_from_an_empty_database() {
     let world = World::unmigrated().await;
     world.run("DROP TABLE outbox_event").await;

@@ -13,6 +13,7 @@ const DEADLINE: Duration = Duration::from_mins(1);
 
 /// dotnetcore/CAP#1257: several relays that start together share the rows and send each one once.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn three_relays_send_twenty_thousand_rows_once_each() {
     const ROWS: u32 = 20_000;
     let world = World::migrated().await;
@@ -35,6 +36,7 @@ fn fenced(config: &Path) -> i64 {
 /// xavierjohn/Trellis#644, aasmanj/altarwed#615. A relay is frozen with an unconfirmed publish until its
 /// lease expires. It must not overwrite the second relay's result, and `status` must count the fenced result.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn relay_that_was_frozen_past_its_lease_is_fenced() {
     /// More bytes than a minute of heartbeats, and fewer than one message.
     const SOME_BYTES: u64 = 150;
@@ -42,8 +44,8 @@ async fn relay_that_was_frozen_past_its_lease_is_fenced() {
     let (proxy, through) = world.proxy().await;
     let direct = world.prepare(world.config());
     let proxied = world.config().lease(8, 6).broker(through).write("proxied.toml");
-    let mut first = Child::start("relay", &proxied, &[]);
-    first.until_logged(DEADLINE, "destination is available").await;
+    let mut first = Child::monitored("relay", &proxied, &[]);
+    first.until_destination_available().await;
 
     proxy.set(Direction::ToClient, Flow::Swallow);
     let before = proxy.bytes(Direction::ToServer);
@@ -73,6 +75,7 @@ async fn relay_that_was_frozen_past_its_lease_is_fenced() {
 
 /// The second relay still awaits its confirm, so the row is SENDING again with another lease token.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
     let world = World::migrated().await;
     let (first_proxy, first_url) = world.proxy().await;
@@ -82,10 +85,10 @@ async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
     let [first_url, second_url] = [first_url, second_url].map(|url| format!("{url}?heartbeat=60"));
     let first_config = world.config().lease(60, 40).broker(first_url).write("first.toml");
     let second_config = world.config().lease(120, 100).broker(second_url).write("second.toml");
-    let first = Child::start("relay", &first_config, &[]);
-    let mut second = Child::start("relay", &second_config, &[]);
-    first.until_logged(DEADLINE, "destination is available").await;
-    second.until_logged(DEADLINE, "destination is available").await;
+    let first = Child::monitored("relay", &first_config, &[]);
+    let mut second = Child::monitored("relay", &second_config, &[]);
+    first.until_destination_available().await;
+    second.until_destination_available().await;
     second.stop();
     first_proxy.set(Direction::ToClient, Flow::Swallow);
     second_proxy.set(Direction::ToClient, Flow::Swallow);
@@ -118,6 +121,7 @@ async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
 
 /// On SIGTERM, the relay settles its in-flight publishes and releases its other rows.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn drained_relay_releases_its_rows_and_causes_no_duplicates() {
     const ROWS: u32 = 5_000;
     let world = World::migrated().await;
@@ -140,6 +144,7 @@ async fn drained_relay_releases_its_rows_and_causes_no_duplicates() {
 
 /// The relay exits without draining. Its rows are recovered when their leases expire.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
     const ROWS: u32 = 50;
     const AT_ONCE: Duration = Duration::from_secs(3);
@@ -149,8 +154,8 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
     // The proxy also drops heartbeats, so a long interval keeps the connection open.
     let through = format!("{through}?heartbeat=60");
     let proxied = world.config().set("relay.drain_seconds", "50").broker(through).write("proxied.toml");
-    let mut relay = Child::start("relay", &proxied, &[("CONSIGN_LOG", "info,consign::signals=debug")]);
-    relay.until_logged(DEADLINE, "destination is available").await;
+    let mut relay = Child::monitored("relay", &proxied, &[("CONSIGN_LOG", "info,consign::signals=debug")]);
+    relay.until_destination_available().await;
     proxy.set(Direction::ToClient, Flow::Swallow);
     world.insert_many(ROWS).await;
     let published = async || !world.audit().await.is_empty();
@@ -173,6 +178,7 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
 
 /// The payloads of the backlog exceed the memory limit, so the relay must not load them all.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_large_backlog_needs_less_than_18_mebibytes_of_heap() {
     /// The query below generates every five-digit number.
     const ROWS: u32 = 100_000;

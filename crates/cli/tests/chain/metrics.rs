@@ -21,6 +21,7 @@ pub fn number(metrics: &str, series: &str) -> Option<f64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn metrics_count_sent_applied_and_dead_lettered_events() {
     const ORDERS: u32 = 120;
     let world = World::migrated().await;
@@ -82,6 +83,7 @@ async fn metrics_count_sent_applied_and_dead_lettered_events() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_database_outage_fails_readiness_but_not_liveness() {
     const OLDEST: &str = "consign_outbox_oldest_pending_seconds{outbox=\"outbox\"}";
     const UP: &str = "consign_store_up{store=\"store\"}";
@@ -126,6 +128,7 @@ async fn a_database_outage_fails_readiness_but_not_liveness() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_consumer_without_its_broker_or_queue_is_not_ready() {
     let world = World::migrated().await;
     let (broker, url) = world.proxy().await;
@@ -156,6 +159,7 @@ async fn a_consumer_without_its_broker_or_queue_is_not_ready() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn the_health_command_reports_the_state_of_a_running_process() {
     let world = World::migrated().await;
     let config = world.prepare(world.config().raw(LISTEN));
@@ -182,6 +186,7 @@ async fn the_health_command_reports_the_state_of_a_running_process() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn systemd_is_notified_of_startup_reloads_and_shutdown() {
     let (world, config) = World::prepared().await;
     let path = world.folder.path().join("notify.sock");
@@ -235,6 +240,7 @@ async fn systemd_is_notified_at_an_abstract_socket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn an_address_in_use_is_reported_with_a_fix() {
     let world = World::migrated().await;
     let config = world.prepare(world.config().raw(LISTEN));

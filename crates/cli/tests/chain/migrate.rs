@@ -4,6 +4,7 @@ use crate::harness::{Broker, World, url};
 use crate::post::{catch_all, run, write};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_rebuild_is_announced_and_a_script_continues_unless_it_asks_for_an_online_migration() {
     let world = World::unmigrated().await;
     world.run("ALTER TABLE outbox_event ADD FULLTEXT (event_type)").await;
@@ -21,6 +22,7 @@ async fn a_rebuild_is_announced_and_a_script_continues_unless_it_asks_for_an_onl
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_row_size_error_is_not_reported_as_a_missing_setup() {
     let world = World::unmigrated().await;
     world.run("ALTER TABLE outbox_event MODIFY payload VARCHAR(15500) CHARSET utf8mb4").await;
@@ -33,6 +35,7 @@ async fn a_row_size_error_is_not_reported_as_a_missing_setup() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_printed_statement_has_its_header_and_can_be_prepared() {
     let world = World::unmigrated().await;
     let config = write(&world, "plain.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));

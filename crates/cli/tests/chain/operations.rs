@@ -24,6 +24,7 @@ macro_rules! on_both {
     ($($name:ident)*) => {
         mod on_mysql_and_rabbitmq {
             $(#[tokio::test(flavor = "multi_thread")]
+            #[ignore = "needs MySQL and RabbitMQ"]
             async fn $name() {
                 super::$name(crate::operations::site::Site::on_mysql_and_rabbitmq().await).await;
             })*
@@ -43,6 +44,7 @@ macro_rules! on_postgres {
     ($($name:ident)*) => {
         mod on_postgres_and_embedded {
             $(#[tokio::test(flavor = "multi_thread")]
+            #[ignore = "needs PostgreSQL"]
             async fn $name() {
                 super::$name(crate::operations::site::Site::on_postgres_and_embedded().await).await;
             })*

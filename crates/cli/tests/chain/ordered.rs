@@ -69,6 +69,7 @@ fn assert_duplicates_are_marked(copies: &[Copy]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn order_survives_killed_relays() {
     const AGGREGATES: u32 = 40;
     const STEPS: u32 = 50;
@@ -102,6 +103,7 @@ async fn order_survives_killed_relays() {
 
 /// Scales from two relays to four and then to one, under load.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn order_survives_scaling_up_and_down() {
     const AGGREGATES: u32 = 60;
     const STEPS: u32 = 50;
@@ -114,8 +116,8 @@ async fn order_survives_scaling_up_and_down() {
     relays.extend(start(&config, 2));
     world.until_sent_beyond(DEADLINE, 900).await;
     // Wait for startup, because SIGTERM kills a process that has not yet installed its signal handler.
-    for relay in &mut relays {
-        relay.ready().await;
+    for relay in &relays {
+        relay.until_started().await;
     }
     for mut relay in relays.drain(1..) {
         relay.drain(DEADLINE).await;
@@ -136,11 +138,12 @@ async fn order_survives_scaling_up_and_down() {
 }
 
 fn start(config: &Path, relays: usize) -> Vec<Child> {
-    (0..relays).map(|_| Child::start("relay", config, &[])).collect()
+    (0..relays).map(|_| Child::monitored("relay", config, &[])).collect()
 }
 
 /// One poison event blocks hundreds of rows at the front of the outbox, before 1,000 healthy aggregates.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_dead_event_holds_up_its_own_aggregate_until_it_is_discarded() {
     const HEALTHY: u32 = 1_000;
     const BEHIND: i64 = 600;
@@ -172,6 +175,11 @@ async fn a_dead_event_holds_up_its_own_aggregate_until_it_is_discarded() {
         plain.lines().find(|line| line.contains("poison")).expect("the text output names the aggregate");
     assert!(held_up.starts_with("outbox "), "the line must name the outbox: {plain}");
     succeed(&["dead", "discard", "outbox:e-poison-1", "--note", "test", "--config", text(&config)]);
+    // Skip the half minute for which rows behind a DEAD event are postponed. This can lose a deadlock, and
+    // the test then merely takes longer.
+    let skip_delay =
+        "UPDATE outbox_event SET available_at = available_at - INTERVAL 30 SECOND WHERE status = 'NEW'";
+    let _ = sqlx::query(skip_delay).execute(&world.pool).await;
     world.until_sent(DEADLINE, 2 * HEALTHY + u32::try_from(BEHIND).unwrap()).await;
     assert_in_order(&without_poison_head(world.audit().await));
 }
@@ -189,6 +197,7 @@ fn without_poison_head(copies: Vec<Copy>) -> Vec<Copy> {
 
 /// The unmigrated table has no sequence column and no ordering index.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn the_unmigrated_table_is_ordered_by_creation() {
     let world = World::unmigrated().await;
     let config = world.prepare(ordered(&world));
@@ -210,6 +219,7 @@ async fn the_unmigrated_table_is_ordered_by_creation() {
 
 /// Adds a column, drops it and rebuilds an index while the relay runs.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn an_alter_table_in_the_middle_loses_nothing() {
     const ROWS: u32 = 10_000;
     let world = World::migrated().await;

@@ -12,6 +12,7 @@ use crate::operations::site::{Site, drain};
 use crate::post::{SOON, document, run, write};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, PostgreSQL, PgBouncer and RabbitMQ"]
 async fn the_example_runs_through_a_pooler_in_its_own_schema_and_reconciles_with_mysql() {
     let (database, world) = (TestDatabase::new().await, World::unmigrated().await);
     let (name, folder) = (&world.name, concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/points"));
@@ -39,8 +40,8 @@ async fn the_example_runs_through_a_pooler_in_its_own_schema_and_reconciles_with
         world.store_url()
     );
     let config = write(&world, "consign.toml", &(text + &check));
-    let mut program = Child::start("run", &config, &[]);
-    program.ready().await;
+    let program = Child::monitored("run", &config, &[]);
+    program.until_started().await;
 
     let order = statements_of("examples/points/README.md");
     database.run(&format!("SET search_path = \"Shop\"; {order}")).await;
@@ -53,6 +54,7 @@ async fn the_example_runs_through_a_pooler_in_its_own_schema_and_reconciles_with
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn the_server_is_verified_and_the_password_is_checked_but_never_shown() {
     const PASSWORD: &str = "s3cr3t @/?#%+&é";
     let (database, folder) = (TestDatabase::new().await, tempfile::tempdir().unwrap());
@@ -88,6 +90,7 @@ async fn the_server_is_verified_and_the_password_is_checked_but_never_shown() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn a_notification_publishes_before_the_next_poll_also_after_the_listener_was_killed() {
     const POLLING: &str =
         "poll_min_milliseconds = 30000\npoll_max_milliseconds = 30000\nlisten_channel = 'consign'";

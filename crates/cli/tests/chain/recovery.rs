@@ -64,6 +64,7 @@ fn drain_summary(consumer: &Child) -> String {
 /// soterika/aura-vault-protocol#581, CERT-Polska/Artemis#2677. If the marker survived a crash before the
 /// commit, the retry would count as a duplicate and the change would be lost.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn consumer_crash_before_the_commit_leaves_no_marker_and_is_retried() {
     let (world, config) = World::prepared().await;
     let _relay = Child::start("relay", &config, &[]);
@@ -83,13 +84,14 @@ async fn consumer_crash_before_the_commit_leaves_no_marker_and_is_retried() {
 
 /// ruby-amqp/hutch#364. A failed ack after the commit is not a handler failure.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn lost_ack_after_the_commit_causes_only_a_duplicate() {
     let world = World::migrated().await;
     let (proxy, through) = world.proxy().await;
     let direct = world.prepare(world.config());
     let proxied = world.config().broker(through).write("proxied.toml");
     let _relay = Child::start("relay", &direct, &[]);
-    let mut consumer = Child::start("consume", &proxied, DEBUG_LOG);
+    let mut consumer = Child::monitored("consume", &proxied, DEBUG_LOG);
     let accounts = hold_accounts(&world).await;
     world.purchase(1).await.unwrap();
     wait_until_blocked(&world).await;
@@ -98,7 +100,7 @@ async fn lost_ack_after_the_commit_causes_only_a_duplicate() {
     consumer.until_logged(DEADLINE, "cannot consume").await;
     accounts.rollback().await.unwrap();
 
-    consumer.until_logged(DEADLINE, "processed=Duplicate").await;
+    consumer.until_deliveries_at_least("duplicate", 1).await;
     world.purchase(2).await.unwrap();
     world.eventually_finished(DEADLINE, 2).await;
     consumer.drain(DEADLINE).await;
@@ -112,6 +114,7 @@ async fn lost_ack_after_the_commit_causes_only_a_duplicate() {
 /// ThreeDotsLabs/watermill#311, SQLStreamStore/SQLStreamStore#121, NEventStore/NEventStore#425. Ids are
 /// assigned before the commit, so a reader with a forward-only cursor skips a row that commits late.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn row_that_is_committed_after_later_ones_were_sent_is_sent_too() {
     let (world, config) = World::prepared().await;
     let _chain = Child::start("run", &config, &[]);
@@ -136,6 +139,7 @@ async fn row_that_is_committed_after_later_ones_were_sent_is_sent_too() {
 
 /// MassTransit/MassTransit#1478, redpanda-data/connect#173.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn drain_waits_for_confirms_that_come_late() {
     const ROWS: u32 = 200;
     const LATE: Duration = Duration::from_secs(3);
@@ -144,8 +148,8 @@ async fn drain_waits_for_confirms_that_come_late() {
     let slow = world.config().lease(40, 30).set("relay.drain_seconds", "30");
     world.prepare(slow.clone());
     let proxied = slow.broker(format!("{through}?heartbeat=60")).write("proxied.toml");
-    let mut relay = Child::start("relay", &proxied, &[]);
-    relay.until_logged(DEADLINE, "destination is available").await;
+    let mut relay = Child::monitored("relay", &proxied, &[]);
+    relay.until_destination_available().await;
     proxy.set(Direction::ToClient, Flow::Hold);
     world.insert_many(ROWS).await;
     let published = async || !world.audit().await.is_empty();
@@ -153,7 +157,7 @@ async fn drain_waits_for_confirms_that_come_late() {
     assert_eq!(world.count("SENT").await, 0, "no confirm has come yet");
 
     relay.terminate();
-    relay.until_logged(DEADLINE, "draining").await;
+    relay.until_draining().await;
     // A drain that did not wait for confirms would finish during this sleep.
     tokio::time::sleep(LATE).await;
     proxy.heal();
@@ -170,6 +174,7 @@ async fn drain_waits_for_confirms_that_come_late() {
 
 /// rabbitmq/rabbitmq-server#1399, ruby-amqp/bunny#350. A row must not be marked SENT without a confirm.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn drain_releases_unconfirmed_rows_at_its_deadline() {
     const ROWS: u32 = 50;
     let world = World::migrated().await;
@@ -177,8 +182,8 @@ async fn drain_releases_unconfirmed_rows_at_its_deadline() {
     let patient = world.config().lease(60, 50).set("relay.drain_seconds", "1");
     let direct = world.prepare(patient.clone());
     let proxied = patient.broker(through).write("proxied.toml");
-    let mut relay = Child::start("relay", &proxied, &[]);
-    relay.until_logged(DEADLINE, "destination is available").await;
+    let mut relay = Child::monitored("relay", &proxied, &[]);
+    relay.until_destination_available().await;
     proxy.set(Direction::ToClient, Flow::Swallow);
     world.insert_many(ROWS).await;
     let published = async || world.audit().await.len() == ROWS as usize;
@@ -194,17 +199,18 @@ async fn drain_releases_unconfirmed_rows_at_its_deadline() {
 
 /// dapr/dapr#7653, ag2ai/faststream#1648. Deliveries that were not started go back to the queue.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn consumer_that_drains_commits_and_acknowledges_what_it_has_begun() {
     const ORDERS: u32 = 30;
     let (world, config) = World::prepared().await;
-    let mut consumer = Child::start("consume", &config, DEBUG_LOG);
+    let mut consumer = Child::monitored("consume", &config, DEBUG_LOG);
     let accounts = hold_accounts(&world).await;
     world.insert_many(ORDERS).await;
     let _relay = Child::start("relay", &config, &[]);
     wait_until_blocked(&world).await;
 
     consumer.terminate();
-    consumer.until_logged(DEADLINE, "draining").await;
+    consumer.until_draining().await;
     assert!(consumer.is_running(), "the consumer must wait for its open transaction");
     accounts.rollback().await.unwrap();
 
@@ -225,6 +231,7 @@ async fn consumer_that_drains_commits_and_acknowledges_what_it_has_begun() {
 
 /// When its channel closes, a quorum queue can lose acks that follow a burst of requeues.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn consumers_that_drain_under_load_cause_no_duplicates() {
     const ORDERS: u32 = 1_000;
     const DRAINS: u32 = 5;
@@ -243,11 +250,11 @@ async fn consumers_that_drain_under_load_cause_no_duplicates() {
     for drain in 1..=DRAINS {
         let before = markers(&world).await;
         let rest = hold_markers(&world, drain * SHARE + 1..=ORDERS).await;
-        let mut consumer = Child::start("consume", &config, DEBUG_LOG);
+        let mut consumer = Child::monitored("consume", &config, DEBUG_LOG);
         let busy = async || markers(&world).await > before + 8;
         world.eventually(DEADLINE, "the consumer is busy", busy).await;
         consumer.terminate();
-        consumer.until_logged(DEADLINE, "draining").await;
+        consumer.until_draining().await;
         rest.rollback().await.unwrap();
         assert!(consumer.wait(DEADLINE).await.success(), "{}", consumer.log());
 
@@ -272,7 +279,7 @@ fn two_brokers(world: &World) -> Config {
 [destination.second]
 type = \"rabbitmq\"
 url = \"{}\"
-exchange = {{ name = \"{name}\" }}
+exchange = {{ name = \"{name}-second\" }}
 
 [[destination.second.queue]]
 name = \"{name}-second\"
@@ -288,6 +295,7 @@ destination = \"second\"
 
 /// JasperFx/wolverine#2361. Each row's result must come from its own destination.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn outage_of_one_broker_does_not_hold_up_the_rows_of_another() {
     const EACH: u32 = 40;
     let world = World::migrated().await;
@@ -323,5 +331,6 @@ async fn outage_of_one_broker_does_not_hold_up_the_rows_of_another() {
     let second = post.take_all(&format!("{}-second", world.name)).await;
     assert!(second.iter().all(|message| message.id.starts_with("c-")) && second.len() == EACH as usize);
     drop(relay);
-    post.delete(&[format!("{}-second", world.name)], std::slice::from_ref(&world.name)).await;
+    let names = [format!("{}-second", world.name)];
+    post.delete(&names, &names).await;
 }

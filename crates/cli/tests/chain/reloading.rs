@@ -9,13 +9,14 @@ use crate::harness::{Child, World, assert_contains, succeed, text};
 use crate::post::SOON;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_new_route_takes_effect_without_a_restart_and_nothing_is_lost_meanwhile() {
     const ORDERS: u32 = 400;
     const RELOADS: u32 = 20;
     let world = World::migrated().await;
     let config = world.prepare(world.config().set("route.0.event_type", "\"OrderPaid\""));
-    let mut relay = Child::start("relay", &config, &[]);
-    relay.ready().await;
+    let mut relay = Child::monitored("relay", &config, &[]);
+    relay.until_started().await;
     world.insert("n-1", "OrderCreated", r#"{"orderId":1,"userId":7}"#).await;
     relay.until_logged(SOON, "no route matches this event").await;
 
@@ -43,11 +44,12 @@ async fn a_new_route_takes_effect_without_a_restart_and_nothing_is_lost_meanwhil
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_running_relay_uses_what_a_migration_added_after_a_hangup() {
     let world = World::unmigrated().await;
     let config = world.prepare(world.config());
-    let mut relay = Child::start("relay", &config, &[]);
-    relay.ready().await;
+    let relay = Child::monitored("relay", &config, &[]);
+    relay.until_started().await;
     world.insert("e-1", "OrderPaid", r#"{"orderId":1,"userId":7}"#).await;
     world.until_sent(SOON, 1).await;
 
@@ -66,10 +68,11 @@ async fn a_running_relay_uses_what_a_migration_added_after_a_hangup() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_rejected_reload_keeps_the_old_config() {
     let (world, config) = World::prepared().await;
-    let mut relay = Child::start("relay", &config, &[]);
-    relay.ready().await;
+    let mut relay = Child::monitored("relay", &config, &[]);
+    relay.until_started().await;
 
     world.config().set("relay.window", "0").set("route.0.destination", "\"nowhere\"").write("consign.toml");
     relay.hang_up();
@@ -94,6 +97,7 @@ async fn a_rejected_reload_keeps_the_old_config() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_datagram_wakes_an_idle_relay() {
     const PAUSE: &str = "30000";
     let world = World::migrated().await;
@@ -104,8 +108,8 @@ async fn a_datagram_wakes_an_idle_relay() {
             .set("relay.poll_max_milliseconds", PAUSE)
             .set("relay.wakeup", "\"unix:wakeup.sock\""),
     );
-    let mut relay = Child::start("relay", &config, &[]);
-    relay.ready().await;
+    let mut relay = Child::monitored("relay", &config, &[]);
+    relay.until_started().await;
     world.purchase(1).await.unwrap();
     let started = Instant::now();
 

@@ -70,6 +70,7 @@ fn assert_plan(config: &Path, choice: [&str; 2], events: i64) {
 /// SELISEdigitalplatforms/blocks-utilities#287 and others. The replay is killed twice, and resumed in both
 /// documented ways: after the last audit row, and after the last printed key.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_killed_replay_resumes_and_republishes_exactly_the_selected_events() {
     let (world, config) = World::prepared().await;
     put_up_gates(&world).await;

@@ -6,7 +6,7 @@ use consign_conformance::proxy::{Cut, Direction, Flow};
 use serde_json::Value as Json;
 
 use crate::harness::rocketmq::{Site, entry};
-use crate::harness::{Child, assert_contains, environment, proxied, require_failpoints};
+use crate::harness::{Child, assert_contains, environment, proxied};
 use crate::post::run;
 
 mod benches;
@@ -25,14 +25,15 @@ fn event(order: u32) -> String {
 
 /// Repeatedly sends SIGKILL to relays and consumers while purchases are being inserted.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn purchases_over_rocketmq_survive_relays_and_consumers_that_are_killed() {
     const PURCHASES: u32 = 200;
     const KILL_EVERY: u32 = 20;
     let site = Site::prepared().await;
     let commands = ["relay", "consume", "relay", "consume"];
-    let mut children = commands.map(|command| Child::start(command, &site.config, &SOON_AGAIN));
-    for child in &mut children {
-        child.ready().await;
+    let mut children = commands.map(|command| Child::monitored(command, &site.config, &SOON_AGAIN));
+    for child in &children {
+        child.until_started().await;
     }
 
     for order in 1..=PURCHASES {
@@ -55,6 +56,7 @@ async fn purchases_over_rocketmq_survive_relays_and_consumers_that_are_killed() 
 
 /// RocketMQ can look up a message by its id only after a short indexing delay.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn an_event_is_traced_to_its_place_in_the_topic_and_to_its_effects() {
     let site = Site::prepared().await;
     site.world.purchase(1).await.unwrap();
@@ -76,9 +78,9 @@ async fn an_event_is_traced_to_its_place_in_the_topic_and_to_its_effects() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn a_relay_crash_after_a_confirm_resends_the_same_message_ids() {
     const ORDERS: u32 = 30;
-    require_failpoints();
     let site = Site::prepared().await;
     site.world.insert_many(ORDERS).await;
 
@@ -96,9 +98,9 @@ async fn a_relay_crash_after_a_confirm_resends_the_same_message_ids() {
 
 /// The transaction commits but the ack is never sent. The redelivery must change nothing.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn a_consumer_crash_between_commit_and_ack_applies_each_effect_once() {
     const ORDERS: u32 = 30;
-    require_failpoints();
     let site = Site::prepared().await;
     let _relay = Child::start("relay", &site.config, &[]);
     site.world.insert_many(ORDERS).await;
@@ -107,7 +109,7 @@ async fn a_consumer_crash_between_commit_and_ack_applies_each_effect_once() {
 
     let committed = site.world.number("SELECT COUNT(*) FROM consumed_operation").await;
     assert!(committed >= 5, "expected five commits before the crash, found {committed}");
-    let _second = Child::start("consume", &site.config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")]);
+    let _second = Child::monitored("consume", &site.config, &[]);
     site.world.eventually_finished(DEADLINE, ORDERS).await;
     site.assert_whole(ORDERS).await;
     site.clean().await;
@@ -115,6 +117,7 @@ async fn a_consumer_crash_between_commit_and_ack_applies_each_effect_once() {
 
 /// One process runs the relay, the consumers and the transaction checker.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn one_process_runs_the_whole_chain_over_rocketmq() {
     const ORDERS: u32 = 30;
     let site = Site::prepared().await;
@@ -133,6 +136,7 @@ async fn one_process_runs_the_whole_chain_over_rocketmq() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn the_topology_is_checked_and_created() {
     let site = Site::new().await;
 
@@ -161,6 +165,7 @@ async fn the_topology_is_checked_and_created() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn topology_commands_report_a_missing_name_server() {
     let site = Site::changed(|table| {
         entry(entry(table, "destination"), "points").remove("name_servers");
@@ -177,6 +182,7 @@ async fn topology_commands_report_a_missing_name_server() {
 /// A proxy acknowledges, for the whole group, messages that do not match a member's tags. Members with
 /// different tags would therefore lose each other's messages.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn a_member_with_other_tags_does_not_join_its_group() {
     const CODE: &str = "group-subscription-differs";
     let site = Site::prepared().await;
@@ -201,14 +207,15 @@ async fn a_member_with_other_tags_does_not_join_its_group() {
     site.world
         .eventually(DEADLINE, "the broker has removed the first member", async || !reported().await)
         .await;
-    let mut second = Child::start("consume", &other, &[]);
-    second.until_logged(DEADLINE, "running").await;
+    let mut second = Child::monitored("consume", &other, &[]);
+    second.until_started().await;
     second.drain(DEADLINE).await;
     site.clean().await;
 }
 
 /// The broker stores every event, but its responses are dropped.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn sends_with_lost_responses_are_retried_and_applied_once() {
     const ORDERS: u32 = 20;
     let (proxy, through) = proxied(&environment("CONSIGN_TEST_ROCKETMQ_URL")).await;
@@ -218,8 +225,8 @@ async fn sends_with_lost_responses_are_retried_and_applied_once() {
         entry(entry(table, "destination"), "points")
             .insert("url".into(), format!("{through}?access_points_only=true").into());
     });
-    let relay = Child::start("relay", &relayed, &[]);
-    relay.until_logged(DEADLINE, "destination is available").await;
+    let relay = Child::monitored("relay", &relayed, &[]);
+    relay.until_destination_available().await;
 
     proxy.set(Direction::ToClient, Flow::Swallow);
     site.world.insert_many(ORDERS).await;
@@ -250,6 +257,7 @@ async fn sends_with_lost_responses_are_retried_and_applied_once() {
 /// A consumer is frozen in a transaction for longer than the invisibility timeout. A second consumer receives
 /// the same messages and blocks. The first then commits, with expired receipt handles.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn messages_are_applied_once_when_receipt_handles_expire() {
     const ORDERS: u32 = 12;
     let site = Site::prepared().await;
@@ -264,10 +272,10 @@ async fn messages_are_applied_once_when_receipt_handles_expire() {
             site.world.name
         )
     };
-    let mut frozen = Child::start("consume", &site.config, &[]);
-    let mut relay = Child::start("relay", &site.config, &[]);
-    frozen.ready().await;
-    relay.ready().await;
+    let mut frozen = Child::monitored("consume", &site.config, &[]);
+    let relay = Child::monitored("relay", &site.config, &[]);
+    frozen.until_started().await;
+    relay.until_started().await;
     let mut accounts = site.world.pool.begin().await.unwrap();
     sqlx::query("SELECT points FROM points_account FOR UPDATE").fetch_all(&mut *accounts).await.unwrap();
     site.world.insert_many(ORDERS).await;

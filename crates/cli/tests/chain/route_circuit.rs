@@ -30,6 +30,7 @@ fn stuck(config: &std::path::Path) -> Vec<Value> {
 
 /// Two relays run, and one of them is killed and restarted.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
     const LASTS: i64 = 10;
     let world = World::migrated().await;
@@ -69,6 +70,7 @@ async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
 
 /// Either the event or its route could cause a single failure, so an operator has to decide.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_single_failing_event_is_reported_until_it_is_discarded() {
     let world = World::migrated().await;
     let config = unbound(&world);
@@ -93,6 +95,7 @@ async fn a_single_failing_event_is_reported_until_it_is_discarded() {
 
 /// Without `consign migrate`, relays cannot share the state of a circuit.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn each_relay_opens_its_own_circuit_on_unmigrated_tables() {
     let world = World::unmigrated().await;
     let config = unbound(&world);
@@ -110,6 +113,7 @@ async fn each_relay_opens_its_own_circuit_on_unmigrated_tables() {
 
 /// Two releases run side by side, and the old release's route key no longer has a binding.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_relay_with_an_old_route_leaves_its_events_to_the_one_with_the_new_route() {
     let world = World::migrated().await;
     let new = hasty(&catch_all(&world, &url(Broker::RabbitMq), "").replace("\"#\"", "\"v2.*\""));
@@ -130,6 +134,7 @@ async fn a_relay_with_an_old_route_leaves_its_events_to_the_one_with_the_new_rou
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn invalid_events_go_dead_while_the_others_are_sent() {
     const AT_FAULT: i64 = 20;
     let world = World::migrated().await;

@@ -7,6 +7,7 @@ use crate::post::{
 
 /// amqp-node/amqplib#115, jakubkulhan/bunny#25. RabbitMQ confirms an unroutable message after returning it.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn an_unroutable_event_is_not_sent_until_a_binding_exists() {
     let world = World::migrated().await;
     let name = world.name.clone();
@@ -34,6 +35,7 @@ async fn an_unroutable_event_is_not_sent_until_a_binding_exists() {
 
 /// MassTransit/MassTransit#6216. Each publish to a missing exchange closes the channel.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn rows_for_a_missing_exchange_do_not_block_other_rows() {
     let world = World::migrated().await;
     let name = world.name.clone();
@@ -75,6 +77,7 @@ async fn rows_for_a_missing_exchange_do_not_block_other_rows() {
 
 /// rabbitmq/rabbitmq-server#1812, rebus-org/Rebus#173.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn only_the_event_over_the_configured_size_limit_goes_dead() {
     let world = World::migrated().await;
     let config = prepare_relay(&world, "message_bytes_max = 1000");
@@ -97,6 +100,7 @@ async fn only_the_event_over_the_configured_size_limit_goes_dead() {
 
 /// If the limit is not in the config, the broker closes the channel while other publishes are in flight.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn only_the_event_over_the_brokers_size_limit_goes_dead() {
     let world = World::migrated().await.on(Broker::RabbitMq4);
     let config = prepare_relay(&world, "message_bytes_max = 100000000");
@@ -124,6 +128,7 @@ async fn only_the_event_over_the_brokers_size_limit_goes_dead() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn classic_queues_quorum_queues_and_streams_of_both_brokers_take_every_row() {
     const ROWS: usize = 25;
     let world = World::unmigrated().await;
@@ -168,6 +173,7 @@ async fn classic_queues_quorum_queues_and_streams_of_both_brokers_take_every_row
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn rows_are_sent_over_tls_with_a_configured_ca() {
     let broker = environment("CONSIGN_TEST_RABBITMQ4_TLS_URL");
     let authority = environment("CONSIGN_TEST_TLS_CA");
@@ -188,6 +194,7 @@ async fn rows_are_sent_over_tls_with_a_configured_ca() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn renamed_tables_and_columns_work_from_insert_to_effect() {
     let world = World::unmigrated().await;
     let name = world.name.clone();
@@ -231,6 +238,7 @@ async fn renamed_tables_and_columns_work_from_insert_to_effect() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_row_without_a_route_is_logged_and_sent_once_a_route_exists() {
     let world = World::migrated().await;
     let all = catch_all(&world, &url(Broker::RabbitMq), "");

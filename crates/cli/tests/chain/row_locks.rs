@@ -39,8 +39,8 @@ impl Held {
                  SELECT n, 0 FROM number",
             )
             .await;
-        let relay = Child::start("relay", &proxied, &[]);
-        relay.until_logged(DEADLINE, "destination is available").await;
+        let relay = Child::monitored("relay", &proxied, &[]);
+        relay.until_destination_available().await;
         Self { relay, proxy, world, rows: 0 }
     }
 
@@ -120,6 +120,7 @@ fn is_deadlock(error: &sqlx::Error) -> bool {
 /// order. InnoDB rolls back the smaller transaction, so the test varies the client's size to make each side
 /// the victim.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn deadlocks_lose_no_event_and_count_no_attempt() {
     const EACH: usize = 3;
     const ROUNDS_MAX: usize = 40;
@@ -162,6 +163,7 @@ async fn deadlocks_lose_no_event_and_count_no_attempt() {
 
 /// The client holds a row lock for several times the relay's lock wait timeout.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn settling_is_retried_after_a_lock_wait_timeout() {
     const LOCK_WAIT: u16 = 1205;
     const TIMES: usize = 3;
@@ -180,6 +182,7 @@ async fn settling_is_retried_after_a_lock_wait_timeout() {
 
 /// Claims skip locked rows and take them later.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn locked_rows_do_not_block_other_rows() {
     const FREE: u32 = 2_000;
     let mut held = Held::new().await;

@@ -28,6 +28,7 @@ async fn payload_as(world: &World, column: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_payload_of_eight_mebibytes_arrives_whole() {
     let world = World::unmigrated().await;
     let config = prepare_relay(&world, "");
@@ -44,6 +45,7 @@ async fn a_payload_of_eight_mebibytes_arrives_whole() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn nul_emoji_and_whole_numbers_up_to_64_bits_survive_a_json_column() {
     let world = World::unmigrated().await;
     let config = prepare_relay(&world, "");
@@ -63,6 +65,7 @@ async fn nul_emoji_and_whole_numbers_up_to_64_bits_survive_a_json_column() {
 
 /// MySQL's JSON type stores values rather than text, so MySQL itself changes these numbers.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn text_and_blob_columns_keep_every_byte_and_doctor_warns_of_json() {
     const EXACT: &str =
         "{ \"z\":1,\"a\": 0.1234567890123456789, \"big\":18446744073709551617,  \"one\":1.0,\"e\":1e2 }\n";
@@ -97,6 +100,7 @@ async fn text_and_blob_columns_keep_every_byte_and_doctor_warns_of_json() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn ids_that_differ_in_case_or_a_space_at_the_end_are_different_events() {
     let world = World::migrated().await;
     let config = prepare_relay(&world, "");
@@ -114,6 +118,7 @@ async fn ids_that_differ_in_case_or_a_space_at_the_end_are_different_events() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn event_types_over_255_bytes_go_dead_with_a_reason() {
     let world = World::migrated().await;
     world.run("ALTER TABLE outbox_event MODIFY event_type VARCHAR(255) NOT NULL").await;
@@ -137,6 +142,7 @@ async fn event_types_over_255_bytes_go_dead_with_a_reason() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_row_that_is_due_later_waits_for_its_time() {
     let world = World::migrated().await;
     let config = prepare_relay(&world, "");
@@ -163,6 +169,7 @@ async fn a_row_that_is_due_later_waits_for_its_time() {
 /// humanmade/Cavalcade#55, kestra-io/kestra#13006. A DATETIME has no time zone, so rows from a producer whose
 /// session is nine hours ahead appear to other sessions to be due in nine hours.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_relay_in_the_producers_time_zone_sends_at_once_with_utc_timestamps() {
     let world = World::unmigrated().await;
     let elsewhere = prepare_relay(&world, "");
@@ -207,6 +214,7 @@ async fn a_relay_in_the_producers_time_zone_sends_at_once_with_utc_timestamps() 
 
 /// DBZ-6760, DBZ-5654. NULL may mean a tombstone, so it must stay distinct from an empty payload.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn null_and_empty_payloads_stay_distinct() {
     for column in ["LONGTEXT NULL", "LONGBLOB NULL", "JSON NULL"] {
         let world = World::migrated().await;
@@ -232,6 +240,7 @@ async fn null_and_empty_payloads_stay_distinct() {
 
 /// watt-mind/factory#1479.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn only_rows_with_invalid_headers_go_dead() {
     let world = World::migrated().await;
     world.run("ALTER TABLE outbox_event MODIFY headers LONGTEXT NULL").await;
@@ -266,6 +275,7 @@ async fn only_rows_with_invalid_headers_go_dead() {
 
 /// Rejecting such a row must not block the relay's task for minutes.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn only_the_row_with_too_many_headers_goes_dead() {
     let world = World::migrated().await;
     let config = prepare_relay(&world, "");

@@ -24,6 +24,7 @@ fn severity(config: &Path, code: &str) -> Option<String> {
 
 /// 0.0.0.0 reaches this machine but does not count as a loopback address.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn an_unverified_server_is_reported_until_the_fix_is_applied() {
     const COMPLAINT: &str = "is not secure";
     let world = World::migrated().await;
@@ -33,21 +34,22 @@ async fn an_unverified_server_is_reported_until_the_fix_is_applied() {
     let config = world.prepare(elsewhere.clone());
 
     assert_eq!(severity(&config, "session-encryption").as_deref(), Some("error"));
-    let mut relay = Child::start("relay", &config, &[]);
-    relay.ready().await;
+    let mut relay = Child::monitored("relay", &config, &[]);
+    relay.until_started().await;
     assert_eq!(relay.log().matches(COMPLAINT).count(), 1);
     relay.kill();
 
     let authority = environment("CONSIGN_TEST_MYSQL_TLS_CA");
     let verified = elsewhere.set("store.tls_ca_file", &format!("{authority:?}")).write("verified.toml");
     assert_eq!(severity(&verified, "session-encryption").as_deref(), Some("fine"));
-    let mut relay = Child::start("relay", &verified, &[]);
-    relay.ready().await;
+    let relay = Child::monitored("relay", &verified, &[]);
+    relay.until_started().await;
     assert!(!relay.log().contains(COMPLAINT));
 }
 
 /// A line break in an id could forge a log line, and an escape character could control the terminal.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn row_content_cannot_inject_log_lines_or_terminal_escapes() {
     let world = World::migrated().await;
     let config = world.prepare(world.config().set("route.0.event_type", "\"OrderPaid\""));
@@ -66,6 +68,7 @@ async fn row_content_cannot_inject_log_lines_or_terminal_escapes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_world_readable_password_is_reported_until_the_file_mode_is_fixed() {
     let world = World::migrated().await;
     let file = world.folder.path().join("password");
@@ -85,6 +88,7 @@ async fn a_world_readable_password_is_reported_until_the_file_mode_is_fixed() {
 
 /// Without a limit in bytes, the consumer would hold up to 200 unacknowledged deliveries of any size.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_backlog_of_long_messages_fits_into_the_memory() {
     const MESSAGES: u32 = 75;
     const MIB: usize = 1 << 20;
@@ -136,10 +140,7 @@ fn patterns(page: &str, who: &str, world: &World) -> [String; 3] {
 
 /// Runs `rabbitmqctl` on the broker.
 fn control(broker: Broker, arguments: &[&str]) {
-    let node = match broker {
-        Broker::RabbitMq => "rabbitmq",
-        Broker::RabbitMq4 => "rabbitmq4",
-    };
+    let node = if url(broker) == url(Broker::RabbitMq4) { "rabbitmq4" } else { "rabbitmq" };
     consign_testkit::servers::services(&[&["ctl", node], arguments].concat(), &[]).unwrap();
 }
 
@@ -162,6 +163,7 @@ impl Drop for Account {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn the_documented_privileges_are_sufficient() {
     let page = include_str!("../../../../docs/operations/security.md");
     let world = World::unmigrated().await;
@@ -228,6 +230,7 @@ async fn the_documented_privileges_are_sufficient() {
 /// spring-projects/spring-amqp#3428, rabbitmq/rabbitmq-server#16272. Service accounts often cannot create
 /// anything.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn accounts_that_may_create_nothing_are_enough_and_doctor_has_no_error() {
     let world = World::migrated_on(Broker::RabbitMq4).await;
     world.prepare(world.config());

@@ -40,6 +40,7 @@ impl Shard {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, MariaDB and RabbitMQ"]
 async fn commands_and_one_relay_work_on_two_databases() {
     let world = World::unmigrated().await;
     let shard = Shard::beside(&world).await;
@@ -77,6 +78,7 @@ async fn commands_and_one_relay_work_on_two_databases() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, MariaDB and RabbitMQ"]
 async fn an_unavailable_database_blocks_only_its_own_events() {
     for mode in ["", "mode = \"ordered\"\n"] {
         let world = World::migrated().await;

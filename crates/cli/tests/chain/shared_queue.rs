@@ -41,6 +41,7 @@ async fn send(world: &World, post: &Post, kind: &str, ids: std::ops::Range<u32>)
 
 /// ag2ai/faststream#2029, golevelup/nestjs#775, rebus-org/Rebus#1141.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_charge_is_never_booked_as_a_refund_of_the_same_queue() {
     let world = World::migrated_on(Broker::RabbitMq4).await;
     world.run(TABLES).await;
@@ -60,6 +61,7 @@ async fn a_charge_is_never_booked_as_a_refund_of_the_same_queue() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn consumers_of_one_queue_must_declare_distinct_event_types() {
     let world = World::migrated_on(Broker::RabbitMq4).await;
     for (consumers, wanted) in [
@@ -75,6 +77,7 @@ async fn consumers_of_one_queue_must_declare_distinct_event_types() {
 
 /// During a deployment the old release reads events that only the new one has a consumer for.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn events_wait_for_the_release_that_handles_them() {
     let world = World::migrated_on(Broker::RabbitMq4).await;
     world.run(TABLES).await;
@@ -102,6 +105,7 @@ async fn events_wait_for_the_release_that_handles_them() {
 
 /// An operator can requeue the dead letter after adding the missing consumer.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn unhandled_events_are_dead_lettered_later_and_can_be_requeued() {
     let world = World::migrated_on(Broker::RabbitMq4).await;
     world.run(TABLES).await;

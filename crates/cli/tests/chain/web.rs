@@ -2,7 +2,6 @@
 
 use std::fmt::Write as _;
 
-use consign_conformance::waiting::eventually;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::{Duration, Instant, sleep};
@@ -29,15 +28,9 @@ impl Client {
         Self { address: address.into(), headers: vec![("host", address.into())] }
     }
 
-    /// Returns a client for the address that the program logs when its dashboard starts.
+    /// Returns a client for the program's dashboard.
     pub async fn of(program: &Child) -> Self {
-        let find = || {
-            Some(Self::at(
-                program.log().split_once("the dashboard is listening address=")?.1.split_once('\n')?.0,
-            ))
-        };
-        eventually(SOON, || async { find().is_some() }).await;
-        find().unwrap()
+        Self::at(&program.dashboard_address().await)
     }
 
     pub fn with(&self, name: &'static str, value: &str) -> Self {

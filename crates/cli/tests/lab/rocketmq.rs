@@ -2,6 +2,8 @@
 
 use std::sync::PoisonError;
 
+use consign_testkit::servers::environment;
+
 use super::{WHOLE_RUN, assert_proven, command, text};
 
 const WINDOWS: [&str; 24] = [
@@ -32,16 +34,15 @@ const WINDOWS: [&str; 24] = [
 ];
 
 #[test]
+#[ignore = "needs MySQL and RocketMQ"]
 fn every_rocketmq_scenario_fails_without_consign_and_passes_with_it() {
-    for variable in ["CONSIGN_TEST_MYSQL_URL", "CONSIGN_TEST_ROCKETMQ_URL", "CONSIGN_TEST_ROCKETMQ_NAMESRV"] {
-        assert!(
-            std::env::var(variable).is_ok(),
-            "{variable} is not set: run the tests with cargo xtask test"
-        );
-    }
+    let mysql = environment("CONSIGN_TEST_MYSQL_URL");
+    let proxy = environment("CONSIGN_TEST_ROCKETMQ_URL");
+    let name_servers = environment("CONSIGN_TEST_ROCKETMQ_NAMESRV");
+    let servers = ["--mysql", &mysql, "--rocketmq", &proxy, "--rocketmq-name-servers", &name_servers];
     let _alone = WHOLE_RUN.lock().unwrap_or_else(PoisonError::into_inner);
 
-    let output = command(&["--json", "--only", "rocketmq"]).output().expect("consign starts");
+    let output = command(&["--json", "--only", "rocketmq"]).args(servers).output().expect("consign starts");
 
     assert!(output.status.success(), "{}{}", text(&output.stdout), text(&output.stderr));
     assert_proven(&output, "rocketmq", &WINDOWS);

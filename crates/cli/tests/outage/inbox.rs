@@ -66,6 +66,7 @@ async fn buy_until_remembered(scene: &Scene, mut last: u32) -> u32 {
 
 /// The filter is only a hint. Each order must be applied once while Redis is flushed, corrupted and killed.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, RabbitMQ and Redis"]
 async fn flushed_corrupted_or_killed_filter_does_not_affect_results() {
     const FIRST: u32 = 400;
     const SECOND: u32 = 800;
@@ -118,6 +119,7 @@ async fn flushed_corrupted_or_killed_filter_does_not_affect_results() {
 
 /// While the primary is read-only (MySQL error 1290), consumers wait and dead-letter nothing.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn database_that_turns_read_only_is_waited_for() {
     const ORDERS: u32 = 600;
     let scene = Scene::set().await;

@@ -2,7 +2,7 @@
 //! once.
 //!
 //! These tests need exclusive use of the MySQL, RabbitMQ 4, RocketMQ and Redis servers that
-//! `cargo xtask services` runs. `cargo xtask test` arranges that. To run them alone, export `CONSIGN_XTASK`
+//! `cargo xtask services` runs. `cargo xtask test` arranges that. To run them alone with `--ignored`, export `CONSIGN_XTASK`
 //! (the path of the xtask binary), `CONSIGN_TEST_MYSQL_URL`, `CONSIGN_TEST_RABBITMQ4_URL`,
 //! `CONSIGN_TEST_ROCKETMQ_URL` and `CONSIGN_TEST_REDIS_URL`.
 
@@ -27,7 +27,7 @@ async fn under_load(world: &World, orders: u32, sent: i64, relay_environment: &[
     let config = world.prepare(world.config());
     world.insert_many(orders).await;
     let processes =
-        [Child::start("relay", &config, relay_environment), Child::start("consume", &config, &[])];
+        [Child::monitored("relay", &config, relay_environment), Child::start("consume", &config, &[])];
     world.until_sent_beyond(DEADLINE, sent).await;
     processes
 }
@@ -35,6 +35,7 @@ async fn under_load(world: &World, orders: u32, sent: i64, relay_environment: &[
 /// rabbitmq/rabbitmq-server#23, amqp-rs/lapin#192. While the broker blocks publishers, the relay stops
 /// claiming. It must count no attempts, and resume as soon as the alarm clears.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn memory_alarm_pauses_the_relay_and_counts_no_attempts() {
     const ORDERS: u32 = 150;
     const BEFORE: u32 = 50;
@@ -43,14 +44,14 @@ async fn memory_alarm_pauses_the_relay_and_counts_no_attempts() {
     let world = &scene.place;
     let config = world.prepare(world.config());
     // The test waits for one publish to time out. The deadline is long so that no other publish does.
-    let mut chain = Child::start("run", &config, &[("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "10")]);
+    let mut chain = Child::monitored("run", &config, &[("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "10")]);
     world.insert_many(BEFORE).await;
     world.eventually_finished(DEADLINE, BEFORE).await;
 
     scene.alarm();
     // The broker reports the alarm only after a publish. This single row could be taken for the cause.
     world.purchase(BEFORE + 1).await.unwrap();
-    chain.until_logged(DEADLINE, "blocked by the broker").await;
+    chain.until_destination_unavailable().await;
     world.purchase_all(BEFORE + 2..ORDERS).await;
     world.until_status(DEADLINE, "NEW", ORDERS - 1 - BEFORE).await;
     let claimed = "SELECT SUM(attempts) FROM outbox_event";
@@ -73,6 +74,7 @@ async fn memory_alarm_pauses_the_relay_and_counts_no_attempts() {
 
 /// The broker is killed while publishes and acks are in flight.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn broker_that_is_killed_under_load_loses_nothing() {
     const WAITING: u32 = 3_000;
     const ORDERS: u32 = WAITING + 50;
@@ -86,7 +88,7 @@ async fn broker_that_is_killed_under_load_loses_nothing() {
         "the broker must be killed before the work is finished"
     );
     world.purchase_all(WAITING + 1..=ORDERS).await;
-    relay.until_logged(DEADLINE, "destination is unavailable").await;
+    relay.until_destination_unavailable().await;
     scene.control(&["up", RABBITMQ]);
 
     world.eventually_finished(DEADLINE, ORDERS).await;
@@ -103,6 +105,7 @@ async fn broker_that_is_killed_under_load_loses_nothing() {
 
 /// The frozen broker keeps its sockets open, so only timeouts can detect the outage.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn broker_that_is_frozen_past_the_publish_deadline_loses_nothing() {
     const WAITING: u32 = 2_000;
     const ORDERS: u32 = WAITING + 10;
@@ -127,6 +130,7 @@ async fn broker_that_is_frozen_past_the_publish_deadline_loses_nothing() {
 
 /// The database is killed while claims, results, markers and purchases are waiting for their COMMIT.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn database_that_is_killed_under_load_loses_nothing() {
     const WAITING: u32 = 1_500;
     const ORDERS: u32 = WAITING + 300;
@@ -143,7 +147,7 @@ async fn database_that_is_killed_under_load_loses_nothing() {
         let bought = format!("SELECT COUNT(*) FROM purchase_order WHERE id > {WAITING}");
         world.until_at_least(DEADLINE, &bought, 21).await;
         scene.control_aside(&["kill", MYSQL]).await;
-        relay.until_logged(DEADLINE, "database operation failed").await;
+        relay.until_metric("consign_store_up", "", |up| up == 0).await;
         scene.control_aside(&["up", MYSQL]).await;
         // If a claim's COMMIT got no response, its rows wait until their lease expires.
         world.pass_leases().await;

@@ -34,7 +34,7 @@ fn patient(config: &mut Table) {
 }
 
 fn start(config: &Path) -> [Child; 2] {
-    ["relay", "consume"].map(|command| Child::start(command, config, &[]))
+    ["relay", "consume"].map(|command| Child::monitored(command, config, &[]))
 }
 
 /// Inserts a backlog, starts a relay and consumers, and waits until the relay is sending.
@@ -87,6 +87,7 @@ fn tear_a_record(topic: &str) {
 /// restarted cleanly while the consumers are idle (apache/rocketmq#9170). The relay and the consumers are
 /// never restarted.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
     const WAITING: u32 = 3_000;
     const KILLED: u32 = WAITING + 50;
@@ -101,7 +102,7 @@ async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
         "RocketMQ must be killed before the work is finished"
     );
     tear_a_record(&site.topic());
-    relay.until_logged(DEADLINE, "destination is unavailable").await;
+    relay.until_destination_unavailable().await;
     world.purchase_all(WAITING + 1..=KILLED).await;
     scene.control_aside(&["up", ROCKETMQ]).await;
     world.eventually_finished(DEADLINE, KILLED).await;
@@ -118,6 +119,7 @@ async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
 /// The frozen servers keep their sockets open, so only timeouts can detect the outage. In-flight sends have
 /// an unknown outcome and are repeated under the same event ids (apache/rocketmq#1921, #1864, #7295).
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn rocketmq_that_is_frozen_past_the_publish_deadline_loses_nothing() {
     const WAITING: u32 = 2_000;
     const ORDERS: u32 = WAITING + 10;
@@ -150,6 +152,7 @@ fn altered(site: &Site, file: &str, alter: impl FnOnce(&mut Table)) -> PathBuf {
 /// With a wrong secret, every command reports the error and nothing is sent. With the right secret, the
 /// broker does not wait for its disk, so messages are resent until the config accepts unflushed writes.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn wrong_credentials_are_rejected_and_unflushed_messages_are_resent_by_default() {
     const ORDERS: u32 = 30;
     const SECRET: &str = "mistaken-secret";
@@ -213,6 +216,7 @@ async fn wrong_credentials_are_rejected_and_unflushed_messages_are_resent_by_def
 /// apache/rocketmq#9431. A load balancer sends the end-transaction request to a proxy that did not accept the
 /// half message, and that proxy rejects it. The answer to the broker's check-back works through any proxy.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn a_check_back_commits_a_transaction_whose_end_reached_another_proxy() {
     const ANSWER: Duration = Duration::from_mins(1);
     let (scene, other) = Scene::behind_two_proxies(hurry).await;

@@ -111,6 +111,7 @@ async fn expect_dead<D, C>(
 
 /// apache/devlake#7528, go-gitea/gitea#17825. Without a trigger, the inserts of a batch are one statement.
 #[tokio::test]
+#[ignore = "needs MySQL and MariaDB"]
 async fn a_character_that_a_column_cannot_hold_or_compare_costs_one_dead_letter() {
     let compares = "INSERT INTO note (id) SELECT :id FROM legacy WHERE t = :t";
     let [mysql, mariadb] = SERVERS;
@@ -131,6 +132,7 @@ async fn a_character_that_a_column_cannot_hold_or_compare_costs_one_dead_letter(
 }
 
 #[tokio::test]
+#[ignore = "needs MySQL and MariaDB"]
 async fn any_server_error_that_one_message_causes_ends_in_a_dead_letter() {
     let signal = |state: &str, number: u16| format!("SIGNAL SQLSTATE '{state}' SET MYSQL_ERRNO = {number}");
     let cases = [
@@ -189,6 +191,7 @@ async fn any_sqlite_error_that_one_message_causes_ends_in_a_dead_letter() {
 }
 
 #[tokio::test]
+#[ignore = "needs MySQL"]
 async fn an_error_that_every_message_gets_dead_letters_nothing() {
     let full =
         "CREATE TRIGGER no_room BEFORE INSERT ON note FOR EACH ROW SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO";

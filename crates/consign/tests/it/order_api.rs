@@ -68,7 +68,6 @@ async fn one_idempotency_key_creates_one_order() {
     assert_eq!(rows(folder.path()).await, (1, 1, 1));
 }
 
-#[cfg(feature = "failpoints")]
 #[tokio::test]
 async fn a_crash_leaves_all_of_a_request_or_nothing() {
     for (point, committed) in consign_failpoint::ONCE_POINTS.into_iter().zip([0, 0, 1]) {

@@ -12,6 +12,7 @@ use consign_core::outcome::Outcome;
 use consign_core::ports::{Destination, PublishMode, Readiness, Source};
 use consign_core::route::{DestinationName, Route};
 use consign_testkit::mysql::Server;
+use consign_testkit::servers::rabbitmq_variables;
 
 use crate::world::{PATIENCE, Paid, TABLE, World, paid, within};
 
@@ -27,9 +28,9 @@ fn payload(order: i64, user: i64) -> String {
 
 /// The broker counts every delivery, whether or not a handler saw it.
 #[tokio::test]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn restarts_during_a_backlog_use_no_attempts() {
-    for variable in ["CONSIGN_TEST_RABBITMQ_URL", "CONSIGN_TEST_RABBITMQ4_URL", "CONSIGN_TEST_RABBITMQ43_URL"]
-    {
+    for &variable in rabbitmq_variables() {
         let (shop, rabbit) = (Shop::new().await, Rabbit::new(variable, 20).await);
         rabbit.publish(&payload(1, 8)).await;
         for restart in 0..4 {
@@ -57,6 +58,7 @@ async fn restarts_during_a_backlog_use_no_attempts() {
 /// A queue counts a delivery each time a channel closes (for example after 30 minutes without an ack), and
 /// drops the message at its delivery limit.
 #[tokio::test]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_store_outage_of_any_length_counts_as_one_delivery() {
     let (shop, rabbit) = (Shop::new().await, Rabbit::new("CONSIGN_TEST_RABBITMQ4_URL", 1).await);
     shop.proxy.refuse();
@@ -96,6 +98,7 @@ impl Destination for Refusing {
 }
 
 #[tokio::test]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn rejected_dead_letters_are_recorded_and_do_not_block_other_messages() {
     let (shop, rabbit) = (Shop::new().await, Rabbit::new("CONSIGN_TEST_RABBITMQ4_URL", 20).await);
     for _ in 0..5 {
@@ -124,6 +127,7 @@ async fn rejected_dead_letters_are_recorded_and_do_not_block_other_messages() {
 
 /// Brokers accept messages that exceed the database's packet limit.
 #[tokio::test]
+#[ignore = "needs MariaDB"]
 async fn a_dead_letter_larger_than_the_packet_limit_is_stored_in_parts() {
     let shop = Shop::on(Server::MariaDb).await;
     let world = World::new().await;
@@ -158,6 +162,7 @@ async fn a_dead_letter_larger_than_the_packet_limit_is_stored_in_parts() {
 
 /// Another session holds a lock until the server's lock wait timeout, or while the handler's connection is cut.
 #[tokio::test]
+#[ignore = "needs MySQL"]
 async fn a_lock_timeout_or_a_lost_connection_in_a_handler_uses_no_attempt() {
     let interrupted = async |runs: u64, cuts: bool| {
         let (shop, world) = (Shop::new().await, World::new().await);
@@ -188,6 +193,7 @@ async fn a_lock_timeout_or_a_lost_connection_in_a_handler_uses_no_attempt() {
 
 /// The server rolls back the victim's whole transaction, including the rest of its batch.
 #[tokio::test]
+#[ignore = "needs MySQL"]
 async fn a_deadlock_uses_no_attempt_of_any_message_in_the_batch() {
     let (shop, world) = (Shop::new().await, World::new().await);
     shop.open_account(8).await;
@@ -218,6 +224,7 @@ async fn a_deadlock_uses_no_attempt_of_any_message_in_the_batch() {
 }
 
 #[tokio::test]
+#[ignore = "needs MySQL"]
 async fn a_missing_row_is_a_failure_that_is_dead_lettered_after_all_attempts() {
     let (shop, world) = (Shop::new().await, World::new().await);
     world.publish(&Paid { user: 8, ..paid(1, 5) }).await;

@@ -204,6 +204,7 @@ async fn award_in_mysql(tx: &mut Transaction<'_, MySql>, paid: &Paid) -> Result<
 }
 
 #[tokio::test]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn an_ordered_service_on_mysql_and_rabbitmq_creates_its_tables_and_topology() {
     let (database, broker) =
         (TestDatabase::new(Server::MySql).await, environment("CONSIGN_TEST_RABBITMQ4_URL"));
@@ -228,6 +229,7 @@ async fn an_ordered_service_on_mysql_and_rabbitmq_creates_its_tables_and_topolog
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_service_on_rocketmq_declares_its_group_and_receives_only_its_event_types() {
     let (_folder, pool) = files().await;
     let url = environment("CONSIGN_TEST_ROCKETMQ_URL") + "?request_timeout=20";
@@ -252,6 +254,7 @@ async fn a_service_on_rocketmq_declares_its_group_and_receives_only_its_event_ty
 
 #[cfg(feature = "kafka")]
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn a_service_on_kafka_creates_its_topic_and_handles_only_its_event_types() {
     let (_folder, pool) = files().await;
     let (url, name) = (environment("CONSIGN_TEST_KAFKA_URL"), unique("service"));
@@ -299,6 +302,7 @@ async fn invalid_rocketmq_settings_fail_startup_and_name_the_fix() {
 }
 
 #[tokio::test]
+#[ignore = "needs MySQL"]
 async fn a_scenario_retries_early_events_and_reports_what_still_fails() {
     /// Needs the previous order.
     async fn chain(tx: &mut Transaction<'_, MySql>, paid: &Paid) -> Result<(), HandlerError> {
@@ -330,6 +334,7 @@ async fn a_scenario_retries_early_events_and_reports_what_still_fails() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn an_exclusive_service_on_postgres_takes_the_leader_lease() {
     async fn award(tx: &mut Transaction<'_, Postgres>, paid: &Paid) -> Result<(), HandlerError> {
         sqlx::query("INSERT INTO award VALUES ($1)").bind(paid.amount).execute(&mut **tx).await?;

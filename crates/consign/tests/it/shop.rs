@@ -26,6 +26,18 @@ fn shop(folder: &Path) -> Child {
         .unwrap_or_else(|error| panic!("{}: {error}; cargo build -p consign --examples", program.display()))
 }
 
+/// Ends the leases of the killed processes, which the last run would otherwise have to wait for.
+async fn expire_leases(folder: &Path) {
+    for (file, update) in [
+        ("shop.db", "UPDATE outbox_event SET locked_until = created_at WHERE status = 'SENDING'"),
+        ("queue.db", "UPDATE consign_queue_message SET locked_until = 0 WHERE locked_until IS NOT NULL"),
+    ] {
+        let pool = SqlitePool::connect_lazy_with(SqliteConnectOptions::new().filename(folder.join(file)));
+        sqlx::query(update).execute(&pool).await.unwrap();
+        pool.close().await;
+    }
+}
+
 #[tokio::test]
 async fn a_shop_that_is_killed_repeatedly_loses_and_duplicates_nothing() {
     let folder = tempfile::tempdir().unwrap();
@@ -50,6 +62,7 @@ async fn a_shop_that_is_killed_repeatedly_loses_and_duplicates_nothing() {
         process.wait().unwrap();
         interrupted += count(WITHOUT_POINTS).await.unwrap();
     }
+    expire_leases(folder.path()).await;
     let mut last = shop(folder.path());
     let ending = async {
         while last.try_wait().unwrap().is_none() {

@@ -177,6 +177,7 @@ async fn a_flood_of_packets_ends_in_a_wake_up() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_silent_postgres_connection_is_replaced_and_the_relay_is_woken() {
     let (proxy, url) = proxied(&environment("CONSIGN_TEST_POSTGRES_URL")).await;
     let database = Database::open(&Options::new(url + "?connect_timeout=1&sslmode=disable")).unwrap();

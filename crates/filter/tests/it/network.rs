@@ -20,6 +20,7 @@ fn through(proxy: &Proxy, deadline: Duration) -> FilterOptions {
 
 /// The proxy holds all replies. With one round trip per operation, the second request would never be sent.
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn batch_takes_one_round_trip() {
     let proxy = proxy(&shared()).await;
     let options = through(&proxy, DEADLINE);
@@ -50,6 +51,7 @@ async fn batch_takes_one_round_trip() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn empty_batch_opens_no_connection() {
     let proxy = proxy(&shared()).await;
     let filter = RedisFilter::new(through(&proxy, DEADLINE)).unwrap();
@@ -62,6 +64,7 @@ async fn empty_batch_opens_no_connection() {
 
 /// A connection that loses replies is replaced, although both ends consider it open (redis-rs/redis-rs#984).
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn half_open_connection_is_replaced() {
     let proxy = proxy(&shared()).await;
     let filter = RedisFilter::new(through(&proxy, Duration::from_millis(500))).unwrap();
@@ -79,6 +82,7 @@ async fn half_open_connection_is_replaced() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn cut_connection_is_replaced() {
     let proxy = proxy(&shared()).await;
     let filter = RedisFilter::new(through(&proxy, DEADLINE)).unwrap();
@@ -96,6 +100,7 @@ async fn cut_connection_is_replaced() {
 
 /// A handshake that outlasts the caller's deadline must continue, or the filter would never connect.
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn slow_handshake_goes_on_without_its_caller() {
     let proxy = proxy(&variable("CONSIGN_TEST_REDIS_TLS_URL")).await;
     let mut options = through(&proxy, Duration::from_millis(100));
@@ -122,6 +127,7 @@ async fn slow_handshake_goes_on_without_its_caller() {
 
 /// A cancelled caller's reply must not reach the next caller (redis/redis-py#2624, redis/redis-py#2665).
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn reply_to_a_cancelled_request_reaches_no_other_caller() {
     let proxy = proxy(&shared()).await;
     let filter = RedisFilter::new(through(&proxy, DEADLINE)).unwrap();

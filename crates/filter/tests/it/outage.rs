@@ -5,8 +5,8 @@ use std::time::Duration;
 use consign_core::filter::Hint;
 use consign_core::operation::Operation;
 use consign_filter::{FilterOptions, RedisFilter};
+use consign_testkit::waiting::within;
 use redis::aio::MultiplexedConnection;
-use tokio::time::Instant;
 
 use crate::operations::{eventually, hint, options, points, remember, works};
 use crate::server::{PrivateServer, connect};
@@ -22,15 +22,15 @@ fn filter(server: &PrivateServer) -> RedisFilter {
 async fn query_until_circuit_opens(filter: &RedisFilter, operation: &Operation) {
     let before = filter.totals();
     for failures in 1..=3 {
-        let asked = Instant::now();
-        assert_eq!(hint(filter, operation).await, Hint::Unknown);
-        assert!(asked.elapsed() < SHORT * 3, "{:?}", asked.elapsed());
+        // Both timers are on one runtime, so a stall of the machine cannot change their order.
+        assert_eq!(within(SHORT * 3, hint(filter, operation)).await, Hint::Unknown);
         assert_eq!(filter.totals().errors, before.errors + failures);
     }
     assert_eq!(filter.totals().skipped, before.skipped);
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Redis"]
 async fn flushed_server_misses_until_operations_are_stored_again() {
     let server = PrivateServer::start();
     let filter = RedisFilter::new(options(&server.url())).unwrap();
@@ -47,6 +47,7 @@ async fn flushed_server_misses_until_operations_are_stored_again() {
 
 /// Three failed calls open the circuit. Later calls skip Redis until it is back.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Redis"]
 async fn killed_server_opens_the_circuit_until_it_restarts() {
     let server = PrivateServer::start();
     let filter = filter(&server);
@@ -73,6 +74,7 @@ async fn killed_server_opens_the_circuit_until_it_restarts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Redis"]
 async fn server_that_was_down_from_the_start_is_found_once_it_is_up() {
     let server = PrivateServer::start();
     server.control("kill");
@@ -86,6 +88,7 @@ async fn server_that_was_down_from_the_start_is_found_once_it_is_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Redis"]
 async fn restart_between_two_calls_costs_one_answer_at_most() {
     let server = PrivateServer::start();
     let filter = RedisFilter::new(options(&server.url())).unwrap();
@@ -102,6 +105,7 @@ async fn restart_between_two_calls_costs_one_answer_at_most() {
 
 /// A frozen server keeps its sockets open, so only the deadline detects the failure.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Redis"]
 async fn frozen_server_costs_three_deadlines_and_is_found_again() {
     let server = PrivateServer::start();
     let filter = filter(&server);
@@ -117,6 +121,7 @@ async fn frozen_server_costs_three_deadlines_and_is_found_again() {
 
 /// Writes fail, but reads still work and the connection is kept.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Redis"]
 async fn full_server_still_answers() {
     let server = PrivateServer::start();
     let filter = RedisFilter::new(options(&server.url())).unwrap();
@@ -141,6 +146,7 @@ async fn full_server_still_answers() {
 
 /// After a failover the old primary rejects writes, and its host name may point to the new one.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Redis"]
 async fn demoted_primary_causes_a_reconnect() {
     let server = PrivateServer::start();
     let filter = RedisFilter::new(options(&server.url())).unwrap();

@@ -9,6 +9,7 @@ use crate::server::{connect, keys, shared};
 
 /// Other clients can write anything under the filter's keys (compare CERT-Polska/Artemis#2677).
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn wrong_types_and_foreign_values_are_unknown_and_are_replaced() {
     let digest = "0".repeat(64);
     let long = vec![b'0'; 1_000_000];
@@ -51,6 +52,7 @@ async fn wrong_types_and_foreign_values_are_unknown_and_are_replaced() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn one_poisoned_key_spoils_no_other_hint_of_the_batch() {
     let options = options(&shared());
     let filter = RedisFilter::new(options.clone()).unwrap();

@@ -10,6 +10,7 @@ use crate::operations::{eventually, hint, operation, options, points, remember};
 use crate::server::{connect, keys, shared};
 
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn stored_operation_is_a_duplicate_and_different_content_a_contradiction() {
     let filter = RedisFilter::new(options(&shared())).unwrap();
     assert_eq!(hint(&filter, &points("order-1", "10.5")).await, Hint::Unknown);
@@ -25,6 +26,7 @@ async fn stored_operation_is_a_duplicate_and_different_content_a_contradiction()
 
 /// A deployment that changes the comparison must not turn existing entries into contradictions.
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn operation_is_a_duplicate_under_the_version_that_stored_it() {
     let filter = RedisFilter::new(options(&shared())).unwrap();
     let old = points("order-1", "10.5");
@@ -43,6 +45,7 @@ async fn operation_is_a_duplicate_under_the_version_that_stored_it() {
 
 /// Similar keys must stay distinct (compare unkeyed/unkey#4091, where different keys were treated as one).
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn similar_consumers_and_keys_stay_distinct() {
     let filter = RedisFilter::new(options(&shared())).unwrap();
 
@@ -63,6 +66,7 @@ async fn similar_consumers_and_keys_stay_distinct() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn applications_with_other_prefixes_share_nothing() {
     let one = RedisFilter::new(options(&shared())).unwrap();
     let other = RedisFilter::new(options(&shared())).unwrap();
@@ -73,6 +77,7 @@ async fn applications_with_other_prefixes_share_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn memory_is_shared_between_processes_and_ends_with_the_ttl() {
     const TTL: Duration = Duration::from_secs(2);
     let options = options(&shared());
@@ -93,6 +98,7 @@ async fn memory_is_shared_between_processes_and_ends_with_the_ttl() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn every_key_expires_and_none_shows_the_business_key() {
     let options = options(&shared());
     let filter = RedisFilter::new(options.clone()).unwrap();
@@ -112,6 +118,7 @@ async fn every_key_expires_and_none_shows_the_business_key() {
 
 /// Stores every second operation of 10,000, and checks that the hints are returned in request order.
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn ten_thousand_operations_are_answered_in_order_batch_by_batch() {
     const BATCH: usize = 500;
     let filter = RedisFilter::new(options(&shared())).unwrap();
@@ -135,6 +142,7 @@ async fn ten_thousand_operations_are_answered_in_order_batch_by_batch() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn clones_of_a_filter_share_their_totals() {
     let filter = RedisFilter::new(options(&shared())).unwrap();
     let copy = filter.clone();

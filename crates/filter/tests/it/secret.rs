@@ -16,6 +16,7 @@ use crate::server::{PrivateServer, connect};
 const PASSWORD: &str = "s3cret-one";
 
 #[tokio::test]
+#[ignore = "needs Redis"]
 async fn wrong_password_is_unknown_and_shown_nowhere() {
     let server = PrivateServer::start();
     let mut connection = connect(&server.url()).await;

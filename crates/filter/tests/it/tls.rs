@@ -9,6 +9,7 @@ use crate::operations::{hint, options, points, remember};
 use crate::server::variable;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Redis"]
 async fn server_is_trusted_through_the_configured_ca() {
     let options = FilterOptions {
         ca_file: Some(variable("CONSIGN_TEST_REDIS_TLS_CA").into()),
@@ -24,6 +25,7 @@ async fn server_is_trusted_through_the_configured_ca() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Redis"]
 async fn server_with_an_unknown_ca_is_rejected() {
     let filter = RedisFilter::new(options(&variable("CONSIGN_TEST_REDIS_TLS_URL"))).unwrap();
 
@@ -34,6 +36,7 @@ async fn server_with_an_unknown_ca_is_rejected() {
 
 /// The filter never falls back to an unencrypted connection.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Redis"]
 async fn plain_listener_is_rejected_when_tls_is_required() {
     let plain = variable("CONSIGN_TEST_REDIS_URL").replace("redis://", "rediss://");
     let filter =

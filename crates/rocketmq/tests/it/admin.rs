@@ -16,6 +16,7 @@ async fn master(admin: &Admin) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn topics_of_every_kind_are_made_found_routed_and_deleted() {
     let admin = admin();
     let broker = master(&admin).await;
@@ -43,6 +44,7 @@ async fn topics_of_every_kind_are_made_found_routed_and_deleted() {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn groups_keep_their_order_flag_retries_and_offsets() {
     let admin = admin();
     let broker = master(&admin).await;
@@ -64,6 +66,7 @@ async fn groups_keep_their_order_flag_retries_and_offsets() {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_broker_reports_its_settings_version_and_disk_usage() {
     let admin = admin();
     let broker = master(&admin).await;
@@ -90,6 +93,7 @@ async fn a_broker_reports_its_settings_version_and_disk_usage() {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_message_is_found_by_its_id_and_pulled_from_its_queue() {
     let admin = admin();
     let broker = master(&admin).await;
@@ -122,6 +126,7 @@ async fn a_message_is_found_by_its_id_and_pulled_from_its_queue() {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_discarded_half_message_is_found_and_its_checks_can_be_resumed() {
     let admin = admin();
     let broker = master(&admin).await;

@@ -30,19 +30,20 @@ fn mode() -> Mode {
 
 /// Generates a test for each function and each proxy mode.
 macro_rules! through_both_proxies {
-    (@$mode:ident in $module:ident: $($behaviour:ident),*) => {
+    (@$mode:ident in $module:ident, $reason:literal: $($behaviour:ident),*) => {
         mod $module {
             use crate::broker::{MODE, Mode};
 
             $(#[tokio::test]
+            #[ignore = $reason]
             async fn $behaviour() {
                 MODE.scope(Mode::$mode, super::$behaviour()).await;
             })*
         }
     };
     ($($behaviour:ident),* $(,)?) => {
-        through_both_proxies!(@Local in local_mode: $($behaviour),*);
-        through_both_proxies!(@Cluster in cluster_mode: $($behaviour),*);
+        through_both_proxies!(@Local in local_mode, "needs RocketMQ": $($behaviour),*);
+        through_both_proxies!(@Cluster in cluster_mode, "needs a second RocketMQ proxy (--full)": $($behaviour),*);
     };
 }
 

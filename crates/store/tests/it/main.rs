@@ -2,15 +2,20 @@
 
 /// Expands behaviours that take a [`Place`](crate::site::Place) into one test for each of the named databases.
 macro_rules! on {
-    (@place mysql) => { crate::site::Place::MYSQL };
-    (@place mariadb) => { crate::site::Place::MARIADB };
-    (@place postgres) => { crate::site::Place::POSTGRES };
-    (@place sqlite) => { crate::site::Place::SQLITE };
+    (@test mysql $behaviour:ident) => { on!(@define mysql MYSQL $behaviour "needs MySQL"); };
+    (@test mariadb $behaviour:ident) => { on!(@define mariadb MARIADB $behaviour "needs MariaDB"); };
+    (@test postgres $behaviour:ident) => { on!(@define postgres POSTGRES $behaviour "needs PostgreSQL"); };
+    (@test sqlite $behaviour:ident) => { on!(@define sqlite SQLITE $behaviour); };
+    (@define $database:ident $place:ident $behaviour:ident $($reason:literal)?) => {
+        #[test]
+        $(#[ignore = $reason])?
+        fn $database() {
+            consign_conformance::waiting::run(super::$behaviour(crate::site::Place::$place));
+        }
+    };
     (@tests [$($database:ident),+] $behaviour:ident) => {
         mod $behaviour {
-            $(#[test] fn $database() {
-                consign_conformance::waiting::run(super::$behaviour(on!(@place $database)));
-            })+
+            $(on!(@test $database $behaviour);)+
         }
     };
     (@each $databases:tt $($behaviour:ident)+) => { $(on!(@tests $databases $behaviour);)+ };
@@ -30,12 +35,12 @@ macro_rules! on_every_server {
 macro_rules! on_both_servers {
     ($($behaviour:ident),* $(,)?) => {
         mod mysql {
-            $(#[test] fn $behaviour() {
+            $(#[test] #[ignore = "needs MySQL"] fn $behaviour() {
                 consign_conformance::waiting::run(super::$behaviour($crate::mysql::server::Server::MySql));
             })*
         }
         mod mariadb {
-            $(#[test] fn $behaviour() {
+            $(#[test] #[ignore = "needs MariaDB"] fn $behaviour() {
                 consign_conformance::waiting::run(super::$behaviour($crate::mysql::server::Server::MariaDb));
             })*
         }

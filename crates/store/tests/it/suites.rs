@@ -18,31 +18,58 @@ use crate::mysql::server::{Bench, Server};
 use crate::site::{Held, POINTS_ACCOUNT, Place, Site, inbox_on};
 
 macro_rules! suites {
-    ($($suite:ident: $($name:ident $place:ident $tables:ident),*;)*) => {$($(
-        consign_conformance::$suite!($name, Fixture, Tables { place: Place::$place, ..Tables::$tables });
+    ($($suite:ident: $($name:ident $place:ident $tables:ident $($reason:literal)?),*;)*) => {$($(
+        consign_conformance::$suite!(
+            $name, Fixture, Tables { place: Place::$place, ..Tables::$tables } $(, ignore = $reason)?
+        );
     )*)*};
 }
 
+// Without `--full`, each suite runs on each database, and each table layout is used at least once.
+// In the `mapped` tables, the status column holds the application's own values (TryGhost/Ghost#25286).
 suites! {
-    store_suite: mysql_contract MYSQL CONTRACT, mysql_json MYSQL JSON, mysql_bytes MYSQL BYTES, mysql_deleting MYSQL DELETING,
-        mariadb_contract MARIADB CONTRACT, mariadb_json MARIADB JSON, mariadb_bytes MARIADB BYTES,
-        sqlite_contract SQLITE CONTRACT, sqlite_bytes SQLITE BYTES, sqlite_deleting SQLITE DELETING;
-    inbox_suite: mysql_inbox MYSQL JSON, mysql_inbox_contract MYSQL CONTRACT, mariadb_inbox MARIADB JSON,
-        mariadb_inbox_contract MARIADB CONTRACT, sqlite_inbox SQLITE BYTES, sqlite_inbox_contract SQLITE CONTRACT;
-    ordered_suite: mysql_ordered MYSQL ORDERED, mysql_ordered_contract MYSQL CONTRACT, mariadb_ordered MARIADB ORDERED,
-        mariadb_ordered_contract MARIADB CONTRACT, sqlite_ordered SQLITE ORDERED, sqlite_ordered_contract SQLITE CONTRACT;
-    store_suite: postgres_contract_pooled POSTGRES POOLED, postgres_json POSTGRES JSON, postgres_bytes POSTGRES BYTES,
-        postgres_deleting POSTGRES DELETING, mapped_postgres_enum POSTGRES ENUM;
-    ordered_suite: postgres_ordered POSTGRES ORDERED, mapped_postgres_ordered_numbers POSTGRES NUMBERS,
-        postgres_ordered_contract POSTGRES CONTRACT;
-
-    inbox_suite: postgres_inbox POSTGRES JSON, postgres_inbox_contract_pooled POSTGRES POOLED;
-
-    // TryGhost/Ghost#25286: the status column holds the application's own values.
-    store_suite: mapped_mysql_enum MYSQL ENUM, mapped_mysql_numbers MYSQL NUMBERS, mapped_mariadb_texts MARIADB TEXTS,
-        mapped_sqlite_numbers SQLITE NUMBERS;
-    ordered_suite: mapped_mysql_ordered_numbers MYSQL NUMBERS, mapped_mariadb_ordered_enum MARIADB ENUM,
-        mapped_sqlite_ordered_texts SQLITE TEXTS;
+    store_suite:
+        sqlite_contract SQLITE CONTRACT,
+        sqlite_bytes SQLITE BYTES,
+        sqlite_deleting SQLITE DELETING,
+        mapped_sqlite_numbers SQLITE NUMBERS,
+        mysql_contract MYSQL CONTRACT "needs MySQL",
+        mysql_json MYSQL JSON "needs MySQL",
+        mysql_bytes MYSQL BYTES "needs MySQL (--full)",
+        mysql_deleting MYSQL DELETING "needs MySQL (--full)",
+        mapped_mysql_enum MYSQL ENUM "needs MySQL (--full)",
+        mapped_mysql_numbers MYSQL NUMBERS "needs MySQL (--full)",
+        mariadb_bytes MARIADB BYTES "needs MariaDB",
+        mariadb_contract MARIADB CONTRACT "needs MariaDB (--full)",
+        mariadb_json MARIADB JSON "needs MariaDB (--full)",
+        mapped_mariadb_texts MARIADB TEXTS "needs MariaDB (--full)",
+        postgres_contract_pooled POSTGRES POOLED "needs PgBouncer",
+        postgres_json POSTGRES JSON "needs PostgreSQL",
+        mapped_postgres_enum POSTGRES ENUM "needs PostgreSQL",
+        postgres_bytes POSTGRES BYTES "needs PostgreSQL (--full)",
+        postgres_deleting POSTGRES DELETING "needs PostgreSQL (--full)";
+    inbox_suite:
+        sqlite_inbox SQLITE BYTES,
+        sqlite_inbox_contract SQLITE CONTRACT,
+        mysql_inbox MYSQL JSON "needs MySQL",
+        mysql_inbox_contract MYSQL CONTRACT "needs MySQL (--full)",
+        mariadb_inbox_contract MARIADB CONTRACT "needs MariaDB",
+        mariadb_inbox MARIADB JSON "needs MariaDB (--full)",
+        postgres_inbox POSTGRES JSON "needs PostgreSQL",
+        postgres_inbox_contract_pooled POSTGRES POOLED "needs PgBouncer";
+    ordered_suite:
+        sqlite_ordered SQLITE ORDERED,
+        sqlite_ordered_contract SQLITE CONTRACT,
+        mapped_sqlite_ordered_texts SQLITE TEXTS,
+        mysql_ordered MYSQL ORDERED "needs MySQL",
+        mysql_ordered_contract MYSQL CONTRACT "needs MySQL (--full)",
+        mapped_mysql_ordered_numbers MYSQL NUMBERS "needs MySQL (--full)",
+        mariadb_ordered_contract MARIADB CONTRACT "needs MariaDB",
+        mariadb_ordered MARIADB ORDERED "needs MariaDB (--full)",
+        mapped_mariadb_ordered_enum MARIADB ENUM "needs MariaDB (--full)",
+        postgres_ordered POSTGRES ORDERED "needs PostgreSQL",
+        mapped_postgres_ordered_numbers POSTGRES NUMBERS "needs PostgreSQL (--full)",
+        postgres_ordered_contract POSTGRES CONTRACT "needs PostgreSQL (--full)";
 }
 
 #[derive(Clone, Copy)]

@@ -1,4 +1,4 @@
-//! Simulator runs over many seeds. `cargo xtask test` builds only this test binary with optimisations.
+//! Simulator runs over many seeds. `cargo xtask test --full` builds only this test binary with optimisations.
 
 #[cfg(feature = "mutants")]
 mod mutants;

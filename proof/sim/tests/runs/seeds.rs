@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use consign_sim::run::{Report, run_range, run_seed};
 
-/// The seeds for `cargo test`. `cargo xtask test` runs the first 100,000 in an optimised build.
+/// The seeds for `cargo test`. `cargo xtask test --full` runs the first 100,000 in an optimised build.
 const SEEDS: Range<u64> = 0..4_000;
 
 fn run(seeds: Range<u64>, threads: usize) -> Report {

@@ -14,9 +14,10 @@ fn failing(guard: StoreGuard) -> Options {
 }
 
 #[test]
-fn a_failure_shrinks_to_a_table_that_fits_on_a_screen() {
+fn a_failure_shrinks_to_a_reproducible_table_that_fits_on_a_screen() {
     for guard in [StoreGuard::OrderDead, StoreGuard::SettleToken, StoreGuard::SweepLease] {
-        let shrunk = shrink(&failing(guard)).expect("the seed fails");
+        let options = failing(guard);
+        let shrunk = shrink(&options).expect("the seed fails");
 
         let table = table(&shrunk.outcome, false);
 
@@ -24,6 +25,9 @@ fn a_failure_shrinks_to_a_table_that_fits_on_a_screen() {
         let lines = table.lines().count();
         assert!(lines <= 33, "{lines} lines");
         assert!(table.contains("violated: "), "{table}");
+        let again = run_options(options, shrunk.cut, true);
+        assert_eq!(again.violation, shrunk.outcome.violation);
+        assert_eq!((again.trace_hash, again.trace), (shrunk.outcome.trace_hash, shrunk.outcome.trace));
     }
 }
 
@@ -36,17 +40,6 @@ fn a_failure_of_consumers_shrinks_too() {
 
     assert!(shrunk.cut.consumer_injections.len() + shrunk.cut.messages.len() > 0, "{:?}", shrunk.cut);
     assert!(shrunk.outcome.trace.len() < whole.trace.len());
-}
-
-#[test]
-fn a_shrunk_failure_is_reproducible() {
-    let options = failing(StoreGuard::SettleToken);
-    let shrunk = shrink(&options).expect("the seed fails");
-
-    let again = run_options(options, shrunk.cut, true);
-
-    assert_eq!(again.violation, shrunk.outcome.violation);
-    assert_eq!((again.trace_hash, again.trace), (shrunk.outcome.trace_hash, shrunk.outcome.trace));
 }
 
 #[test]

@@ -215,6 +215,7 @@ async fn dropping_the_proxy_closes_its_connections() {
 }
 
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn a_kafka_node_advertises_the_address_of_the_proxy() {
     let (proxy, _) = servers::proxied(&servers::environment("CONSIGN_TEST_KAFKA_URL")).await;
     let mut kcat = tokio::process::Command::new("kcat");

@@ -57,6 +57,7 @@ async fn findings_in(mode: Mode, damage: &str) -> Findings {
 }
 
 #[tokio::test]
+#[ignore = "needs MySQL and PostgreSQL"]
 async fn a_duplicate_after_an_expired_lease_is_explained() {
     let found = findings("").await;
 
@@ -67,6 +68,7 @@ async fn a_duplicate_after_an_expired_lease_is_explained() {
 }
 
 #[tokio::test]
+#[ignore = "needs MySQL and PostgreSQL"]
 async fn a_duplicate_after_an_unknown_outcome_or_nack_is_explained() {
     for detail in ["unknown: the connection was lost", "the broker refused the message (basic.nack)"] {
         let found = findings(&format!(
@@ -80,6 +82,7 @@ async fn a_duplicate_after_an_unknown_outcome_or_nack_is_explained() {
 }
 
 #[tokio::test]
+#[ignore = "needs MySQL and PostgreSQL"]
 async fn exclusive_mode_explains_one_unlogged_duplicate_with_the_repeat_header() {
     let copies = "INSERT INTO copy (event_id, body, marked) VALUES
         ('e-1', '{\"n\": 1}', TRUE), ('e-1', '{\"n\": 1}', TRUE), ('e-2', '{\"n\": 2}', FALSE)";
@@ -89,6 +92,7 @@ async fn exclusive_mode_explains_one_unlogged_duplicate_with_the_repeat_header()
 }
 
 #[tokio::test]
+#[ignore = "needs MySQL and PostgreSQL"]
 async fn append_only_mode_finds_rows_that_are_left_and_rows_that_were_deleted_without_a_copy() {
     let damage = "DELETE FROM outbox_event; DELETE FROM copy WHERE event_id = 'e-2';
         INSERT INTO outboxevent VALUES ('e-1', 'Order', '1', 'OrderPaid', '{}')";
@@ -99,6 +103,7 @@ async fn append_only_mode_finds_rows_that_are_left_and_rows_that_were_deleted_wi
 }
 
 #[tokio::test]
+#[ignore = "needs MySQL and PostgreSQL"]
 async fn a_retry_of_the_kafka_client_is_counted_separately() {
     let found =
         findings("INSERT INTO copy (event_id, body, resent) VALUES ('e-1', '{\"n\": 1}', TRUE)").await;
@@ -107,6 +112,7 @@ async fn a_retry_of_the_kafka_client_is_counted_separately() {
 }
 
 #[tokio::test]
+#[ignore = "needs MySQL and PostgreSQL"]
 async fn every_kind_of_damage_is_found() {
     /// The damaging SQL, the count that must detect it, and that count's expected value.
     type Damage = (&'static str, fn(&Findings) -> u64, u64);

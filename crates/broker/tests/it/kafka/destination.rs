@@ -16,7 +16,7 @@ use rdkafka::types::{RDKafkaApiKey, RDKafkaRespErr};
 use serde_json::json;
 use tokio::task::JoinSet;
 
-use super::fixture::{Publisher, TestTopic, connect};
+use super::fixture::{Publisher, TestTopic, connect, keep_openssl_at_exit};
 use crate::events::{event, within};
 
 fn keyed(key: Option<&str>) -> Event {
@@ -56,6 +56,7 @@ async fn publish_all(publisher: &Arc<Publisher>, topic: &str, events: Vec<Event>
 }
 
 async fn mock(partitions: i32) -> (MockCluster<'static, DefaultProducerContext>, Arc<Publisher>) {
+    keep_openssl_at_exit();
     let cluster = MockCluster::new(1).unwrap();
     // With later versions, the mock crashes when it receives a record for a partition without a leader.
     cluster.apiversion(RDKafkaApiKey::Produce, Some(3), Some(7)).unwrap();
@@ -68,6 +69,7 @@ async fn mock(partitions: i32) -> (MockCluster<'static, DefaultProducerContext>,
 /// A record with the event's old date would be deleted by the next retention check
 /// (<https://github.com/openmeterio/openmeter/issues/5005>).
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn a_record_has_javas_partition_the_time_of_publishing_and_cloudevents_headers() {
     const KEY: &str = "354afe16-939a-4ea8-8e17-8bb0840b6886";
     let topic = TestTopic::new(10, &[("retention.ms", "3600000")]).await;
@@ -106,6 +108,7 @@ async fn a_record_has_javas_partition_the_time_of_publishing_and_cloudevents_hea
 }
 
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn kcat_reads_every_compression() {
     // Only a compressed record fits into this topic.
     let topic = TestTopic::new(1, &[("max.message.bytes", "5000")]).await;
@@ -124,6 +127,7 @@ async fn kcat_reads_every_compression() {
 
 /// The broker fails a whole batch for one record (<https://github.com/logstash-plugins/logstash-output-kafka/issues/190>).
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn a_record_that_fails_its_batch_is_rejected_alone() {
     let topic = TestTopic::new(1, &[("cleanup.policy", "compact"), ("max.message.bytes", "20000")]).await;
     let publisher = Arc::new(Publisher::connected(connect(), |_| {}).await);
@@ -146,6 +150,7 @@ async fn a_record_that_fails_its_batch_is_rejected_alone() {
 }
 
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn an_illegal_topic_is_rejected_and_a_missing_or_deleted_one_is_unroutable() {
     let (topic, publisher) = (TestTopic::new(1, &[]).await, Publisher::connected(connect(), |_| {}).await);
     for name in ["", "..", "a b", "a/b", "a\0b", "订单", &"a".repeat(250)] {
@@ -162,6 +167,7 @@ async fn an_illegal_topic_is_rejected_and_a_missing_or_deleted_one_is_unroutable
 }
 
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn tls_verifies_the_broker_and_sasl_needs_the_right_password() {
     let topic = TestTopic::new(1, &[]).await;
     let mut secure = ConnectOptions::parse(&environment("CONSIGN_TEST_KAFKA_TLS_URL")).unwrap();

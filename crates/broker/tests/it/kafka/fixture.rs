@@ -27,7 +27,14 @@ pub fn connect() -> ConnectOptions {
 
 /// Returns the settings of a client that shares no code with the adapter.
 pub fn client() -> ClientConfig {
+    keep_openssl_at_exit();
     ClientConfig::from_iter([("bootstrap.servers".to_owned(), connect().servers.join(","))])
+}
+
+/// Call it before creating a client or a mock cluster, whose threads could otherwise crash while the process
+/// exits. The adapter does the same, but only the first use of OpenSSL decides.
+pub fn keep_openssl_at_exit() {
+    openssl_sys::init();
 }
 
 /// A topic that is deleted when this value is dropped.

@@ -102,6 +102,7 @@ fn one_at_a_time(options: &mut SourceOptions) {
 
 /// <https://github.com/robinhood/faust/issues/682>
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn no_commit_passes_a_record_that_is_running_retried_or_dropped() {
     let log = Log::with(&[&["done", "slow", "fast"]]).await;
     let mut source = log.source(|_| {});
@@ -125,6 +126,7 @@ async fn no_commit_passes_a_record_that_is_running_retried_or_dropped() {
 
 /// <https://github.com/robinhood/faust/issues/401>
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn commits_pass_aborted_records_and_the_markers_of_transactions() {
     let log = Log::with(&[&[]]).await;
     let producer: FutureProducer = client().set("transactional.id", unique("producer")).create().unwrap();
@@ -144,6 +146,7 @@ async fn commits_pass_aborted_records_and_the_markers_of_transactions() {
 
 /// <https://github.com/eclipse-hono/hono/issues/2921>
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn a_full_consumer_stays_in_its_group_beyond_the_poll_interval() {
     // This is also the poll interval. A stalled machine can end so short a session, hence the retries.
     const SESSION: Duration = Duration::from_secs(6);
@@ -166,6 +169,7 @@ async fn a_full_consumer_stays_in_its_group_beyond_the_poll_interval() {
 
 /// <https://github.com/akka/alpakka-kafka/issues/118>
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn a_receipt_of_a_moved_partition_commits_nothing() {
     let log = Log::with(&[&["a"], &["b"]]).await;
     let mut first = log.source(|_| {});
@@ -186,6 +190,7 @@ async fn a_receipt_of_a_moved_partition_commits_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn deleted_records_stop_their_partition_unless_the_consumer_may_continue() {
     let log = Log::with(&[&["read", "lost", "lost too", "kept"], &[]]).await;
     let mut source = log.source(one_at_a_time);
@@ -211,6 +216,7 @@ async fn deleted_records_stop_their_partition_unless_the_consumer_may_continue()
 }
 
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn a_consumer_follows_its_topic_through_creation_growth_and_replacement() {
     let log = Log::on(TestTopic { name: unique("topic") });
     let (name, admin) = (log.topic.name.as_str(), AdminOptions::new());
@@ -243,6 +249,7 @@ async fn a_consumer_follows_its_topic_through_creation_growth_and_replacement() 
 }
 
 #[tokio::test]
+#[ignore = "needs Kafka"]
 async fn records_of_other_producers_are_all_delivered() {
     let log = Log::with(&[&["bare"]]).await;
     let headers = |pairs: &[(&str, Option<&[u8]>)]| {

@@ -21,8 +21,9 @@ async fn with_messages(server: Server, kind: &str, ids: &[&str]) -> Fixture {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_retry_is_redelivered_after_its_delay_and_quorum_queues_count_it() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = with_messages(server, "quorum", &["e-1"]).await;
         let mut source = fixture.source(5);
         let retried_at = Instant::now();
@@ -69,8 +70,9 @@ async fn requeue(fixture: &Fixture, times: u32) -> RabbitMqSource {
 /// rabbitmq/rabbitmq-server#11937: verifies on real brokers what the topology findings say about delivery
 /// limits.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_quorum_queue_dead_letters_a_message_on_the_first_requeue_beyond_its_limit() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let (fixture, dead_letters) = limited(server, Some(3)).await;
 
         let _source = requeue(&fixture, 4).await;
@@ -82,6 +84,7 @@ async fn a_quorum_queue_dead_letters_a_message_on_the_first_requeue_beyond_its_l
 
 /// The default is 20 since RabbitMQ 4.0, and unlimited before.
 #[tokio::test]
+#[ignore = "needs RabbitMQ 3 (--full)"]
 async fn a_quorum_queue_without_a_declared_limit_has_the_default_of_its_brokers_version() {
     let (before, untouched) = limited(Server::V3, None).await;
     let (since, dead_letters) = limited(Server::V4, None).await;
@@ -95,8 +98,9 @@ async fn a_quorum_queue_without_a_declared_limit_has_the_default_of_its_brokers_
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_dead_letter_routed_back_to_its_own_queue_is_dropped() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let (fixture, cycle) = limited(server, Some(1)).await;
         let back = FieldTable::new();
         fixture.side.queue_bind(&fixture.queue, &cycle.exchange, "bound", &back).await.unwrap();
@@ -115,8 +119,9 @@ async fn a_dead_letter_routed_back_to_its_own_queue_is_dropped() {
 
 /// Prefetched deliveries count too, so the maximum number of attempts must stay well below the limit.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_lost_connection_counts_as_a_delivery_on_a_quorum_queue() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = with_messages(server, "quorum", &["e-1"]).await;
         let mut source = fixture.source(1);
         let held = next(&mut source).await;
@@ -131,8 +136,9 @@ async fn a_lost_connection_counts_as_a_delivery_on_a_quorum_queue() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_classic_queue_reports_only_the_redelivered_flag() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = with_messages(server, "classic", &["e-1"]).await;
         let mut source = fixture.source(1);
         let mut reported = Vec::new();
@@ -149,8 +155,9 @@ async fn a_classic_queue_reports_only_the_redelivered_flag() {
 
 /// rabbitmq/rabbitmq-java-client#343: a stale ack or retry must not close the consumer's new channel.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn receipts_of_a_lost_connection_are_stale_and_the_messages_are_redelivered() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = with_messages(server, "quorum", &["a", "b", "c"]).await;
         let mut source = fixture.source(3);
         let held = [next(&mut source).await, next(&mut source).await, next(&mut source).await];
@@ -172,8 +179,9 @@ async fn receipts_of_a_lost_connection_are_stale_and_the_messages_are_redelivere
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn acks_just_before_the_source_is_dropped_reach_the_broker() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = with_messages(server, "classic", &["a", "b"]).await;
         let mut source = fixture.source(2);
         let held = [next(&mut source).await, next(&mut source).await];
@@ -194,10 +202,11 @@ async fn acks_just_before_the_source_is_dropped_reach_the_broker() {
 /// MassTransit/MassTransit#1478: when a channel closes, a quorum queue loses acks that wait behind a burst of
 /// requeues. The source must therefore not requeue in bursts.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn acks_just_before_close_survive_the_requeue_of_many_prefetched_messages() {
     const ROUNDS: u64 = 4;
     const TAKEN: u64 = 4;
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = Fixture::new(server, "quorum").await;
         let destination = fixture.destination().await;
         fixture.publish_numbered(&destination, 150).await;
@@ -223,8 +232,9 @@ async fn acks_just_before_close_survive_the_requeue_of_many_prefetched_messages(
 
 /// The broker cancels a consumer whose queue is deleted; the source waits for the queue and consumes again.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_deleted_queue_is_consumed_again_once_it_is_recreated() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = with_messages(server, "classic", &["before"]).await;
         let mut source = fixture.source(5);
         ack(next(&mut source).await).await.unwrap();
@@ -245,8 +255,9 @@ async fn a_deleted_queue_is_consumed_again_once_it_is_recreated() {
 
 /// pika/pika#1205: no header type may crash the consumer.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn headers_of_every_type_are_delivered() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = Fixture::new(server, "classic").await;
         let headers = FieldTable::new()
             .with("text", "a")
@@ -271,8 +282,9 @@ async fn headers_of_every_type_are_delivered() {
 
 /// A stream stores no consumer position, so a consumer would reprocess or miss messages.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_stream_is_not_consumed() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = Fixture::new(server, "stream").await;
         let mut source = fixture.source(5);
         let destination = fixture.destination().await;
@@ -287,8 +299,9 @@ async fn a_stream_is_not_consumed() {
 
 /// A shovel from a stream into a queue keeps the stream's header; such a message must not stop the consumer.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_message_with_a_streams_header_is_delivered_from_any_other_queue() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         for kind in ["classic", "quorum"] {
             let fixture = Fixture::new(server, kind).await;
             for _ in 0..2 {
@@ -306,6 +319,7 @@ async fn a_message_with_a_streams_header_is_delivered_from_any_other_queue() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn stopping_before_the_broker_was_ever_reached_ends_the_source() {
     let fixture = Fixture::new(Server::V4, "classic").await;
     fixture.proxy.refuse();

@@ -16,7 +16,7 @@ use consign_core::finding::{Finding, Severity};
 use consign_core::outcome::Outcome;
 use consign_core::ports::{Destination, PublishMode};
 pub use consign_testkit::random::unique;
-use consign_testkit::servers::{environment, parsed, proxied};
+use consign_testkit::servers::{environment, parsed, proxied, rabbitmq_variables};
 use tokio::time::Instant;
 
 pub use crate::events::accepting;
@@ -34,8 +34,16 @@ pub enum Server {
 }
 
 impl Server {
-    pub const BOTH: [Self; 2] = [Self::V3, Self::V4];
-    pub const ALL: [Self; 3] = [Self::V3, Self::V4, Self::V43];
+    /// Returns the versions that this run has. It always has [`Server::V4`].
+    pub fn all() -> impl Iterator<Item = Self> {
+        [Self::V3, Self::V4, Self::V43]
+            .into_iter()
+            .filter(|server| rabbitmq_variables().contains(&server.variable()))
+    }
+
+    pub fn before_4_3() -> impl Iterator<Item = Self> {
+        Self::all().filter(|&server| server != Self::V43)
+    }
 
     fn variable(self) -> &'static str {
         match self {

@@ -26,6 +26,7 @@ fn problem_codes(findings: &[Finding]) -> Vec<&str> {
 /// celery/kombu#824, MassTransit/MassTransit#3464, codalab/codabench#1473: a queue declared with custom
 /// arguments.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn an_existing_queue_argument_can_be_configured_as_the_finding_suggests() {
     let cases: [(QueueKind, &str, FieldValue, &str); 5] = [
         (QueueKind::Classic, "x-max-priority", 10.into(), "arguments = { \"x-max-priority\" = 10 }"),
@@ -49,7 +50,7 @@ async fn an_existing_queue_argument_can_be_configured_as_the_finding_suggests() 
         ),
         (QueueKind::Stream, "x-max-age", "604800s".into(), "arguments = { \"x-max-age\" = \"604800s\" }"),
     ];
-    for server in Server::ALL {
+    for server in Server::all() {
         let side = server.channel().await;
         for (kind, argument, value, written) in &cases {
             let name = unique("tasks");
@@ -73,8 +74,9 @@ async fn an_existing_queue_argument_can_be_configured_as_the_finding_suggests() 
 
 /// spring-projects/spring-amqp#3428: consign only checks that external queues and exchanges exist.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn external_queues_and_exchanges_must_exist_and_are_not_created_or_compared() {
-    for server in Server::ALL {
+    for server in Server::all() {
         let (queue, exchange, side) = (unique("theirs"), unique("theirs"), server.channel().await);
         let theirs = Topology {
             exchanges: vec![Exchange { external: true, ..Exchange::durable(&exchange, ExchangeKind::Topic) }],
@@ -100,8 +102,9 @@ async fn external_queues_and_exchanges_must_exist_and_are_not_created_or_compare
 
 /// The queues of a service that only publishes belong to other teams.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_topology_that_only_publishes_has_no_findings_about_queues() {
-    for server in Server::ALL {
+    for server in Server::all() {
         let (name, connect) = (unique("published"), server.connect());
         let exchanges = vec![Exchange::durable(&name, ExchangeKind::Topic)];
         let topology = Topology { exchanges, queues: Vec::new() };
@@ -116,8 +119,9 @@ async fn a_topology_that_only_publishes_has_no_findings_about_queues() {
 
 /// RabbitMQ's docs recommend policies for dead-lettering and limits, and policies are invisible over AMQP.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn dead_lettering_that_a_policy_may_set_is_not_an_error() {
-    for server in Server::ALL {
+    for server in Server::all() {
         let (name, connect) = (unique("by-policy"), server.connect());
         let topology =
             topology_of(Queue { delivery_limit: Some(5), ..Queue::durable(&name, QueueKind::Quorum) });
@@ -133,8 +137,9 @@ async fn dead_lettering_that_a_policy_may_set_is_not_an_error() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn bindings_to_several_exchanges_and_by_headers_route_as_configured() {
-    for server in Server::ALL {
+    for server in Server::all() {
         let (keys, headers, queue) = (unique("keys"), unique("headers"), unique("bound"));
         let arguments =
             FieldTable::new().with("x-match", "all").with("region", "eu").with("tenant", FieldValue::Void);
@@ -181,8 +186,9 @@ async fn bindings_to_several_exchanges_and_by_headers_route_as_configured() {
 /// 3.10 and 4.0 close the connection on an unknown exchange type, and 4.3 closes the channel. No test server
 /// has the plugin.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn an_exchange_type_without_its_plugin_is_reported_and_blocks_nothing_else() {
-    for server in Server::ALL {
+    for server in Server::all() {
         const PLUGIN: &str = "rabbitmq-plugins enable rabbitmq_consistent_hash_exchange";
         let (hashed, plain, queue) = (unique("hashed"), unique("plain"), unique("behind"));
         let topology = Topology {
@@ -216,8 +222,9 @@ async fn an_exchange_type_without_its_plugin_is_reported_and_blocks_nothing_else
 
 /// The broker reports "none" for an undeclared argument, even if the configured value is the default.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_default_value_may_be_configured_for_a_queue_declared_without_it() {
-    for server in Server::ALL {
+    for server in Server::all() {
         for kind in [QueueKind::Classic, QueueKind::Quorum] {
             let (name, side) = (unique("limited"), server.channel().await);
             let arguments = FieldTable::new().with("x-queue-type", kind.as_str()).with("x-max-length", 5);
@@ -236,6 +243,7 @@ async fn a_default_value_may_be_configured_for_a_queue_declared_without_it() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn queue_findings_disappear_after_their_fix() {
     let quorum = || Queue::durable("of-nobody", QueueKind::Quorum);
     let classic = || Queue::durable("of-nobody", QueueKind::Classic);
@@ -277,7 +285,7 @@ async fn queue_findings_disappear_after_their_fix() {
         (Queue { durable: false, ..classic() }, "queue-not-durable", "durable = true", classic()),
         (Queue { auto_delete: true, ..classic() }, "queue-auto-delete", "auto_delete = false", classic()),
     ];
-    for server in Server::ALL {
+    for server in Server::all() {
         for (wrong, code, advice, right) in &cases {
             let (found, fixed) = (
                 check(&topology_of(wrong.clone()), server).await,
@@ -292,6 +300,7 @@ async fn queue_findings_disappear_after_their_fix() {
 
 /// Tries each argument on each queue type. A finding must predict exactly those that the broker rejects.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn findings_predict_which_queue_arguments_each_version_rejects() {
     let samples: [(&str, FieldValue); 24] = [
         ("x-dead-letter-exchange", "dead".into()),
@@ -320,7 +329,7 @@ async fn findings_predict_which_queue_arguments_each_version_rejects() {
         ("x-team", "billing".into()),
     ];
     let mut surprises = Vec::new();
-    for server in Server::ALL {
+    for server in Server::all() {
         let mut connection = server.open().await;
         for kind in [QueueKind::Classic, QueueKind::Quorum, QueueKind::Stream] {
             for (argument, value) in &samples {
@@ -355,8 +364,9 @@ async fn findings_predict_which_queue_arguments_each_version_rejects() {
 /// `return_one` in `rabbit_fifo.erl`: this is why `delivery_limit = 0` requires a dead-letter exchange. Since
 /// 4.3 only a lost connection counts.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_delivery_limit_of_zero_loses_unacknowledged_messages() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let (name, side) = (unique("zero"), server.channel().await);
         let queue = Queue { delivery_limit: Some(0), ..Queue::durable(&name, QueueKind::Quorum) };
         topology_of(queue.clone()).apply(&server.connect()).await.unwrap();

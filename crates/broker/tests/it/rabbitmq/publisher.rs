@@ -38,8 +38,9 @@ async fn publish_all(
 
 /// amqp-rs/lapin#254, postwait/node-amqp#335: each return must be matched to the right in-flight publish.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
 async fn of_a_thousand_in_flight_exactly_every_seventh_is_unroutable() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = Fixture::new(server, "quorum").await;
         let destination = Arc::new(fixture.destination().await);
         let lost = |number: usize| number.is_multiple_of(7);
@@ -58,8 +59,9 @@ async fn of_a_thousand_in_flight_exactly_every_seventh_is_unroutable() {
 
 /// amqp-node/amqplib#115: the ack that follows a return does not mean that the message was delivered.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn an_exchange_without_a_queue_is_unroutable_in_both_publish_modes() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = Fixture::new(server, "classic").await;
         let destination = fixture.destination().await;
 
@@ -75,8 +77,9 @@ async fn an_exchange_without_a_queue_is_unroutable_in_both_publish_modes() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn classic_quorum_and_stream_queues_confirm() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         for kind in ["classic", "quorum", "stream"] {
             let fixture = Fixture::new(server, kind).await;
             let destination = fixture.destination().await;
@@ -89,6 +92,7 @@ async fn classic_quorum_and_stream_queues_confirm() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn two_window_channels_confirm_under_their_own_numbers() {
     let fixture = Fixture::new(Server::V4, "classic").await;
     let options = DestinationOptions { channels: 2, ..fixture.destination_options() };
@@ -109,6 +113,7 @@ async fn two_window_channels_confirm_under_their_own_numbers() {
 /// are then published one at a time, and all but the oversized one succeed. The test uses one thread to keep
 /// the publishes in order, so the oversized message is never last.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn an_oversized_message_is_isolated_and_the_other_messages_are_confirmed() {
     // Only version 4 has a default small enough to exceed in a test.
     let fixture = Fixture::new(Server::V4, "quorum").await;
@@ -159,6 +164,7 @@ async fn an_oversized_message_is_isolated_and_the_other_messages_are_confirmed()
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_message_over_the_brokers_default_size_is_rejected_unsent() {
     let fixture = Fixture::new(Server::V4, "classic").await;
     let destination = fixture.destination().await;
@@ -179,8 +185,9 @@ async fn with_full_queue(server: Server) -> Fixture {
 
 /// RabbitMQ docs, "Queue Length Limit": a full queue sends a nack, which is a failure of the destination.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_publish_to_a_full_queue_fails() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = with_full_queue(server).await;
         let destination = fixture.destination().await;
 
@@ -196,8 +203,9 @@ async fn a_publish_to_a_full_queue_fails() {
 /// rabbitmq/rabbitmq-server#8495: with fan-out, one full queue causes a nack even though the other queue
 /// stored the message. The relay publishes the row again under the same id, so consumers can deduplicate it.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_nack_does_not_mean_that_no_queue_took_the_message() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = with_full_queue(server).await;
         let other = Fixture::new(server, "quorum").await;
         fixture.side.queue_bind(&other.queue, &fixture.exchange, "bound", &FieldTable::new()).await.unwrap();
@@ -213,8 +221,9 @@ async fn a_nack_does_not_mean_that_no_queue_took_the_message() {
 /// MassTransit/MassTransit#6216: a missing exchange closes the channel for all in-flight publishes. A message
 /// published alone is reported as `Unroutable`.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
 async fn a_missing_exchange_is_reported_in_quarantine_and_affects_no_other_destination() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = Fixture::new(server, "classic").await;
         let healthy = fixture.destination().await;
         let options = DestinationOptions { exchange: unique("absent"), ..fixture.destination_options() };
@@ -238,8 +247,9 @@ async fn a_missing_exchange_is_reported_in_quarantine_and_affects_no_other_desti
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
 async fn a_killed_channel_is_reopened_and_later_messages_go_through() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = Fixture::new(server, "quorum").await;
         let options = DestinationOptions { exchange: unique("late"), ..fixture.destination_options() };
         let late = options.exchange.clone();
@@ -260,8 +270,9 @@ async fn a_killed_channel_is_reopened_and_later_messages_go_through() {
 
 /// mosquito/aio-pika#98: after a reconnect, tags count from one again under a new incarnation.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_new_connection_confirms_under_a_new_incarnation() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = Fixture::new(server, "classic").await;
         let destination = fixture.destination().await;
         let first = fixture.publish(&destination, event("a", "{}")).await;
@@ -285,8 +296,9 @@ async fn a_new_connection_confirms_under_a_new_incarnation() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn the_broker_stores_persistent_messages_with_every_property() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = Fixture::new(server, "classic").await;
         let destination = fixture.destination().await;
         assert!(confirmed(&fixture.publish(&destination, event("e-1", "{\"a\":1}")).await));
@@ -309,6 +321,7 @@ async fn the_broker_stores_persistent_messages_with_every_property() {
 
 /// streadway/amqp#76: properties that do not fit into an AMQP frame must not close the channel.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn properties_beyond_one_frame_are_rejected_and_the_channel_stays_open() {
     let fixture = Fixture::new(Server::V4, "classic").await;
     let destination = fixture.destination().await;
@@ -326,6 +339,7 @@ async fn properties_beyond_one_frame_are_rejected_and_the_channel_stays_open() {
 
 /// Wrong credentials are a failure of the destination. The reason must not reveal the password.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn wrong_credentials_make_the_destination_unavailable() {
     let fixture = Fixture::new(Server::V4, "classic").await;
     let connect = ConnectOptions { password: "not-the-password".to_owned(), ..fixture.connect() };
@@ -347,10 +361,11 @@ async fn wrong_credentials_make_the_destination_unavailable() {
 /// Prints the publish rate on a quorum queue. Asserts only that every publish is confirmed. Run with
 /// `--release -- --nocapture publish_rate`.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
 async fn publish_rate_through_the_port_with_a_window_of_256() {
     const WINDOW: usize = 256;
     const MESSAGES: u32 = 5_000;
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let fixture = Fixture::new(server, "quorum").await;
         let options = DestinationOptions::new(server.connect(), fixture.exchange.clone());
         let destination = Arc::new(fixture.destination_with(options).await);
@@ -376,8 +391,9 @@ async fn publish_rate_through_the_port_with_a_window_of_256() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_payload_that_is_not_json_has_the_content_type_of_its_row_or_none() {
-    let fixture = Fixture::new(Server::BOTH[0], "classic").await;
+    let fixture = Fixture::new(Server::V4, "classic").await;
     let destination = fixture.destination().await;
     for content_type in [None, Some("application/avro")] {
         let mut event = event("e-1", "\0\u{2}avro");

@@ -47,8 +47,9 @@ async fn ready(side: &Channel, queue: &str) -> u32 {
 /// `return_one` in `rabbit_fifo.erl` of `rabbitmq/rabbitmq-server` v3.13.7 drops a message whose count
 /// exceeds the limit, and a count of 1 exceeds a limit of -1.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_queue_without_a_delivery_limit_keeps_requeued_messages_on_every_version() {
-    for server in Server::ALL {
+    for server in Server::all() {
         let (name, connect) = (unique("unlimited"), server.connect());
         let side = server.channel().await;
         let topology = topology(&name, Some(-1));
@@ -72,6 +73,7 @@ async fn a_queue_without_a_delivery_limit_keeps_requeued_messages_on_every_versi
 
 /// An earlier release created such queues. consign must still start, because only a consumer can empty them.
 #[tokio::test]
+#[ignore = "needs RabbitMQ 3 (--full)"]
 async fn an_existing_queue_that_drops_requeued_messages_is_an_error_and_the_fix_works() {
     let (name, server) = (unique("dropping"), Server::V3);
     let (connect, side) = (server.connect(), server.channel().await);
@@ -101,6 +103,7 @@ async fn an_existing_queue_that_drops_requeued_messages_is_an_error_and_the_fix_
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ 3 (--full)"]
 async fn no_finding_advises_a_negative_limit_where_that_drops_messages() {
     let (name, connect) = (unique("advice"), Server::V3.connect());
     let limited = topology(&name, Some(7)).consumed(&name, 10);
@@ -114,8 +117,9 @@ async fn no_finding_advises_a_negative_limit_where_that_drops_messages() {
 
 /// A queue declared without a limit on 3.x gets one after an upgrade. That must not prevent startup.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_limit_added_by_a_broker_upgrade_is_an_error_but_does_not_prevent_startup() {
-    for server in [Server::V4, Server::V43] {
+    for server in Server::all().filter(|&server| server != Server::V3) {
         let (name, connect) = (unique("upgraded"), server.connect());
         let side = server.channel().await;
         declare(&side, &name, None).await;
@@ -134,14 +138,11 @@ fn quorum_queues() -> Vec<(Server, FieldTable)> {
     let quorum = || FieldTable::new().with("x-queue-type", "quorum");
     let unlimited = || quorum().with("x-delivery-limit", -1);
     let limited = || quorum().with("x-delivery-limit", 20);
-    vec![
-        (Server::V3, quorum()),
-        (Server::V3, limited()),
-        (Server::V4, quorum()),
-        (Server::V4, unlimited()),
-        (Server::V43, quorum()),
-        (Server::V43, unlimited()),
-    ]
+    let queues = |server| match server {
+        Server::V3 => [(server, quorum()), (server, limited())],
+        Server::V4 | Server::V43 => [(server, quorum()), (server, unlimited())],
+    };
+    Server::all().flat_map(queues).collect()
 }
 
 async fn with_backlog(server: Server, arguments: FieldTable) -> Fixture {
@@ -155,6 +156,7 @@ async fn with_backlog(server: Server, arguments: FieldTable) -> Fixture {
 /// `rabbit_fifo.erl` of `rabbitmq/rabbitmq-server` v4.0.5, `handle_aux` of `#return{}`: without a delivery limit a nack puts a
 /// message behind the backlog.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_graceful_stop_leaves_the_backlog_in_its_order() {
     for (server, arguments) in quorum_queues() {
         let fixture = with_backlog(server, arguments.clone()).await;
@@ -180,6 +182,7 @@ async fn a_graceful_stop_leaves_the_backlog_in_its_order() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_source_that_is_dropped_leaves_the_backlog_in_its_order() {
     for (server, arguments) in quorum_queues() {
         let fixture = with_backlog(server, arguments.clone()).await;
@@ -197,6 +200,7 @@ async fn a_source_that_is_dropped_leaves_the_backlog_in_its_order() {
 
 /// Before 4.3 the broker counts every requeue, whatever its cause.
 #[tokio::test]
+#[ignore = "needs RabbitMQ 4.3 (--full)"]
 async fn graceful_stops_do_not_use_up_the_delivery_limit_from_4_3_on() {
     let arguments = FieldTable::new().with("x-queue-type", "quorum").with("x-delivery-limit", 1);
     let fixture = with_backlog(Server::V43, arguments).await;

@@ -9,10 +9,25 @@ use consign_core::time::Monotonic;
 use super::fixture::{Fixture, Server};
 use crate::events::{freeze, restart, route};
 
-consign_conformance::broker_suite!(quorum_on_3, RabbitMq, (Server::V3, "quorum"));
-consign_conformance::broker_suite!(classic_on_3, RabbitMq, (Server::V3, "classic"));
-consign_conformance::broker_suite!(quorum_on_4, RabbitMq, (Server::V4, "quorum"));
-consign_conformance::broker_suite!(classic_on_4, RabbitMq, (Server::V4, "classic"));
+consign_conformance::broker_suite!(
+    quorum_on_3,
+    RabbitMq,
+    (Server::V3, "quorum"),
+    ignore = "needs RabbitMQ 3 (--full)"
+);
+consign_conformance::broker_suite!(
+    classic_on_3,
+    RabbitMq,
+    (Server::V3, "classic"),
+    ignore = "needs RabbitMQ 3 (--full)"
+);
+consign_conformance::broker_suite!(quorum_on_4, RabbitMq, (Server::V4, "quorum"), ignore = "needs RabbitMQ");
+consign_conformance::broker_suite!(
+    classic_on_4,
+    RabbitMq,
+    (Server::V4, "classic"),
+    ignore = "needs RabbitMQ"
+);
 
 struct RabbitMq {
     fixture: Fixture,

@@ -76,8 +76,9 @@ fn errors(findings: &[Finding]) -> Vec<(&str, &str)> {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn an_applied_topology_matches_the_config_and_applying_again_changes_nothing() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let (names, connect) = (Names::new(), server.connect());
         let topology = names.topology();
 
@@ -96,8 +97,9 @@ async fn an_applied_topology_matches_the_config_and_applying_again_changes_nothi
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn apply_binds_so_that_messages_arrive() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let names = Names::new();
         names.topology().apply(&server.connect()).await.unwrap();
         let publisher = server.publisher().await;
@@ -113,8 +115,9 @@ async fn apply_binds_so_that_messages_arrive() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn checking_an_empty_broker_reports_everything_as_missing_and_creates_nothing() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let (names, connect) = (Names::new(), server.connect());
 
         let first = names.topology().check(&connect).await;
@@ -128,8 +131,9 @@ async fn checking_an_empty_broker_reports_everything_as_missing_and_creates_noth
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_queue_that_differs_is_named_with_the_argument_and_both_values() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let (name, connect, side) = (unique("differs"), server.connect(), server.channel().await);
         let existing = QueueDeclaration::durable(
             FieldTable::new().with("x-queue-type", "classic").with("x-max-length", 5),
@@ -158,8 +162,9 @@ async fn a_queue_that_differs_is_named_with_the_argument_and_both_values() {
 /// The finding says what happens to a message that keeps being requeued, and whether consign dead-letters it
 /// first.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn the_effective_delivery_limit_is_reported_with_its_consequences() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let (name, connect) = (unique("limit"), server.connect());
         let topology = topology_of(Queue::durable(&name, QueueKind::Quorum));
         topology.apply(&connect).await.unwrap();
@@ -181,8 +186,9 @@ async fn the_effective_delivery_limit_is_reported_with_its_consequences() {
 
 /// Queues declared by other programs often carry no explicit type.
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_classic_queue_that_was_declared_without_a_type_is_as_configured() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let (name, connect, side) = (unique("untyped"), server.connect(), server.channel().await);
         side.queue_declare(&name, &QueueDeclaration::durable(FieldTable::new())).await.unwrap();
         let topology = topology_of(Queue::durable(&name, QueueKind::Classic));
@@ -197,8 +203,9 @@ async fn a_classic_queue_that_was_declared_without_a_type_is_as_configured() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn an_exchange_of_another_type_differs() {
-    for server in Server::BOTH {
+    for server in Server::before_4_3() {
         let (name, connect, side) = (unique("kind"), server.connect(), server.channel().await);
         let exchange =
             |kind| Topology { exchanges: vec![Exchange::durable(&name, kind)], queues: Vec::new() };
@@ -213,6 +220,7 @@ async fn an_exchange_of_another_type_differs() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_dead_letter_exchange_that_does_not_exist_is_an_error() {
     let (name, connect) = (unique("dead-end"), Server::V4.connect());
     let queue =
@@ -224,6 +232,7 @@ async fn a_dead_letter_exchange_that_does_not_exist_is_an_error() {
 }
 
 #[tokio::test]
+#[ignore = "needs RabbitMQ"]
 async fn a_broker_that_cannot_be_reached_is_a_finding_without_the_password() {
     let connect = ConnectOptions { password: "s3cret".to_owned(), ..Server::V4.connect() };
 

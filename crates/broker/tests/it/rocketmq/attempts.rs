@@ -46,6 +46,7 @@ async fn counted_after_a_stop(mode: Mode, ordered: bool) -> [u32; MESSAGES + 1] 
 /// Otherwise restarts would use up the attempts, and the first real failure would dead-letter the message.
 /// The broker does not count messages returned as suspended (`PopReviveService` of apache/rocketmq).
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn stopping_a_consumer_uses_no_attempt_of_untried_messages() {
     let counts = counted_after_a_stop(Mode::Local, false).await;
 
@@ -54,6 +55,7 @@ async fn stopping_a_consumer_uses_no_attempt_of_untried_messages() {
 
 /// A proxy in cluster mode uses a different request to return a message to its broker.
 #[tokio::test]
+#[ignore = "needs a second RocketMQ proxy (--full)"]
 async fn stopping_a_consumer_uses_no_attempt_in_cluster_mode() {
     let counts = counted_after_a_stop(Mode::Cluster, false).await;
 
@@ -62,6 +64,7 @@ async fn stopping_a_consumer_uses_no_attempt_in_cluster_mode() {
 
 /// A limitation documented in docs/guides/rocketmq.md (`ChangeInvisibleTimeProcessor` of apache/rocketmq).
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn an_ordered_group_counts_untried_messages_of_a_stopped_consumer() {
     let counts = counted_after_a_stop(Mode::Local, true).await;
 

@@ -71,6 +71,7 @@ async fn assert_silent(source: &mut RocketMqSource) {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_message_arrives_unchanged_and_is_not_redelivered_after_its_ack() {
     let world = World::new(false).await;
     world.publish(event("e-1", r#"{"amount": 5}"#)).await;
@@ -94,6 +95,7 @@ async fn a_message_arrives_unchanged_and_is_not_redelivered_after_its_ack() {
 /// apache/rocketmq-clients#951, apache/rocketmq#9583: the source extends the invisible time and acknowledges
 /// with the new receipt handle.
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_slow_handler_keeps_its_message_beyond_the_invisible_time() {
     let world = World::new(false).await;
     world.publish(event("slow", "{}")).await;
@@ -111,6 +113,7 @@ async fn a_slow_handler_keeps_its_message_beyond_the_invisible_time() {
 /// apache/rocketmq#9170: the SDKs do not recover from this. Receipt handles belong to messages, so they stay
 /// valid across connections.
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_source_survives_lost_connections_and_its_receipts_stay_valid() {
     let world = World::new(false).await;
     let mut options = world.options();
@@ -134,6 +137,7 @@ async fn a_source_survives_lost_connections_and_its_receipts_stay_valid() {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn an_ordered_group_keeps_its_order_around_a_message_that_fails() {
     let world = World::new(true).await;
     let of = |aggregate: &str, step: u32| Event {
@@ -169,6 +173,7 @@ async fn an_ordered_group_keeps_its_order_around_a_message_that_fails() {
 
 /// apache/rocketmq#8154: an unordered consumer group delivers concurrently, whatever the topic's type.
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn an_ordered_source_takes_nothing_from_a_group_that_the_broker_does_not_order() {
     let mut world = World::new(false).await;
     world.publish(event("e-1", "{}")).await;
@@ -182,6 +187,7 @@ async fn an_ordered_source_takes_nothing_from_a_group_that_the_broker_does_not_o
 
 /// All members of a consumer group must use the same filter.
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_source_takes_the_tags_of_its_filter() {
     let world = World::new(false).await;
     for (id, kind) in [("paid", "OrderPaid"), ("created", "OrderCreated"), ("closed", "OrderClosed")] {
@@ -199,10 +205,13 @@ async fn a_source_takes_the_tags_of_its_filter() {
     }
     seen.sort();
     assert_eq!(seen, ["closed", "paid"]);
-    assert_silent(&mut source).await;
+    // The third message is already stored, so one more poll would return it.
+    let third = tokio::time::timeout(INVISIBLE, source.next()).await;
+    assert!(third.is_err(), "a message with another tag was delivered");
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_dead_letter_is_recorded_and_moved_to_the_groups_dead_letter_topic() {
     let world = World::new(false).await;
     world.publish(event("poison", "not json")).await;
@@ -224,6 +233,7 @@ async fn a_dead_letter_is_recorded_and_moved_to_the_groups_dead_letter_topic() {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_message_beyond_its_groups_attempts_goes_to_the_dead_letter_topic() {
     let world = World::new(false).await;
     let Fixture { admin, master, reader, .. } = &world.fixture;
@@ -236,13 +246,16 @@ async fn a_message_beyond_its_groups_attempts_goes_to_the_dead_letter_topic() {
         retry(delivery, Duration::from_millis(10)).await.unwrap();
     }
 
-    assert_silent(&mut source).await;
     let topic = format!("%DLQ%{}", world.group);
-    eventually("the dead letter", || async {
+    let moved = eventually("the dead letter", || async {
         let pulled = admin.pull(master, reader, &topic, 0, 0, 32).await;
         pulled.is_ok_and(|pulled| pulled.messages.len() == 1)
-    })
-    .await;
+    });
+    // The proxy moves the message when a poll would return it for the third time.
+    tokio::select! {
+        () = moved => {}
+        _ = source.next() => panic!("the message was delivered beyond its attempts"),
+    }
     let group = Group { name: world.group.clone(), ordered: false, retries: 1, subscriptions: Vec::new() };
     let topology = Topology { groups: vec![group], ..Topology::default() };
     let reported = async || {

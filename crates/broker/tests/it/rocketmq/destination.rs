@@ -44,6 +44,7 @@ fn ids(stored: &[StoredMessage]) -> Vec<&str> {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_message_is_stored_under_the_events_id_with_its_keys_tag_and_properties() {
     let fixture = Fixture::new(TopicKind::Normal).await;
     let destination = fixture.destination().await;
@@ -75,6 +76,7 @@ async fn a_message_is_stored_under_the_events_id_with_its_keys_tag_and_propertie
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn many_publishes_at_once_share_requests_and_each_is_stored_once() {
     let fixture = Arc::new(Fixture::new(TopicKind::Normal).await);
     let destination = Arc::new(fixture.destination().await);
@@ -95,6 +97,7 @@ async fn many_publishes_at_once_share_requests_and_each_is_stored_once() {
 /// apache/rocketmq#9595, #8546: a missing topic is not the message's fault and must not affect other
 /// messages.
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_missing_topic_is_unroutable_and_other_messages_are_confirmed() {
     let fixture = Arc::new(Fixture::new(TopicKind::Normal).await);
     let destination = Arc::new(fixture.destination().await);
@@ -114,6 +117,7 @@ async fn a_missing_topic_is_unroutable_and_other_messages_are_confirmed() {
 
 /// The topic is misconfigured, so the backlog must not be dead-lettered.
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_topic_of_another_type_is_unroutable_for_each_message() {
     let fixture = Arc::new(Fixture::new(TopicKind::Fifo).await);
     let destination = Arc::new(fixture.destination().await);
@@ -130,6 +134,7 @@ async fn a_topic_of_another_type_is_unroutable_for_each_message() {
 
 /// apache/rocketmq#10924: a batch ignores the message groups of its messages.
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn messages_of_one_aggregate_are_stored_in_their_order_in_one_queue() {
     const AGGREGATES: usize = 8;
     const STEPS: usize = 12;
@@ -169,6 +174,7 @@ async fn messages_of_one_aggregate_are_stored_in_their_order_in_one_queue() {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn messages_behind_an_unconfirmed_one_in_their_group_are_not_sent() {
     let fixture = Arc::new(Fixture::new(TopicKind::Fifo).await);
     let options = DestinationOptions {
@@ -190,6 +196,7 @@ async fn messages_behind_an_unconfirmed_one_in_their_group_are_not_sent() {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_delayed_message_waits_in_the_broker_and_a_delay_beyond_its_limit_is_unroutable() {
     let fixture = Fixture::new(TopicKind::Delay).await;
     let with = |message_type| DestinationOptions { message_type, ..fixture.options() };
@@ -211,6 +218,7 @@ async fn a_delayed_message_waits_in_the_broker_and_a_delay_beyond_its_limit_is_u
 
 /// apache/rocketmq-clients#872: the peer disappears without closing the connection.
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn an_unresponsive_connection_is_replaced() {
     let fixture = Fixture::new(TopicKind::Normal).await;
     let mut options = fixture.options();
@@ -232,6 +240,7 @@ async fn an_unresponsive_connection_is_replaced() {
 
 /// The client's limits must match the server's.
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn the_largest_body_and_the_most_properties_are_accepted() {
     let fixture = Fixture::new(TopicKind::Normal).await;
     let destination = fixture.destination().await;
@@ -258,6 +267,7 @@ async fn the_largest_body_and_the_most_properties_are_accepted() {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn an_empty_payload_is_rejected_or_stored_as_a_placeholder_byte() {
     let fixture = Fixture::new(TopicKind::Normal).await;
     let strict = fixture.destination().await;
@@ -275,6 +285,7 @@ async fn an_empty_payload_is_rejected_or_stored_as_a_placeholder_byte() {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn names_that_rocketmq_would_split_or_trim_stay_whole() {
     let fixture = Fixture::new(TopicKind::Normal).await;
     let destination = fixture.destination().await;

@@ -34,11 +34,13 @@ async fn a_group_made_late_is_consumed_at_once(mode: Mode) {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn an_ordered_group_made_after_its_consumer_is_consumed_at_once() {
     a_group_made_late_is_consumed_at_once(Mode::Local).await;
 }
 
 #[tokio::test]
+#[ignore = "needs a second RocketMQ proxy (--full)"]
 async fn an_ordered_group_made_after_its_consumer_is_consumed_at_once_in_cluster_mode() {
     a_group_made_late_is_consumed_at_once(Mode::Cluster).await;
 }
@@ -46,6 +48,7 @@ async fn an_ordered_group_made_after_its_consumer_is_consumed_at_once_in_cluster
 /// The config rejects such pairs of groups (`KeyBuilder` of apache/rocketmq): `%RETRY%a_b_c` is the retry
 /// topic of group `a` for topic `b_c`, and also of group `a_b` for topic `c`.
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn a_failed_message_reaches_another_group_whose_retry_topic_has_the_same_name() {
     let fixture = Fixture::new(TopicKind::Normal).await;
     let (short, long) = (fixture.topic.clone(), format!("b_{}", fixture.topic));
@@ -75,6 +78,7 @@ async fn a_failed_message_reaches_another_group_whose_retry_topic_has_the_same_n
 /// `EndTransactionProcessor` silently rejects commits from a host whose clock is a minute behind.
 #[tokio::test]
 #[expect(clippy::disallowed_methods, reason = "a message carries its producer's timestamp")]
+#[ignore = "needs RocketMQ"]
 async fn a_producer_clock_that_is_behind_is_reported_until_it_is_corrected() {
     let fixture = Fixture::new(TopicKind::Transaction).await;
     let topic = Topic { name: fixture.topic.clone(), kind: TopicKind::Transaction, queues: QUEUES };

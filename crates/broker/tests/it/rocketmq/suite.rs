@@ -14,10 +14,25 @@ use super::consumer::World;
 use super::{Mode, unique};
 use crate::events::{freeze, restart, route};
 
-consign_conformance::broker_suite!(on_5, RocketMq, (Mode::Local, UNORDERED));
-consign_conformance::broker_suite!(in_order_on_5, RocketMq, (Mode::Local, ORDERED));
-consign_conformance::broker_suite!(on_5_in_cluster_mode, RocketMq, (Mode::Cluster, UNORDERED));
-consign_conformance::broker_suite!(in_order_on_5_in_cluster_mode, RocketMq, (Mode::Cluster, ORDERED));
+consign_conformance::broker_suite!(on_5, RocketMq, (Mode::Local, UNORDERED), ignore = "needs RocketMQ");
+consign_conformance::broker_suite!(
+    in_order_on_5,
+    RocketMq,
+    (Mode::Local, ORDERED),
+    ignore = "needs RocketMQ"
+);
+consign_conformance::broker_suite!(
+    on_5_in_cluster_mode,
+    RocketMq,
+    (Mode::Cluster, UNORDERED),
+    ignore = "needs a second RocketMQ proxy (--full)"
+);
+consign_conformance::broker_suite!(
+    in_order_on_5_in_cluster_mode,
+    RocketMq,
+    (Mode::Cluster, ORDERED),
+    ignore = "needs a second RocketMQ proxy (--full)"
+);
 
 const ORDERED: bool = true;
 const UNORDERED: bool = false;

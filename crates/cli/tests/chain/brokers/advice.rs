@@ -1,5 +1,7 @@
 //! Test cases that provoke a RabbitMQ topology finding, follow its fix, and check that the finding is gone.
 
+use consign_testkit::servers::rabbitmq_variables;
+
 use super::{Site, V3, V4, V43};
 
 pub const ALL: &[&str] = &[V3, V4, V43];
@@ -102,10 +104,12 @@ impl Advice {
     }
 }
 
+/// Runs each case on those of its servers that this run has.
 pub async fn follow_all(advice: &[Advice]) {
     let mut failures = Vec::new();
+    assert!(advice.iter().any(|advice| advice.on.contains(&V4)), "without --full, no case would run");
     for advice in advice {
-        for server in advice.on {
+        for server in advice.on.iter().filter(|server| rabbitmq_variables().contains(server)) {
             failures.extend(advice.follow(server).await);
         }
     }

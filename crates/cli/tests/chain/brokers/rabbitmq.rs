@@ -1,17 +1,17 @@
 //! Fixes for RabbitMQ connection failures, and for objects that other applications declared.
 
 use consign_amqp::{Connection, ExchangeDeclaration, FieldTable, QueueDeclaration};
-use consign_testkit::servers::closed_port;
+use consign_testkit::servers::{closed_port, rabbitmq_variables};
 
-use super::{Site, V3, V4, V43};
+use super::{Site, V3, V4};
 use crate::harness::environment;
 
-const ALL: [&str; 3] = [V3, V4, V43];
 /// A topology without a finding.
 const PLAIN: &str = r#"queue = [{ name = "NAME-tasks", delivery_limit = -1 }]"#;
 
 /// Both `topology check` and `topology apply` name the fix for each kind of connection failure.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
 async fn an_unreachable_broker_is_reached_after_the_fix() {
     let site = Site::on(V4);
     let (scheme_and_user, address) = site.url.split_once('@').unwrap();
@@ -39,6 +39,7 @@ async fn an_unreachable_broker_is_reached_after_the_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
 async fn a_broker_with_a_private_ca_is_reached_after_the_fix() {
     let (site, authority) = (Site::on("CONSIGN_TEST_RABBITMQ4_TLS_URL"), environment("CONSIGN_TEST_TLS_CA"));
 
@@ -52,6 +53,7 @@ async fn a_broker_with_a_private_ca_is_reached_after_the_fix() {
 
 /// RabbitMQ's own tools give the timeout in milliseconds.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
 async fn the_fix_converts_a_timeout_from_milliseconds_to_seconds() {
     let site = Site::on(V4);
     let checked = |timeout: &str| {
@@ -65,9 +67,10 @@ async fn the_fix_converts_a_timeout_from_milliseconds_to_seconds() {
 
 /// Covers an exclusive queue, a server-named queue and an auto-delete queue.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
 async fn queues_of_other_programs_can_be_used_after_the_fix() {
     const FIX: &str = "ask its owner to declare it without exclusive";
-    for server in ALL {
+    for &server in rabbitmq_variables() {
         let site = Site::on(server);
         let owner = Connection::open(&site.url.parse().unwrap()).await.unwrap();
         let channel = owner.open_channel().await.unwrap();
@@ -107,6 +110,7 @@ async fn queues_of_other_programs_can_be_used_after_the_fix() {
 
 /// Before RabbitMQ 4.0, a delivery limit of -1 drops a message at its first requeue, e.g. after a downgrade.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ 3 (--full)"]
 async fn the_fix_replaces_a_queue_that_drops_requeued_messages() {
     let site = Site::on(V3);
     let arguments = FieldTable::new().with("x-queue-type", "quorum").with("x-delivery-limit", -1);
@@ -126,6 +130,7 @@ async fn the_fix_replaces_a_queue_that_drops_requeued_messages() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
 async fn a_rejected_topology_is_applied_after_the_fix() {
     let others = r#"queue = [{ name = "NAME-tasks", external = true }]"#;
     let elsewhere = r##"
@@ -135,7 +140,7 @@ async fn a_rejected_topology_is_applied_after_the_fix() {
         bindings = [{ exchange = "NAME-other", key = "#" }]
     "##;
     let reserved = r#"queue = [{ name = "amq.NAME", delivery_limit = -1 }]"#;
-    for server in ALL {
+    for &server in rabbitmq_variables() {
         for (wrong, says, right) in [
             (others, "remove external = true and run consign topology apply", PLAIN.to_owned()),
             (
@@ -161,8 +166,9 @@ async fn a_rejected_topology_is_applied_after_the_fix() {
 
 /// An auto-delete exchange must be declared by the application that owns it.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
 async fn the_fix_marks_an_auto_delete_exchange_as_external() {
-    for server in ALL {
+    for &server in rabbitmq_variables() {
         let site = Site::on(server);
         let fleeting = ExchangeDeclaration { auto_delete: true, ..ExchangeDeclaration::durable("topic") };
         site.channel().await.exchange_declare(&format!("{}-orders", site.name), &fleeting).await.unwrap();

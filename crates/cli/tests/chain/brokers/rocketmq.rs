@@ -111,6 +111,7 @@ async fn mqadmin(fix: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RocketMQ"]
 async fn topics_and_groups_are_made_as_the_fix_says() {
     let site = site();
 
@@ -126,6 +127,7 @@ async fn topics_and_groups_are_made_as_the_fix_says() {
 
 /// `mqadmin` resets every omitted option to its default, so the fix must name all options that matter.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RocketMQ"]
 async fn a_group_is_as_configured_after_the_command_of_each_fix() {
     let site = site();
     site.made(FIFO).await;
@@ -158,6 +160,7 @@ async fn a_group_is_as_configured_after_the_command_of_each_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RocketMQ"]
 async fn a_topic_is_as_configured_after_the_command_of_each_fix() {
     let site = site();
     site.made(FIFO).await;
@@ -185,6 +188,7 @@ async fn a_topic_is_as_configured_after_the_command_of_each_fix() {
 
 /// A broker accepts mixed-type topics only with `enableMixedMessageType`.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RocketMQ"]
 async fn a_rejected_topic_is_created_after_the_fix() {
     let site = site();
     let mixed = FIFO.replace("fifo", "mixed");
@@ -197,6 +201,7 @@ async fn a_rejected_topic_is_created_after_the_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a second RocketMQ proxy (--full)"]
 async fn fixes_make_the_cluster_visible_and_reachable() {
     let site = site();
     let (proxy, closed) = (environment("CONSIGN_TEST_ROCKETMQPROXY_REMOTING"), closed_port());
@@ -220,6 +225,7 @@ async fn fixes_make_the_cluster_visible_and_reachable() {
 
 /// These findings come from the config alone, without a request to the cluster.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RocketMQ"]
 async fn fixes_correct_rocketmq_config_errors() {
     let site = site();
     let plain = site.url.replace("rocketmq://", "");

@@ -5,6 +5,7 @@ use crate::harness::{Child, World, succeed, text};
 use crate::post::{SOON, must};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_process_without_its_rabbitmq_topology_works_after_the_fix() {
     let world = World::migrated().await;
     let config = world.config().write("consign.toml");
@@ -23,6 +24,7 @@ async fn a_process_without_its_rabbitmq_topology_works_after_the_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, RabbitMQ and RocketMQ"]
 async fn a_process_without_its_rocketmq_topology_works_after_the_fix() {
     const FIX: &str = "if the topic or the group is missing, run consign topology apply";
     let on_start =

@@ -7,6 +7,7 @@ use crate::harness::{Broker, World, assert_contains, connect, url};
 use crate::post::{must, run, set_up, write};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn doctor_passes_a_correct_setup() {
     let world = World::migrated().await;
     let config = points_config(&world);
@@ -32,6 +33,7 @@ async fn doctor_passes_a_correct_setup() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn doctor_reports_risks_of_loss_or_duplicates_with_fixes() {
     let world = World::migrated().await;
     let good = points(&world, &url(Broker::RabbitMq));
@@ -73,6 +75,7 @@ async fn doctor_reports_risks_of_loss_or_duplicates_with_fixes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn topology_is_applied_checked_and_its_differences_are_named() {
     let world = World::unmigrated().await;
     let name = world.name.clone();

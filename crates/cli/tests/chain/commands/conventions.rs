@@ -16,6 +16,7 @@ fn bash(folder: &Path, script: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs bash and util-linux's script"]
 fn commands_behave_as_shell_users_expect() {
     let folder = tempfile::tempdir().unwrap();
     // `script` runs a command on a terminal.

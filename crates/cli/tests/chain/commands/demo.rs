@@ -1,19 +1,43 @@
 //! `consign demo`, with a fixed number of events and with `--serve`.
 
+use std::convert::Infallible;
+use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use consign_testkit::process::{Process, Signal};
 use consign_testkit::waiting::{PATIENCE, wait_for, wait_until};
-use sqlx::SqlitePool;
+use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
+use tokio::task::spawn_blocking;
 
 use super::json;
 use crate::harness::{assert_contains, text};
 use crate::post::call;
 use crate::web::Client;
 
+/// Makes the queue's leases run out five times as fast. Those of a killed consumer would last half a minute.
+async fn shorten_leases(queue: &Path) -> Infallible {
+    let pool = SqlitePool::connect_lazy_with(SqliteConnectOptions::new().filename(queue));
+    let update = "UPDATE consign_queue_message SET locked_until = locked_until - 4000 WHERE locked_until > 0";
+    let mut seconds = tokio::time::interval(Duration::from_secs(1));
+    loop {
+        seconds.tick().await;
+        // This fails until the demo has created the queue.
+        let _ = sqlx::query(update).execute(&pool).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_demo_applies_each_event_once_while_its_processes_are_killed() {
-    let output = tokio::task::spawn_blocking(|| call(&["demo", "--events", "300", "--json"])).await.unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("demo");
+    let queue = path.join("queue.db");
+
+    let demo = spawn_blocking(move || call(&["demo", "--events", "300", "--json", "--dir", text(&path)]));
+    let output = tokio::select! {
+        output = demo => output.unwrap(),
+        never = shorten_leases(&queue) => match never {},
+    };
 
     assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
     let document = json(&output);
@@ -26,9 +50,16 @@ async fn the_demo_applies_each_event_once_while_its_processes_are_killed() {
 }
 
 /// Returns the number of processes that have `argument` on their command line.
+#[cfg(target_os = "linux")]
 fn processes_with(argument: &str) -> usize {
     let lines = std::fs::read_dir("/proc").unwrap().flatten().map(|entry| entry.path().join("cmdline"));
     lines.filter(|path| std::fs::read_to_string(path).is_ok_and(|line| line.contains(argument))).count()
+}
+
+#[cfg(not(target_os = "linux"))]
+fn processes_with(argument: &str) -> usize {
+    let lines = consign_testkit::process::output(Command::new("ps").args(["-Aww", "-o", "args"])).unwrap();
+    lines.lines().filter(|line| line.contains(argument)).count()
 }
 
 #[tokio::test(flavor = "multi_thread")]

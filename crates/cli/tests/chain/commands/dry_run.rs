@@ -23,6 +23,7 @@ fn line<'a>(document: &'a Value, subject: &str) -> &'a Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn check_passes_a_correct_setup_and_consumes_nothing() {
     let world = World::migrated().await;
     let text = points(&world, &url(Broker::RabbitMq)).replace(
@@ -46,6 +47,7 @@ async fn check_passes_a_correct_setup_and_consumes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn check_reports_consumer_errors_with_fixes() {
     let world = World::migrated().await;
     let good = points(&world, &url(Broker::RabbitMq));
@@ -89,6 +91,7 @@ async fn check_reports_consumer_errors_with_fixes() {
 
 /// Brokers do not report their message size limit, so only a limit in the config can be checked.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn check_warns_if_messages_can_exceed_the_database_packet_limit() {
     let world = World::migrated().await;
     let text = points(&world, &url(Broker::RabbitMq));
@@ -113,6 +116,7 @@ fn dry_run(world: &World, config: &Path, payload: &str, more: &[&str]) -> Ended 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn dry_run_shows_what_a_message_would_do_and_leaves_no_trace() {
     let world = World::migrated().await;
     // A dry run needs no broker, so the URL names a closed port.
@@ -134,6 +138,7 @@ async fn dry_run_shows_what_a_message_would_do_and_leaves_no_trace() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn dry_run_distinguishes_duplicates_conflicts_and_failures() {
     let world = World::migrated().await;
     let config = write(&world, "points.toml", &points(&world, "amqp://guest@127.0.0.1:1/%2f"));
@@ -165,6 +170,7 @@ async fn dry_run_distinguishes_duplicates_conflicts_and_failures() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn dry_run_evaluates_the_guard() {
     let world = World::migrated().await;
     let text = format!(

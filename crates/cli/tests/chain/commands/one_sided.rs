@@ -36,6 +36,7 @@ fn complaints(config: &Path) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn the_unused_side_has_no_findings_on_mysql() {
     // The expected findings concern the test account's privileges and the JSON payload column.
     for (half, own) in

@@ -2,25 +2,19 @@
 
 use std::time::Duration;
 
-use tokio::net::TcpSocket;
+use consign_testkit::servers::closed_port;
 
 use super::{findings, json, points, points_config};
 use crate::harness::{Broker, Child, World, proxied, url};
 use crate::post::{SOON, catch_all, must, run, write};
 
-/// Returns a port on which nothing listens, and the socket that reserves it.
-fn closed_port() -> (u16, TcpSocket) {
-    let socket = TcpSocket::new_v4().unwrap();
-    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
-    (socket.local_addr().unwrap().port(), socket)
-}
-
 /// wagslane/go-rabbitmq#190, redpanda-data/connect#111: error messages contained URLs with passwords.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn errors_never_contain_passwords() {
     const PASSWORDS: [&str; 4] = ["s3cr3t", "hunter%2", "hunter2", "t0psecret"];
     let world = World::unmigrated().await;
-    let (port, _kept) = closed_port();
+    let port = closed_port();
     let store = world.store_url();
     let broker = url(Broker::RabbitMq);
     let at = |url: &str| url.split_once('@').unwrap().1.to_owned();
@@ -73,9 +67,10 @@ async fn errors_never_contain_passwords() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn an_unavailable_database_fails_the_command_with_a_clear_error() {
     let world = World::unmigrated().await;
-    let (port, _kept) = closed_port();
+    let port = closed_port();
     let text = points(&world, &url(Broker::RabbitMq))
         .replace(&world.store_url(), &format!("mysql://root@127.0.0.1:{port}/points"));
     let config = write(&world, "away.toml", &text);
@@ -101,6 +96,7 @@ async fn an_unavailable_database_fails_the_command_with_a_clear_error() {
 
 /// A locked table simulates a table that is too large to count, because both queries time out.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn status_names_a_count_that_timed_out_and_shows_the_others() {
     let world = World::migrated().await;
     let config = points_config(&world);
@@ -122,9 +118,10 @@ async fn status_names_a_count_that_timed_out_and_shows_the_others() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn an_unavailable_broker_fails_checks_but_not_status() {
     let world = World::migrated().await;
-    let (port, _kept) = closed_port();
+    let port = closed_port();
     let config =
         write(&world, "away.toml", &points(&world, &format!("amqp://guest:guest@127.0.0.1:{port}/%2f")));
     must(&["migrate"], &config);
@@ -136,9 +133,10 @@ async fn an_unavailable_broker_fails_checks_but_not_status() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_relay_logs_a_broker_outage_and_counts_no_attempts() {
     let world = World::migrated().await;
-    let (port, _kept) = closed_port();
+    let port = closed_port();
     let away = write(
         &world,
         "away.toml",
@@ -179,6 +177,7 @@ async fn a_relay_logs_a_broker_outage_and_counts_no_attempts() {
 
 /// If the relay exited while the database is starting, it would stay down without a supervisor.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_relay_waits_for_a_database_that_starts_late() {
     let world = World::migrated().await;
     let (store, through) = proxied(&world.store_url()).await;

@@ -96,7 +96,7 @@ impl Child {
         assert!(self.wait(deadline).await.success(), "{}", self.log());
     }
 
-    /// Waits until the log contains `text`.
+    /// Waits until the log contains `text`. Use this only to test the log, or if no table or endpoint can answer.
     pub async fn until_logged(&self, deadline: Duration, text: &str) {
         let logged = poll(deadline, 10 * QUICKLY, async || self.log().contains(text).then_some(())).await;
         assert!(logged.is_some(), "consign did not log {text:?} within {deadline:?}");
@@ -107,15 +107,5 @@ impl Child {
         let found = || self.log().lines().filter(|line| parts.iter().all(|part| line.contains(part))).count();
         poll(deadline, 10 * QUICKLY, async || (found() >= count).then_some(())).await;
         assert_eq!(found(), count, "log lines with {parts:?}:\n{}", self.log());
-    }
-
-    /// Waits until the process logs that it is running.
-    pub async fn ready(&mut self) {
-        let started = poll(Duration::from_secs(20), QUICKLY, async || {
-            let ready = self.log().contains(" running ");
-            assert!(ready || self.is_running(), "consign exited during startup");
-            ready.then_some(())
-        });
-        started.await.expect("consign did not start in time");
     }
 }

@@ -47,6 +47,7 @@ const ENVELOPES: [Envelope; 3] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_message_in_another_frameworks_envelope_is_applied_once() {
     let world = World::migrated_on(Broker::RabbitMq4).await;
     let (name, broker) = (&world.name, url(Broker::RabbitMq4));

@@ -64,6 +64,7 @@ fn json(arguments: &[&str], config: &std::path::Path) -> Value {
 
 /// beyond-sw-camp/be18-fin-jelly-queuein-be and lorenzoranucci/tor.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn binary_and_integer_ids_are_published_and_accepted_in_text_form() {
     let world = World::unmigrated().await;
     world.run(TABLES).await;

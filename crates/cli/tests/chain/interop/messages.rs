@@ -46,7 +46,7 @@ impl Story {
     }
 
     fn start(&self) -> Child {
-        Child::start("consume", &self.config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")])
+        Child::monitored("consume", &self.config, &[])
     }
 
     /// Publishes a message without a message id, as Spring and PHP clients do.
@@ -72,6 +72,7 @@ fn paid(order: u32, at: &str) -> Vec<u8> {
 /// - A byte-order mark: rabbitmq/rabbitmq-server#13748, Particular/NServiceBus#3050.
 /// - An upsert that MySQL counts as two rows.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn ordinary_messages_of_other_producers_are_applied_once_each() {
     let story = Story::new().await;
     let marked = |body: Vec<u8>| [&b"\xef\xbb\xbf"[..], &body].concat();
@@ -103,7 +104,7 @@ async fn ordinary_messages_of_other_producers_are_applied_once_each() {
         story.send(copy).await;
     }
 
-    consumer.until_lines(SOON, &["processed=Duplicate"], copies.len()).await;
+    consumer.until_deliveries("duplicate", copies.len()).await;
     assert_eq!(story.world.number("SELECT amount FROM balance").await, 50);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_conflict").await, 0);
     assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
@@ -112,6 +113,7 @@ async fn ordinary_messages_of_other_producers_are_applied_once_each() {
 
 /// rabbitmq/rabbitmq-amqp-dotnet-client#115, Workable/rabbit-queue#75.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn unreadable_messages_are_dead_lettered_with_a_specific_reason() {
     let story = Story::new().await;
     let plain = paid(1, "2026-11-30T08:15Z");
@@ -146,6 +148,7 @@ async fn unreadable_messages_are_dead_lettered_with_a_specific_reason() {
 
 /// debezium/debezium-server#13, apache/flink-cdc#1177. The consumer skips delete events.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_skipped_message_is_not_dead_lettered() {
     const DELETED: &[u8] = br#"{"orderId":1,"op":"d","after":null}"#;
     let story = Story::new().await;
@@ -163,6 +166,7 @@ async fn a_skipped_message_is_not_dead_lettered() {
 
 /// MySQL counts an updated row of an upsert twice, so the count of a multi-row upsert is ambiguous.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn an_ambiguous_row_count_is_reported_until_expect_rows_is_a_lower_bound() {
     let story = Story::new().await;
     let text = std::fs::read_to_string(&story.config).unwrap();

@@ -7,6 +7,7 @@ use crate::post::{Post, SOON, beginning, must, write};
 
 /// rabbitmq/rabbitmq-server#1061, celery/celery#9867: messages looped forever or were lost in such a loop.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn failed_deliveries_are_parked_and_never_enter_the_retry_queue() {
     // With this TTL, any message that enters the retry queue is still there when the test ends.
     const HOUR: i32 = 3_600_000;

@@ -15,6 +15,7 @@ const GHOST: &str = "DROP TABLE outbox_event;
 
 /// `TryGhost/Ghost#25286`, `#30691`.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn rows_with_a_custom_status_are_reported_until_it_is_mapped() {
     let world = World::unmigrated().await;
     world.run(GHOST).await;
@@ -46,6 +47,7 @@ async fn rows_with_a_custom_status_are_reported_until_it_is_mapped() {
 
 /// Without the index, each claim sorts the whole backlog. The relay must warn about that, as `doctor` does.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_relay_says_that_its_table_lacks_the_index() {
     let world = World::unmigrated().await;
     world.run("ALTER TABLE outbox_event DROP KEY idx_pending").await;
@@ -74,6 +76,7 @@ const PARTITIONED: &str = "DROP TABLE outbox_event;
 
 /// Particular/NServiceBus.NHibernate#319.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_partitioned_outbox_works_and_survives_a_dropped_partition() {
     let world = World::unmigrated().await;
     world.run(PARTITIONED).await;

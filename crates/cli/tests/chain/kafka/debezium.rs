@@ -21,6 +21,7 @@ async fn shop(changes: &[(&str, &str)]) -> Shop {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
 async fn the_example_publishes_the_record_that_its_readme_shows() {
     let shop = shop(&[]).await;
     let mut program = shop.start().await;
@@ -36,6 +37,7 @@ async fn the_example_publishes_the_record_that_its_readme_shows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
 async fn a_column_chooses_the_partition_and_an_event_for_a_missing_partition_fails() {
     let format = "tombstone_on_empty_payload = true\npartition_header = 'eventType'";
     let shop = shop(&[("expand_json_payload = true", format)]).await;

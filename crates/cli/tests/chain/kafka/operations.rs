@@ -13,6 +13,7 @@ const EXTERNAL: &str =
     "[[consumer]]\nname = 'billing'\nsource = \"points\"\ngroup = \"points-sms\"\nexternal = true";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
 async fn an_operator_sees_the_lag_finds_a_record_skips_it_and_accepts_a_loss() {
     let second = &EXAMPLE[EXAMPLE.rfind("[[consumer]]").unwrap()..];
     let shop = Shop::new(&[(second, EXTERNAL), ("partitions = 3", "partitions = 1")]).await;

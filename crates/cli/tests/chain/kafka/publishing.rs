@@ -26,6 +26,7 @@ async fn append(shop: &Shop, prefix: &str, bytes: usize) {
 
 /// <https://github.com/abpframework/abp/issues/24340>
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
 async fn no_event_is_sent_during_an_outage_and_all_arrive_after_it() {
     let (proxy, url) = proxied(&environment("CONSIGN_TEST_KAFKA_URL")).await;
     let shop = without_consumers(("kafka://127.0.0.1:23092", &url)).await;
@@ -37,7 +38,7 @@ async fn no_event_is_sent_during_an_outage_and_all_arrive_after_it() {
     proxy.cut(Cut::Reset);
     append(&shop, "during", 1).await;
 
-    program.until_logged(PATIENCE, "lost the connection to Kafka").await;
+    program.until_destination_unavailable().await;
     assert_eq!(shop.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'").await, 20);
     proxy.heal();
     shop.until(PATIENCE, SENT_AT_FIRST_ATTEMPT, 40).await;
@@ -48,6 +49,7 @@ async fn no_event_is_sent_during_an_outage_and_all_arrive_after_it() {
 /// <https://github.com/logstash-plugins/logstash-output-kafka/issues/190>. The client allows the size, so the
 /// broker has to reject the record.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
 async fn an_oversized_event_alone_is_dead_and_its_neighbours_lose_no_attempt() {
     let shop = without_consumers(("type = \"kafka\"", "type = \"kafka\"\nmessage_bytes_max = 2000000")).await;
     let mut program = shop.start().await;

@@ -7,6 +7,7 @@ use crate::harness::{Child, World};
 use crate::post::{beginning, must, run};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn events_are_followed_into_the_database_of_another_service_from_either_end() {
     let (site, erp) = (Site::on_sqlite_and_embedded().await, World::unmigrated().await);
     let theirs = |store: &str| {
@@ -63,6 +64,7 @@ async fn events_are_followed_into_the_database_of_another_service_from_either_en
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn collation_time_zone_and_number_format_of_either_side_change_nothing() {
     let (site, erp) = (Site::on_sqlite_and_embedded().await, World::unmigrated().await);
     site.run(

@@ -6,7 +6,7 @@ use consign_testkit::sql::Sql;
 
 use super::site::{Site, drain};
 use super::trace::answered;
-use crate::harness::{Child, assert_contains, require_failpoints};
+use crate::harness::{Child, assert_contains};
 use crate::post::{SOON, beginning, run};
 
 super::on_both! {
@@ -24,7 +24,6 @@ fn billing(text: &str, keys: &str) -> String {
 
 async fn a_pushed_message_has_one_effect_although_both_sides_are_killed(site: Site) {
     const PARENT: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
-    require_failpoints();
     let stub = Stub::start(0, &site.config.with_file_name("ledger.db")).await.unwrap();
     let keys = format!(
         "push_to = 'service'\nkey = 'order:{{id}}'\nbind.id = {{ pointer = '/order', type = 'integer' }}\n\

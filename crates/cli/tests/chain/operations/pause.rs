@@ -20,11 +20,13 @@ async fn pauses_hold_in_competing_mode() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
 async fn pauses_hold_in_ordered_mode() {
     pauses_hold_in_two_processes_and_after_a_restart(Site::on_postgres_and_embedded().await, "ordered").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn pauses_hold_in_exclusive_mode() {
     pauses_hold_in_two_processes_and_after_a_restart(Site::on_mysql_and_rabbitmq().await, "exclusive").await;
 }
@@ -33,10 +35,10 @@ async fn pauses_hold_in_two_processes_and_after_a_restart(site: Site, mode: &str
     site.config_with("consign.toml", |text| format!("{OTHER}{text}\n{LISTEN}"));
     let environment = [("CONSIGN__RELAY__MODE", mode), ("CONSIGN__SETUP__ON_START", "true")];
     let start = || Child::start("run", &site.config, &environment);
-    let (mut first, mut second) = (start(), start());
+    let (first, second) = (start(), start());
     // A process that starts during a pause has no consumers to stop.
-    first.ready().await;
-    second.ready().await;
+    first.until_started().await;
+    second.until_started().await;
     site.pay("e-1", 1, 7, 1).await;
     site.until(APPLIED, 1).await;
 

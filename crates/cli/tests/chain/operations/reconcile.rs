@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::on_both;
 use super::site::{Site, drain, numbers};
-use crate::harness::{Child, assert_contains, require_failpoints};
+use crate::harness::{Child, assert_contains};
 use crate::metrics::LISTEN;
 use crate::post::{SOON, document};
 use crate::web::Client;
@@ -53,7 +53,6 @@ pub fn lines(list: &Value, keys: &[&str]) -> Vec<String> {
 }
 
 async fn killed_at(site: &Site, point: &str, pass: u32) {
-    require_failpoints();
     Child::crash("reconcile", &site.config, &format!("{point}=abort@{pass}"), SOON).await;
 }
 

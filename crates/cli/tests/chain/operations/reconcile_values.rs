@@ -271,6 +271,7 @@ async fn outbox_rows_that_no_relay_can_publish_are_compared_or_reported(site: Si
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_case_insensitive_consumer_name_column_is_an_error() {
     let site = Site::on_mysql_and_rabbitmq().await;
     site.configure(WORK);

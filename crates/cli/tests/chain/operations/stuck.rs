@@ -134,6 +134,7 @@ async fn an_event_without_a_route_is_reported_until_the_route_is_added() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn an_event_is_reported_while_its_broker_is_down_no_relay_runs_or_no_queue_is_bound() {
     let world = World::migrated().await;
     let (proxy, broker) = proxied(&url(Broker::RabbitMq)).await;

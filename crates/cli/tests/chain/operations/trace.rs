@@ -277,6 +277,7 @@ async fn sent(world: &World, config: &Path) {
 
 /// Uses unmigrated tables, a read-only account and a dead-letter queue.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn tables_without_the_optional_columns_are_read_with_select_alone() {
     let world = World::unmigrated().await;
     let config = world.prepare(world.config());
@@ -304,6 +305,7 @@ async fn tables_without_the_optional_columns_are_read_with_select_alone() {
 
 /// Each source fails independently, and no failure blocks the trace.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn a_failing_source_is_unknown_and_does_not_hide_the_others() {
     let (world, config) = World::prepared().await;
     sent(&world, &config).await;

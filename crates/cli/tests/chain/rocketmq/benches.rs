@@ -11,6 +11,7 @@ fn bench(site: &Site, arguments: &[&str]) -> Json {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, RabbitMQ and RocketMQ"]
 async fn the_transaction_bench_sends_each_message_once_and_cleans_up() {
     const TRANSACTIONS: u64 = 400;
     const WARM_UP: u64 = 200;
@@ -51,6 +52,7 @@ async fn the_transaction_bench_sends_each_message_once_and_cleans_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, RabbitMQ and RocketMQ"]
 async fn the_transaction_bench_reports_missing_prerequisites() {
     let bare = Site::changed(|table| drop(table.remove("transaction"))).await;
     let unnamed = Site::changed(|table| {
@@ -74,6 +76,7 @@ async fn the_transaction_bench_reports_missing_prerequisites() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, RabbitMQ and RocketMQ"]
 async fn benches_that_consume_reject_rocketmq() {
     let site = Site::new().await;
 

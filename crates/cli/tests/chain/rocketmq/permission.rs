@@ -26,6 +26,7 @@ async fn at_work(site: &Site, orders: u32) -> [Child; 2] {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn events_wait_for_write_permission_without_counting_attempts() {
     const FIRST: u32 = 20;
     const ORDERS: u32 = 60;
@@ -49,6 +50,7 @@ async fn events_wait_for_write_permission_without_counting_attempts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn consumers_resume_when_read_permission_is_restored() {
     const FIRST: u32 = 20;
     const ORDERS: u32 = 60;

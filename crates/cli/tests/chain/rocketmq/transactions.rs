@@ -151,6 +151,7 @@ const WINDOWS: [&str; 2] =
 /// request. The producer is a child process that runs this same test, with the kill point in
 /// `CONSIGN_TEST_WINDOW`.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn a_killed_producers_message_is_delivered_only_if_it_committed() {
     if let Ok(window) = std::env::var("CONSIGN_TEST_WINDOW") {
         return run_until_killed(&window).await;
@@ -177,6 +178,7 @@ async fn killed_in(window: usize, site: &Site, relays: [&Child; 2]) -> Transacti
     relays.into_iter().for_each(Child::stop);
     let mut doomed = Command::new(std::env::current_exe().unwrap())
         .args([
+            "--ignored",
             "--exact",
             "rocketmq::transactions::a_killed_producers_message_is_delivered_only_if_it_committed",
         ])
@@ -227,6 +229,7 @@ fn write_whole(file: &Path, text: &str) {
 
 /// The check-back arrives after the open local transaction has exceeded its time limit.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn a_local_transaction_that_a_check_back_has_fenced_cannot_commit() {
     let site = answering().await;
     let relay = answering_relay(&site).await;
@@ -249,6 +252,7 @@ async fn a_local_transaction_that_a_check_back_has_fenced_cannot_commit() {
 
 /// The check-back must wait for the commit or rollback of the transaction that wrote the marker.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn a_check_back_decides_nothing_while_an_open_transaction_holds_its_marker() {
     let site = answering().await;
     let relay = frozen_relay(&site).await;
@@ -276,6 +280,7 @@ async fn a_check_back_decides_nothing_while_an_open_transaction_holds_its_marker
 /// apache/rocketmq#9431. Only the proxy that accepted a half message can end it. If that proxy is gone, the
 /// broker sends a check-back through another proxy.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn a_commit_whose_proxy_is_gone_arrives_through_another() {
     let site = answering().await;
     let relay = frozen_relay(&site).await;
@@ -301,6 +306,7 @@ async fn a_commit_whose_proxy_is_gone_arrives_through_another() {
 /// No checker runs until the broker discards the half message. The marker holds only a digest, so the message
 /// must be recovered from the broker's topic of discarded half messages.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn a_committed_message_that_the_broker_discarded_is_resent() {
     let site = answering().await;
     let producer = producer(&site.world.store_url(), MessageCopy::Digest).await;
@@ -330,6 +336,7 @@ fn doctor(site: &Site) -> String {
 
 /// The test runs the SQL statement from the guide that the finding links to.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn transaction_findings_disappear_after_their_fix() {
     const PAGE: &str = include_str!("../../../../../docs/guides/rocketmq.md");
     let (_, rest) =
@@ -355,6 +362,7 @@ async fn transaction_findings_disappear_after_their_fix() {
 
 /// A resent half message, a repeated check-back answer or a repair can store a message twice under one id.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn a_duplicate_transaction_message_is_applied_once() {
     let site = answering_with(|table| {
         let topic = entry(table, "transaction")["topics"][0].clone();
@@ -403,6 +411,7 @@ async fn a_duplicate_transaction_message_is_applied_once() {
 
 /// The committed message must still be delivered afterwards.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RocketMQ"]
 async fn check_backs_are_not_answered_during_a_database_outage() {
     let site = answering().await;
     let topic = topic(&site.world.name);

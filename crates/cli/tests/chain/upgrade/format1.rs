@@ -160,17 +160,20 @@ async fn a_relay_of_the_old_version_works_beside_the_new_one(site: Site, old: Ol
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn mysql_data_works_without_a_migration() {
     assert_no_loss_or_duplicate(Site::of_earlier_data_on_mysql(MYSQL, QUEUE).await, ON_MYSQL()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn earlier_data_is_traced_without_a_migration() {
     earlier_events_are_traced(&Site::of_earlier_data_on_mysql(MYSQL, QUEUE).await);
     earlier_events_are_traced(&Site::of_earlier_data_on_sqlite(SQLITE, QUEUE).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn mysql_data_works_after_a_migration() {
     let site = Site::of_earlier_data_on_mysql(MYSQL, QUEUE).await;
     must(&["migrate"], &site.config);
@@ -190,6 +193,7 @@ async fn sqlite_data_works_after_a_migration() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn an_old_relay_works_beside_the_new_one_on_mysql() {
     let site = Site::of_earlier_data_on_mysql(MYSQL, QUEUE).await;
     a_relay_of_the_old_version_works_beside_the_new_one(site, ON_MYSQL()).await;

@@ -49,11 +49,13 @@ async fn events_and_calls_continue(site: Site, old: OldRelay, migrate: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn mysql_data_continues_without_a_migration() {
     events_and_calls_continue(Site::of_earlier_data_on_mysql(MYSQL, QUEUE).await, ON_MYSQL(), false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn migrated_mysql_data_continues() {
     events_and_calls_continue(Site::of_earlier_data_on_mysql(MYSQL, QUEUE).await, ON_MYSQL(), true).await;
 }

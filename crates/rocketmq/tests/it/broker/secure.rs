@@ -19,6 +19,7 @@ fn secure(ca_file: &str) -> Options {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn own_authority_is_trusted_and_another_one_is_not() {
     let topic = topic("tls", TopicKind::Normal).await;
     let right = Producer::start(&secure(&environment(TLS_CA)), [topic.clone()]).await.unwrap();
@@ -40,6 +41,7 @@ mod administration {
 
     /// Without TLS, the access key, commands and messages would reach name servers and brokers in plain text.
     #[tokio::test]
+    #[ignore = "needs RocketMQ"]
     async fn administration_is_encrypted_and_trusts_its_own_authority_alone() {
         let admin = |ca_file: &str| {
             let plain = AdminOptions::new(&environment(NAME_SERVERS)).unwrap();

@@ -161,6 +161,7 @@ async fn each_rejection_by_the_proxy_has_its_code() {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn access_point_that_is_down_does_not_prevent_the_start() {
     let topic = topic("one_down", TopicKind::Normal).await;
     let mut options = options();

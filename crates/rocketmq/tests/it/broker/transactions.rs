@@ -71,6 +71,7 @@ async fn an_unresolved_half_message_is_checked_until_answered() {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn check_answered_with_rollback_comes_no_more() {
     let topic = topic("undone", TopicKind::Transaction).await;
     let consumer = consumer(&topic, &unique("undone_group"), false).await;
@@ -98,6 +99,7 @@ async fn check_answered_with_rollback_comes_no_more() {
 }
 
 #[tokio::test]
+#[ignore = "needs RocketMQ"]
 async fn half_message_with_a_group_is_not_sent() {
     let topic = topic("half_group", TopicKind::Transaction).await;
     let producer = producer(&topic).await;

@@ -104,6 +104,7 @@ async fn a_row_that_would_be_too_large_is_explained(server: Server) {
 /// In such an INSERT, MySQL gives invisible timestamp columns no default, so the event would never become
 /// due.
 #[tokio::test]
+#[ignore = "needs MySQL"]
 async fn timestamps_with_defaults_stay_visible_and_the_statements_that_break_are_named() {
     let bench = Bench::new(Server::MySql).await;
     bench.run(CREATE).await;
@@ -121,6 +122,7 @@ async fn timestamps_with_defaults_stay_visible_and_the_statements_that_break_are
 
 /// A proxy makes the server skip the syntax that requires MySQL 8.0.23.
 #[tokio::test]
+#[ignore = "needs MySQL"]
 async fn a_server_without_invisible_columns_gets_no_optional_columns() {
     let bench = Bench::new(Server::MySql).await;
     bench.run(CREATE).await;

@@ -10,6 +10,7 @@ use consign_store::trace::Sought;
 use crate::site::{Place, Site};
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn input_that_a_column_cannot_hold_finds_nothing() {
     const ID: &str = "0190a1b2-0000-7000-8000-0000000000ff";
     let site = Site::empty(Place::Postgres).await;

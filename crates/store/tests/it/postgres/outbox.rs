@@ -19,6 +19,7 @@ use super::server::{CONTRACT, open, options};
 use crate::site::{Place, Site, outbox_on};
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn events_flow_through_the_tables_of_applications_while_a_snapshot_is_open() {
     let partitions = "PARTITION BY RANGE (created_at); CREATE TABLE rest PARTITION OF outbox_event DEFAULT";
     for (id, time, zone, rest) in [
@@ -60,6 +61,7 @@ async fn events_flow_through_the_tables_of_applications_while_a_snapshot_is_open
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn nul_is_rejected_before_it_aborts_the_producers_transaction() {
     let scratch = TestDatabase::new().await;
     scratch.run(CONTRACT).await;
@@ -72,6 +74,7 @@ async fn nul_is_rejected_before_it_aborts_the_producers_transaction() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn infinite_timestamps_and_nul_in_an_error_stop_no_event() {
     let site = Site::migrated(Place::POSTGRES).await;
     site.run(
@@ -90,6 +93,7 @@ async fn infinite_timestamps_and_nul_in_an_error_stop_no_event() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_settle_that_loses_a_deadlock_changes_nothing_and_succeeds_later() {
     let site = Site::migrated(Place::POSTGRES).await;
     site.insert_all(&["a", "b"]).await;
@@ -117,6 +121,7 @@ async fn a_settle_that_loses_a_deadlock_changes_nothing_and_succeeds_later() {
 
 /// The statistics are those of an idle outbox, and the plans are made without the values.
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn a_backlog_after_stale_statistics_is_neither_sorted_nor_searched_by_status() {
     let site = Site::migrated(Place::POSTGRES).await;
     let fill = |status| {

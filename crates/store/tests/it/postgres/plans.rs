@@ -25,6 +25,7 @@ const INDEXED: [(&str, &str, &str); 3] = [
 ];
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn generic_plans_search_their_indexes() {
     let site = complete(Place::POSTGRES).await;
     site.run(
@@ -59,6 +60,7 @@ async fn generic_plans_search_their_indexes() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL"]
 async fn markers_are_looked_up_by_index_although_the_table_was_small_when_it_was_analyzed() {
     let site = Site::migrated(Place::POSTGRES).await;
     site.run("INSERT INTO consumed_operation VALUES ('points-award', 'k'); ANALYZE consumed_operation").await;

@@ -279,7 +279,9 @@ fn blank_and_overlong_ids_are_rejected() {
 }
 
 mod untrusted_headers {
-    use std::time::{Duration, Instant};
+    use std::time::Duration;
+
+    use consign_testkit::process::thread_cpu_time;
 
     use super::*;
     use crate::envelope::tests::event;
@@ -289,12 +291,13 @@ mod untrusted_headers {
     fn very_many_headers_are_rejected_without_building_them() {
         let headers = (0..100_000).map(|number| (format!("h{number}"), "x".to_owned())).collect();
         let event = Event { headers, ..event() };
-        let started = Instant::now();
+        let started = thread_cpu_time();
 
         let reason = rejection(&event);
 
         assert!(reason.starts_with("the event needs 129 user properties"), "{reason}");
-        assert!(started.elapsed() < Duration::from_secs(2), "{:?}", started.elapsed());
+        let took = thread_cpu_time().saturating_sub(started);
+        assert!(took < Duration::from_secs(2), "{took:?}");
     }
 
     /// The proxy rejects these names (`MessageConst` in RocketMQ 5.5.0) without naming the header.

@@ -102,6 +102,7 @@ async fn failing_events_go_dead_while_others_are_sent(mode: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
 async fn failing_events_go_dead_while_others_are_sent_in_every_mode() {
     let run = failing_events_go_dead_while_others_are_sent;
     tokio::join!(run("competing"), run("ordered"), run("exclusive"));

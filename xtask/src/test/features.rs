@@ -1,0 +1,41 @@
+//! The `features` step: compiles the feature sets that the tests do not use, to find missing `cfg` gates.
+
+use std::process::Command;
+
+use anyhow::{Context, Result, bail};
+
+use crate::workspace;
+
+/// The library is compiled with each of these sets alone.
+const LIBRARY_FEATURES: &str =
+    "mysql,http,api mysql postgres sqlite rabbitmq rocketmq kafka embedded mysql,rabbitmq";
+/// C libraries, by the `links` key of their crate, that a check does not need to compile.
+const UNLINKED: [&str; 2] = ["rdkafka", "zstd"];
+
+pub fn check() -> Result<()> {
+    for features in LIBRARY_FEATURES.split(' ') {
+        compiles(&["--package", "consign", "--no-default-features", "--features", features])?;
+    }
+    compiles(&["--package", "consign-cli", "--no-default-features"])?;
+    // This is what a plain `cargo test` builds.
+    compiles(&["--all-targets"])
+}
+
+/// Warnings about unused code are expected, so the output is shown only after an error.
+fn compiles(selection: &[&str]) -> Result<()> {
+    let host = Command::new("rustc").args(["--print", "host-tuple"]).output().context("cannot run rustc")?;
+    let host = String::from_utf8(host.stdout)?;
+    let mut cargo = workspace::cargo();
+    cargo.args(["check", "--quiet"]).args(selection).env("CARGO_INCREMENTAL", "0");
+    // Cargo skips the build script of a library whose link settings are given.
+    cargo
+        .args(UNLINKED.map(|library| format!("--config=target.{}.{library}.rustc-link-lib=[]", host.trim())));
+    let line = format!("cargo check {}", selection.join(" "));
+    eprintln!("{line}");
+    let checked = cargo.env_remove("RUSTC_WORKSPACE_WRAPPER").output().context("cannot run cargo check")?;
+    if !checked.status.success() {
+        eprint!("{}", String::from_utf8_lossy(&checked.stderr));
+        bail!("`{line}` failed");
+    }
+    Ok(())
+}
