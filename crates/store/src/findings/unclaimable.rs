@@ -133,9 +133,14 @@ impl Search<'_, '_> {
             && let Some(counted) = self.count(sql::UNTAKEN_NULL_STATUS, None).await?
         {
             let text = counted.describe("no relay claims {} whose status is NULL");
-            let fix =
-                self.update(r#""status" = 'NEW' WHERE "status" IS NULL@and_set_default("status", 'NEW')"#);
-            let fix = format!("if these rows should be sent: {fix}");
+            let unsent = if self.shape.has("sent_at") { r#" AND "sent_at" IS NULL"# } else { "" };
+            let update = self.update(&format!(
+                r#""status" = 'NEW' WHERE "status" IS NULL{unsent}@and_set_default("status", 'NEW')"#
+            ));
+            let fix = format!(
+                "first give the status SENT to the rows that another program has already published; then, if the \
+                 others should be sent: {update}"
+            );
             self.add(counted, Finding::error("outbox-status-null", self.subject("status"), text, fix));
         }
         if self.nullable("available_at")

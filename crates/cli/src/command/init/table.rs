@@ -124,6 +124,30 @@ pub async fn section(
     Ok(errors)
 }
 
+/// Returns whether the column may record that its row was sent. A poller keeps such rows, and a relay would publish
+/// or delete them if it took the table for Debezium's.
+fn records_delivery(column: &Column) -> bool {
+    const WORDS: &str = "status state lease sent published processed dispatched delivered relayed completed \
+                         completion handled done pending";
+    // Splits `is_sent`, `publishedAt` and `PROCESSED_ON` into words, so that `consent` and `tracestate` do not match.
+    let mut name = String::new();
+    let mut follows_lower_case = false;
+    for letter in column.name.chars() {
+        if letter.is_uppercase() && follows_lower_case {
+            name.push('_');
+        }
+        follows_lower_case = letter.is_lowercase();
+        name.push(letter.to_ascii_lowercase());
+    }
+    let is_marker = |word: &str| {
+        let word = word.strip_prefix("is").unwrap_or(word);
+        WORDS
+            .split(' ')
+            .any(|known| matches!(word.strip_prefix(known), Some("" | "at" | "on" | "date" | "time")))
+    };
+    name != "trace_state" && name.split('_').any(is_marker)
+}
+
 /// Writes the section for Debezium's table, which has no status. Returns the kinds of its five columns, or
 /// `None` for any other table.
 fn debezium(
@@ -136,7 +160,7 @@ fn debezium(
     const NAMES: [&str; 5] = ["id", "aggregatetype", "aggregateid", "type", "payload"];
     let find = |name: &&str| columns.iter().map(|it| &it.0).find(|it| it.name.eq_ignore_ascii_case(name));
     let found = NAMES.iter().map(find).collect::<Option<Vec<_>>>()?;
-    if ["status", "state", "lease_token"].iter().any(|name| find(name).is_some()) {
+    if columns.iter().any(|(column, _)| records_delivery(column)) {
         return None;
     }
     draft.add("\n# Events that fail move to this table. `consign migrate` creates it.\n[[outbox]]");

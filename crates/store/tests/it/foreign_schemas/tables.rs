@@ -209,6 +209,13 @@ async fn missing_columns_are_added(place: Place) {
     assert_eq!((row.finding.code, row.example.as_deref()), ("outbox-status-null", Some("before")));
     assert_eq!(claimed(&outbox).await, ["after"]);
     let (_, update) = row.finding.fix.split_once(": ").expect("a statement");
+    // The fix must not resend a row that an earlier poller has marked.
+    let columns = "event_id, event_type, payload, status, sent_at";
+    site.run(&format!(
+        "INSERT INTO outbox_event ({columns}) VALUES ('sent', 'T', '{{}}', NULL, {})",
+        site.at(0)
+    ))
+    .await;
     site.run(update).await;
     assert_eq!(claimed(&outbox).await, ["before"]);
 }
