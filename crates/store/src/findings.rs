@@ -30,6 +30,9 @@ pub(crate) mod unclaimable;
 /// Codes of the warnings about table definitions that break a relay's assumptions. Relays log them at start.
 pub(crate) const ASSUMPTIONS: [&str; 2] = ["outbox-key", "outbox-column-changes"];
 
+/// The code of the finding about a table that may hide rows from this account.
+pub(crate) const ROW_SECURITY: &str = "table-row-security";
+
 /// Maximum difference between the process's clock and the database's clock before a warning.
 pub(crate) const SKEW_MICROS_MAX: i64 = 2_000_000;
 
@@ -335,6 +338,11 @@ pub(crate) trait Checks {
         shape: &'a TableShape,
         indexes: &'a [Index],
     ) -> Pending<'a, Vec<Finding>>;
+
+    /// Checks that an append-only table is durable and transactional, and hides no rows from this account.
+    fn append_only_table<'a>(&'a mut self, _: &'a Identifier) -> Pending<'a, Vec<Finding>> {
+        async { Ok(Vec::new()) }.boxed()
+    }
 
     /// Returns an error text if statements would misread or reject the configured status values.
     fn misread_status<'a>(

@@ -33,6 +33,7 @@ impl<D: Backend> Outbox<D> {
             status => status?,
         };
         let mut findings = self.retry_findings(table).await?;
+        findings.extend(intake.storage_findings().await?);
         if status.adopted.is_none() && status.waiting > 0 {
             let text =
                 "the table has rows that may already be published, so no relay publishes any of its rows";
@@ -43,7 +44,7 @@ impl<D: Backend> Outbox<D> {
         if let Some(row) = intake.passed_by(None, 1).await?.pop() {
             let (rows, id, reason) = (counted(status.passed_by, "row"), row.event_id, row.reason);
             let text = format!("the relay passes by {rows}, such as {id:?}: {reason}");
-            let fix = "correct the retry table or the row; the relay tries again by itself";
+            let fix = "remove that cause; the relay tries again by itself";
             findings.push(Finding::error("append-only-passed-by", name, text, fix));
         }
         if let rows @ 1.. = self.deleted_by_others(table).await? {

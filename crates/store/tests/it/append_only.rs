@@ -1,5 +1,7 @@
 //! The append-only outbox, whose table has no status.
 
+mod obstacles;
+
 use std::time::{Duration, Instant};
 
 use consign_conformance::store::settlement::sent;

@@ -46,6 +46,10 @@ impl Checks for Link<'_> {
         markers(self.0, mapping, shape, indexes).boxed()
     }
 
+    fn append_only_table<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Finding>> {
+        engine(self.0, table).boxed()
+    }
+
     fn misread_status<'a>(
         &'a mut self,
         mapping: &'a OutboxMapping,

@@ -8,11 +8,15 @@ use super::statements::Link;
 use super::{DIALECT, Database};
 use crate::driver::session::{Query, Row, Session, query};
 use crate::driver::unit::{Pending, UnitError};
-use crate::findings::{ANOTHER_COLUMN, Checks, MIGRATE, clock, has_error, status_column, subject};
+use crate::findings::{
+    ANOTHER_COLUMN, Checks, MIGRATE, ROW_SECURITY, clock, has_error, status_column, subject,
+};
 use crate::sql::{CHECK_MARKERS, CHECK_OUTBOX, CHECK_SERVER, CHECK_STATUS, CHECK_TABLE, File, SESSION_FACTS};
 use crate::statement::text::Text;
 use crate::table::introspection::{Column, Index, TableShape};
 use crate::table::mapping::{Identifier, MarkerMapping, Names, OutboxMapping};
+
+const APPEND_ONLY_TABLE: &str = "append_only_table";
 
 /// The codes that the SQL files return.
 const CODES: [&str; 23] = [
@@ -37,7 +41,7 @@ const CODES: [&str; 23] = [
     "session-time-zone",
     "table-index-invalid",
     "table-rights",
-    "table-row-security",
+    ROW_SECURITY,
     "table-unlogged",
 ];
 
@@ -116,6 +120,11 @@ impl Checks for Link<'_> {
         .boxed()
     }
 
+    fn append_only_table<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Finding>> {
+        let names = Names::from([(APPEND_ONLY_TABLE, table.clone())]);
+        async move { run(&mut self.session(), check(CHECK_TABLE, table, &names)).await }.boxed()
+    }
+
     fn misread_status<'a>(
         &'a mut self,
         mapping: &'a OutboxMapping,
@@ -136,10 +145,14 @@ impl Checks for Link<'_> {
 
 /// Binds the parameters that the checks of a table share.
 fn check(file: File, table: &Identifier, names: &Names) -> Query {
-    let flags = [("outbox", names.get(OutboxMapping::TABLE).is_some())];
+    let flags = [
+        ("outbox", names.get(OutboxMapping::TABLE).is_some()),
+        ("append_only", names.get(APPEND_ONLY_TABLE).is_some()),
+    ];
     // Validated names need no escapes in JSON.
-    let columns =
-        names.iter().filter(|(standard, _)| ![OutboxMapping::TABLE, MarkerMapping::TABLE].contains(standard));
+    let columns = names.iter().filter(|(standard, _)| {
+        ![OutboxMapping::TABLE, MarkerMapping::TABLE, APPEND_ONLY_TABLE].contains(standard)
+    });
     let columns: Vec<String> =
         columns.map(|(standard, actual)| format!(r#""{standard}": "{actual}""#)).collect();
     query(&Text::with_words(DIALECT, file, names, &TableShape::default(), flags))

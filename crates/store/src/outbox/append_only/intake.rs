@@ -3,12 +3,14 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use super::table::{AppendOnlyTable, Key, Layout, ROWS_MAX};
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::session::{Query, Row};
+use crate::findings::ROW_SECURITY;
 use crate::operators::audit;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
@@ -167,9 +169,21 @@ impl Intake {
         if state.adopted.is_some() || self.finds(layout.query(sql::INTAKE_POLL, &[])).await? {
             return Ok(state);
         }
+        // The table may only look empty.
+        if self.storage_findings().await?.iter().any(|finding| finding.code == ROW_SECURITY) {
+            return Ok(state);
+        }
         self.execute(layout.query(sql::INTAKE_ADOPT, &[]).set("existing_rows", "publish").set("met", 0))
             .await?;
         self.state(layout).await
+    }
+
+    pub(crate) async fn storage_findings(&self) -> Result<Vec<Finding>, StoreError> {
+        let table = self.table.table.clone();
+        self.outbox
+            .store()
+            .read(|session| async move { session.append_only_table(&table).await }.boxed())
+            .await
     }
 
     pub(super) async fn state(&self, layout: &Layout) -> Result<IntakeStatus, StoreError> {

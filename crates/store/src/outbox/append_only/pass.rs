@@ -169,8 +169,9 @@ impl<D: Backend> AppendOnlyOutbox<D> {
             if !std::mem::replace(&mut term.warned, true) {
                 tracing::warn!(
                     table = leased.layout.name,
-                    "the append-only table has rows that may already have been published, so the relay leaves \
-                     it alone: run `consign adopt --existing-rows publish` or `consign adopt --existing-rows delete`"
+                    "the append-only table has rows that may already have been published, or row security that may \
+                     hide such rows, so the relay leaves it alone: fix any row security that `consign doctor` \
+                     reports, and run `consign adopt --existing-rows publish` or `consign adopt --existing-rows delete`"
                 );
             }
             return Ok(false);

@@ -32,6 +32,8 @@ const MOVE_BYTES_MAX: usize = 1 << 20;
 const RECEIPT_BYTES_MAX: usize = 512 << 10;
 /// The wait before a row is tried again doubles up to 2 to the power of this, in seconds.
 const DOUBLINGS_MAX: i64 = 8;
+const DELETE_IGNORED: &str = "the row cannot be deleted: the DELETE succeeded but left it in the table, so check the \
+    table's row security policies, rules and triggers";
 
 /// An append-only table under one leader lease.
 #[derive(Clone)]
@@ -83,6 +85,12 @@ impl Leased {
                 }
             }
             match result {
+                Ok(false) if how == Removal::Delete => {
+                    let remaining = self.remaining(&group).await?;
+                    group.retain(|row| remaining.iter().all(|other| other.id != row.id));
+                    self.forget(&group).await?;
+                    passed.extend(remaining.into_iter().map(|row| (row, DELETE_IGNORED.to_owned())));
+                }
                 Ok(_) => self.forget(&group).await?,
                 Err(error) if is_rejection(&error) && group.len() > 1 => {
                     groups.extend(group.into_iter().map(|row| vec![row]));
@@ -130,6 +138,16 @@ impl Leased {
             async move { this.move_in(session, &retries, &rows, how).await }.boxed()
         });
         outbox.reset_if_stale(moving.await)
+    }
+
+    /// Returns the rows that are still in the table, unchanged. The next read would publish them again.
+    async fn remaining(&self, rows: &[Key]) -> Result<Vec<Key>, StoreError> {
+        let layout = Arc::clone(&self.layout);
+        let rows = rows.to_vec();
+        let store = self.intake.outbox.store();
+        let found =
+            store.read(|session| async move { layout.fetch_up_to(session, &rows, 0).await }.boxed()).await?;
+        Ok(found.into_iter().map(|row| row.key).collect())
     }
 
     async fn move_in(

@@ -230,7 +230,17 @@ impl Layout {
         session: &mut Session<'_>,
         rows: &[Key],
     ) -> Result<Vec<Found>, UnitError> {
-        let (mut found, bytes_max) = (Vec::new(), self.payload_bytes_max.min(i32::MAX as u64));
+        self.fetch_up_to(session, rows, self.payload_bytes_max.min(i32::MAX as u64)).await
+    }
+
+    /// Like [`Self::fetch`], but only measures the payloads that are larger than `bytes_max`.
+    pub(super) async fn fetch_up_to(
+        &self,
+        session: &mut Session<'_>,
+        rows: &[Key],
+        bytes_max: u64,
+    ) -> Result<Vec<Found>, UnitError> {
+        let mut found = Vec::new();
         for rows in rows.chunks(ROWS_MAX) {
             let take = &mut |row| {
                 let read = self.found(&row)?;

@@ -1,11 +1,12 @@
 -- Purpose: checks the storage and privileges of an outbox (with the flag `outbox`) or a marker table, and of consign's own
---   tables that its users write; see catalog_macros.sql.
+--   tables that its users write; see catalog_macros.sql. With the flag `append_only`, it checks only that table's storage.
 -- Locks: none.
 -- Why: a privilege that only some modes or commands need is a warning. An identity column needs no privilege on its sequence,
 --   but a serial column does.
 WITH @checked, used (id, subject, needed, optional) AS (
 -- ? outbox: SELECT id, subject, 'SELECT UPDATE', 'DELETE' FROM target
--- ? !outbox: SELECT id, subject, 'SELECT INSERT', 'UPDATE DELETE' FROM target
+-- ? append_only: SELECT id, subject, '', '' FROM target
+-- ? !outbox !append_only: SELECT id, subject, 'SELECT INSERT', 'UPDATE DELETE' FROM target
     UNION ALL
     SELECT to_regclass(name), name, needed, optional FROM (VALUES
 -- ? outbox: ('consign_attempt', 'SELECT INSERT', 'DELETE'),
@@ -21,12 +22,13 @@ WITH @checked, used (id, subject, needed, optional) AS (
         ('consign_trouble', 'SELECT INSERT UPDATE', 'DELETE')
     ) AS own (name, needed, optional)
     WHERE to_regclass(name) IS NOT NULL
+-- ? append_only: AND FALSE
 ), stored AS (
     SELECT CAST(id AS OID) AS id, subject FROM used
     UNION
     SELECT relid, subject FROM used, pg_partition_tree(id)
 ), policy AS (
-    SELECT polrelid, polpermissive, polcmd = '*' AND pg_get_expr(polqual, polrelid) = 'true' AS shows_all
+    SELECT polrelid, polpermissive, polcmd, pg_get_expr(polqual, polrelid) = 'true' AS shows_all
     FROM pg_policy
     WHERE EXISTS (SELECT FROM unnest(polroles) AS role WHERE CASE role WHEN 0 THEN TRUE ELSE pg_has_role(role, 'USAGE') END)
 )
@@ -47,8 +49,14 @@ SELECT 'table-row-security', 'error', subject,
     'row security applies to this role, so consign may not see or change every row',
     CASE WHEN restricted THEN format('ALTER ROLE %I BYPASSRLS', current_user)
         ELSE format('CREATE POLICY %I ON %s TO %I USING (true)', 'all_for_' || current_user, id, current_user) END
-FROM used, LATERAL (SELECT EXISTS (SELECT FROM policy WHERE polrelid = id AND NOT polpermissive) AS restricted) AS own
-WHERE row_security_active(id) AND (restricted OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all))
+FROM used, LATERAL (SELECT EXISTS (SELECT FROM policy WHERE polrelid = id AND NOT polpermissive
+-- ? append_only: AND polcmd IN ('*', 'r', 'd')
+) AS restricted) AS own
+WHERE row_security_active(id) AND (restricted
+-- ? !append_only: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd = '*')
+-- ? append_only: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd IN ('*', 'r'))
+-- ? append_only: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd IN ('*', 'd'))
+)
 UNION ALL
 SELECT 'table-rights', CASE WHEN bool_or(strpos(needed, name) > 0) THEN 'error' ELSE 'warning' END, subject,
     format('the role lacks the privileges %s, which %s', string_agg(name, ', '),
