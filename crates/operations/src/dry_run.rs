@@ -11,8 +11,8 @@ use consign_core::delivery::Message;
 use consign_core::guard::{Guard, Verdict};
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::ports::{InboxStore, InboxTransaction, Mark, StoreError};
-use consign_store::Inbox;
 use consign_store::diagnostic::counted;
+use consign_store::{Inbox, Transaction};
 
 /// The result that the message would have.
 #[derive(Debug, PartialEq, Eq)]
@@ -82,8 +82,8 @@ fn type_mismatch(consumer: &ConsumerConfig, message: &Message) -> Option<String>
 }
 
 /// Runs every step up to the commit, and rolls back.
-async fn attempt<S: InboxStore>(
-    inbox: &S,
+async fn attempt(
+    inbox: &Inbox,
     operation: &Operation,
     change: &DeclaredChange,
 ) -> anyhow::Result<(Outcome, Vec<Ran>)> {
@@ -99,8 +99,8 @@ async fn attempt<S: InboxStore>(
 }
 
 /// Returns `None` if the key already has a marker.
-async fn steps<Tx: InboxTransaction>(
-    tx: &mut Tx,
+async fn steps(
+    tx: &mut Transaction,
     operation: &Operation,
     change: &DeclaredChange,
     ran: &mut Vec<Ran>,
@@ -131,6 +131,9 @@ async fn steps<Tx: InboxTransaction>(
     if let Some(event) = change.pushed()
         && let Err(error) = tx.push(event.clone()).await
     {
+        return refused(error).map(Some);
+    }
+    if let Err(error) = tx.check_deferred_constraints().await {
         return refused(error).map(Some);
     }
     Ok(Some(if change.is_skipped() { Outcome::Skipped } else { Outcome::Applied }))

@@ -25,6 +25,16 @@ pub(crate) trait Handlers: Statements + Send {
     /// Runs a statement, and counts the rows that it matched.
     fn handle<'a>(&'a mut self, plans: &'a Plans, sql: &'a str, values: &'a [Value]) -> Pending<'a, u64>;
 
+    /// Called before a transaction first runs a statement, for a driver that caches the types of its parameters.
+    fn refresh_parameter_types<'a>(&'a mut self, _sql: &'a str) -> Pending<'a, ()> {
+        async { Ok(()) }.boxed()
+    }
+
+    /// Checks the constraints that the database would otherwise check at the commit, if it can.
+    fn check_deferred_constraints(&mut self) -> Pending<'_, ()> {
+        async { Ok(()) }.boxed()
+    }
+
     /// Sets the guard savepoint, if the driver did not set it when the transaction began.
     fn watch(&mut self) -> Pending<'_, ()> {
         async { Ok(self.script("SAVEPOINT consign_unit").await?) }.boxed()

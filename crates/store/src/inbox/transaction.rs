@@ -1,5 +1,6 @@
 //! An open inbox transaction, which holds the markers and the handler's business writes.
 
+use std::collections::HashSet;
 use std::error::Error;
 use std::fmt;
 use std::marker::PhantomData;
@@ -55,6 +56,8 @@ pub(crate) struct Open {
     exposed: bool,
     /// Whether the last error response from the database was something other than a lock wait.
     rejected: AtomicBool,
+    /// The statements that handlers have run in this transaction.
+    statements: HashSet<String>,
     prepared: Arc<Prepared>,
     /// Used to invalidate the cached schema after a schema error.
     shared: Arc<Shared>,
@@ -85,6 +88,15 @@ impl<D: SqlxBackend> Transaction<D> {
 }
 
 impl<D: Backend> Transaction<D> {
+    /// Fails if a deferred constraint would fail the commit. A dry run calls this before it rolls back. SQLite
+    /// cannot check its deferred foreign keys early.
+    pub async fn check_deferred_constraints(&mut self) -> Result<(), StoreError> {
+        match self.open.step(|session| session.check_deferred_constraints()).await {
+            Ok(()) => Ok(()),
+            Err(error) => Err(self.open.classify_statement(&error).await),
+        }
+    }
+
     pub(super) async fn begin(prepared: Arc<Prepared>, shared: Arc<Shared>) -> Result<Self, StoreError> {
         let beginning = shared.database.clone().begin();
         let (live, watched) = shielded(beginning).await.unwrap_or_else(|| Err(ended()))?;
@@ -94,6 +106,7 @@ impl<D: Backend> Transaction<D> {
             watched,
             exposed: false,
             rejected: AtomicBool::new(false),
+            statements: HashSet::new(),
             prepared,
             shared,
         };
@@ -104,6 +117,11 @@ impl<D: Backend> Transaction<D> {
 impl Open {
     pub(crate) fn database(&self) -> &Database {
         &self.shared.database
+    }
+
+    /// Records a handler's statement, and returns whether this transaction has not run it before.
+    pub(crate) fn record_statement(&mut self, sql: &str) -> bool {
+        !self.statements.contains(sql) && self.statements.insert(sql.to_owned())
     }
 
     fn usable(&mut self) -> Result<&mut Live, StoreError> {
@@ -331,9 +349,13 @@ impl Open {
                 self.watch().await?;
             }
             let check = may_end && self.database().dialect().errors_abort;
+            let is_first_use = self.record_statement(sql);
             let (prepared, sql, values) = (Arc::clone(&self.prepared), sql.to_owned(), values.to_vec());
             let step = self.step(move |session| {
                 async move {
+                    if is_first_use {
+                        session.refresh_parameter_types(&sql).await?;
+                    }
                     let rows = session.handle(&prepared.plans, &sql, &values).await?;
                     if check {
                         // Later statements would be autocommitted. This check keeps the handler's own savepoints.

@@ -48,8 +48,15 @@ pub(super) async fn in_one_block(
     if is_suitable && let Database::Postgres(database) = open.database() {
         let (pools, owned, all) = (Arc::clone(&database.pools), statement.clone(), values.concat());
         let prepared = Arc::clone(open.prepared());
+        let is_first_use = open.record_statement(sql);
         let step = open.step(move |session| {
-            async move { run_block(session, pools.server(), &prepared.plans, &owned, &all).await }.boxed()
+            async move {
+                if is_first_use {
+                    session.refresh_parameter_types(owned.sql()).await?;
+                }
+                run_block(session, pools.server(), &prepared.plans, &owned, &all).await
+            }
+            .boxed()
         });
         match step.await.map_err(|error| EachError { at: None, error: open.classify(&error) })? {
             Ok(rows) => return Ok(rows),

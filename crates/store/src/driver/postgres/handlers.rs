@@ -15,6 +15,14 @@ impl Handlers for Link<'_> {
         async move { Ok(self.sessions.signatures.of(self.connection, sql, &[]).await?.types.len()) }.boxed()
     }
 
+    fn refresh_parameter_types<'a>(&'a mut self, sql: &'a str) -> Pending<'a, ()> {
+        async move { Ok(self.sessions.signatures.forget_if_outdated(self.connection, sql).await?) }.boxed()
+    }
+
+    fn check_deferred_constraints(&mut self) -> Pending<'_, ()> {
+        async { Ok(self.script("SET CONSTRAINTS ALL IMMEDIATE").await?) }.boxed()
+    }
+
     fn prefer_indexes(&mut self) -> Pending<'_, ()> {
         async { Ok(self.script(super::connection::NO_SCANS).await?) }.boxed()
     }

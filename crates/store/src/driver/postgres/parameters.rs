@@ -1,6 +1,6 @@
 //! Gives parameters the types that their statement expects.
 //!
-//! sqlx declares each parameter with its Rust type, and `uuid = text` is an error. So the server is asked once
+//! sqlx declares each parameter with its Rust type, and `uuid = text` is an error. So the server is asked
 //! which types it infers for a statement. Values are then sent as text and cast to those types. That is exact
 //! for numbers, gives NULLs a type, and works for every column type, including enums.
 
@@ -11,7 +11,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use sqlx::encode::{Encode, IsNull};
 use sqlx::error::BoxDynError;
 use sqlx::postgres::{PgArgumentBuffer, PgArguments, PgHasArrayType, PgTypeInfo};
-use sqlx::{Arguments, AssertSqlSafe, Either, Executor, PgConnection, Postgres, SqlSafeStr, Statement, Type};
+use sqlx::{
+    Arguments, AssertSqlSafe, Either, Executor, PgConnection, Postgres, Row, SqlSafeStr, Statement, Type,
+    raw_sql,
+};
 
 use crate::driver::Argument;
 use crate::driver::value::Bind;
@@ -33,6 +36,7 @@ pub(super) struct Signature {
     pub(super) sql: Arc<str>,
     /// The type of each parameter, as it is written in SQL.
     pub(super) types: Vec<String>,
+    oids: Vec<i64>,
 }
 
 impl Signatures {
@@ -46,14 +50,45 @@ impl Signatures {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(sql);
     }
 
+    /// Forgets the signature if the server now infers other types. Preparing the statement locks its tables, so
+    /// the types cannot change again before the transaction ends.
+    ///
+    /// A changed column causes no error by itself. The server converts the value from the old type to the new one
+    /// (section 10.4 of the manual), so a `numeric` column that was `real` would still get rounded values.
+    pub(super) async fn forget_if_outdated(
+        &self,
+        connection: &mut PgConnection,
+        sql: &str,
+    ) -> sqlx::Result<()> {
+        let Some(known) = self.known(sql).filter(|known| !known.oids.is_empty() && can_prepare(sql)) else {
+            return Ok(());
+        };
+        // Unlike a probe through sqlx, this takes one round trip, and leaves no prepared statement behind.
+        let name = format!("consign_{}", uuid::Uuid::new_v4().simple());
+        let probe = format!(
+            "PREPARE {name} AS {}\n; SELECT parameter_types::oid[]::bigint[] FROM pg_catalog.pg_prepared_statements \
+             WHERE name = '{name}'; DEALLOCATE {name}",
+            numbered(sql, |number| format!("${number}"))
+        );
+        let rows = raw_sql(AssertSqlSafe(probe)).fetch_all(connection).await?;
+        if rows.first().ok_or(sqlx::Error::RowNotFound)?.try_get::<Vec<i64>, _>(0)? != known.oids {
+            self.forget(sql);
+        }
+        Ok(())
+    }
+
+    fn known(&self, sql: &str) -> Option<Arc<Signature>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql).cloned()
+    }
+
     pub(super) async fn of(
         &self,
         connection: &mut PgConnection,
         sql: &str,
         arguments: &[Argument<'_>],
     ) -> sqlx::Result<Arc<Signature>> {
-        if let Some(known) = self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql) {
-            return Ok(Arc::clone(known));
+        if let Some(known) = self.known(sql) {
+            return Ok(known);
         }
         // The comment keeps sqlx from answering with types that it cached before an ALTER TABLE.
         let probe =
@@ -66,7 +101,7 @@ impl Signatures {
             Vec::new()
         } else {
             let names = if oids.iter().all(|&oid| oid < BUILT_IN_END) { BUILT_IN_NAMES } else { TYPE_NAMES };
-            sqlx::query_scalar(names).bind(oids).persistent(false).fetch_all(connection).await?
+            sqlx::query_scalar(names).bind(&oids).persistent(false).fetch_all(connection).await?
         };
         let cast = |number: usize| {
             let is_column = matches!(arguments.get(number - 1), Some(Argument::Column(_)));
@@ -76,7 +111,7 @@ impl Signatures {
                 Some(name) => format!("CAST({value} AS {name})"),
             }
         };
-        let signature = Arc::new(Signature { sql: numbered(sql, cast).into(), types });
+        let signature = Arc::new(Signature { sql: numbered(sql, cast).into(), types, oids });
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= CACHE_MAX {
             known.clear();
@@ -109,6 +144,19 @@ impl Signature {
         }
         Ok(arguments)
     }
+}
+
+/// Returns whether PREPARE accepts this kind of statement. The others, such as CALL, take no types from columns.
+fn can_prepare(sql: &str) -> bool {
+    let sql = sql.trim_start_matches(|next: char| next.is_whitespace() || next == '(');
+    let after_comment = |start, end| Some(sql.strip_prefix(start)?.split_once(end)?.1);
+    if let Some(rest) = after_comment("--", "\n").or_else(|| after_comment("/*", "*/")) {
+        return can_prepare(rest);
+    }
+    let word = sql.split(|next: char| !next.is_ascii_alphabetic()).next().unwrap_or_default();
+    ["INSERT", "UPDATE", "DELETE", "MERGE", "SELECT", "WITH"]
+        .iter()
+        .any(|kind| kind.eq_ignore_ascii_case(word))
 }
 
 /// Returns a value as the input for a parameter of the type `name`; `None` for NULL.

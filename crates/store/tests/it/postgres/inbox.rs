@@ -6,19 +6,23 @@ use consign_core::ports::{
     CommitError, DeadDelivery, EachError, InboxStore, InboxTransaction, Mark, Parking, StoreError,
 };
 use consign_core::value::{Timestamp, Value};
+use consign_store::postgres::Database;
 use consign_store::record::{Audit, DeadFilter};
 use consign_testkit::postgres::{LOCK_WAITS, OPEN_TRANSACTIONS};
 use consign_testkit::waiting::PATIENCE;
 
+use super::server::options;
 use crate::deliveries::{first_step, mark, process, refused};
 use crate::operation::{compared_by, of_event, paid};
 use crate::operators::parked::{message, parked};
-use crate::site::{Place, Site};
+use crate::site::{Place, Site, inbox_on};
 
 on!(postgres:
     values_read_back_as_written_or_are_rejected,
     a_message_with_nul_is_kept_as_a_dead_letter_and_others_flow,
     a_batch_has_the_results_of_its_statements,
+    values_are_exact_after_a_column_has_changed_its_type,
+    a_deferred_constraint_can_be_checked_without_a_commit,
     updates_are_merged_only_if_their_order_cannot_matter,
     errors_of_the_whole_transaction_commit_nothing
 );
@@ -130,6 +134,60 @@ async fn a_batch_has_the_results_of_its_statements(place: Place) {
     }
     let untyped = inbox.prepare(r#"DELETE FROM "Item" WHERE ? IS NULL"#).await.unwrap_err();
     assert!(untyped.to_string().contains("write a cast"), "{untyped}");
+}
+
+async fn values_are_exact_after_a_column_has_changed_its_type(place: Place) {
+    const INSERT: &str = "-- a comment\nINSERT INTO sale (value) VALUES (:value) -- and another";
+    let site = Site::contract(place).await;
+    let Site::Postgres(database) = &site else { unreachable!() };
+    let mut pooled = options(database.pooled_url());
+    pooled.pooled = true;
+    let inboxes = [site.inbox().await, inbox_on(Database::open(&pooled).unwrap().into())];
+    let statement = Statement::parse_as(Syntax::Postgres, INSERT, ["value"], ExpectRows::Any).unwrap();
+    for (old, new, value) in [
+        ("real", "numeric(12, 2)", "1234567.89"),
+        ("date", "timestamptz", "2026-03-01T10:30:00Z"),
+        ("timestamp", "timestamptz", "2026-03-01T10:30:00+09:00"),
+        ("integer", "text", "007"),
+    ] {
+        // Five operations run as one batch.
+        for (inbox, operations) in inboxes.iter().flat_map(|inbox| [(inbox, 1), (inbox, 5)]) {
+            let insert = async || {
+                let values = [Value::Text(value.into())];
+                let mut tx = inbox.begin().await.unwrap();
+                tx.execute_each(&statement, &vec![&values[..]; operations]).await.unwrap();
+                tx.commit().await.unwrap();
+            };
+            site.run(&format!("DROP TABLE IF EXISTS sale; CREATE TABLE sale (value {old})")).await;
+            insert().await;
+            site.run(&format!("DELETE FROM sale; ALTER TABLE sale ALTER value TYPE {new}")).await;
+
+            insert().await;
+
+            let exact = site.lines(&format!("SELECT 1 FROM sale WHERE value = '{value}'")).await;
+            assert_eq!(exact.len(), operations, "{old} to {new}");
+        }
+    }
+}
+
+/// Django creates its foreign keys in this form.
+async fn a_deferred_constraint_can_be_checked_without_a_commit(place: Place) {
+    let site = Site::contract(place).await;
+    site.run(
+        "CREATE TABLE node (id INT PRIMARY KEY, parent INT REFERENCES node DEFERRABLE INITIALLY DEFERRED)",
+    )
+    .await;
+    let inbox = site.inbox().await;
+    let check = async |parent| {
+        let mut tx = inbox.begin().await.unwrap();
+        tx.execute("INSERT INTO node VALUES (1, ?)", &[Value::Integer(parent)]).await.unwrap();
+        let checked = tx.check_deferred_constraints().await;
+        tx.rollback().await.unwrap();
+        checked
+    };
+
+    assert_eq!(check(1).await, Ok(()));
+    assert!(matches!(check(2).await, Err(StoreError::Data(reason)) if reason.contains("node_parent_fkey")));
 }
 
 async fn updates_are_merged_only_if_their_order_cannot_matter(place: Place) {
