@@ -39,7 +39,8 @@ impl<'a> Source<'a> {
         let (root, errors) = DeTable::parse_recoverable(text);
         if !errors.is_empty() {
             let problems = errors.iter().map(|error| Problem {
-                place: source.place_at(error.span().map_or(0, |span| span.start)),
+                // An error at the very end has the offset that otherwise stands for the first variable.
+                place: source.line_at(error.span().map_or(0, |span| span.start)),
                 key: String::new(),
                 text: format!("not valid TOML: {}", error.message()),
             });
@@ -91,6 +92,10 @@ impl<'a> Source<'a> {
         {
             return Place::Variable(variable.name.clone());
         }
+        self.line_at(at)
+    }
+
+    fn line_at(&self, at: usize) -> Place {
         let line = 1 + self.line_ends.partition_point(|end| *end < at);
         Place::File { file: self.file.to_owned(), line }
     }

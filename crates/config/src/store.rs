@@ -115,6 +115,8 @@ pub fn store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<StoreCo
 
 /// Resolves the path of a `sqlite:` URL.
 pub fn sqlite_file(checker: &mut Checker<'_>, key: &str, path: &str) -> Option<Database> {
+    let path = checker.expanded(key, path)?;
+    let path = path.expose();
     if let Some(relative) = checker.sqlalchemy_file(path) {
         let text =
             format!("the URL names /{relative}, but SQLAlchemy would open the existing file ./{relative}");

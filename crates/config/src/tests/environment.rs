@@ -25,6 +25,21 @@ fn database_url_is_the_store_only_if_nothing_else_names_one() {
 }
 
 #[test]
+fn a_syntax_error_at_the_end_of_the_file_is_not_blamed_on_a_variable() {
+    let errors = messages(read_with("[store]\nurl = \"sqlite:x.db", &[("DATABASE_URL", "sqlite:a.db")]));
+
+    assert!(errors[0].contains(".toml:2: not valid TOML"), "{errors:?}");
+}
+
+#[test]
+fn a_sqlite_path_can_contain_variables() {
+    let text = "store.url = 'sqlite:${DIR}/x.db'";
+
+    assert_eq!(database_url(&read_with(text, &[("DIR", "/var/my data")]).unwrap()), "/var/my data/x.db");
+    assert!(messages(read_with(text, &[]))[0].contains("set DIR"));
+}
+
+#[test]
 fn urls_of_jdbc_and_sqlalchemy_are_translated_without_weakening_tls() {
     for (url, expected) in [
         (
