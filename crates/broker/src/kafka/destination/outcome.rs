@@ -18,7 +18,8 @@ pub(super) enum Subject {
     Record,
     MissingTopic,
     Partition,
-    Permission,
+    DeniedTopic,
+    DeniedCluster,
     /// The producer, which is being replaced or has lost its sequence numbers.
     Producer,
     /// Unknown. It counts against the event, so that a poison message cannot pass for an outage.
@@ -63,8 +64,13 @@ pub(super) fn classify(code: Code) -> (Subject, &'static str) {
         | Code::RequestTimedOut
         | Code::BrokerTransportFailure
         | Code::NetworkException => (Subject::Partition, "the partition's leader did not confirm a record"),
-        Code::TopicAuthorizationFailed | Code::ClusterAuthorizationFailed => {
-            (Subject::Permission, "the user may not write to the topic; grant Write and Describe on it")
+        // Kafka also gives this answer for a missing topic that the user may not describe.
+        Code::TopicAuthorizationFailed => (
+            Subject::DeniedTopic,
+            "the user may not write to the topic; check its name, and grant Write and Describe on it",
+        ),
+        Code::ClusterAuthorizationFailed => {
+            (Subject::DeniedCluster, "the user may not write to the topic; grant Write and Describe on it")
         }
         Code::Fatal
         | Code::PurgeQueue
@@ -96,8 +102,8 @@ pub(super) fn failed(code: Code, topic: &str, stage: Stage) -> Outcome {
         (Subject::MissingTopic, Stage::Unsent) => {
             Outcome::Unroutable { code: Code::UnknownTopicOrPartition as u16, text: reason }
         }
-        (Subject::Partition, Stage::Unsent) => refused(partition_reason(&reason)),
-        (Subject::Permission, _) | (Subject::Producer, Stage::Unsent) => refused(reason),
+        (Subject::Partition, Stage::Unsent) | (Subject::DeniedTopic, _) => refused(partition_reason(&reason)),
+        (Subject::DeniedCluster, _) | (Subject::Producer, Stage::Unsent) => refused(reason),
         (Subject::Partition | Subject::MissingTopic, Stage::Sent) => inconclusive(partition_reason(&reason)),
         (Subject::Producer, Stage::Sent) => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
         (Subject::Other, Stage::Sent) => inconclusive(reason),

@@ -210,6 +210,10 @@ impl Shared {
                 if let Some(partition) = self.topics.looked_up(&topic, started, &metadata).first() {
                     self.warn_unavailable(&topic, *partition, Code::LeaderNotAvailable);
                 }
+                let error = metadata.topics().first().and_then(|found| found.error().map(Code::from));
+                if let Some(code @ Code::TopicAuthorizationFailed) = error {
+                    self.log.warn(&format!("events are waiting: {}", outcome::describe(code, &topic)));
+                }
                 readiness.send_modify(|_| {});
             }
         }
@@ -245,7 +249,9 @@ impl ProducerContext for Callbacks {
             Ok(record) => (record, None),
             Err((error, record)) => (record, Some(code_of(error))),
         };
-        if error.is_none_or(|code| outcome::classify(code).0 == Subject::Partition) {
+        if error
+            .is_none_or(|code| matches!(outcome::classify(code).0, Subject::Partition | Subject::DeniedTopic))
+        {
             self.0.topics.delivered(record.topic(), record.partition(), error);
             if let Some(code) = error {
                 self.0.warn_unavailable(record.topic(), record.partition(), code);

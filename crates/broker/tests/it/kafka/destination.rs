@@ -239,7 +239,7 @@ async fn each_error_of_a_broker_has_its_outcome_and_the_destination_recovers() {
         (RDKafkaRespErr::RD_KAFKA_RESP_ERR_POLICY_VIOLATION, "counts", "counts"),
         // This error is fatal for an idempotent producer.
         (RDKafkaRespErr::RD_KAFKA_RESP_ERR_OUT_OF_ORDER_SEQUENCE_NUMBER, "lost", "refused"),
-        (RDKafkaRespErr::RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED, "refused", "refused"),
+        (RDKafkaRespErr::RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED, "waits, unsent", "waits, unsent"),
     ] {
         cluster.request_errors(RDKafkaApiKey::Produce, &[error; 100]);
 
