@@ -15,7 +15,7 @@ use consign_broker::rocketmq::{RocketMqDestination, RocketMqReceipt, RocketMqSou
 use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, PublishMode, Readiness, Source};
+use consign_core::ports::{Destination, PublishMode, Readiness, Source, SourceFailure};
 
 use crate::consumer::SharedSource;
 
@@ -133,6 +133,10 @@ impl Source for AnySource {
 
     fn holds_up_others(&self) -> bool {
         on_each!(self, source => source.holds_up_others(), [Self::Shared(source)] => source.holds_up_others())
+    }
+
+    fn failure(&self) -> Option<SourceFailure> {
+        on_each!(self, source => source.failure(), [Self::Shared(source)] => source.failure())
     }
 
     fn lost_ranges(&self) -> Option<Arc<AtomicU64>> {

@@ -152,7 +152,7 @@ where
         let parked =
             ParkedSource::new(Arc::clone(&store), self.consumer.name(), Arc::clone(&wake), self.clock);
         let lanes = WorkerQueues::new(self.settings.workers, bounds);
-        let progress = Progress::default();
+        let progress = Progress::new(source.failure().unwrap_or_default());
         self.observer.started(progress.clone());
         if let Some(lost_ranges) = source.lost_ranges() {
             self.observer.watch_losses(lost_ranges);

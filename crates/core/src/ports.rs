@@ -2,6 +2,7 @@
 
 use std::error::Error;
 use std::future::Future;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::delivery::{Message, Receipt};
@@ -143,7 +144,12 @@ pub trait Source: Send {
 
     /// Returns a live count of the ranges of messages that the broker deleted before they were read, if the source
     /// can detect that.
-    fn lost_ranges(&self) -> Option<std::sync::Arc<std::sync::atomic::AtomicU64>> {
+    fn lost_ranges(&self) -> Option<Arc<std::sync::atomic::AtomicU64>> {
+        None
+    }
+
+    /// Returns a live view of the error that keeps the source from reading, if the source can report one.
+    fn failure(&self) -> Option<SourceFailure> {
         None
     }
 
@@ -153,6 +159,22 @@ pub trait Source: Send {
     /// Closes the source after its last receipt was used. Waits until the broker has all acknowledgements, or
     /// is unreachable for a few seconds. Exiting without this call may cause redeliveries.
     fn close(self) -> impl Future<Output = ()> + Send;
+}
+
+/// Why a [`Source`] cannot read, as its own client has observed it. Clones share the state.
+#[derive(Clone, Debug, Default)]
+pub struct SourceFailure(Arc<Mutex<Option<String>>>);
+
+impl SourceFailure {
+    /// Returns the client's error, or `None` while the source works.
+    pub fn get(&self) -> Option<String> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Records an error, or with `None` that the source works again.
+    pub fn set(&self, error: Option<String>) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = error;
+    }
 }
 
 /// The result of inserting a marker. The unique key decides, never a SELECT.

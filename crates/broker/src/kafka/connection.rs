@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use consign_socket::url::{self, Malformed};
 use rdkafka::config::RDKafkaLogLevel;
@@ -142,6 +142,13 @@ impl ConnectOptions {
             tls,
             sasl: parts.user.map(|user| Sasl::new(user, parts.password.unwrap_or_default())),
         })
+    }
+
+    /// Returns when each TLS file was last changed. librdkafka reads them only when a client is created.
+    pub(crate) fn tls_file_dates(&self) -> Vec<SystemTime> {
+        let files =
+            self.tls.iter().flat_map(|tls| [&tls.ca_file, &tls.client_cert, &tls.client_key]).flatten();
+        files.filter_map(|file| file.metadata().ok()?.modified().ok()).collect()
     }
 
     /// Returns the settings that producers, consumers and administration clients share.

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use consign_core::delivery::{AckPermit, Delivery, Message, Receipt, ReceiptLost};
 use consign_core::offsets::{Offsets, Ticket};
-use consign_core::ports::Source;
+use consign_core::ports::{Source, SourceFailure};
 use consign_core::time::Monotonic;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
@@ -106,6 +106,7 @@ struct Shared {
     /// Wakes `next`.
     arrived: Notify,
     lost_ranges: Arc<AtomicU64>,
+    failure: SourceFailure,
 }
 
 impl Shared {
@@ -151,6 +152,7 @@ impl KafkaSource {
             changed: Condvar::new(),
             arrived: Notify::new(),
             lost_ranges: Arc::default(),
+            failure: SourceFailure::default(),
         });
         let (alive, running) = watch::channel(());
         let member = member::Member::new(&shared, None)?;
@@ -189,6 +191,10 @@ impl Source for KafkaSource {
                 _ = self.running.changed() => return None,
             }
         }
+    }
+
+    fn failure(&self) -> Option<SourceFailure> {
+        Some(self.shared.failure.clone())
     }
 
     fn lost_ranges(&self) -> Option<Arc<AtomicU64>> {

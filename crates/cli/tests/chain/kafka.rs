@@ -3,6 +3,7 @@
 //! [`Shop`] is the fixture for all end-to-end tests on Kafka.
 
 mod debezium;
+mod permissions;
 mod publishing;
 
 use std::io::Write;

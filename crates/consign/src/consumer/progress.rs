@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use consign_core::ports::SourceFailure;
 use tokio::time::Instant;
 
 /// A consumer is stalled after its deliveries have failed for this long without any completing.
@@ -23,6 +24,7 @@ struct State {
     busy_since: Option<Instant>,
     /// The failures since a delivery was last completed.
     failing: Option<Failing>,
+    source: SourceFailure,
 }
 
 #[derive(Debug)]
@@ -33,9 +35,16 @@ struct Failing {
 }
 
 impl Progress {
+    pub(super) fn new(source: SourceFailure) -> Self {
+        Self(Arc::new(Mutex::new(State { source, ..State::default() })))
+    }
+
     /// Returns why the consumer is stalled, or `None` if it is making progress or idle.
     pub fn stall(&self) -> Option<String> {
         let state = self.state();
+        if let Some(error) = state.source.get() {
+            return Some(format!("cannot read from the broker: {}", one_line(&error)));
+        }
         let busy = state.busy_since.map(|since| since.elapsed()).filter(|busy| *busy >= BUSY_FOR);
         let failing = state.failing.as_ref().filter(|failing| {
             busy.is_some()
@@ -72,13 +81,17 @@ impl Progress {
         let busy = state.busy_since.is_some_and(|since| since.elapsed() >= BUSY_FOR);
         let earlier =
             state.failing.take().filter(|failing| busy || last - failing.last < FAILURES_EXPIRE_AFTER);
-        let error = error[..error.floor_char_boundary(ERROR_BYTES_MAX)].replace(char::is_control, " ");
+        let error = one_line(error);
         state.failing = Some(Failing { first: earlier.map_or(last, |failing| failing.first), last, error });
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn one_line(error: &str) -> String {
+    error[..error.floor_char_boundary(ERROR_BYTES_MAX)].replace(char::is_control, " ")
 }
 
 #[cfg(test)]

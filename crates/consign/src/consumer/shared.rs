@@ -12,7 +12,7 @@ use std::time::Duration;
 use consign_core::consumer::AnyReceipt;
 use consign_core::delivery::{Delivery, Message, Receipt};
 use consign_core::inbox::Failed;
-use consign_core::ports::{InboxStore, ParkDelivery, ParkReason, Parking, Source, StoreError};
+use consign_core::ports::{InboxStore, ParkDelivery, ParkReason, Parking, Source, SourceFailure, StoreError};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
@@ -90,6 +90,7 @@ pub struct SharedSource<R> {
     /// Dropped when the last delivery is finished.
     unfinished: oneshot::Sender<()>,
     lost_ranges: Option<Arc<AtomicU64>>,
+    failure: Option<SourceFailure>,
 }
 
 impl<Q, S> SharedQueue<Q, S>
@@ -118,7 +119,14 @@ where
         let (consumer, event_types) = (consumer.to_owned(), event_types.to_vec());
         self.subscribers.push(Subscriber { consumer, event_types, deliveries: sender, finished });
         let (stop, stage) = (Arc::clone(&self.stop), self.stage.subscribe());
-        SharedSource { deliveries, stop, stage, unfinished, lost_ranges: self.source.lost_ranges() }
+        SharedSource {
+            deliveries,
+            stop,
+            stage,
+            unfinished,
+            lost_ranges: self.source.lost_ranges(),
+            failure: self.source.failure(),
+        }
     }
 
     /// Dispatches deliveries until shutdown or until a consumer stops, then waits for all consumers to close.
@@ -310,6 +318,10 @@ impl<R: Receipt + 'static> Source for SharedSource<R> {
     /// All consumers of the queue share one limit on unacknowledged deliveries.
     fn holds_up_others(&self) -> bool {
         true
+    }
+
+    fn failure(&self) -> Option<SourceFailure> {
+        self.failure.clone()
     }
 
     fn lost_ranges(&self) -> Option<Arc<AtomicU64>> {

@@ -3,21 +3,22 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant, SystemTime};
 
 use consign_core::delivery::Position;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext, RebalanceProtocol};
-use rdkafka::error::{KafkaError, KafkaResult};
+use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
 use rdkafka::types::RDKafkaRespErr;
 use rdkafka::{ClientContext, Offset, TopicPartitionList};
 
-use super::Shared;
+use super::{Shared, SourceOptions};
 use crate::kafka::connection::ClientLog;
 
 /// How long a revocation waits for the transactions in progress. The new owner skips a later one as a duplicate.
 const REVOKE_WAIT: Duration = Duration::from_secs(2);
 const COMMITTED_WAIT: Duration = Duration::from_secs(15);
+const FIRST_OFFSETS_WAIT: Duration = Duration::from_secs(3);
 /// Starts the metadata of a commit. The id of the topic follows.
 const TOPIC_ID_PREFIX: &str = "consign-topic-id=";
 /// The id that a broker before Kafka 2.8 gives to every topic.
@@ -32,6 +33,8 @@ pub(super) struct Session {
     pub new_topic_id: Option<String>,
     /// The client reads no more, and is replaced when its records are finished.
     pub rejoin: bool,
+    /// When the group first gave this client an assignment, which may have been empty.
+    pub joined_at: Option<Instant>,
     /// Whether the partitions are paused. `None` after an assignment, because librdkafka remembers earlier pauses.
     pub paused: Option<bool>,
     /// librdkafka has stopped a partition. Its error names none, so all of them must be compared with the log.
@@ -47,11 +50,13 @@ pub(super) struct Group {
     pub shared: Arc<Shared>,
     session: Mutex<Session>,
     log: ClientLog,
+    tls_file_dates: Vec<SystemTime>,
 }
 
 impl Group {
     pub(super) fn new(shared: Arc<Shared>, topic_id: Option<String>) -> Self {
         Self {
+            tls_file_dates: shared.options.connect.tls_file_dates(),
             shared,
             session: Mutex::new(Session { topic_id, ..Session::default() }),
             log: ClientLog::default(),
@@ -82,25 +87,48 @@ impl Group {
 
     /// Starts each partition at its committed offset, or else at its beginning.
     fn assign(&self, client: &BaseConsumer<Self>, partitions: &TopicPartitionList) -> KafkaResult<()> {
-        let starts = client.committed_offsets(partitions.clone(), COMMITTED_WAIT)?;
+        let mut starts = client.committed_offsets(partitions.clone(), COMMITTED_WAIT)?;
         starts
             .elements()
             .iter()
             .try_for_each(rdkafka::topic_partition_list::TopicPartitionListElem::error)?;
-        let mut session = self.session();
-        session.paused = None;
+        self.session().paused = None;
+        let mut uncommitted = TopicPartitionList::new();
         for mut entry in starts.elements() {
+            // The topic was created again, or the offsets were mirrored from another cluster with their metadata.
             let of_other_topic = (entry.metadata().strip_prefix(TOPIC_ID_PREFIX))
-                .is_some_and(|id| session.topic_id.get_or_insert_with(|| id.to_owned()) != id);
+                .is_some_and(|id| self.session().topic_id.get_or_insert_with(|| id.to_owned()) != id);
             let start = match entry.offset() {
-                Offset::Offset(_) if of_other_topic => Some(0),
-                Offset::Offset(offset) => Some(offset),
+                Offset::Offset(offset) if !of_other_topic => Some(offset),
                 _ => None,
             };
-            entry.set_offset(start.map_or(Offset::Beginning, Offset::Offset))?;
+            if start.is_none() {
+                entry.set_offset(Offset::Beginning)?;
+                uncommitted.add_partition_offset(entry.topic(), entry.partition(), Offset::Beginning)?;
+            }
             self.shared.state().offsets.assign(entry.partition(), start);
         }
+        // This makes the first offsets part of the next commit. Records that retention deletes from a partition
+        // without a commit would not count as lost.
+        for first in first_offsets(client, uncommitted) {
+            starts.set_partition_offset(
+                &self.shared.options.topic,
+                first.partition,
+                Offset::Offset(first.offset),
+            )?;
+            self.shared.state().offsets.advance(first);
+        }
         client.incremental_assign(&starts)
+    }
+
+    /// Reports that the source cannot read, and has the client replaced. librdkafka reports most errors only once,
+    /// so only a new client can show whether the cause is gone.
+    fn fail(&self, reason: &str) {
+        let SourceOptions { topic, group, .. } = &self.shared.options;
+        if !std::mem::replace(&mut self.session().rejoin, true) {
+            tracing::error!(topic, group, reason, "the consumer cannot read, and will join its group again");
+            self.shared.failure.set(Some(reason.to_owned()));
+        }
     }
 
     fn revoke(&self, client: &BaseConsumer<Self>, partitions: &[i32]) {
@@ -147,6 +175,55 @@ impl Group {
     }
 }
 
+/// Returns the oldest offset of each partition, or nothing if a partition has no leader.
+fn first_offsets(client: &BaseConsumer<Group>, partitions: TopicPartitionList) -> Vec<Position> {
+    if partitions.count() == 0 {
+        return Vec::new();
+    }
+    // `Offset::Beginning` is -2, which as the timestamp of a ListOffsets request asks for the oldest offset.
+    let found = client.offsets_for_times(partitions, FIRST_OFFSETS_WAIT).unwrap_or_default();
+    let positions = found.elements().into_iter().filter_map(|entry| match (entry.error(), entry.offset()) {
+        (Ok(()), Offset::Offset(offset)) => Some(Position::new(entry.partition(), offset)),
+        _ => None,
+    });
+    positions.collect()
+}
+
+/// Returns whether the same client recovers from this error, as it does from restarts and rebalances.
+fn is_transient(code: Code) -> bool {
+    matches!(
+        code,
+        Code::AllBrokersDown
+            | Code::BrokerTransportFailure
+            | Code::NetworkException
+            | Code::Resolve
+            | Code::BrokerDestroy
+            | Code::DestroyBroker
+            | Code::OperationTimedOut
+            | Code::RequestTimedOut
+            | Code::TimedOutQueue
+            | Code::BrokerNotAvailable
+            | Code::LeaderNotAvailable
+            | Code::NotLeaderForPartition
+            | Code::WaitingForCoordinator
+            | Code::CoordinatorLoadInProgress
+            | Code::CoordinatorNotAvailable
+            | Code::NotCoordinator
+            | Code::RebalanceInProgress
+            | Code::IllegalGeneration
+            | Code::UnknownMemberId
+            | Code::AssignmentLost
+            | Code::PollExceeded
+            | Code::NoOffset
+            | Code::UnknownTopic
+            | Code::UnknownTopicId
+            | Code::UnknownPartition
+            | Code::UnknownTopicOrPartition
+            | Code::AutoOffsetReset
+            | Code::LogTruncation
+    )
+}
+
 impl ClientContext for Group {
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
         // This line is the only place where rdkafka shows a topic's id. It precedes the records of that topic.
@@ -158,6 +235,13 @@ impl ClientContext for Group {
     }
 
     fn error(&self, error: KafkaError, reason: &str) {
+        if !error.rdkafka_error_code().is_some_and(is_transient) {
+            return self.fail(reason);
+        }
+        // An expired certificate looks like any other failed connection.
+        if self.shared.options.connect.tls_file_dates() != self.tls_file_dates {
+            self.session().rejoin = true;
+        }
         self.log.error(error, reason);
     }
 }
@@ -176,6 +260,9 @@ impl ConsumerContext for Group {
                 if assigned { "assigned" } else { "revoked" }
             );
         }
+        if assigned {
+            self.session().joined_at.get_or_insert_with(Instant::now);
+        }
         let result = if !assigned {
             self.revoke(client, &partitions);
             match client.rebalance_protocol() {
@@ -189,8 +276,7 @@ impl ConsumerContext for Group {
             self.assign(client, list).inspect_err(|_| drop(client.incremental_assign(list)))
         };
         if let Err(error) = result {
-            tracing::warn!(topic, group, %error, "cannot complete a rebalance; the consumer joins its group again");
-            self.session().rejoin = true;
+            self.fail(&format!("cannot complete a rebalance: {error}"));
         }
     }
 
@@ -202,7 +288,7 @@ impl ConsumerContext for Group {
                 "cannot commit offsets of group {}, and will retry: {error}",
                 self.shared.options.group
             );
-            self.log.error(error, &reason);
+            self.error(error, &reason);
         }
     }
 }

@@ -21,6 +21,10 @@ const POLL_WAIT: Duration = Duration::from_millis(50);
 const COMMIT_INTERVAL: Duration = Duration::from_millis(250);
 const WATERMARKS_WAIT: Duration = Duration::from_secs(5);
 const REJOIN_DELAY: Duration = Duration::from_secs(1);
+/// The delay doubles up to this while one client after another fails, because each join rebalances the group.
+const REJOIN_DELAY_MAX: Duration = Duration::from_secs(16);
+/// A failure is over when a new client has been in the group for this long without an error.
+const RECOVERED_AFTER: Duration = Duration::from_secs(5);
 /// The lower limit of the poll interval, which leaves time for a revocation.
 const POLL_INTERVAL_MIN: Duration = Duration::from_secs(6);
 
@@ -45,6 +49,8 @@ impl Member {
             .set("enable.auto.commit", "false")
             .set("enable.auto.offset.store", "false")
             .set("isolation.level", "read_committed")
+            // librdkafka goes on with the next batch after a wrong checksum, so the error ends this client.
+            .set("check.crcs", "true")
             // Every other value skips records silently.
             .set("auto.offset.reset", "error")
             // A small queue needs a short backoff, or it runs empty before the next fetch.
@@ -68,16 +74,22 @@ impl Member {
     pub(super) fn run(self) {
         let (shared, mut topic_id) = (Arc::clone(&self.shared), None);
         let mut next = Ok(self);
+        let mut delay = REJOIN_DELAY;
         loop {
             let result = next.and_then(|member| {
                 let result = member.consume().map_err(|error| KafkaError::failed("consume", &error));
+                if member.is_established() {
+                    delay = REJOIN_DELAY;
+                }
                 topic_id = member.leave();
                 result
             });
             if let Err(error) = result {
                 tracing::error!(group = shared.options.group, %error, "the consumer joins its group again");
+                shared.failure.set(Some(error.to_string()));
             }
-            shared.wait_while(REJOIN_DELAY, |state| state.stage != Stage::Closed);
+            shared.wait_while(delay, |state| state.stage != Stage::Closed);
+            delay = REJOIN_DELAY_MAX.min(2 * delay);
             if shared.state().stage == Stage::Closed {
                 return;
             }
@@ -87,6 +99,10 @@ impl Member {
 
     fn group(&self) -> &Group {
         self.client.context()
+    }
+
+    fn is_established(&self) -> bool {
+        self.group().session().joined_at.is_some_and(|at| at.elapsed() >= RECOVERED_AFTER)
     }
 
     fn consume(&self) -> KafkaResult<()> {
@@ -122,6 +138,9 @@ impl Member {
                 self.shared.arrived.notify_one();
                 self.commit()?;
                 self.find_lost_records()?;
+                if self.is_established() && !self.group().session().rejoin {
+                    self.shared.failure.set(None);
+                }
                 committed_at = Instant::now();
             }
         }
@@ -139,7 +158,7 @@ impl Member {
                 (session.out_of_range, session.unexplained) = (true, session.unexplained + 1);
             }
             Some(Err(fatal @ ClientError::MessageConsumptionFatal(_))) => return Err(fatal),
-            // The context has logged the error, and librdkafka retries.
+            // `Group::error` has handled it.
             Some(Err(_)) | None => {}
         }
         Ok(false)

@@ -1,5 +1,7 @@
 //! Offsets, rebalances, lost records, records of other producers, and changes to a topic under a consumer.
 
+mod failures;
+
 use std::ffi::OsStr;
 use std::num::NonZeroU16;
 use std::os::unix::ffi::OsStrExt;
@@ -13,7 +15,7 @@ use consign_core::ports::Source;
 use consign_testkit::process::output;
 use consign_testkit::random::unique;
 use rdkafka::admin::{AdminOptions, NewPartitions};
-use rdkafka::consumer::{BaseConsumer, Consumer};
+use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{FutureProducer, FutureRecord, Producer};
 use rdkafka::{Offset, TopicPartitionList};
@@ -213,6 +215,39 @@ async fn deleted_records_stop_their_partition_unless_the_consumer_may_continue()
     expect(&mut continuing, &["kept"]).await;
     assert!(lost_ranges(&continuing) > 0);
     log.committed(0, 4).await;
+}
+
+#[tokio::test]
+#[ignore = "needs Kafka"]
+async fn deleted_records_are_reported_in_a_partition_that_was_empty_when_the_group_last_ran() {
+    let log = Log::with(&[&["read"], &[]]).await;
+    let mut source = log.source(|_| {});
+    expect(&mut source, &["read"]).await;
+    log.committed(1, 0).await;
+    source.close().await;
+    log.put(1, &["lost", "kept"]).await;
+    ADMIN.delete_records(&log.at(1, 1), &AdminOptions::new()).await.unwrap();
+
+    let source = log.source(|_| {});
+
+    eventually("the report", || std::future::ready(lost_ranges(&source) == 1)).await;
+}
+
+/// MirrorMaker 2 translates a group's offsets, and copies their metadata with the old cluster's topic id.
+#[tokio::test]
+#[ignore = "needs Kafka"]
+async fn mirrored_offsets_restart_a_partition_at_its_oldest_record() {
+    let log = Log::with(&[&["deleted", "oldest", "next"]]).await;
+    ADMIN.delete_records(&log.at(0, 1), &AdminOptions::new()).await.unwrap();
+    let mirrored = log.at(0, 2);
+    mirrored.elements()[0].set_metadata("consign-topic-id=b3RoZXItY2x1c3Rlci0wMQ");
+    let commit = || std::future::ready(log.observer.commit(&mirrored, CommitMode::Sync).is_ok());
+    eventually("the mirrored commit", commit).await;
+
+    let mut source = log.source(|_| {});
+
+    expect(&mut source, &["oldest", "next"]).await;
+    log.committed(0, 3).await;
 }
 
 #[tokio::test]

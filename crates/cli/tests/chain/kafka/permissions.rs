@@ -1,0 +1,109 @@
+//! A user whose ACLs allow only part of the work.
+
+use consign_testkit::servers::{address, environment};
+use consign_testkit::waiting::{PATIENCE, wait_until};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use super::{POINTS, Shop};
+use crate::harness::Child;
+use crate::post::must;
+use crate::web::Client;
+
+/// The user of `CONSIGN_TEST_KAFKA_TLS_URL`.
+const USER: &str = "User:consign";
+/// Codes of `AclOperation` and `ResourceType` in Kafka's protocol.
+const READ: u8 = 3;
+const WRITE: u8 = 4;
+const TOPIC: u8 = 2;
+const GROUP: u8 = 3;
+
+/// Allows an operation. The test broker then denies everything else on that resource.
+///
+/// The rdkafka crate has no call for ACLs, so this sends version 1 of the request CreateAcls.
+async fn allow(principal: &str, operation: u8, resource_type: u8, name: &str) {
+    const CREATE_ACLS_V1: [u8; 4] = [0, 30, 0, 1];
+    const LITERAL: u8 = 3;
+    const ALLOW: u8 = 3;
+    let string = |text: &str| [&u16::try_from(text.len()).unwrap().to_be_bytes(), text.as_bytes()].concat();
+    let header = [&CREATE_ACLS_V1[..], &[0; 4], &string("test")].concat();
+    let resource = [vec![resource_type], string(name), vec![LITERAL]].concat();
+    let rule = [string(principal), string("*"), vec![operation, ALLOW]].concat();
+    let request = [header, 1_u32.to_be_bytes().to_vec(), resource, rule].concat();
+    let mut broker = TcpStream::connect(address(&environment("CONSIGN_TEST_KAFKA_URL"))).await.unwrap();
+    broker.write_u32(request.len().try_into().unwrap()).await.unwrap();
+    broker.write_all(&request).await.unwrap();
+    // Skip the length, the correlation id, the throttle time and the number of results.
+    broker.read_exact(&mut [0; 16]).await.unwrap();
+    assert_eq!(broker.read_i16().await.unwrap(), 0, "the error code of CreateAcls");
+}
+
+/// Creates the topics as the superuser. A broker applies changes in order, so earlier ACLs are then in force.
+/// Afterwards, starts the command as [`USER`].
+async fn start_as_user(shop: &Shop, command: &str) -> Child {
+    must(&["topology", "apply"], &shop.config);
+    let url = environment("CONSIGN_TEST_KAFKA_TLS_URL");
+    let login = format!("{url}\"\ntls_ca_file = \"{}", environment("CONSIGN_TEST_KAFKA_TLS_CA"));
+    let text = std::fs::read_to_string(&shop.config).unwrap();
+    let config = shop.config.with_file_name("user.toml");
+    std::fs::write(&config, text.replace(&environment("CONSIGN_TEST_KAFKA_URL"), &login)).unwrap();
+    let program = Child::monitored(command, &config, &[]);
+    program.until_started().await;
+    program
+}
+
+/// `JiRaska/open-bank-oss#1717`.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
+async fn a_denied_topic_holds_up_only_its_own_events() {
+    const SENT: &str = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT' AND attempts = 1";
+    let shop = Shop::new(&[("key = \"points\"", "key = \"{event_type}\"")]).await;
+    let read_only = format!("{}-dead", shop.name);
+    let hidden = format!("{}-hidden", shop.name);
+    allow(USER, READ, TOPIC, &read_only).await;
+    allow("User:other", READ, TOPIC, &hidden).await;
+    let relay = start_as_user(&shop, "relay").await;
+    let append_twenty = async |topic: &str| {
+        shop.run(&format!(
+            "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload)
+             SELECT '{topic}' || n, n, '{topic}', '{{}}' FROM generate_series(1, 20) AS n"
+        ))
+        .await;
+    };
+
+    append_twenty(&read_only).await;
+    append_twenty(&hidden).await;
+    shop.until(PATIENCE, "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%grant Write%'", 40).await;
+    append_twenty(&shop.name).await;
+
+    shop.until(PATIENCE, SENT, 20).await;
+    relay.until_logged(PATIENCE, "grant Write").await;
+    allow(USER, WRITE, TOPIC, &read_only).await;
+    shop.until(PATIENCE, SENT, 40).await;
+}
+
+/// `confluentinc/confluent-kafka-go#605`.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
+async fn a_consumer_is_not_ready_until_it_may_read_its_topic_and_join_its_group() {
+    let without_read = async |resource_type, suffix: &str, error: &str| {
+        let shop = Shop::new(&[]).await;
+        let resource = format!("{}{suffix}", shop.name);
+        // Write implies Describe, which is all that the admin client needs.
+        allow(USER, WRITE, resource_type, &resource).await;
+        let consumer = start_as_user(&shop, "consume").await;
+        let health = Client::of(&consumer).await;
+        shop.produce("1|{\"orderId\":1,\"userId\":7,\"amount\":5}\n");
+
+        let problems = health.until("/readyz", error).await;
+        assert!(problems.contains("cannot read from the broker"), "{problems}");
+
+        allow(USER, READ, resource_type, &resource).await;
+        shop.until(PATIENCE, POINTS, 5).await;
+        wait_until("the consumer is ready", async || health.get("/readyz").await.status() == 200).await;
+    };
+    tokio::join!(
+        without_read(TOPIC, "", "Topic authorization failed"),
+        without_read(GROUP, "-award", "Group authorization failed")
+    );
+}
