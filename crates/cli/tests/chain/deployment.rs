@@ -17,7 +17,7 @@ async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec
     assert_ne!(old, new);
     let (old, new) = (write(&world, "old.toml", &old), write(&world, "new.toml", &new));
     set_up(&new);
-    let old_relay = Child::start("relay", &old, &[]);
+    let old_relay = Child::monitored("relay", &old, &[]);
     world.insert("created", "OrderCreated", "{}").await;
     world.until_sent(SOON, 1).await;
 
@@ -29,7 +29,7 @@ async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec
         world.run(&format!("INSERT INTO outbox_event ({columns}) VALUES {}", rows.join(", "))).await;
     }
 
-    old_relay.until_logged(SOON, "no route matches this event").await;
+    old_relay.until_event_released().await;
     let seldom = ["CONSIGN__RELAY__POLL_MIN_MILLISECONDS", "CONSIGN__RELAY__POLL_MAX_MILLISECONDS"]
         .map(|key| (key, "700"));
     let new_relay = Child::start("relay", &new, &seldom);

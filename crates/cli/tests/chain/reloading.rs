@@ -18,7 +18,7 @@ async fn a_new_route_takes_effect_without_a_restart_and_nothing_is_lost_meanwhil
     let mut relay = Child::monitored("relay", &config, &[]);
     relay.until_started().await;
     world.insert("n-1", "OrderCreated", r#"{"orderId":1,"userId":7}"#).await;
-    relay.until_logged(SOON, "no route matches this event").await;
+    relay.until_event_released().await;
 
     for reload in 0..RELOADS {
         for order in 0..ORDERS / RELOADS {

@@ -49,6 +49,11 @@ impl Child {
         self.until_metric("consign_destination_accepting", "", |accepting| accepting == 0).await;
     }
 
+    /// Waits until the relay has given an event back without counting an attempt.
+    pub async fn until_event_released(&self) {
+        self.until_metric("consign_settles_total", "result=\"released\"", |released| released > 0).await;
+    }
+
     /// Waits until `count` deliveries have had this result, such as `duplicate`, and asserts that no more have.
     pub async fn until_deliveries(&self, result: &str, count: usize) {
         assert_eq!(self.until_deliveries_at_least(result, count).await, count, "{result} deliveries");

@@ -70,7 +70,7 @@ async fn a_message_in_another_frameworks_envelope_is_applied_once() {
     let config = write(&world, "envelopes.toml", &text);
     must(&["topology", "apply"], &config);
     must(&["consume", "--check"], &config);
-    let mut consumer = Child::start("consume", &config, &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")]);
+    let mut consumer = Child::monitored("consume", &config, &[]);
 
     for copy in ["first", "second"] {
         for Envelope { queue, content_type, body, .. } in &ENVELOPES {
@@ -79,8 +79,7 @@ async fn a_message_in_another_frameworks_envelope_is_applied_once() {
         }
     }
 
-    let repeats = async || consumer.log().matches("processed=Duplicate").count() == ENVELOPES.len();
-    world.eventually(SOON, "each second delivery is a duplicate", repeats).await;
+    consumer.until_deliveries("duplicate", ENVELOPES.len()).await;
     let applied = "SELECT COUNT(DISTINCT event_type) FROM sms_message WHERE order_id = 1 AND user_id = 7";
     assert_eq!(world.number(applied).await, 3);
     assert_eq!(world.number("SELECT COUNT(*) FROM sms_message").await, 3);

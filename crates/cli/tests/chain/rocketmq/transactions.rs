@@ -55,8 +55,8 @@ async fn answering_with(change: impl FnOnce(&mut Table)) -> Site {
 
 /// Starts a relay and waits until it is ready, because the broker sends check-backs only briefly.
 async fn answering_relay(site: &Site) -> Child {
-    let relay = Child::start("relay", &site.config, &[]);
-    relay.until_logged(DEADLINE, "answering transaction checks").await;
+    let relay = Child::monitored("relay", &site.config, &[]);
+    relay.until_started().await;
     relay
 }
 
