@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{StatVfsMountFlags, statvfs};
+use rustix::fs::statvfs;
 
 const MEMORY: &str = "/dev/shm";
 /// The minimum free space. Containers have only 64 MiB of shared memory by default.
@@ -18,8 +18,11 @@ impl Scratch {
     /// Returns `None` if shared memory is missing, too small, or `noexec`, which would break Go's builds.
     pub fn new() -> Option<Self> {
         let memory = statvfs(MEMORY).ok()?;
-        let suits = memory.f_bavail * memory.f_frsize >= BYTES_MIN
-            && !memory.f_flag.contains(StatVfsMountFlags::NOEXEC);
+        #[cfg(target_os = "linux")]
+        if memory.f_flag.contains(rustix::fs::StatVfsMountFlags::NOEXEC) {
+            return None;
+        }
+        let suits = memory.f_bavail * memory.f_frsize >= BYTES_MIN;
         let folder = Path::new(MEMORY).join(format!("consign-tests-{}", std::process::id()));
         (suits && fs::create_dir(&folder).is_ok()).then(|| Self(folder))
     }
