@@ -21,6 +21,8 @@ use super::provider_state::{Group, insertion_order};
 const SHORT_WAIT: Duration = Duration::from_secs(1);
 /// A call that has no answer after this long may be hanging.
 const STALLED_AFTER: Duration = Duration::from_secs(1);
+/// For this long after a success, an open circuit is expected to close again soon.
+const RECENT_SUCCESS: Duration = Duration::from_secs(5);
 
 impl DestinationState {
     pub(super) fn admission(&self, now: Monotonic, group: Group) -> Admission {
@@ -119,11 +121,16 @@ impl<D: Draw> Relay<D> {
         let backlog = rows.filter(|claim| destination.provider.group(claim, lease) == Group::Backlog);
         let next =
             backlog.max_by_key(|claim| insertion_order(claim, lease)).map(|claim| claim.event.id.clone());
+        let has_worked = destination.provider.evidence.has_success_since(now.minus(RECENT_SUCCESS));
         let mut released = Vec::new();
         for _ in 0..destination.waiting.len() {
             let Some((claim, route)) = destination.dequeue() else { break };
             let group = destination.provider.group(&claim, lease);
+            let is_next = next.as_ref() == Some(&claim.event.id);
             match (destination.admission(now, group), group) {
+                // Each success of a new event lets a few calls through. Released rows return in the same order, so
+                // this one could otherwise be claimed just too late every time.
+                (_, Group::Backlog) if is_next && has_worked => destination.queue(claim, route),
                 (Admission::Wait(delay), Group::New) => {
                     released.push(destination.release_unsent(now, claim, delay));
                 }
@@ -134,9 +141,7 @@ impl<D: Draw> Relay<D> {
                 (Admission::Probe, Group::Backlog | Group::Retry) => {
                     released.push(destination.release_unsent(now, claim, SHORT_WAIT));
                 }
-                (Admission::Full, Group::Backlog | Group::Retry)
-                    if surplus > 0 && next.as_ref() != Some(&claim.event.id) =>
-                {
+                (Admission::Full, Group::Backlog | Group::Retry) if surplus > 0 && !is_next => {
                     surplus -= 1;
                     released.push(claim.release(destination.return_delay(now, SHORT_WAIT), ""));
                 }

@@ -119,3 +119,9 @@ fn the_same_seed_gives_the_same_trace() {
 fn the_number_of_threads_changes_nothing() {
     assert_eq!(run(0..200, 1).trace_hash, run(0..200, 3).trace_hash);
 }
+
+/// Thirty events get status 429. The one healthy row behind them is claimed each time just after their circuit has opened.
+#[test]
+fn the_youngest_row_of_a_backlog_stays_queued_for_the_next_call() {
+    assert_breaks_nothing(252_315_374_099_252);
+}
