@@ -99,6 +99,7 @@ faults! {
     ProviderOutages "provider-outages" "An HTTP provider fails for all events, up to three times in a row.",
     EarlySweeps "early-sweeps" "In ordered mode, the database clock jumps ahead by one lease just before a sweep, so running relays lose their rows.",
     RefusedMoves "refused-moves" "The retry table refuses a row of the append-only table.",
+    IgnoredDeletes "ignored-deletes" "A DELETE leaves a sent row in the append-only table, without an error.",
 }
 
 /// The set of enabled faults.
@@ -117,6 +118,7 @@ impl Faults {
         const OF_RELEASES: u64 = 0x7265_6c65_6173;
         const OF_SWEEPS: u64 = 0x7377_6565_7073;
         const OF_MOVES: u64 = 0x6d6f_7665;
+        const OF_DELETES: u64 = 0x6465_6c65_7465;
         const OF_PROVIDERS: u64 = 0x7072_6f76_6964;
         if draw.chance(3) {
             return Self::NONE;
@@ -142,6 +144,7 @@ impl Faults {
         }
         faults.0[Fault::EarlySweeps as usize] = Seeded::new(seed ^ OF_SWEEPS).chance(20);
         faults.0[Fault::RefusedMoves as usize] = Seeded::new(seed ^ OF_MOVES).chance(30);
+        faults.0[Fault::IgnoredDeletes as usize] = Seeded::new(seed ^ OF_DELETES).chance(20);
         faults
     }
 

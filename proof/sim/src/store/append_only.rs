@@ -96,7 +96,7 @@ impl SimStore {
         }
     }
 
-    /// Leaves a row in the table because the retry table refuses it. Its next publish is flagged.
+    /// Leaves a row in the table because the retry table refuses it, or because its DELETE has no effect. Its next publish is flagged.
     pub fn pass_by(&mut self, log: &mut RunLog, number: usize) {
         log.note(Actor::Store, "passes by", Some(number), 0);
         log.met.meet(Met::PassedBy);

@@ -149,8 +149,9 @@ impl World {
             let (row, sent) =
                 (self.store.row(number(settlement.id())), matches!(settlement.to(), Transition::Sent(_)));
             let (number, appended) = (row.number, row.appended && row.status == Status::New);
-            let moves = appended && !sent && self.store.owner(self.log.now) == Some(read.0);
-            if moves && self.inject(Fault::RefusedMoves, 60) {
+            let removes = appended && self.store.owner(self.log.now) == Some(read.0);
+            let fault = if sent { Fault::IgnoredDeletes } else { Fault::RefusedMoves };
+            if removes && self.inject(fault, 60) {
                 self.store.pass_by(&mut self.log, number);
                 passed.push(place);
             } else {
@@ -183,7 +184,7 @@ impl World {
                 }
                 batch.settlements.iter().for_each(|one| owner.settled(one.id().as_str(), one.token().bits()));
             }
-            Input::SettleFailed(_, StoreError::Data(_)) => drop(owner.beware(now)),
+            Input::SettleFailed(_, StoreError::Data(_) | StoreError::Mismatch(_)) => drop(owner.beware(now)),
             _ => {}
         }
     }
