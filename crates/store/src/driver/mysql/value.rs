@@ -58,6 +58,15 @@ pub(crate) fn check_value(value: &Value, column: &Column) -> Result<(), String> 
         Value::Decimal(digits) if digits.contains('.') && column.kind == ColumnKind::Integer => {
             Err(format!("column {} stores integers and would round {digits}", column.name))
         }
+        Value::Integer(_) | Value::Decimal(_) if column.kind == ColumnKind::Float => {
+            if value.same_as_stored(printed_float(&value.text(), &column.declared).as_deref()) {
+                return Ok(());
+            }
+            Err(format!(
+                "column {} has type {} and would round the value: change it to DECIMAL",
+                column.name, column.declared
+            ))
+        }
         // For DATETIME and DATETIME(3), timestamps are truncated and compared at the column's precision.
         Value::Timestamp(instant) => match column.kind {
             ColumnKind::DateTime if matches!(column.fraction, None | Some(0 | 3)) => Ok(()),
@@ -70,4 +79,17 @@ pub(crate) fn check_value(value: &Value, column: &Column) -> Result<(), String> 
         },
         Value::Null | Value::Integer(_) | Value::Decimal(_) | Value::Boolean(_) | Value::Json(_) => Ok(()),
     }
+}
+
+/// Returns the text that the server prints for `digits` in a floating-point column. A FLOAT has six significant
+/// digits, and a type such as `double(10,2)` has that many decimals.
+fn printed_float(digits: &str, declared: &str) -> Option<String> {
+    let is_single = declared.starts_with("float");
+    let number = if is_single { f64::from(digits.parse::<f32>().ok()?) } else { digits.parse().ok()? };
+    let scale = declared.split([',', ')']).nth(1).and_then(|scale| scale.parse::<usize>().ok());
+    Some(match scale {
+        Some(scale) => format!("{number:.scale$}"),
+        None if is_single => format!("{number:.5e}"),
+        None => number.to_string(),
+    })
 }

@@ -12,6 +12,7 @@ use crate::operation::compared_by;
 
 on_both_servers!(
     a_timestamp_is_compared_at_the_precision_of_its_column,
+    a_float_column_takes_only_values_that_it_returns_unchanged,
     a_message_without_an_id_gets_a_marker_even_if_the_table_requires_an_id,
     a_required_id_that_is_missing_is_reported,
     an_upsert_of_an_existing_row_counts_as_one_row,
@@ -99,4 +100,24 @@ async fn an_upsert_of_an_existing_row_counts_as_one_row(server: Server) {
         }
     }
     tx.rollback().await.expect("the rollback succeeds");
+}
+
+async fn a_float_column_takes_only_values_that_it_returns_unchanged(server: Server) {
+    for (column, kept, rounded) in [
+        ("FLOAT", "1234.56", "1234567.89"),
+        ("FLOAT", "0.0000001", "10.000001"),
+        ("FLOAT(10, 2)", "12345.67", "1.005"),
+        ("DOUBLE", "1234567.89", "9007199254740993"),
+    ] {
+        let bench = Bench::contract(server).await;
+        bench.run(&format!("ALTER TABLE consumed_operation ADD price {column}")).await;
+        let priced = |digits: &str| compared_by(digits, &[("price", Value::Decimal(digits.into()))]);
+
+        let rejected = mark(&bench.inbox(), &priced(rounded)).await;
+        assert_eq!(mark(&bench.inbox(), &priced(kept)).await, Ok(Mark::Inserted), "{column}");
+
+        assert!(matches!(rejected, Err(StoreError::Data(text)) if text.contains("DECIMAL")), "{column}");
+        let marker = bench.inbox().marker(&priced(kept)).await.expect("a result").expect("a marker");
+        assert!(priced(kept).same_as(&marker).expect("a known version"), "{column}: {marker:?}");
+    }
 }
