@@ -64,7 +64,7 @@ pub fn show(visit: &Visit<'_>) -> Answer {
     let content = html! {
         p { progress value=(lines.len()) max=(task.letters.len()) {} " " (lines.len()) " / " (task.letters.len()) }
         @if let Some(end) = &end {
-            (ending(visit, end, lines.iter().any(|(_, result)| result.is_err())))
+            (ending(visit, end, lines.iter().filter(|(_, result)| result.is_err()).count(), lines.len()))
         } @else if visit.may_act() {
             form.actions method="post" action=(link(visit, &task)) { button autofocus { (visit.say("Stop", "停止")) } }
         }
@@ -78,9 +78,15 @@ pub fn show(visit: &Visit<'_>) -> Answer {
     Ok(if end.is_some() { page } else { page.with(REFRESH, "2") })
 }
 
-fn ending(visit: &Visit<'_>, end: &End, has_refusals: bool) -> Markup {
+fn ending(visit: &Visit<'_>, end: &End, refused: usize, total: usize) -> Markup {
     let why = match end {
-        End::Finished if has_refusals => {
+        End::Finished if refused > 0 && refused == total => {
+            return Level::Bad.notice(visit.say(
+                "No dead letter was changed. The table gives the reasons.",
+                "没有死信被改动，原因见下表。",
+            ));
+        }
+        End::Finished if refused > 0 => {
             return Level::Warning.notice(
                 visit
                     .say("Finished, but some dead letters were not changed.", "已完成，但部分死信未作改动。"),

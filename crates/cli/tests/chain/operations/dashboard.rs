@@ -223,6 +223,9 @@ async fn dead_deliveries_are_tried_and_then_requeued_in_steps(site: Site) {
     client.until(&task, "remaining dead letters are unchanged").await;
     assert_eq!((site.number(OPEN).await, site.points(55).await), (2, 0));
 
+    let refused = client.post("/dead", "action=discard&note=T-1&id=delivery:1").await;
+    client.until(refused.header("location"), "No dead letter was changed").await;
+
     let _consumer = Child::start("consume", &site.config, &[]);
     client.until(&press(&client, "requeue").await, "Finished").await;
 
