@@ -62,6 +62,7 @@ pub struct ConnectOptions {
     pub host: String,
     pub port: u16,
     pub user: String,
+    /// The password, or the result of [`consign_socket::password::from_file`].
     pub password: String,
     pub virtual_host: String,
     /// TLS settings; `None` means a plain connection. There is no fallback from one to the other.

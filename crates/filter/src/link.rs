@@ -12,6 +12,8 @@ use redis::aio::MultiplexedConnection;
 use redis::{AsyncConnectionConfig, Client, FromRedisValue, Pipeline, RedisError};
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::options::{FilterError, FilterOptions};
+
 /// Time limit for DNS, TCP, TLS and authentication together. Connecting runs in the background.
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 
@@ -65,13 +67,15 @@ type Attempt = Shared<BoxFuture<'static, Result<MultiplexedConnection, Failure>>
 
 #[derive(Debug)]
 pub(crate) struct Link {
-    client: Client,
+    options: FilterOptions,
+    /// The client from the start, for use while `ca_file` is unusable.
+    first_client: Client,
     attempt: Mutex<Option<Attempt>>,
 }
 
 impl Link {
-    pub(crate) fn new(client: Client) -> Self {
-        Self { client, attempt: Mutex::new(None) }
+    pub(crate) fn new(options: FilterOptions) -> Result<Self, FilterError> {
+        Ok(Self { first_client: options.client()?, options, attempt: Mutex::new(None) })
     }
 
     /// Sends the commands as one pipeline and reads the replies, or fails at `deadline`.
@@ -96,8 +100,10 @@ impl Link {
     fn attempt(&self) -> Attempt {
         let mut slot = self.slot();
         let start = || {
+            // A new client reads a rotated password and renewed certificates.
+            let client = self.options.client().unwrap_or_else(|_| self.first_client.clone());
             // Spawned, so that connecting continues after its callers time out.
-            let task = tokio::spawn(connect(self.client.clone()));
+            let task = tokio::spawn(connect(client));
             let joined =
                 task.map(|ended| ended.unwrap_or_else(|error| Err(Failure::Broken(error.to_string()))));
             joined.boxed().shared()

@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use consign_socket::password::Password;
 use redis::{Client, ConnectionAddr, IntoConnectionInfo, TlsCertificates};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::CertificateDer;
@@ -91,7 +92,7 @@ impl FilterOptions {
         self.ttl.as_secs().saturating_add(u64::from(self.ttl.subsec_nanos() > 0))
     }
 
-    /// Validates the options and creates a client without connecting.
+    /// Validates the options and creates a client without connecting. Reads the password file and `ca_file`.
     pub(crate) fn client(&self) -> Result<Client, FilterError> {
         let printable = self.prefix.bytes().all(|byte| byte.is_ascii_graphic());
         if self.prefix.is_empty() || self.prefix.len() > PREFIX_BYTES_MAX || !printable {
@@ -106,7 +107,10 @@ impl FilterOptions {
         // Discard the redis crate's error, because it may quote the password in the URL.
         let server = self.url.as_str().into_connection_info().map_err(|_| FilterError::Url)?;
         // Sending the library's name and version would cost one more round trip per connection.
-        let settings = server.redis_settings().clone().set_skip_set_lib_name();
+        let mut settings = server.redis_settings().clone().set_skip_set_lib_name();
+        if let Some(password) = settings.password().map(Password::new) {
+            settings = settings.set_password(password.current());
+        }
         let server = server.set_redis_settings(settings);
         match server.addr() {
             ConnectionAddr::TcpTls { insecure: true, .. } => Err(FilterError::Insecure),

@@ -32,7 +32,7 @@ struct SharedParts {
 impl RedisFilter {
     /// Validates the options. The filter connects on first use, which must be inside a tokio runtime.
     pub fn new(options: FilterOptions) -> Result<Self, FilterError> {
-        let link = Link::new(options.client()?);
+        let link = Link::new(options.clone())?;
         let shared = SharedParts {
             options,
             link,

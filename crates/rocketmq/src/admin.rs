@@ -25,7 +25,7 @@ pub use messages::Pulled;
 pub use stored::{StoredMessage, is_system_property};
 pub use topic::{Route, RouteQueues, TopicConfig};
 
-use crate::credentials::Credentials;
+use crate::credentials::{Credentials, Login};
 use crate::options::TlsOptions;
 use crate::topic_kind::TopicKind;
 use broker::{ClusterInfo, RuntimeTable};
@@ -126,13 +126,15 @@ fn address(value: &str) -> Result<String, AdminError> {
 pub struct Admin {
     options: AdminOptions,
     security: Arc<Security>,
+    login: Option<Arc<Login>>,
 }
 
 impl Admin {
     /// Creates a client without connecting.
     pub fn new(options: AdminOptions) -> Self {
         let security = Arc::new(Security::new(options.tls.clone()));
-        Self { options, security }
+        let login = options.credentials.as_ref().map(Login::new).map(Arc::new);
+        Self { options, security, login }
     }
 
     /// Returns the client's options.
@@ -299,9 +301,9 @@ impl Admin {
         request: &Command,
     ) -> Result<Command, AdminError> {
         let deadline = self.options.deadline;
-        match &self.options.credentials {
-            Some(credentials) => {
-                connection.exchange(call, &request.clone().signed(credentials), deadline).await
+        match &self.login {
+            Some(login) => {
+                connection.exchange(call, &request.clone().signed(&login.current()), deadline).await
             }
             None => connection.exchange(call, request, deadline).await,
         }

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use tonic::Request;
 use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 
-use crate::credentials::Credentials;
+use crate::credentials::{Credentials, Login};
 use crate::error::StartError;
 use crate::generated::messages::{Language, Resource, Ua};
 use crate::options::Options;
@@ -20,7 +20,7 @@ const LANGUAGE: &str = "RUST";
 
 pub(crate) struct Identity {
     client_id: String,
-    credentials: Option<Credentials>,
+    login: Option<Login>,
     fixed: MetadataMap,
 }
 
@@ -46,7 +46,7 @@ impl Identity {
         if let Some(credentials) = &options.credentials {
             text("access key", &credentials.access_key)?;
         }
-        Ok(Self { client_id, credentials: options.credentials.clone(), fixed })
+        Ok(Self { client_id, login: options.credentials.as_ref().map(Login::new), fixed })
     }
 
     pub(crate) fn client_id(&self) -> &str {
@@ -67,8 +67,8 @@ impl Identity {
     pub(crate) fn request<Q>(&self, message: Q, deadline: Option<Instant>) -> Request<Q> {
         let mut headers = self.fixed.clone();
         let date = stamp(since_1970());
-        if let Some(credentials) = &self.credentials
-            && let Ok(value) = authorization(credentials, &date).parse::<AsciiMetadataValue>()
+        if let Some(login) = &self.login
+            && let Ok(value) = authorization(&login.current(), &date).parse::<AsciiMetadataValue>()
         {
             headers.insert("authorization", value);
         }

@@ -1,5 +1,5 @@
 //! TCP and TLS connections to brokers and HTTP providers. [`connect`] opens a socket with keepalive and
-//! `TCP_NODELAY`, and [`Tls`] secures it.
+//! `TCP_NODELAY`, and [`Tls`] secures it. [`password`] lets a login follow a file.
 
 use std::io;
 use std::net::SocketAddr;
@@ -9,6 +9,7 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+pub mod password;
 mod tls;
 pub mod url;
 

@@ -1,8 +1,9 @@
-//! TLS for clients. Files are read once, and the server's name and certificate chain are always verified.
+//! TLS for clients. The server's name and certificate chain are always verified, and each new connection uses
+//! the current content of the certificate files.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -33,29 +34,75 @@ pub struct TlsOptions {
 #[error("{0}")]
 pub struct TlsError(String);
 
-/// A TLS connector with its certificates loaded.
+impl TlsOptions {
+    /// Returns the content of each configured file, to notice a renewal. An unreadable file counts as empty.
+    pub fn file_contents(&self) -> Vec<Vec<u8>> {
+        let files = [&self.ca_file, &self.client_cert, &self.client_key].into_iter().flatten();
+        files.map(|file| std::fs::read(file).unwrap_or_default()).collect()
+    }
+}
+
+/// A TLS connector with its certificates loaded. Clones share them.
 #[derive(Clone)]
-pub struct Tls {
+pub struct Tls(Arc<Certificates>);
+
+struct Certificates {
+    options: TlsOptions,
+    protocol: Option<&'static str>,
+    loaded: Mutex<Loaded>,
+}
+
+struct Loaded {
     connector: TlsConnector,
-    /// The name to verify instead of the host name.
-    server_name: Option<String>,
+    file_contents: Vec<Vec<u8>>,
+}
+
+impl Loaded {
+    fn read(options: &TlsOptions, protocol: Option<&str>) -> Result<Self, TlsError> {
+        let file_contents = options.file_contents();
+        let mut config = client_config(options)?;
+        config.alpn_protocols = protocol.map(|name| name.as_bytes().to_vec()).into_iter().collect();
+        Ok(Self { connector: TlsConnector::from(Arc::new(config)), file_contents })
+    }
+}
+
+impl Certificates {
+    /// Keeps the old certificates while the files are unusable, as they are between the renewal of a
+    /// certificate and that of its key.
+    fn connector(&self) -> TlsConnector {
+        let mut loaded = self.loaded.lock().unwrap_or_else(PoisonError::into_inner);
+        if loaded.file_contents != self.options.file_contents()
+            && let Ok(renewed) = Loaded::read(&self.options, self.protocol)
+        {
+            *loaded = renewed;
+        }
+        loaded.connector.clone()
+    }
+}
+
+/// Reads certificates on a blocking thread, because the system may have hundreds of certificate files.
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, TlsError> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| TlsError(error.to_string()))
 }
 
 impl fmt::Debug for Tls {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("Tls").field("server_name", &self.server_name).finish_non_exhaustive()
+        formatter
+            .debug_struct("Tls")
+            .field("server_name", &self.0.options.server_name)
+            .finish_non_exhaustive()
     }
 }
 
 impl Tls {
     /// Loads the certificate files. `protocol` is the ALPN protocol to offer, if any.
     pub async fn load(options: &TlsOptions, protocol: Option<&'static str>) -> Result<Self, TlsError> {
-        let (server_name, options) = (options.server_name.clone(), options.clone());
-        // Blocking I/O: the system may have hundreds of certificate files.
-        let config = tokio::task::spawn_blocking(move || client_config(&options)).await;
-        let mut config = config.map_err(|error| TlsError(error.to_string()))??;
-        config.alpn_protocols = protocol.map(|name| name.as_bytes().to_vec()).into_iter().collect();
-        Ok(Self { connector: TlsConnector::from(Arc::new(config)), server_name })
+        let options = options.clone();
+        blocking(move || {
+            let loaded = Mutex::new(Loaded::read(&options, protocol)?);
+            Ok(Self(Arc::new(Certificates { options, protocol, loaded })))
+        })
+        .await?
     }
 
     /// Returns whether a read failed because the server rejected the client certificate. In TLS 1.3 the
@@ -83,10 +130,12 @@ impl Tls {
 
     /// Performs the TLS handshake with `host` over `stream`.
     pub async fn secure(&self, host: &str, stream: TcpStream) -> Result<TlsStream<TcpStream>, TlsError> {
-        let name = self.server_name.as_deref().unwrap_or(host);
+        let name = self.0.options.server_name.as_deref().unwrap_or(host);
         let server = ServerName::try_from(name.to_owned())
             .map_err(|_| TlsError(format!("server name {name:?} is neither a host name nor an address")))?;
-        self.connector.connect(server, stream).await.map_err(|error| {
+        let certificates = Arc::clone(&self.0);
+        let connector = blocking(move || certificates.connector()).await?;
+        connector.connect(server, stream).await.map_err(|error| {
             TlsError(if is_version_1(&error) {
                 format!("the server's certificate {VERSION_1}")
             } else {

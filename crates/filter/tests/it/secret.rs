@@ -6,11 +6,12 @@ use std::sync::{Arc, Mutex};
 
 use consign_core::filter::Hint;
 use consign_filter::RedisFilter;
+use consign_testkit::waiting::wait_until;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tracing::subscriber::DefaultGuard;
 
-use crate::operations::{hint, options, points, remember};
+use crate::operations::{hint, options, points, remember, works};
 use crate::server::{PrivateServer, connect};
 
 const PASSWORD: &str = "s3cret-one";
@@ -101,4 +102,22 @@ impl io::Write for Log {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
+}
+
+#[tokio::test]
+#[ignore = "needs Redis"]
+async fn a_new_connection_uses_the_password_that_the_file_has_then() {
+    let server = PrivateServer::start();
+    let locked = redis::cmd("CONFIG").arg("SET").arg("requirepass").arg("rotated").to_owned();
+    let () = locked.query_async(&mut connect(&server.url()).await).await.unwrap();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let password =
+        consign_socket::password::from_file(file.path(), "initial").replace('\0', "%00").replace('/', "%2F");
+    let filter = RedisFilter::new(options(&format!("redis://:{password}@{}/", server.address()))).unwrap();
+    let operation = points("order-1", "1");
+    assert_eq!(hint(&filter, &operation).await, Hint::Unknown);
+
+    std::fs::write(file.path(), "rotated").unwrap();
+
+    wait_until("the filter answers", async || works(&filter, &operation).await).await;
 }

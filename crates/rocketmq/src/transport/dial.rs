@@ -21,7 +21,7 @@ const PING_TIMEOUT: Duration = Duration::from_secs(5);
 const STREAM_WINDOW: u32 = 8 << 20;
 const CONNECTION_WINDOW: u32 = 32 << 20;
 
-/// Opens connections. The TLS settings are loaded once.
+/// Opens connections.
 #[derive(Clone)]
 pub(crate) struct Dialer {
     tls: Option<Tls>,
