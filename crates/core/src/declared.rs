@@ -9,6 +9,7 @@
 //!
 //! The key and the comparison may not use headers, which can differ between duplicates of one event.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -21,17 +22,21 @@ use crate::value::{Value, ValueType};
 
 mod binding;
 mod comparison;
+mod format;
 mod guard;
 mod handling;
 mod key;
+mod tombstone;
 
 pub use binding::{BUILT_IN_NAMES, Binding, BindingSource, Bindings, FieldRefusal, Fields, InvalidBinding};
 pub use comparison::{
     ComparedBinding, DeclaredComparison, EarlierDeclared, InvalidComparison, InvalidHistory, check_history,
 };
+pub use format::MessageFormat;
 pub use guard::{DeclaredGuard, DeclaredRule, GuardRefusal, InvalidGuard, VersionSource};
 pub use handling::{Handling, PUSHED_HEADER};
 pub use key::{InvalidKey, KeyRefusal, KeyTemplate};
+pub use tombstone::OnTombstone;
 
 pub use crate::spelling::nearest_name;
 pub use crate::statement::{
@@ -92,6 +97,8 @@ pub struct DeclaredConsumer {
     statements: Arc<[Statement]>,
     skipped: BTreeMap<String, Vec<String>>,
     handling: Handling,
+    format: MessageFormat,
+    on_tombstone: Option<OnTombstone>,
 }
 
 /// The business change for one message: the consumer's statements with their bound values.
@@ -128,6 +135,8 @@ impl DeclaredConsumer {
                 statements: statements.into(),
                 skipped: BTreeMap::new(),
                 handling: Handling::Statements,
+                format: MessageFormat::default(),
+                on_tombstone: None,
             })
         } else {
             Err(problems)
@@ -161,6 +170,23 @@ impl DeclaredConsumer {
     #[must_use]
     pub fn with_handling(self, handling: Handling) -> Self {
         Self { handling, ..self }
+    }
+
+    /// Sets how the producer writes its messages.
+    #[must_use]
+    pub fn with_format(self, format: MessageFormat) -> Self {
+        Self { format, ..self }
+    }
+
+    /// Handles tombstones separately from other messages.
+    #[must_use]
+    pub fn with_tombstones(self, on_tombstone: OnTombstone) -> Self {
+        Self { on_tombstone: Some(on_tombstone), ..self }
+    }
+
+    /// Returns how the producer writes its messages.
+    pub fn format(&self) -> &MessageFormat {
+        &self.format
     }
 
     /// Returns what happens to new messages.
@@ -231,18 +257,57 @@ impl DeclaredConsumer {
         &self.statements
     }
 
-    /// Parses a message into its operation and the business change that applies it.
-    pub fn operation(&self, message: &Message) -> Result<(Operation, DeclaredChange), Refusal> {
+    /// Returns the statements for messages and then those for tombstones, each with its bindings.
+    pub fn all_statements(&self) -> impl Iterator<Item = (&Statement, &Bindings)> {
+        let for_tombstones = self
+            .on_tombstone
+            .iter()
+            .flat_map(|it| it.statements.iter().map(|statement| (statement, &it.bindings)));
+        self.statements.iter().map(|statement| (statement, &self.bindings)).chain(for_tombstones)
+    }
+
+    /// Returns whether the message is a tombstone, and the consumer handles those separately.
+    pub fn handles_as_tombstone(&self, message: &Message) -> bool {
+        self.on_tombstone.is_some() && message.is_tombstone()
+    }
+
+    /// Returns whether this message's business key contains its position in a topic, for lack of an id.
+    pub fn keys_by_position(&self, message: &Message) -> bool {
+        self.key.uses("event_id")
+            && message.has_position_id()
+            && self.format.id_header.as_ref().is_none_or(|name| message.last_header(name).is_none())
+            && !self.handles_as_tombstone(message)
+    }
+
+    /// Returns the message with the id, type and payload that its [`MessageFormat`] gives.
+    pub fn decode<'m>(&self, message: &'m Message) -> Result<Cow<'m, Message>, Refusal> {
         if let Some(problem) = &message.undecodable {
             return Err(Refusal::Undecodable(problem.clone()));
         }
+        if self.format == MessageFormat::default() {
+            return Ok(Cow::Borrowed(message));
+        }
+        let mut decoded = message.clone();
+        self.format.identify(&mut decoded);
+        if self.format.unwrap_json {
+            decoded.body = format::unwrap(&message.body).map_err(Refusal::Undecodable)?;
+        }
+        Ok(Cow::Owned(decoded))
+    }
+
+    /// Parses a message into its operation and the business change that applies it.
+    pub fn operation(&self, message: &Message) -> Result<(Operation, DeclaredChange), Refusal> {
+        let message = &*self.decode(message)?;
+        if let Some(on_tombstone) = self.on_tombstone.as_ref().filter(|_| message.is_tombstone()) {
+            return self.tombstone_operation(on_tombstone, message);
+        }
+        self.check_readable(message).map_err(Refusal::Undecodable)?;
         let skipped = self.skips(message)?;
         // A skipped message must advance a sequential guard, because the next version waits for it. It must
         // not advance another guard, which would make an older message look stale.
         let guard = self.guard.as_ref().filter(|guard| !skipped || guard.is_sequential());
         let needed = |name: &str| self.key.uses(name) || guard.is_some_and(|guard| guard.uses(name));
         let fields = self.bindings.read_some(message, |name| !skipped || needed(name))?;
-        let event_id = message.id.as_deref().filter(|id| !id.is_empty()).map(EventId::new).transpose();
         let header_version = binding::header(message, AGGREGATE_VERSION_HEADER)
             .map(|text| text.parse().map_err(|_| Refusal::AggregateVersion))
             .transpose()?;
@@ -256,7 +321,7 @@ impl DeclaredConsumer {
         let operation = Operation {
             consumer: self.name.to_string(),
             key: self.key.render(&fields, KEY_CHARACTERS_MAX)?,
-            event_id: event_id.map_err(Refusal::EventId)?,
+            event_id: event_id(message)?,
             comparison: compared(&self.comparison),
             comparison_version: self.comparison_version,
             earlier: earlier.collect(),
@@ -273,6 +338,52 @@ impl DeclaredConsumer {
             operation,
             DeclaredChange { consumer: Arc::clone(&self.name), statements, values, skipped, pushed },
         ))
+    }
+
+    /// Rejects a payload in which the bindings would find nothing. Optional ones would silently become NULL.
+    fn check_readable(&self, message: &Message) -> Result<(), String> {
+        let pointers = || self.bindings.pointers();
+        if message.is_tombstone() && pointers().next().is_some() {
+            return Err("the payload is null, as in a tombstone: add [consumer.tombstone] to skip or apply such messages".into());
+        }
+        // A binding of the whole payload or of an envelope's fields shows that a wrapper is expected.
+        let reads_wrapper =
+            |pointer: &str| matches!(pointer.split('/').nth(1), None | Some("payload" | "schema"));
+        if self.format.unwrap_json || pointers().next().is_none() || pointers().any(reads_wrapper) {
+            return Ok(());
+        }
+        format::Wrapper::remove(&message.body)
+            .map_or(Ok(()), |(wrapper, content)| Err(wrapper.advice(&content)))
+    }
+
+    fn tombstone_operation(
+        &self,
+        on_tombstone: &OnTombstone,
+        message: &Message,
+    ) -> Result<(Operation, DeclaredChange), Refusal> {
+        let nothing = || Comparison::Columns(Vec::new());
+        let earlier =
+            self.earlier.iter().map(|it| EarlierComparison { version: it.version, comparison: nothing() });
+        let operation = Operation {
+            consumer: self.name.to_string(),
+            key: tombstone::business_key(message)?,
+            event_id: event_id(message)?,
+            comparison: nothing(),
+            comparison_version: self.comparison_version,
+            earlier: earlier.collect(),
+            aggregate_version: None,
+            guard: None,
+        };
+        let fields = on_tombstone.fields(message)?;
+        let statements = Arc::clone(&on_tombstone.statements);
+        let change = DeclaredChange {
+            consumer: Arc::clone(&self.name),
+            values: statements.iter().map(|statement| statement.values(&fields)).collect(),
+            skipped: statements.is_empty(),
+            statements,
+            pushed: None,
+        };
+        Ok((operation, change))
     }
 
     fn skips(&self, message: &Message) -> Result<bool, Refusal> {
@@ -373,6 +484,10 @@ impl DeclaredChange {
             if rows == 1 { "row" } else { "rows" },
         )))
     }
+}
+
+fn event_id(message: &Message) -> Result<Option<EventId>, Refusal> {
+    message.id.as_deref().filter(|id| !id.is_empty()).map(EventId::new).transpose().map_err(Refusal::EventId)
 }
 
 fn property(name: &str) -> &'static str {

@@ -1,11 +1,13 @@
 //! Deliveries: a message from a broker, together with a receipt that can acknowledge it once.
 
+use std::borrow::Cow;
 use std::future::Future;
 use std::time::Duration;
 
 use bytes::Bytes;
 
 use crate::event::Headers;
+use crate::json::Json;
 
 /// A message as it came from a broker.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +37,9 @@ pub const KEY_HEADER: &str = "consign-record-key";
 pub const PARTITION_HEADER: &str = "consign-record-partition";
 /// The header in which a log's source stores the record's offset, in decimal.
 pub const OFFSET_HEADER: &str = "consign-record-offset";
+
+/// The header that marks a message whose payload is null rather than empty.
+pub const NULL_PAYLOAD_HEADER: &str = "consign-null";
 
 /// The place of a record in a partitioned log, such as a Kafka topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -71,6 +76,37 @@ impl Message {
         self.headers.extend(key.map(|key| (KEY_HEADER.into(), key)));
         self.headers.push((PARTITION_HEADER.into(), position.partition.to_string()));
         self.headers.push((OFFSET_HEADER.into(), position.offset.to_string()));
+    }
+
+    /// Returns whether the payload is null, which in a compacted topic deletes the record's key.
+    pub fn is_tombstone(&self) -> bool {
+        self.body.is_empty() && self.header(NULL_PAYLOAD_HEADER).is_some()
+    }
+
+    /// Returns whether the record had no id, so that its source made one: `TOPIC:PARTITION:OFFSET:TIMESTAMP`.
+    pub fn has_position_id(&self) -> bool {
+        let mut parts = self.id.as_deref().unwrap_or_default().rsplit(':').skip(1);
+        [OFFSET_HEADER, PARTITION_HEADER]
+            .iter()
+            .all(|name| parts.next().is_some_and(|part| self.header(name) == Some(part)))
+    }
+
+    /// Returns the last value of a header that is not empty. Kafka allows a name twice, and its clients read the last.
+    pub fn last_header(&self, name: &str) -> Option<&str> {
+        self.headers
+            .iter()
+            .rfind(|(known, value)| known == name && !value.is_empty())
+            .map(|(_, value)| value.as_str())
+    }
+
+    /// Like [`Self::last_header`], without the quotes of a JSON string. Spring's header mapper adds those
+    /// (`micronaut-projects/micronaut-core#605`).
+    pub fn text_header(&self, name: &str) -> Option<Cow<'_, str>> {
+        let value = self.last_header(name)?;
+        Some(match value.starts_with('"').then(|| Json::parse(value.as_bytes())) {
+            Some(Ok(Json::Text(unquoted))) => unquoted.into(),
+            _ => value.into(),
+        })
     }
 
     pub(crate) fn header(&self, name: &str) -> Option<&str> {

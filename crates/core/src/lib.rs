@@ -43,6 +43,7 @@ pub mod once;
 pub mod operation;
 pub mod outcome;
 pub mod ports;
+pub mod problem;
 pub mod relay;
 pub mod retry;
 pub mod route;

@@ -11,6 +11,7 @@ use crate::guard::Progress;
 use crate::lease::{Claim, ClaimRequest, Publish};
 use crate::operation::{Operation, StoredMarker};
 use crate::outcome::Outcome;
+use crate::problem::Problem;
 use crate::settle::{SettleBatch, Settled, Settlement, SweepRequest, Swept};
 use crate::statement::Statement;
 use crate::systemic::{SystemicFailure, SystemicFailureNote};
@@ -456,6 +457,17 @@ pub trait InboxStore: Send + Sync {
 
     /// Stores a dead letter and commits.
     fn record_dead(&self, dead: &DeadDelivery<'_>) -> impl Future<Output = Result<(), StoreError>> + Send;
+
+    /// Shows a problem to operators for `duration`, in place of the last one of its kind from the same `reporter`.
+    fn report_problem(
+        &self,
+        reporter: &str,
+        problem: &Problem,
+        duration: Duration,
+    ) -> impl Future<Output = Result<(), StoreError>> + Send {
+        let _ = (reporter, problem, duration);
+        async { Ok(()) }
+    }
 
     /// The same as [`OutboxStore::share_trouble`] for the processes of one consumer.
     fn share_trouble(

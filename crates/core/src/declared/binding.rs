@@ -201,6 +201,14 @@ impl Bindings {
         self.0.keys().map(String::as_str).chain(BUILT_IN_NAMES)
     }
 
+    /// Returns the JSON pointers of all bindings that read the payload.
+    pub(super) fn pointers(&self) -> impl Iterator<Item = &str> {
+        self.0.values().filter_map(|binding| match &binding.source {
+            BindingSource::Pointer(pointer) => Some(pointer.as_str()),
+            BindingSource::Header(_) => None,
+        })
+    }
+
     /// Suggests a fix for an unknown name: the closest known name, or the binding to add.
     pub(super) fn fix_for(&self, name: &str) -> String {
         nearest_name(name, self.known_names()).map_or_else(

@@ -1,0 +1,95 @@
+//! Problems that only a running relay or consumer can observe. It stores them in its database, where `status` and
+//! `doctor` read them.
+
+use crate::finding::Finding;
+
+/// What a process has observed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum ProblemKind {
+    /// A consumer cannot connect, join its group, fetch or commit.
+    CannotRead,
+    /// A consumer's business key contains an id that was made from a record's position.
+    PositionAsKey,
+    /// A relay skips rows because the database rejects or ignores their update.
+    RejectedRows,
+    /// Row security may hide rows from a relay.
+    HiddenRows,
+}
+
+impl ProblemKind {
+    const ALL: [Self; 4] = [Self::CannotRead, Self::PositionAsKey, Self::RejectedRows, Self::HiddenRows];
+
+    /// Returns the code of the finding. It is also stored in tables, so do not change it.
+    pub const fn code(self) -> &'static str {
+        match self {
+            Self::CannotRead => "consumer-cannot-read",
+            Self::PositionAsKey => "consumer-key-position",
+            Self::RejectedRows => "outbox-rows-rejected",
+            Self::HiddenRows => "outbox-rows-hidden",
+        }
+    }
+
+    /// Returns whether the subject is an outbox table, and not a consumer.
+    pub const fn is_of_outbox(self) -> bool {
+        matches!(self, Self::RejectedRows | Self::HiddenRows)
+    }
+
+    /// Returns `None` for the code of a later release.
+    pub fn from_code(code: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.code() == code)
+    }
+}
+
+/// A problem that a process observes now.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct Problem {
+    /// Decides the code and the advice of the finding.
+    pub kind: ProblemKind,
+    /// The name of the consumer, or of the outbox table.
+    pub subject: String,
+    /// The client's error, an example, or the statement that fixes the problem.
+    pub detail: String,
+}
+
+impl Problem {
+    /// Creates a problem from its fields.
+    pub fn new(kind: ProblemKind, subject: impl Into<String>, detail: impl Into<String>) -> Self {
+        Self { kind, subject: subject.into(), detail: detail.into() }
+    }
+
+    /// Describes the problem and its fix.
+    pub fn finding(&self) -> Finding {
+        let Self { kind, subject, detail } = self;
+        match kind {
+            ProblemKind::CannotRead => Finding::error(
+                kind.code(),
+                subject,
+                format!("a running consumer cannot read from the broker: {detail}"),
+                "fix the cause that the error names; the consumer tries again by itself",
+            ),
+            ProblemKind::PositionAsKey => Finding::warning(
+                kind.code(),
+                subject,
+                format!(
+                    "the business key uses {{event_id}}, but records such as {detail} have no id, so a record that its \
+                     producer sends twice is applied twice"
+                ),
+                "set id_header to the header with the producer's message id, or build the key from the payload",
+            ),
+            ProblemKind::HiddenRows => Finding::error(
+                kind.code(),
+                subject,
+                "row security applies to a running relay, which never publishes the rows that it cannot see or lock",
+                detail,
+            ),
+            ProblemKind::RejectedRows => Finding::error(
+                kind.code(),
+                subject,
+                format!("a relay skips rows that it cannot update: {detail}"),
+                "correct the table's triggers, rules, policies or constraints; the relay tries again every minute",
+            ),
+        }
+    }
+}
