@@ -131,6 +131,12 @@ pub trait SqlxBackend: Backend {
     ) -> BoxFuture<'static, Result<(), sqlx::Error>>;
 }
 
+/// Returns a validated time zone as it follows `SET TIME ZONE`.
+pub(crate) fn zone_literal(zone: &str) -> String {
+    // As a plain string, '+09:00' would be a POSIX zone, which is nine hours behind UTC.
+    if zone.starts_with(['+', '-']) { format!("INTERVAL '{zone}'") } else { format!("'{zone}'") }
+}
+
 /// The connection pools of one database.
 pub(crate) trait Driver: Send + Sync {
     fn dialect(&self) -> Dialect;
@@ -158,6 +164,9 @@ pub(crate) trait Driver: Send + Sync {
 
     /// Replaces the current connections if `error` shows that they are of no further use.
     fn note(&self, _error: &sqlx::Error) {}
+
+    /// Called when the COMMIT of a multi-step transaction has timed out.
+    fn record_abandoned_commit(&self) {}
 
     /// Returns the time limit for a statement or transaction. A database without a network needs none.
     fn unit_timeout(&self) -> Duration {

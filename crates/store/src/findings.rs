@@ -9,6 +9,7 @@ use crate::driver::database::Database;
 use crate::driver::dialect::Dialect;
 use crate::driver::session::{Query, Row, Session};
 use crate::driver::unit::{Pending, UnitError};
+use crate::inbox::check::CheckedStatement;
 use crate::inbox::held;
 use crate::outbox::systemic_failures;
 use crate::schema::{CONFLICT_ADDED, DEAD_DELIVERY_ADDED, OUTBOX_CONTENT};
@@ -54,6 +55,24 @@ const OWN_TABLES: [(&str, &str); 5] = [
     ),
     ("consign_audit", "operators cannot resolve conflicts or requeue dead letters"),
 ];
+
+impl Database {
+    /// Checks that a table is durable and transactional, and hides no rows from this account. A missing table has
+    /// no findings.
+    pub async fn storage_findings(&self, table: &Identifier) -> Result<Vec<Finding>, StoreError> {
+        let table = table.clone();
+        self.read(|session| async move { session.storage(&table).await }.boxed()).await
+    }
+
+    /// Warns if everyone, or the role of a public API, has access to these tables or to consign's own.
+    pub async fn grant_findings(&self, tables: Vec<Identifier>) -> Result<Vec<Finding>, StoreError> {
+        match self.read(|session| async move { session.grants(&tables).await }.boxed()).await {
+            // The findings of the tables report a schema that this account may not use.
+            Err(StoreError::Schema(_)) => Ok(Vec::new()),
+            findings => findings,
+        }
+    }
+}
 
 pub(crate) fn outbox<'a>(
     database: &'a Database,
@@ -339,8 +358,18 @@ pub(crate) trait Checks {
         indexes: &'a [Index],
     ) -> Pending<'a, Vec<Finding>>;
 
-    /// Checks that an append-only table is durable and transactional, and hides no rows from this account.
-    fn append_only_table<'a>(&'a mut self, _: &'a Identifier) -> Pending<'a, Vec<Finding>> {
+    /// Checks that a table is durable and transactional, and hides no rows from this account.
+    fn storage<'a>(&'a mut self, _: &'a Identifier) -> Pending<'a, Vec<Finding>> {
+        async { Ok(Vec::new()) }.boxed()
+    }
+
+    /// Checks who else has access to these tables and to consign's own.
+    fn grants<'a>(&'a mut self, _: &'a [Identifier]) -> Pending<'a, Vec<Finding>> {
+        async { Ok(Vec::new()) }.boxed()
+    }
+
+    /// Checks the tables and settings that a consumer's statement depends on. The statement can be prepared.
+    fn statement<'a>(&'a mut self, _: &'a CheckedStatement) -> Pending<'a, Vec<Finding>> {
         async { Ok(Vec::new()) }.boxed()
     }
 

@@ -1,11 +1,13 @@
 //! The idempotent consumer's inbox, which commits a marker (deduplication record) with the business writes.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use consign_core::delivery::Message;
 use consign_core::finding::Finding;
 use consign_core::operation::{Operation, StoredMarker};
 use consign_core::ports::{DeadDelivery, InboxStore, StoreError};
+use consign_core::problem::Problem;
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -21,7 +23,7 @@ use crate::table::cache::Cached;
 use crate::table::mapping::{MarkerMapping, OutboxMapping};
 
 mod apply;
-mod check;
+pub(crate) mod check;
 mod conflict;
 mod cutoff;
 mod dead;
@@ -177,6 +179,16 @@ impl<D: Backend> InboxStore for Inbox<D> {
         });
         unit.await
     }
+
+    async fn report_problem(
+        &self,
+        reporter: &str,
+        problem: &Problem,
+        duration: Duration,
+    ) -> Result<(), StoreError> {
+        self.store().report_problem(reporter, problem, duration).await
+    }
+
     async fn share_trouble(
         &self,
         consumer: &str,

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use consign_core::finding::{Finding, Severity};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
+use consign_core::problem::{Problem, ProblemKind};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use futures_util::FutureExt;
@@ -40,6 +41,7 @@ pub mod order;
 pub(crate) mod ordered;
 pub(crate) mod postponed;
 pub(crate) mod prepared;
+mod read_back;
 pub(crate) mod rejected_rows;
 mod replay;
 mod retention;
@@ -192,6 +194,12 @@ impl<D: Backend> Outbox<D> {
     /// Returns `result` unchanged, and invalidates the cached table definition if it is a schema error.
     pub(crate) fn reset_if_stale<R>(&self, result: Result<R, StoreError>) -> Result<R, StoreError> {
         self.shared.prepared.reset_if_stale(result)
+    }
+
+    /// Describes the rows that claims and sweeps skip, because the database rejects or ignores their update.
+    pub fn rejected_rows(&self) -> Option<Problem> {
+        let summary = self.shared.prepared.peek()?.rejected_rows.summary()?;
+        Some(Problem::new(ProblemKind::RejectedRows, self.mapping().table().as_str(), summary))
     }
 
     /// Returns the cached table definition and statements.

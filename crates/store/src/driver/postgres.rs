@@ -24,6 +24,7 @@ mod value;
 mod walk;
 
 pub use connection::Database;
+pub use findings::SessionDefaults;
 pub use options::Options;
 
 pub use crate::driver::encryption::Encryption;

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use consign_core::ports::{CommitError, StoreError};
+use consign_socket::password::Password;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use sqlx::pool::{PoolConnection, PoolOptions};
@@ -36,6 +37,9 @@ pub(super) trait Server: Send + Sync + 'static {
     /// The script that commits. It must fail if the server rolls back instead.
     const COMMIT: &str;
 
+    /// Returns `address` with another password.
+    fn with_password(address: Address<Self>, password: &str) -> Address<Self>;
+
     /// `reading` is set for [`Pools::read`].
     fn session<'c>(&'c self, connection: &'c mut Link<Self>, reading: bool) -> Session<'c>;
 
@@ -56,6 +60,9 @@ pub(super) trait Server: Send + Sync + 'static {
     /// Returns whether `error` shows that all open connections must be replaced, as after a failover.
     fn retires_connections(error: &sqlx::Error) -> bool;
 
+    /// Called when a COMMIT has timed out, and its connection is closed.
+    fn record_abandoned_commit(&self) {}
+
     /// Returns whether a failed COMMIT proves that nothing was committed.
     fn is_rolled_back(error: &sqlx::Error) -> bool;
 }
@@ -63,7 +70,10 @@ pub(super) trait Server: Send + Sync + 'static {
 /// Opens and checks the connections of one server.
 pub(super) struct Connector<S: Server> {
     pub(super) server: S,
+    /// To log in, use [`Self::current_address`].
     pub(super) address: Address<S>,
+    /// Overrides the password in `address`.
+    password: Option<Arc<Password>>,
     pub(super) connect_timeout: Duration,
     /// When the connections were last retired. After a failover, the old primary answers pings but rejects
     /// every write (`brettwooldridge/HikariCP#1971`).
@@ -71,8 +81,16 @@ pub(super) struct Connector<S: Server> {
 }
 
 impl<S: Server> Connector<S> {
+    /// Returns the address with the password that is valid now.
+    pub(super) fn current_address(&self) -> Address<S> {
+        match &self.password {
+            Some(password) => S::with_password(self.address.clone(), &password.current()),
+            None => self.address.clone(),
+        }
+    }
+
     pub(super) async fn connect(&self, fast: bool) -> sqlx::Result<Link<S>> {
-        let mut connection = self.address.connect().await?;
+        let mut connection = self.current_address().connect().await?;
         self.server.prepare(&mut connection, fast).await?;
         Ok(connection)
     }
@@ -119,7 +137,7 @@ impl<S: Server> Connector<S> {
                 }
                 .boxed()
             })
-            .connect_lazy_with(self.address.clone())
+            .connect_lazy_with(self.current_address())
     }
 }
 
@@ -129,7 +147,7 @@ pub(super) struct Pools<S: Server> {
     polls: Arc<FastPool<S>>,
     claims: Arc<FastPool<S>>,
     settles: Arc<FastPool<S>>,
-    pub(super) general: Pool<S::Sqlx>,
+    general: Pool<S::Sqlx>,
     pub(super) unit_timeout: Duration,
 }
 
@@ -137,11 +155,14 @@ impl<S: Server> Pools<S> {
     pub(super) fn new(
         server: S,
         address: Address<S>,
+        password: Option<&str>,
         connections: u32,
         connect_timeout: Duration,
         unit_timeout: Duration,
     ) -> Self {
-        let connector = Arc::new(Connector { server, address, connect_timeout, retired_at: Arc::default() });
+        let password = password.map(Password::new).map(Arc::new);
+        let connector =
+            Arc::new(Connector { server, address, password, connect_timeout, retired_at: Arc::default() });
         let [polls, claims, settles] =
             [false, true, true].map(|transacts| Arc::new(FastPool::new(Arc::clone(&connector), transacts)));
         Self { general: connector.general_pool(connections), connector, polls, claims, settles, unit_timeout }
@@ -149,12 +170,23 @@ impl<S: Server> Pools<S> {
 
     /// Returns the same pools, except for a new general pool with the settings of `server`.
     pub(super) fn with_general(&self, server: S, connections: u32) -> Self {
-        let Connector { address, connect_timeout, retired_at, .. } = &*self.connector;
-        let (address, retired_at) = (address.clone(), Arc::clone(retired_at));
-        let connector =
-            Arc::new(Connector { server, address, connect_timeout: *connect_timeout, retired_at });
+        let connector = Arc::new(Connector {
+            server,
+            address: self.connector.address.clone(),
+            password: self.connector.password.clone(),
+            connect_timeout: self.connector.connect_timeout,
+            retired_at: Arc::clone(&self.connector.retired_at),
+        });
         let [polls, claims, settles] = [&self.polls, &self.claims, &self.settles].map(Arc::clone);
         Self { general: connector.general_pool(connections), connector, polls, claims, settles, ..*self }
+    }
+
+    /// Returns the general pool. sqlx has no hook before it connects, so this passes on a rotated password.
+    pub(super) fn general(&self) -> &Pool<S::Sqlx> {
+        if self.connector.password.as_ref().is_some_and(|password| password.follows_file()) {
+            self.general.set_connect_options(self.connector.current_address());
+        }
+        &self.general
     }
 
     pub(super) fn server(&self) -> &S {
@@ -202,7 +234,7 @@ impl<S: Server> Pools<S> {
 
     /// Begins a multi-step transaction with `script`.
     pub(super) async fn begin(&self, script: &str) -> Result<Transaction<'static, S::Sqlx>, StoreError> {
-        match timeout(self.unit_timeout, self.general.begin_with(AssertSqlSafe(script))).await {
+        match timeout(self.unit_timeout, self.general().begin_with(AssertSqlSafe(script))).await {
             Ok(begun) => begun.map_err(|error| self.connect_error(&error)),
             Err(_) => Err(StoreError::Unavailable("the server did not respond to BEGIN".into())),
         }
@@ -234,6 +266,7 @@ impl<S: Server> Pools<S> {
                 Err(error)
             }
             Err(_) => {
+                self.server().record_abandoned_commit();
                 connection.discard();
                 let limit = self.unit_timeout;
                 Err(StoreError::CommitUnknown(format!("the server did not respond within {limit:?}")))
@@ -247,7 +280,7 @@ impl<S: Server> Pools<S> {
             Some(Purpose::Poll) => self.polls.acquire().await.map(Held::Borrowed),
             Some(Purpose::Claim) => self.claims.acquire().await.map(Held::Borrowed),
             Some(Purpose::Settle) => self.settles.acquire().await.map(Held::Borrowed),
-            Some(Purpose::General) | None => self.general.acquire().await.map(Held::Pooled),
+            Some(Purpose::General) | None => self.general().acquire().await.map(Held::Pooled),
         };
         let mut connection = held.map_err(|error| self.connect_error(&error))?;
         let body = async {

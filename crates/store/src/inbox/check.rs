@@ -1,7 +1,9 @@
 //! Checks a consumer's configuration against the database without consuming any message.
 
+use consign_core::declared::{Bindings, DeclaredConsumer, ExpectRows, Statement};
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
+use consign_core::value::ValueType;
 use futures_util::FutureExt;
 
 use crate::driver::database::Backend;
@@ -10,7 +12,89 @@ use crate::inbox::{Inbox, record};
 use crate::table::introspection::catalog;
 use crate::table::mapping::MarkerMapping;
 
+/// A consumer's statement, as the checks of a driver need it.
+#[derive(Clone)]
+pub(crate) struct CheckedStatement {
+    pub(crate) subject: String,
+    pub(crate) sql: String,
+    /// The name and type of the binding for each placeholder.
+    pub(crate) parameters: Vec<(String, ValueType)>,
+    /// Whether a message counts as applied if the statement finds no row.
+    pub(crate) accepts_no_row: bool,
+    /// Whether a statement of the consumer makes a setting, which a row security policy could read.
+    pub(crate) makes_settings: bool,
+    /// The expected row count, if it is wrong on a server that counts an updated row of an upsert twice.
+    pub(crate) miscounted_rows: Option<ExpectRows>,
+}
+
+impl CheckedStatement {
+    fn new(subject: String, statement: &Statement, bindings: &Bindings, makes_settings: bool) -> Self {
+        // Built-in names have no binding and hold text.
+        let type_of = |name| bindings.get(name).map_or(ValueType::String, |binding| binding.value_type);
+        Self {
+            subject,
+            sql: statement.sql().to_owned(),
+            parameters: statement.parameters().iter().map(|name| (name.clone(), type_of(name))).collect(),
+            accepts_no_row: statement.expect_rows.accepts(0),
+            makes_settings,
+            miscounted_rows: statement.is_miscounted().then_some(statement.expect_rows),
+        }
+    }
+}
+
 impl<D: Backend> Inbox<D> {
+    /// Checks each statement of a consumer with this account, without running it. Returns the findings of each, in
+    /// the order of [`DeclaredConsumer::all_statements`].
+    pub async fn statement_findings(
+        &self,
+        consumer: &DeclaredConsumer,
+    ) -> Result<Vec<Vec<Finding>>, StoreError> {
+        let makes_settings = consumer
+            .all_statements()
+            .any(|(statement, _)| statement.sql().to_ascii_lowercase().contains("set_config"));
+        let mut findings = Vec::new();
+        for (index, (statement, bindings)) in consumer.all_statements().enumerate() {
+            let subject = format!("{} statement {}", consumer.name(), index + 1);
+            let checked = CheckedStatement::new(subject, statement, bindings, makes_settings);
+            findings.push(self.check_statement(checked).await?);
+        }
+        Ok(findings)
+    }
+
+    /// Like [`Self::statement_findings`], in one list.
+    pub async fn all_statement_findings(
+        &self,
+        consumer: &DeclaredConsumer,
+    ) -> Result<Vec<Finding>, StoreError> {
+        Ok(self.statement_findings(consumer).await?.concat())
+    }
+
+    async fn check_statement(&self, statement: CheckedStatement) -> Result<Vec<Finding>, StoreError> {
+        let wanted = statement.parameters.len();
+        let finding = match self.prepare(&statement.sql).await {
+            Ok(found) if found == wanted => {
+                return self
+                    .store()
+                    .read(|session| async move { session.statement(&statement).await }.boxed())
+                    .await;
+            }
+            Ok(found) => Finding::error(
+                "statement-parameters",
+                statement.subject,
+                format!("the parameter count differs: the server finds {found}, but consign binds {wanted}"),
+                "write every value as :name outside of quotes and comments",
+            ),
+            Err(StoreError::Schema(reason) | StoreError::Data(reason)) => Finding::error(
+                "statement-refused",
+                statement.subject,
+                reason,
+                "correct the statement's sql, or create the tables and columns that it uses",
+            ),
+            Err(error) => return Err(error),
+        };
+        Ok(vec![finding])
+    }
+
     /// Reports the requirements of a consumer that the marker table does not meet.
     pub async fn consumer_findings(&self, demand: &MarkerDemand) -> Result<Vec<Finding>, StoreError> {
         let (mapping, demand) = (self.mapping().clone(), demand.clone());

@@ -407,7 +407,10 @@ impl Open {
                     Err(CommitError::RolledBack(ended_by_handler()))
                 }
                 Some(Ok(Err(error))) => Err(self.database().classify_commit(&error)),
-                Some(Err(_)) => Err(unknown("the server did not respond to COMMIT")),
+                Some(Err(_)) => {
+                    self.database().driver().record_abandoned_commit();
+                    Err(unknown("the server did not respond to COMMIT"))
+                }
                 None => Err(unknown("the async runtime shut down")),
             }
         })

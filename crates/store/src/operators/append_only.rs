@@ -5,9 +5,11 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::session::query;
+use crate::driver::zone_literal;
 use crate::sql::COPY_TRIGGER;
 use crate::statement::text::{Text, taken};
 use crate::table::diagnostic::counted;
+use crate::table::headers;
 use crate::table::ids::UuidBytes;
 use crate::table::introspection::{ColumnKind, catalog};
 use crate::table::mapping::{Identifier, OutboxMapping};
@@ -34,6 +36,10 @@ impl<D: Backend> Outbox<D> {
         };
         let mut findings = self.retry_findings(table).await?;
         findings.extend(intake.storage_findings().await?);
+        for own in ["consign_intake", "consign_passed_by", "consign_receipt"] {
+            let own = Identifier::table(own).expect("the constant is a valid table name");
+            findings.extend(self.store().storage_findings(&own).await?);
+        }
         if status.adopted.is_none() && status.waiting > 0 {
             let text =
                 "the table has rows that may already be published, so no relay publishes any of its rows";
@@ -178,6 +184,7 @@ impl<D: Backend> Outbox<D> {
             ("from_type", &table.event_type),
             ("from_payload", &table.payload),
             ("from_headers", table.headers.as_ref().unwrap_or(&table.payload)),
+            ("from_created_at", table.created_at.as_ref().unwrap_or(&table.payload)),
         ] {
             names.insert(standard, actual.clone());
         }
@@ -185,6 +192,7 @@ impl<D: Backend> Outbox<D> {
             ("binary_id", is_bytes(&table.event_id)),
             ("from_bytes", is_bytes(&table.payload)),
             ("from_headers", table.headers.is_some()),
+            ("from_created_at", table.created_at.is_some()),
             ("json", payload == Some(ColumnKind::Json)),
             ("text_payload", payload == Some(ColumnKind::Text)),
         ])
@@ -194,6 +202,15 @@ impl<D: Backend> Outbox<D> {
         };
         let pairs: Vec<String> = table.header_columns.iter().map(pair).collect();
         let sql = dialect.rendering().names(&names).present(&words).render(dialect.template(COPY_TRIGGER));
-        Ok(sql.replace("{pairs}", &pairs.join(", ")))
+        let sql = sql.replace("{pairs}", &pairs.join(", "));
+        // A name can contain dollar signs.
+        let tag = (0..sql.len()).map(|number| format!("$body{number}$")).find(|tag| !sql.contains(tag));
+        let empty = headers::EMPTY.map(|text| format!("'{}'", text.to_ascii_lowercase())).join(", ");
+        let zone = zone_literal(self.store().driver().time_zone().unwrap_or("UTC"));
+        Ok(sql
+            .replace("{tag}", &tag.unwrap_or_default())
+            .replace("{empty}", &empty)
+            .replace("{quote}", "'\"'")
+            .replace("{zone}", &zone))
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use consign_core::ports::StoreError;
+use consign_core::problem::{Problem, ProblemKind};
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
@@ -14,6 +15,8 @@ use crate::statement::text::Text;
 
 /// Maximum number of subjects read, well above the number of processes that share a database.
 const SUBJECTS_MAX: u32 = 500;
+/// Starts the subject of a [`Problem`]. The code of its kind and its reporter follow.
+const PROBLEM: &str = "problem ";
 
 impl Database {
     /// Acquires or renews `subject` and stores its `facts`. Returns false if another process holds it.
@@ -42,6 +45,31 @@ impl Database {
             .boxed()
         });
         unit.await
+    }
+
+    /// Shows a problem for `duration`, in place of the last one of its kind from the same `reporter`.
+    pub async fn report_problem(
+        &self,
+        reporter: &str,
+        problem: &Problem,
+        duration: Duration,
+    ) -> Result<(), StoreError> {
+        let subject = format!("{PROBLEM}{} {reporter}", problem.kind.code());
+        let facts = format!("{}\n{}", problem.subject, problem.detail);
+        self.hold(&subject, reporter, &facts, duration).await.map(drop)
+    }
+
+    /// Returns the problems that running processes report, one of each kind for each subject.
+    pub async fn problems(&self) -> Result<Vec<Problem>, StoreError> {
+        let read = |(subject, facts): (String, String)| {
+            let (code, _) = subject.strip_prefix(PROBLEM)?.split_once(' ')?;
+            let (subject, detail) = facts.split_once('\n')?;
+            Some(Problem::new(ProblemKind::from_code(code)?, subject, detail))
+        };
+        let mut problems: Vec<Problem> = self.held().await?.into_iter().filter_map(read).collect();
+        problems.sort();
+        problems.dedup_by(|one, other| one.kind == other.kind && one.subject == other.subject);
+        Ok(problems)
     }
 
     /// Returns every subject that is currently held, with its facts.

@@ -20,6 +20,13 @@ const PAGE_ROWS: u32 = 1_000;
 /// Bounds the memory of one call of [`Outbox::wake`].
 const WOKEN_MAX: usize = 250_000;
 
+/// The destinations whose paused events become due.
+#[derive(Clone, Copy)]
+enum Woken<'a> {
+    Of(&'a [DestinationName]),
+    Except(&'a [DestinationName]),
+}
+
 /// The position of a scan over the events that are not due.
 #[derive(Clone, Debug, Default)]
 pub struct Scan {
@@ -59,13 +66,36 @@ impl<D: Backend> Outbox<D> {
     /// mode, also those that wait for an earlier event of their aggregate; a claim postpones them again if they
     /// still must. Returns a hash of their ids, or `None` if there were none.
     pub async fn wake(&self, resumed: &[DestinationName], order: Order) -> Result<Option<u64>, StoreError> {
+        self.wake_paused(Woken::Of(resumed), order).await
+    }
+
+    /// Like [`Self::wake`], for the events of all destinations that are not `paused`. That includes destinations
+    /// which the config no longer has.
+    pub async fn wake_except(
+        &self,
+        paused: &[DestinationName],
+        order: Order,
+    ) -> Result<Option<u64>, StoreError> {
+        self.wake_paused(Woken::Except(paused), order).await
+    }
+
+    async fn wake_paused(&self, woken: Woken<'_>, order: Order) -> Result<Option<u64>, StoreError> {
         let (prepared, ordered) = (self.prepared().await?, order != Order::Competing);
-        let reasons = resumed.iter().map(pause_reason).chain(ordered.then(|| BEHIND.to_owned()));
-        let errors: Vec<String> = reasons.filter_map(|reason| prepared.last_error(&reason)).collect();
-        let (flags, all) = ([("waking", true), ("followers", ordered)], Criteria::new("NEW"));
+        let (Woken::Of(listed) | Woken::Except(listed)) = woken;
+        let is_except = matches!(woken, Woken::Except(_));
+        // Each listed error, and whether its rows are woken. The statement needs at least one.
+        let reasons =
+            listed.iter().map(|name| (pause_reason(name), !is_except)).chain([(BEHIND.to_owned(), ordered)]);
+        let (errors, wakes): (Vec<String>, Vec<i64>) = reasons
+            .filter_map(|(reason, wakes)| Some((prepared.last_error(&reason)?, i64::from(wakes))))
+            .unzip();
+        let flags = [("waking", true), ("followers", ordered), ("other_pauses", is_except)];
+        let bind =
+            |select: Query| select.cases("errors", &errors).cases("wakes", &wakes).set("pause", PAUSE_PREFIX);
+        let all = Criteria::new("NEW");
         let (mut rows, mut scan) = (Vec::new(), Scan::default());
-        while !scan.ended && (ordered || !errors.is_empty()) {
-            rows.extend(self.scan(&all, &flags, |select| select.cases("errors", &errors), &mut scan).await?);
+        while !scan.ended && (ordered || !errors.is_empty() && (is_except || !listed.is_empty())) {
+            rows.extend(self.scan(&all, &flags, bind, &mut scan).await?);
             if scan.ended || rows.len() >= 2 * WOKEN_MAX {
                 // Oldest first: a claim would postpone an event again if an earlier one were not due yet.
                 rows.sort_unstable();

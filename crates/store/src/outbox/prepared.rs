@@ -11,6 +11,7 @@ use crate::operators::retention::{Keeping, OnSent};
 use crate::outbox::attempts::AttemptTexts;
 use crate::outbox::duplicate_ids::RepeatedIds;
 use crate::outbox::leader_lease::LeaderLease;
+use crate::outbox::read_back::ReadBack;
 use crate::outbox::rejected_rows::RejectedRows;
 use crate::sql;
 use crate::statement::text::Text;
@@ -59,6 +60,8 @@ pub(crate) struct Prepared {
     pub(crate) repeated_ids: Option<RepeatedIds>,
     pub(crate) log: AttemptTexts,
     pub(crate) rejected_rows: RejectedRows,
+    pub(super) claim_read_back: ReadBack,
+    pub(super) settle_read_back: ReadBack,
     pub(crate) effect_layout: Layout,
     /// `None` if the database does not support exclusive mode.
     pub(super) leader_lease: Option<LeaderLease>,
@@ -141,6 +144,8 @@ impl Prepared {
             own_words,
             log,
             rejected_rows: RejectedRows::default(),
+            claim_read_back: ReadBack::default(),
+            settle_read_back: ReadBack::default(),
             effect_layout: Layout::default(),
             leader_lease: LeaderLease::read(session, mapping).await?,
             names: names.clone(),

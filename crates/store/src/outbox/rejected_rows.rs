@@ -16,6 +16,7 @@ use consign_core::ports::StoreError;
 
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
+use crate::table::diagnostic::counted;
 
 const SKIP_FOR: Duration = Duration::from_mins(1);
 /// Maximum number of skipped rows, because every claim still reads each of them.
@@ -37,8 +38,8 @@ pub(crate) struct RejectedRows(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    /// The skipped rows, each with the time of its next try.
-    rows: BTreeMap<String, Instant>,
+    /// The skipped rows, each with the time of its next try and the database's error.
+    rows: BTreeMap<String, (Instant, StoreError)>,
     savepoints_until: Option<Instant>,
 }
 
@@ -111,6 +112,13 @@ impl RejectedRows {
         Err(error)
     }
 
+    /// Describes the skipped rows by their number and one example.
+    pub(crate) fn summary(&self) -> Option<String> {
+        let state = self.state();
+        let (id, (_, error)) = state.rows.iter().find(|(_, (until, _))| Instant::now() < *until)?;
+        Some(format!("{}, such as {id:?}: {error}", counted(state.rows.len(), "row")))
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -118,7 +126,7 @@ impl RejectedRows {
     /// Returns everything that can make a transaction behave differently from its last run.
     fn snapshot(&self) -> (Skipped, Option<Instant>) {
         let mut state = self.state();
-        state.rows.retain(|_, until| Instant::now() < *until);
+        state.rows.retain(|_, (until, _)| Instant::now() < *until);
         (Arc::new(state.rows.keys().cloned().collect()), state.savepoints_until)
     }
 
@@ -140,7 +148,7 @@ impl RejectedRows {
                 "the database rejected updates of more events; skipping them for a minute"
             );
         }
-        rows.extend(rejected.into_iter().map(|(id, _)| (id, Instant::now() + SKIP_FOR)));
+        rows.extend(rejected.into_iter().map(|(id, error)| (id, (Instant::now() + SKIP_FOR, error))));
     }
 }
 

@@ -80,7 +80,7 @@ async fn settle_with(
                         None => orders.iter().collect(),
                     };
                     change_all(session, &prepared, &groups(claimed), false).await?;
-                    finish(session, &prepared, &endings, vec![Settled::Applied; orders.len()]).await
+                    finish(session, &prepared, &orders, &endings, vec![Settled::Applied; orders.len()]).await
                 }
                 .boxed()
             })
@@ -94,7 +94,8 @@ async fn settle_with(
         .transact(Purpose::Settle, move |session| {
             async move {
                 if let Some(unclaimed) = unclaimed {
-                    inspect(session, &prepared, &orders).await?;
+                    inspect(session, &prepared, orders.iter().map(|order| order.id.as_str()).collect())
+                        .await?;
                     if unclaimed.owns(session).await? {
                         unclaimed
                             .claim(session, &orders.iter().enumerate().collect::<Vec<_>>(), true)
@@ -102,23 +103,47 @@ async fn settle_with(
                     }
                 }
                 let answers = settle_exactly(session, &prepared, &orders, repeat).await?;
-                finish(session, &prepared, &endings, answers).await
+                finish(session, &prepared, &orders, &endings, answers).await
             }
             .boxed()
         })
         .await
 }
 
-/// Records the results of HTTP calls after the rows are updated.
+/// Checks the updated rows, and records the results of HTTP calls.
 async fn finish(
     session: &mut Session<'_>,
     prepared: &Prepared,
+    orders: &[Order],
     endings: &Endings,
     answers: Vec<Settled>,
 ) -> Result<Vec<Settled>, UnitError> {
+    read_back(session, prepared, orders, &answers).await?;
     endings.settled(session, prepared, &answers).await?;
     failpoint::pass("settle.after_update_before_commit");
     Ok(answers)
+}
+
+/// Fails if a row that was marked SENT or DEAD is still pending.
+async fn read_back(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    orders: &[Order],
+    answers: &[Settled],
+) -> Result<(), UnitError> {
+    let is_final = |(order, answer): &(&Order, &Settled)| {
+        **answer == Settled::Applied && matches!(order.change, Change::Sent | Change::Dead { .. })
+    };
+    let finished = || orders.iter().zip(answers).filter(is_final).map(|(order, _)| order.id.as_str());
+    // Without a unique key, a pending row may be another event with the same id.
+    if prepared.repeated_ids.is_some() || finished().next().is_none() || !prepared.settle_read_back.is_due() {
+        return Ok(());
+    }
+    let rows = inspect(session, prepared, finished().collect()).await?;
+    match rows.values().find(|row| matches!(row.status.as_str(), "NEW" | "SENDING")) {
+        Some(row) => Err(prepared.settle_read_back.undone("recording the publish result", &row.status)),
+        None => Ok(()),
+    }
 }
 
 /// Runs one update per group, which must change exactly its rows. With `probe`, each update first runs without
@@ -156,9 +181,9 @@ fn update(prepared: &Prepared, token: &str, change: &Change, ids: &[&str]) -> Qu
     update.list("ids", prepared.ids.bind_all(ids.iter().copied())).set("token", token)
 }
 
-struct LockedRow {
+pub(super) struct LockedRow {
     /// The standard status, or the raw value if it is unknown.
-    status: String,
+    pub(super) status: String,
     token: Option<Vec<u8>>,
     outcome: Option<Vec<u8>>,
 }
@@ -169,7 +194,8 @@ async fn settle_exactly(
     orders: &[Order],
     repeat: bool,
 ) -> Result<Vec<Settled>, UnitError> {
-    let mut locked = inspect(session, prepared, orders).await?;
+    let mut locked =
+        inspect(session, prepared, orders.iter().map(|order| order.id.as_str()).collect()).await?;
     let mut answers = Vec::with_capacity(orders.len());
     let mut owned = Vec::new();
     let mut settled: HashSet<&str> = HashSet::new();
@@ -201,12 +227,12 @@ async fn settle_exactly(
     Ok(answers)
 }
 
-async fn inspect(
+/// Locks the rows with these ids, and returns their state.
+pub(super) async fn inspect(
     session: &mut Session<'_>,
     prepared: &Prepared,
-    orders: &[Order],
+    ids: BTreeSet<&str>,
 ) -> Result<HashMap<String, LockedRow>, UnitError> {
-    let ids = orders.iter().map(|order| order.id.as_str()).collect::<BTreeSet<_>>();
     let mut locked = HashMap::with_capacity(ids.len());
     let select = query(&prepared.settle_inspect).list("ids", prepared.ids.bind_all(ids));
     for row in select.fetch_all(session).await? {

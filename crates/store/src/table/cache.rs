@@ -19,13 +19,16 @@ impl<T> Cached<T> {
         &self,
         make: impl Future<Output = Result<T, StoreError>>,
     ) -> Result<Arc<T>, StoreError> {
-        let cached = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        if let Some(value) = cached {
+        if let Some(value) = self.peek() {
             return Ok(value);
         }
         let made = Arc::new(make.await?);
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::clone(&made));
         Ok(made)
+    }
+
+    pub(crate) fn peek(&self) -> Option<Arc<T>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Returns `result` unchanged, and invalidates the cache if it is a schema error.

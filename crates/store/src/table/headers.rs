@@ -5,7 +5,7 @@ use consign_core::json::Json;
 
 /// Values that producers store for "no headers": an empty string, PHP's `serialize` of an empty array or
 /// null, Python's `str(None)`, and empty JSON. They are also accepted inside a JSON string (encoded twice).
-const EMPTY: [&str; 7] = ["", "a:0:{}", "N;", "None", "null", "[]", "{}"];
+pub(crate) const EMPTY: [&str; 7] = ["", "a:0:{}", "N;", "None", "null", "[]", "{}"];
 
 fn is_empty(text: &[u8]) -> bool {
     EMPTY.iter().any(|empty| text.trim_ascii().eq_ignore_ascii_case(empty.as_bytes()))

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use consign_core::finding::Finding;
 use consign_core::ports::{CommitError, StoreError};
+use consign_socket::password::Password;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use sqlx::mysql::{MySqlConnectOptions, MySqlPool, MySqlSslMode};
@@ -36,7 +37,7 @@ const COMMIT_WATCHED: &str = "RELEASE SAVEPOINT consign_unit; COMMIT; SET autoco
 pub struct Options {
     /// `mysql://user:password@host:port/database`.
     pub url: String,
-    /// Overrides the password in the URL.
+    /// Overrides the password in the URL. It can be the result of [`consign_socket::password::from_file`].
     pub password: Option<String>,
     /// The session time zone, which must match the producers' timestamps. `None` uses the server's.
     pub time_zone: Option<String>,
@@ -83,7 +84,7 @@ impl Options {
             .timezone(self.time_zone.clone());
         check_time_zone(self.time_zone.as_deref())?;
         if let Some(password) = &self.password {
-            options = options.password(password);
+            options = options.password(&Password::new(password).current());
         }
         // Remove the brackets around an IPv6 address, which DNS and certificate checks do not accept.
         let host = options.get_host().trim_matches(['[', ']']).to_owned();
@@ -170,8 +171,16 @@ impl Database {
     fn with(address: MySqlConnectOptions, options: &Options) -> Self {
         let Options { connections_max, connect_timeout, unit_timeout, .. } = *options;
         let sessions = Sessions { wait_timeout: None };
+        let password = options.password.as_deref();
         Self {
-            pools: Arc::new(Pools::new(sessions, address, connections_max, connect_timeout, unit_timeout)),
+            pools: Arc::new(Pools::new(
+                sessions,
+                address,
+                password,
+                connections_max,
+                connect_timeout,
+                unit_timeout,
+            )),
             time_zone: options.time_zone.clone(),
             plain: options.encryption == Encryption::Off,
         }
@@ -179,7 +188,7 @@ impl Database {
 
     /// Returns the pool for inbox transactions. Producers that have no pool of their own can use it too.
     pub fn pool(&self) -> &MySqlPool {
-        &self.pools.general
+        self.pools.general()
     }
 
     /// Returns the configured session time zone, if any.
@@ -212,6 +221,10 @@ impl Server for Sessions {
     type Sqlx = MySql;
 
     const COMMIT: &str = "COMMIT";
+
+    fn with_password(address: MySqlConnectOptions, password: &str) -> MySqlConnectOptions {
+        address.password(password)
+    }
 
     fn session<'c>(&'c self, connection: &'c mut MySqlConnection, _: bool) -> Session<'c> {
         Session::new(Link(connection))

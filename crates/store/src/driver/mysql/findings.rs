@@ -15,6 +15,7 @@ use crate::driver::unit::Pending;
 use crate::driver::unit::UnitError;
 use crate::findings::Checks;
 use crate::findings::{ANOTHER_COLUMN, subject};
+use crate::inbox::check::CheckedStatement;
 use crate::sql::CLAIM_SELECT;
 use crate::statement::text::Text;
 use crate::table::introspection::{Column, ColumnKind, Index, TableShape, Unit};
@@ -23,6 +24,7 @@ use crate::table::mapping::{Identifier, MarkerMapping, OutboxMapping};
 mod columns;
 mod keys;
 mod server;
+mod statement;
 
 const SESSION_FACTS: &str = include_str!("sql/session_facts.sql");
 const SESSION_CIPHER: &str = include_str!("sql/session_cipher.sql");
@@ -46,8 +48,32 @@ impl Checks for Link<'_> {
         markers(self.0, mapping, shape, indexes).boxed()
     }
 
-    fn append_only_table<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Finding>> {
+    fn storage<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Finding>> {
         engine(self.0, table).boxed()
+    }
+
+    /// Preparing the statement has already checked the privileges.
+    fn statement<'a>(&'a mut self, statement: &'a CheckedStatement) -> Pending<'a, Vec<Finding>> {
+        async move {
+            let mut findings = match statement::written_table(&statement.sql) {
+                Some(table) => engine(self.0, &table).await?,
+                None => Vec::new(),
+            };
+            for finding in &mut findings {
+                finding.text.push_str(", so a message that is retried changes it twice");
+            }
+            let is_miscounted = statement.miscounted_rows.map(|expected| {
+                Finding::warning(
+                    "statement-row-count",
+                    &statement.subject,
+                    format!("expect_rows is {expected}, but the server counts an updated existing row twice"),
+                    "write expect_rows = \">=1\"",
+                )
+            });
+            findings.extend(is_miscounted);
+            Ok(findings)
+        }
+        .boxed()
     }
 
     fn misread_status<'a>(

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use consign_core::finding::Finding;
@@ -41,6 +42,11 @@ const RELAY_PLANS: &str = "SET LOCAL enable_bitmapscan = off; SET LOCAL plan_cac
 const CREATE_SCHEMA: &str = "DO $$ BEGIN IF current_schema() IS NULL THEN \
     EXECUTE 'CREATE SCHEMA ' || split_part(current_setting('search_path'), ',', 1); END IF; END $$";
 
+/// Counts this role's commits that have waited for a synchronous standby for half of the time limit in `$1`. A session
+/// in that wait does not notice that its client has gone (`SyncRepWaitForLSN` in syncrep.c).
+const WAITING_COMMITS: &str = "SELECT count(*) FROM pg_catalog.pg_stat_activity WHERE wait_event = 'SyncRep' \
+    AND usename = session_user AND clock_timestamp() - query_start > $1 * INTERVAL '0.5 seconds'";
+
 /// The connection pools for a PostgreSQL server. Clones share them.
 #[derive(Clone)]
 pub struct Database {
@@ -58,6 +64,8 @@ pub(super) struct Sessions {
     pub(super) begin: String,
     begin_relay: String,
     begin_handler: String,
+    /// Whether a COMMIT has timed out, so that its session may still exist on the server.
+    abandoned_commit: Arc<AtomicBool>,
 }
 
 impl fmt::Debug for Database {
@@ -134,6 +142,7 @@ impl Database {
         let Options { connections_max, connect_timeout, unit_timeout, .. } = options;
         let base = settings.iter().fold(BEGIN.to_owned(), |begin, setting| begin + "; SET LOCAL " + setting);
         let begin = format!("{base}; {NO_SCANS}; {}", idle_limit(unit_timeout));
+        let password = options.password.clone();
         let sessions = Sessions {
             begin_relay: format!("{begin}; {RELAY_PLANS}"),
             begin_handler: base,
@@ -141,15 +150,23 @@ impl Database {
             options,
             settings,
             signatures: Arc::default(),
+            abandoned_commit: Arc::default(),
         };
         Self {
-            pools: Arc::new(Pools::new(sessions, address, connections_max, connect_timeout, unit_timeout)),
+            pools: Arc::new(Pools::new(
+                sessions,
+                address,
+                password.as_deref(),
+                connections_max,
+                connect_timeout,
+                unit_timeout,
+            )),
         }
     }
 
     /// Returns the pool for inbox transactions. Producers that have no pool of their own can use it too.
     pub fn pool(&self) -> &PgPool {
-        &self.pools.general
+        self.pools.general()
     }
 
     /// Closes all connections once the running transactions have finished.
@@ -186,12 +203,39 @@ impl Server for Sessions {
     // Any statement fails in an aborted transaction, where COMMIT alone would report success. SET is the cheapest.
     const COMMIT: &str = "SET LOCAL jit = off; COMMIT";
 
+    fn with_password(address: PgConnectOptions, password: &str) -> PgConnectOptions {
+        address.password(password)
+    }
+
     fn session<'c>(&'c self, connection: &'c mut PgConnection, reading: bool) -> Session<'c> {
         Session::new(Link { connection, sessions: self, reading })
     }
 
-    fn prepare<'c>(&'c self, _: &'c mut PgConnection, _: bool) -> BoxFuture<'c, sqlx::Result<()>> {
-        async { Ok(()) }.boxed()
+    /// Refuses the connection while commits wait for a standby. Each abandoned commit keeps a session, so replacing
+    /// their connections would use up the server's. Cancelling them would make unreplicated markers visible.
+    fn prepare<'c>(&'c self, connection: &'c mut PgConnection, _: bool) -> BoxFuture<'c, sqlx::Result<()>> {
+        async move {
+            if !self.abandoned_commit.load(Ordering::Relaxed) {
+                return Ok(());
+            }
+            let count = sqlx::query_scalar(WAITING_COMMITS).bind(self.options.unit_timeout.as_secs_f64());
+            // A pooler needs the transaction to keep the statement's messages on one server connection.
+            let mut transaction = sqlx::Connection::begin(connection).await?;
+            let waiting: i64 = count.persistent(false).fetch_one(&mut *transaction).await?;
+            transaction.rollback().await?;
+            if waiting > 0 {
+                let text = "commits are waiting for a synchronous standby, so consign opens no further connections: \
+                            start the standby, or change synchronous_standby_names";
+                return Err(sqlx::Error::Io(std::io::Error::other(text)));
+            }
+            self.abandoned_commit.store(false, Ordering::Relaxed);
+            Ok(())
+        }
+        .boxed()
+    }
+
+    fn record_abandoned_commit(&self) {
+        self.abandoned_commit.store(true, Ordering::Relaxed);
     }
 
     fn begin(&self, purpose: Option<Purpose>) -> Option<&str> {
@@ -280,6 +324,10 @@ impl Driver for Database {
 
     fn note(&self, error: &sqlx::Error) {
         self.pools.note(error);
+    }
+
+    fn record_abandoned_commit(&self) {
+        self.pools.server().record_abandoned_commit();
     }
 
     fn unit_timeout(&self) -> Duration {

@@ -1,6 +1,7 @@
 //! The `doctor` checks for a PostgreSQL server and its tables. Most of them are in `sql/check_*.sql`.
 
 use consign_core::finding::{Finding, Severity};
+use consign_core::json::Json;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
@@ -11,15 +12,21 @@ use crate::driver::unit::{Pending, UnitError};
 use crate::findings::{
     ANOTHER_COLUMN, Checks, MIGRATE, ROW_SECURITY, clock, has_error, status_column, subject,
 };
-use crate::sql::{CHECK_MARKERS, CHECK_OUTBOX, CHECK_SERVER, CHECK_STATUS, CHECK_TABLE, File, SESSION_FACTS};
+use crate::inbox::check::CheckedStatement;
+use crate::sql::{
+    CHECK_GRANTS, CHECK_MARKERS, CHECK_OUTBOX, CHECK_SERVER, CHECK_STATUS, CHECK_TABLE, File,
+    SESSION_DEFAULTS, SESSION_FACTS,
+};
 use crate::statement::text::Text;
 use crate::table::introspection::{Column, Index, TableShape};
 use crate::table::mapping::{Identifier, MarkerMapping, Names, OutboxMapping};
 
+mod statement;
+
 const APPEND_ONLY_TABLE: &str = "append_only_table";
 
 /// The codes that the SQL files return.
-const CODES: [&str; 23] = [
+const CODES: [&str; 27] = [
     "account-rights",
     "marker-comparison-float",
     "marker-key",
@@ -35,17 +42,46 @@ const CODES: [&str; 23] = [
     "server-encoding",
     "server-old-snapshot",
     "server-read-only",
+    "server-standby",
     "server-version",
+    "session-date-style",
     "session-schema",
+    "session-search-path",
     "session-summer-time",
     "session-time-zone",
+    "table-exposed",
     "table-index-invalid",
     "table-rights",
     ROW_SECURITY,
     "table-unlogged",
 ];
 
+/// The settings that make consign's sessions resemble those of the role's other clients.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SessionDefaults {
+    /// The role's usual time zone, if it differs from that of consign's sessions.
+    pub time_zone: Option<String>,
+    /// The configured search path, extended by the schemas with operators of extensions that it lacks.
+    pub schema: Option<String>,
+}
+
 impl Database {
+    /// Returns the settings that a new config should have.
+    pub async fn session_defaults(&self) -> Result<SessionDefaults, StoreError> {
+        let select = query(&Text::own(DIALECT, SESSION_DEFAULTS)).once();
+        let database = crate::Database::from(self.clone());
+        let row =
+            database.read(|session| async move { Ok(select.fetch_one(session).await?) }.boxed()).await?;
+        let text =
+            |column| row.get::<Option<String>>(column).map_err(|error| UnitError::from(error).meaning());
+        let paths = self.pools.server().options.schema.as_ref().zip(text("extension_schemas")?);
+        Ok(SessionDefaults {
+            time_zone: text("time_zone")?,
+            schema: paths.map(|(configured, missing)| format!("{configured},{missing}")),
+        })
+    }
+
     /// Checks the server and consign's session settings. See [`crate::Database::findings`].
     pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
         let (server, database) = (self.clone(), crate::Database::from(self.clone()));
@@ -55,6 +91,11 @@ impl Database {
                 let mut findings = run(session, query(&session.own(CHECK_SERVER))).await?;
                 findings.push(clock(facts.get("now_micros")?, process_micros));
                 findings.push(server.transport().finding(facts.get("encrypted")?));
+                if server.pools.server().options.wants_channel_binding {
+                    let text = "the URL has channel_binding=require; consign has no channel binding, and has verified \
+                                the server's certificate and host name instead";
+                    findings.push(Finding::fine("session-channel-binding", "session", text));
+                }
                 Ok(findings)
             }
             .boxed()
@@ -120,9 +161,19 @@ impl Checks for Link<'_> {
         .boxed()
     }
 
-    fn append_only_table<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Finding>> {
+    fn storage<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Finding>> {
         let names = Names::from([(APPEND_ONLY_TABLE, table.clone())]);
         async move { run(&mut self.session(), check(CHECK_TABLE, table, &names)).await }.boxed()
+    }
+
+    fn grants<'a>(&'a mut self, tables: &'a [Identifier]) -> Pending<'a, Vec<Finding>> {
+        let names = Json::Array(tables.iter().map(|table| Json::Text(table.quoted(DIALECT.quote))).collect());
+        let checks = query(&Text::own(DIALECT, CHECK_GRANTS)).set("tables", names.canonical());
+        async move { run(&mut self.session(), checks).await }.boxed()
+    }
+
+    fn statement<'a>(&'a mut self, statement: &'a CheckedStatement) -> Pending<'a, Vec<Finding>> {
+        statement::check(self, statement).boxed()
     }
 
     fn misread_status<'a>(

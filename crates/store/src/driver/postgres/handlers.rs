@@ -12,6 +12,8 @@ use crate::statement::text::Text;
 
 impl Handlers for Link<'_> {
     fn placeholders<'a>(&'a mut self, sql: &'a str) -> Pending<'a, usize> {
+        // A cached signature would hide that a table has been dropped or changed since.
+        self.sessions.signatures.forget(sql);
         async move { Ok(self.sessions.signatures.of(self.connection, sql, &[]).await?.types.len()) }.boxed()
     }
 

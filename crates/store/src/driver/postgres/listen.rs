@@ -42,7 +42,7 @@ impl Database {
         const SILENT: &str = "the server does not respond";
         let (connector, started) = (&self.pools.connector, Instant::now());
         let limit = connector.connect_timeout;
-        let pool = PgPoolOptions::new().acquire_timeout(limit).connect_lazy_with(connector.address.clone());
+        let pool = PgPoolOptions::new().acquire_timeout(limit).connect_lazy_with(connector.current_address());
         let mut listener = PgListener::connect_with(&pool).await?;
         listener.eager_reconnect(false);
         let Ok(listening) = timeout(limit, listener.listen(channel)).await else { return Ok(SILENT) };

@@ -6,6 +6,7 @@ use std::time::Duration;
 use std::{env, fmt};
 
 use consign_core::ports::StoreError;
+use consign_socket::password::Password;
 use sqlx::ConnectOptions;
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
 use url::Url;
@@ -21,7 +22,7 @@ const NATIVE: usize = 8;
 pub struct Options {
     /// `postgres://user:password@host:port/database`, optionally with [`Self::PARAMETERS`].
     pub url: String,
-    /// Overrides the password in the URL.
+    /// Overrides the password in the URL. It can be the result of [`consign_socket::password::from_file`].
     pub password: Option<String>,
     /// The time zone of the values in `timestamp` columns, which have none themselves. `None` is UTC.
     pub time_zone: Option<String>,
@@ -39,6 +40,8 @@ pub struct Options {
     /// Time limit for a transaction, after which its connection is closed. It must be shorter than a lease.
     /// The server also limits statements to 10 s and lock waits to 2 s.
     pub unit_timeout: Duration,
+    /// Whether the URL asks for channel binding, for which the driver substitutes `verify-full`.
+    pub(super) wants_channel_binding: bool,
 }
 
 impl Options {
@@ -47,7 +50,7 @@ impl Options {
     pub const PARAMETERS: &[&str] = &[
         "host", "port", "user", "dbname", "options", "application_name", "sslcert", "sslkey",
         "password", "sslmode", "ssl", "sslrootcert", "channel_binding", "connect_timeout", "schema", "currentSchema",
-        "pgbouncer",
+        "pgbouncer", "sslaccept", "sslnegotiation", "gssencmode",
         // These configure the application's own client, and have no effect here.
         "connection_limit", "pool_timeout", "socket_timeout", "statement_cache_size", "target_session_attrs",
         "uselibpqcompat", "serverVersion", "charset", "supa",
@@ -66,6 +69,7 @@ impl Options {
             connections_max: 8,
             connect_timeout: Duration::from_secs(5),
             unit_timeout: Duration::from_secs(15),
+            wants_channel_binding: false,
         }
     }
 
@@ -96,18 +100,28 @@ impl Options {
                 seconds => resolved.connect_timeout = Duration::from_secs(seconds.into()),
             }
         }
-        if take(&["channel_binding"]).is_some_and(|value| value == "require") {
+        if take(&["gssencmode"]).is_some_and(|value| value == "require") {
             return Err(invalid(
-                "has channel_binding=require, which is not supported: remove it, and authenticate the server \
-                 with sslmode=verify-full",
+                "has gssencmode=require, which is not supported: use sslmode=verify-full instead",
             ));
         }
+        resolved.wants_channel_binding = take(&["channel_binding"]).is_some_and(|value| value == "require");
         let authority = take(&["sslrootcert"]);
-        let mode =
+        let mut mode =
             self.ssl_mode(take(&["sslmode"]).as_deref(), take(&["ssl"]).as_deref(), authority.as_deref())?;
+        // sqlx has no channel binding. Its purpose is to rule out a man in the middle, and so does a verified
+        // certificate and host name. Prisma's `sslaccept=strict` asks for that verification itself.
+        let is_strict = take(&["sslaccept"]).is_some_and(|value| value == "strict");
+        let is_off = matches!(mode, Some(PgSslMode::Disable));
+        if resolved.wants_channel_binding && is_off {
+            return Err(invalid("has channel_binding=require, which needs TLS: remove it, or turn TLS on"));
+        } else if resolved.wants_channel_binding || is_strict && !is_off {
+            mode = Some(PgSslMode::VerifyFull);
+        }
         // If the URL has no password, sqlx reads ~/.pgpass and logs its malformed lines.
         let fallback = || url.password().is_none().then(|| env::var("PGPASSWORD").unwrap_or_default());
-        let password = self.password.clone().or(take(&["password"])).or_else(fallback);
+        let own = self.password.as_deref().map(|option| Password::new(option).current());
+        let password = own.or(take(&["password"])).or_else(fallback);
         // sqlx logs the value of a parameter that it does not know.
         given.retain(|name, _| Self::PARAMETERS[..NATIVE].contains(&name.as_str()));
         url.query_pairs_mut().clear().extend_pairs(given).extend_pairs(password.map(|it| ("password", it)));
@@ -163,11 +177,8 @@ impl Options {
     /// Returns the settings of every transaction, each in the form that follows `SET`.
     pub(super) fn settings(&self) -> Result<Vec<String>, StoreError> {
         crate::driver::server::check_time_zone(self.time_zone.as_deref())?;
-        let zone = self.time_zone.iter().map(|zone| {
-            // As a plain string, '+09:00' would be a POSIX zone, which is nine hours behind UTC.
-            let interval = if zone.starts_with(['+', '-']) { "INTERVAL " } else { "" };
-            format!("TIME ZONE {interval}'{zone}'")
-        });
+        let zone =
+            self.time_zone.iter().map(|zone| format!("TIME ZONE {}", crate::driver::zone_literal(zone)));
         let path =
             |names: &str| names.split(',').map(|name| quoted(name.trim())).collect::<Vec<_>>().join(", ");
         let schema = self.schema.iter().map(|names| format!("search_path = {}", path(names)));

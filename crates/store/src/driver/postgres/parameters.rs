@@ -122,6 +122,11 @@ impl Signatures {
 }
 
 impl Signature {
+    /// Returns whether the parameter at `index` has one of PostgreSQL's own types.
+    pub(super) fn is_built_in(&self, index: usize) -> bool {
+        self.oids[index] < BUILT_IN_END
+    }
+
     pub(super) fn encode(&self, values: &[Argument<'_>]) -> sqlx::Result<PgArguments> {
         if values.len() != self.types.len() {
             let (wanted, given) = (self.types.len(), values.len());
@@ -147,7 +152,7 @@ impl Signature {
 }
 
 /// Returns whether PREPARE accepts this kind of statement. The others, such as CALL, take no types from columns.
-fn can_prepare(sql: &str) -> bool {
+pub(super) fn can_prepare(sql: &str) -> bool {
     let sql = sql.trim_start_matches(|next: char| next.is_whitespace() || next == '(');
     let after_comment = |start, end| Some(sql.strip_prefix(start)?.split_once(end)?.1);
     if let Some(rest) = after_comment("--", "\n").or_else(|| after_comment("/*", "*/")) {

@@ -15,6 +15,7 @@ use crate::operators::audit;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::outbox::Outbox;
+use crate::outbox::read_back::ReadBack;
 use crate::sql;
 use crate::table::cache::Cached;
 
@@ -32,6 +33,7 @@ pub struct Intake {
     pub(super) passing: Arc<AtomicBool>,
     /// The number of rows that the leader has tried to delete, counted before each statement.
     pub(super) deletes: Arc<AtomicU64>,
+    pub(super) delete_read_back: Arc<ReadBack>,
 }
 
 /// What happens to the rows that an append-only table has before consign first publishes it.
@@ -73,6 +75,7 @@ impl<D: Backend> Outbox<D> {
     pub fn intake(&self, table: AppendOnlyTable) -> Intake {
         Intake {
             outbox: self.erased(),
+            delete_read_back: Arc::default(),
             table: Arc::new(table),
             layout: Arc::default(),
             passing: Arc::default(),
@@ -179,11 +182,7 @@ impl Intake {
     }
 
     pub(crate) async fn storage_findings(&self) -> Result<Vec<Finding>, StoreError> {
-        let table = self.table.table.clone();
-        self.outbox
-            .store()
-            .read(|session| async move { session.append_only_table(&table).await }.boxed())
-            .await
+        self.outbox.store().storage_findings(&self.table.table).await
     }
 
     pub(super) async fn state(&self, layout: &Layout) -> Result<IntakeStatus, StoreError> {

@@ -85,8 +85,11 @@ impl Leased {
                 }
             }
             match result {
-                Ok(false) if how == Removal::Delete => {
+                Ok(all) if how == Removal::Delete && (!all || self.intake.delete_read_back.is_due()) => {
                     let remaining = self.remaining(&group).await?;
+                    if !remaining.is_empty() {
+                        self.intake.delete_read_back.record_fault();
+                    }
                     group.retain(|row| remaining.iter().all(|other| other.id != row.id));
                     self.forget(&group).await?;
                     passed.extend(remaining.into_iter().map(|row| (row, DELETE_IGNORED.to_owned())));

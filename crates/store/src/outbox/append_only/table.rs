@@ -23,6 +23,8 @@ use crate::table::mapping::{Identifier, Names, OutboxMapping};
 
 /// The length at which `@intake_text` cuts a value.
 const TEXT_CUT: usize = 65_536;
+const KEEP_DEBEZIUM_IDS: &str =
+    "to replace Debezium, set id_prefix = \"\", which keeps its id header; otherwise ";
 /// Maximum number of rows that one statement lists.
 pub(super) const ROWS_MAX: usize = 512;
 
@@ -170,7 +172,10 @@ impl Layout {
         }
         let mapping = OutboxMapping::new(name.clone()).with_ids(table.ids.clone());
         let (ids, _) = crate::findings::ids::read(dialect, &mapping, &shape).map_err(
-            |Finding { subject, text, fix, .. }| StoreError::Schema(format!("{subject} {text}: {fix}")),
+            |Finding { code, subject, text, fix, .. }| {
+                let keeps_ids = if code == "outbox-id-prefix" { KEEP_DEBEZIUM_IDS } else { "" };
+                StoreError::Schema(format!("{subject} {text}: {keeps_ids}{fix}"))
+            },
         )?;
         let present = shape.present().into_iter().chain(taken([("receipts", dialect.receipts)])).collect();
         let name = catalog::server_name(session, name).await?.to_string();

@@ -3,7 +3,8 @@
 -- Index: `idx_pending`, from the end of the previous page. See claim_select.sql about the hint.
 -- Why: the filter is a result column, so that LIMIT bounds the rows that are read. With `waking`, the statement finds the rows
 --   that a pause has postponed, by two hours at most. With `followers`, it also finds the rows that ordered claims have
---   postponed behind another row, which have no error.
+--   postponed behind another row, which have no error. With `other_pauses`, it finds the rows of every pause that is not
+--   listed.
 SELECT @index_hint(listed, "idx_pending") listed."event_id" AS event_id,
     @printed(listed."available_at") AS due_at,
 -- ? sequence: @integer("sequence") AS place,
@@ -13,8 +14,9 @@ SELECT @index_hint(listed, "idx_pending") listed."event_id" AS event_id,
 -- ? waking: @is_postponed AND (FALSE
 -- ? waking last_error: OR CASE WHEN
 -- @row WHEN
--- ? waking last_error: @textual("last_error") = :errors THEN TRUE
+-- ? waking last_error: @textual("last_error") = :errors THEN :wakes = 1
 -- @end
+-- ? waking last_error other_pauses: ELSE @contains(COALESCE(@textual("last_error"), ''), :pause)
 -- ? waking last_error: END
 -- ? followers last_error: OR COALESCE(@textual("last_error"), '') = ''
 -- ? followers !last_error: OR TRUE

@@ -1,4 +1,4 @@
--- Purpose: after a settle changed too few rows, shows which rows the claim still holds.
+-- Purpose: shows which rows a claim holds, after a settle changed too few rows or to verify a write.
 -- Locks: rows by id ascending, until the transaction ends, so that the result stays true.
 -- Index: the key on the id.
 SELECT "event_id" AS event_id,

@@ -46,3 +46,32 @@ target AS (
     CROSS JOIN target
     LEFT JOIN json_each_text(CAST(:names AS JSON)) AS mapped ON mapped.value = own.name
 )
+
+-- Defines `configured` (the settings of this database and role), `zone` (the time zone of this session, and the usual one of
+-- other clients) and `year` (whether the two differ, and whether this session's has summer time). The driver sets the time
+-- zone when it connects, which hides the server's default. Unless the database or role has its own, log_timezone stands in
+-- for it, because initdb gives both the same value.
+
+-- @define zones
+configured AS (
+    SELECT DISTINCT ON (name) name, substr(setting, length(name) + 2) AS value
+    FROM pg_db_role_setting AS s, unnest(s.setconfig) AS setting, lower(split_part(setting, '=', 1)) AS name
+    WHERE s.setrole IN (0, (SELECT oid FROM pg_roles WHERE rolname = session_user))
+        AND s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
+    ORDER BY name, s.setrole DESC, s.setdatabase DESC
+), zone AS (
+    SELECT current_setting('TimeZone') AS own,
+        COALESCE((SELECT value FROM configured WHERE name = 'timezone'), current_setting('log_timezone')) AS usual
+), year AS (
+    SELECT bool_or(day AT TIME ZONE own <> day AT TIME ZONE usual) AS differs,
+        COUNT(DISTINCT EXTRACT(TIMEZONE FROM day)) > 1 AS shifts
+    FROM zone, generate_series(@now, @now + INTERVAL '1 year', INTERVAL '1 month') AS day
+)
+
+-- The row security policies that apply to this role.
+
+-- @define own_policies
+SELECT polrelid, polpermissive, polcmd, pg_get_expr(polqual, polrelid) = 'true' AS shows_all,
+    pg_get_expr(polqual, polrelid) ~ '^false$|current_setting' AS may_show_none
+FROM pg_policy
+WHERE EXISTS (SELECT FROM unnest(polroles) AS role WHERE CASE role WHEN 0 THEN TRUE ELSE pg_has_role(role, 'USAGE') END)

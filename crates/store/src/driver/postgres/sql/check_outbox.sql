@@ -1,22 +1,6 @@
 -- Purpose: checks the column types and indexes of an outbox; see catalog_macros.sql.
 -- Locks: none.
--- Why: the driver sets the time zone when it connects, which hides the server's default. Unless the database or role has its
---   own, log_timezone stands in for it, because initdb gives both the same value.
-WITH @checked, zone AS (
-    SELECT current_setting('TimeZone') AS own, COALESCE((
-        SELECT substr(setting, 10)
-        FROM pg_db_role_setting AS s, unnest(s.setconfig) AS setting
-        WHERE setting ILIKE 'TimeZone=%'
-            AND s.setrole IN (0, (SELECT oid FROM pg_roles WHERE rolname = session_user))
-            AND s.setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
-        ORDER BY s.setrole DESC, s.setdatabase DESC
-        LIMIT 1
-    ), current_setting('log_timezone')) AS usual
-), year AS (
-    SELECT bool_or(day AT TIME ZONE own <> day AT TIME ZONE usual) AS differs,
-        COUNT(DISTINCT EXTRACT(TIMEZONE FROM day)) > 1 AS shifts
-    FROM zone, generate_series(@now, @now + INTERVAL '1 year', INTERVAL '1 month') AS day
-)
+WITH @checked, @zones
 SELECT code, severity, col.subject, text, fix
 FROM target, col, zone, year,
     LATERAL (SELECT standard IN ('available_at', 'locked_until', 'created_at', 'sent_at') AS is_time) AS kind,

@@ -1,5 +1,5 @@
 -- Purpose: checks the storage and privileges of an outbox (with the flag `outbox`) or a marker table, and of consign's own
---   tables that its users write; see catalog_macros.sql. With the flag `append_only`, it checks only that table's storage.
+--   tables that its users write; see catalog_macros.sql. With the flag `append_only`, it checks only the storage of one table.
 -- Locks: none.
 -- Why: a privilege that only some modes or commands need is a warning. An identity column needs no privilege on its sequence,
 --   but a serial column does.
@@ -28,9 +28,7 @@ WITH @checked, used (id, subject, needed, optional) AS (
     UNION
     SELECT relid, subject FROM used, pg_partition_tree(id)
 ), policy AS (
-    SELECT polrelid, polpermissive, polcmd, pg_get_expr(polqual, polrelid) = 'true' AS shows_all
-    FROM pg_policy
-    WHERE EXISTS (SELECT FROM unnest(polroles) AS role WHERE CASE role WHEN 0 THEN TRUE ELSE pg_has_role(role, 'USAGE') END)
+    @own_policies
 )
 SELECT 'table-unlogged' AS code, 'error' AS severity, subject,
     format('%s is unlogged, so it is empty after a crash or failover', CAST(id AS REGCLASS)) AS text,
