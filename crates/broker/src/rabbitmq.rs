@@ -14,6 +14,7 @@
 
 mod connection;
 mod consumer;
+mod denied_keys;
 #[cfg(test)]
 mod fuzz;
 mod mapping;

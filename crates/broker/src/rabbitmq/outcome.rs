@@ -1,7 +1,9 @@
 //! Converts the AMQP client's verdict on a publish to an [`Outcome`].
 
 use consign_amqp::{ChannelError, ChannelId, CloseReason, ClosedBy, NotSent, Verdict};
-use consign_core::outcome::{ChannelId as CoreChannelId, DeliveryTag, Outcome, Proof, UnknownReason};
+use consign_core::outcome::{
+    ChannelId as CoreChannelId, DeliveryTag, Outcome, Proof, UnknownReason, partition_reason,
+};
 
 /// Whether a message was the only one in flight, in which case an error can be attributed to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +59,8 @@ fn closed(code: u16, text: String, sharing: InFlight) -> Outcome {
             Outcome::Unknown(UnknownReason::ChannelClosed(reason))
         }
         (InFlight::Alone, 404) => Outcome::Unroutable { code, text },
+        // Topic permissions deny single routing keys, and the exchange still accepts the others.
+        (InFlight::Alone, 403) if text.contains("access to topic") => refused(partition_reason(&reason)),
         (InFlight::Alone, 403 | 506) => refused(reason),
         // Some brokers report a resource alarm as 406, which is not caused by the message.
         (InFlight::Alone, 406) if mentions_resources(&text) => refused(reason),
@@ -66,6 +70,11 @@ fn closed(code: u16, text: String, sharing: InFlight) -> Outcome {
             reason: format!("the broker closed the channel because of this message: {reason}"),
         },
     }
+}
+
+/// Returns whether the topic permissions have denied the message's routing key.
+pub(super) fn is_denied_key(outcome: &Outcome) -> bool {
+    matches!(outcome, Outcome::Refused { reason, .. } if reason.starts_with(&partition_reason("")))
 }
 
 fn mentions_resources(text: &str) -> bool {

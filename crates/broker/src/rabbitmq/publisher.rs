@@ -15,8 +15,9 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::connection::{Backoff, ConnectionWatch, Supervisor, with_causes};
+use super::denied_keys::{DeniedKeys, Permission};
 use super::mapping::Mapping;
-use super::outcome::{InFlight, outcome};
+use super::outcome::{InFlight, is_denied_key, outcome};
 use super::server::Server;
 
 /// Maximum number of publisher channels. More channels do not increase throughput.
@@ -64,6 +65,7 @@ pub struct RabbitMqDestination {
     window: Vec<watch::Receiver<Option<Publisher>>>,
     next: AtomicUsize,
     quarantine: Quarantine,
+    denied_keys: DeniedKeys,
     /// The tasks that keep the publisher channels open. They stop when the destination is dropped.
     _channel_tasks: JoinSet<()>,
 }
@@ -96,6 +98,7 @@ impl RabbitMqDestination {
             window,
             next: AtomicUsize::new(0),
             quarantine: Quarantine::new(connect),
+            denied_keys: DeniedKeys::default(),
             _channel_tasks: channel_tasks,
         }
     }
@@ -166,10 +169,21 @@ impl Destination for RabbitMqDestination {
             Ok(publication) => publication,
             Err(rejected) => return rejected,
         };
-        match lane {
-            PublishMode::Window => self.publish_in_window(publication, deadline).await,
-            PublishMode::Quarantine => self.quarantine.publish(publication, deadline).await,
+        let key = publication.routing_key.clone();
+        let is_alone = match self.denied_keys.check(&key) {
+            Permission::Denied(denial) => return denial,
+            Permission::Probe => true,
+            Permission::NotDenied => lane == PublishMode::Quarantine,
+        };
+        let outcome = if is_alone {
+            self.quarantine.publish(publication, deadline).await
+        } else {
+            self.publish_in_window(publication, deadline).await
+        };
+        if is_alone || is_denied_key(&outcome) {
+            self.denied_keys.record(key, &outcome);
         }
+        outcome
     }
 
     async fn readiness_after(&self, known: &Readiness) -> Readiness {

@@ -1,6 +1,6 @@
 //! Converts the result of a send to an [`Outcome`].
 
-use consign_core::outcome::{Outcome, Proof, UnknownReason};
+use consign_core::outcome::{Outcome, Proof, UnknownReason, partition_reason};
 use consign_rocketmq::{CallError, Code, Receipt};
 
 use super::accepted::StoredStatus;
@@ -50,12 +50,13 @@ fn answered(code: Code, message: &str, accepted: &[StoredStatus]) -> Outcome {
         | Code::INVALID_CLIENT_PROPERTIES
         | Code::UNAUTHORIZED
         | Code::PAYMENT_REQUIRED
-        | Code::FORBIDDEN
         | Code::PRECONDITION_FAILED
         | Code::TOO_MANY_REQUESTS
         | Code::NOT_IMPLEMENTED
         | Code::UNSUPPORTED
         | Code::VERSION_UNSUPPORTED => refused(text),
+        // Permissions are granted for each topic.
+        Code::FORBIDDEN => refused(partition_reason(&text)),
         Code::INTERNAL_SERVER_ERROR => classify_by_text(code, message),
         _ => Outcome::Unknown(UnknownReason::Inconclusive(text)),
     }
