@@ -14,7 +14,7 @@ pub const AGGREGATE_ID: &str = "consign-aggregate-id";
 /// The aggregate's version after the event, in decimal.
 pub const AGGREGATE_VERSION: &str = "consign-aggregate-version";
 /// `1` when the payload is an SQL `NULL`; an empty payload has no such header.
-pub const NULL_PAYLOAD: &str = "consign-null";
+pub const NULL_PAYLOAD: &str = consign_core::delivery::NULL_PAYLOAD_HEADER;
 /// The prefix of headers that carry CloudEvents attributes.
 pub const CLOUD_EVENTS_PREFIX: &str = "cloudEvents:";
 

@@ -15,7 +15,8 @@ mod topology;
 pub use admin::Admin;
 pub use connection::{ConnectOptions, Sasl, SaslMechanism, Tls};
 pub use destination::{
-    Compression, Converter, DebeziumFormat, DestinationOptions, KafkaDestination, check_topic_name,
+    ColumnKind, ColumnType, Compression, Converter, DebeziumFormat, DestinationOptions, KafkaDestination,
+    Part, check_topic_name,
 };
 pub use inspect::{LATE, Lag, PartitionLag, Search};
 pub use source::{KafkaReceipt, KafkaSource, OnLostRecords, SourceOptions};

@@ -117,8 +117,9 @@ fn id(node: Service) -> usize {
     Service::KAFKA_CLUSTER.iter().position(|&other| other == node).unwrap_or(0) + 1
 }
 
-/// Returns the settings of the TLS listener, which accepts one user with SCRAM-SHA-512 or PLAIN. It verifies
-/// a client certificate if there is one. ACLs apply only to that user, and only to resources that have one.
+/// Returns the settings of the TLS listener, which accepts one user with SCRAM-SHA-512 or PLAIN, and unsigned
+/// tokens with OAUTHBEARER. It verifies a client certificate if there is one. ACLs apply only to its users, and
+/// only to resources that have one.
 fn secure_listener(site: &Site, service: Service) -> Result<String> {
     const MODULES: &str = "org.apache.kafka.common.security";
     let folder = site.certificates(service);
@@ -138,7 +139,8 @@ fn secure_listener(site: &Site, service: Service) -> Result<String> {
          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
          allow.everyone.if.no.acl.found=true\n\
          super.users=User:ANONYMOUS\n\
-         sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN\n\
+         sasl.enabled.mechanisms=SCRAM-SHA-512,PLAIN,OAUTHBEARER\n\
+         listener.name.sasl_ssl.oauthbearer.sasl.jaas.config={MODULES}.oauthbearer.OAuthBearerLoginModule required;\n\
          listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config={MODULES}.scram.ScramLoginModule required;\n\
          listener.name.sasl_ssl.plain.sasl.jaas.config={MODULES}.plain.PlainLoginModule required \
          user_{user}=\"{secret}\";\n",

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::delivery::{AckPermit, Delivery, Message, Receipt, ReceiptLost};
-use consign_core::ports::Source;
+use consign_core::ports::{Source, SourceFailure};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use tokio::time::{Instant, timeout};
 
@@ -41,6 +41,7 @@ pub struct EmbeddedSource {
     arrivals: watch::Receiver<u64>,
     idle: Duration,
     stopped: bool,
+    failure: SourceFailure,
 }
 
 #[derive(Debug)]
@@ -86,6 +87,7 @@ impl EmbeddedSource {
             arrivals,
             idle: IDLE_MIN,
             stopped: false,
+            failure: SourceFailure::default(),
         }
     }
 
@@ -121,6 +123,9 @@ impl EmbeddedSource {
         let Some(claim) = &mut self.claim else { return self.wait().await };
         let answer = (&mut claim.answer).await;
         let Some(claim) = self.claim.take() else { return };
+        if let Ok(claimed) = &answer {
+            self.failure.set(claimed.as_ref().err().map(ToString::to_string));
+        }
         let found = match answer {
             Ok(Ok(leased)) => self.accept(claim, leased),
             Ok(Err(error)) => {
@@ -192,6 +197,10 @@ impl EmbeddedSource {
 
 impl Source for EmbeddedSource {
     type Receipt = EmbeddedReceipt;
+
+    fn failure(&self) -> Option<SourceFailure> {
+        Some(self.failure.clone())
+    }
 
     async fn next(&mut self) -> Option<Delivery<EmbeddedReceipt>> {
         while !self.stopped {

@@ -1,12 +1,13 @@
 //! The client for administration. Its requests have a deadline, and run on tokio's blocking threads.
 
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use consign_core::finding::Finding;
 use rdkafka::admin::{AdminClient, AdminOptions};
-use rdkafka::client::DefaultClientContext;
+use rdkafka::client::{DefaultClientContext, OAuthToken};
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
 use rdkafka::error::{KafkaResult, RDKafkaErrorCode as Code};
@@ -14,6 +15,7 @@ use rdkafka::metadata::Metadata;
 use rdkafka::{ClientConfig, ClientContext};
 use tokio::runtime::Handle;
 
+use super::connection::read_token;
 use super::{ConnectOptions, KafkaError};
 
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -21,6 +23,14 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 const REFUSALS_MAX: usize = 3;
 const UNREACHABLE_FIX: &str =
     "start the cluster, or correct url: a TLS port needs kafkas://, and a SASL port needs a user";
+const TLS_FILES_FIX: &str = "tls_ca_file, tls_client_cert_file and tls_client_key_file must be PEM files, and the key \
+    must match the certificate and have no passphrase; convert PKCS#12 with `openssl pkcs12 -in FILE -nodes`, and \
+    decrypt a key with `openssl pkey -in FILE`";
+const CLIENT_CERTIFICATE_FIX: &str = "the broker wants a client certificate that it trusts: set \
+    tls_client_cert_file and tls_client_key_file, or renew them";
+/// librdkafka reads records only with a group's name. A client with this one never uses the group, so it needs no
+/// permission for it.
+pub(super) const NO_GROUP: &str = "consign.trace";
 
 /// Inspects and changes a cluster. It never joins a consumer group, and only `Topology::apply` creates topics.
 #[derive(Clone, Debug)]
@@ -42,15 +52,27 @@ pub(super) struct Session {
 }
 
 /// The connection errors of a client. A failed request itself only reports a transport failure.
-#[derive(Debug, Default)]
-pub(super) struct Failures(Mutex<Vec<(Code, String)>>);
+#[derive(Debug)]
+pub(super) struct Failures {
+    errors: Mutex<Vec<(Code, String)>>,
+    uses_group: bool,
+}
 
 impl ClientContext for Failures {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn generate_oauth_token(&self, file: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
+        read_token(file)
+    }
+
     /// The finding reports the same failures.
     fn log(&self, _: RDKafkaLogLevel, _: &str, _: &str) {}
 
     fn error(&self, error: rdkafka::error::KafkaError, reason: &str) {
-        lock(&self.0).push((error.rdkafka_error_code().unwrap_or(Code::Fail), reason.to_owned()));
+        let code = error.rdkafka_error_code().unwrap_or(Code::Fail);
+        if self.uses_group || code != Code::GroupAuthorizationFailed {
+            lock(&self.errors).push((code, reason.to_owned()));
+        }
     }
 }
 
@@ -134,7 +156,7 @@ impl Admin {
                 Session { consumer, deadline: Instant::now() + admin.timeout, connect: admin.connect };
             // Forget the errors of idle connections that the brokers have closed.
             while session.consumer.poll(Duration::ZERO).is_some() {}
-            lock(&session.consumer.context().0).clear();
+            lock(&session.consumer.context().errors).clear();
             let answer = work(&session)?;
             lock(&admin.idle.0).insert(group, session.consumer);
             Ok(answer)
@@ -163,8 +185,13 @@ pub(super) fn client(
     if !group.is_empty() {
         config.set("group.id", group);
     }
-    let created = config.create_with_context(Failures::default());
-    created.map_err(|error| unreachable(connect, KafkaError::failed("create the client", &error).to_string()))
+    let created =
+        config.create_with_context(Failures { errors: Mutex::default(), uses_group: group != NO_GROUP });
+    // Creating a client does not connect. It fails if OpenSSL cannot load a file.
+    created.map_err(|error| Finding {
+        fix: TLS_FILES_FIX.into(),
+        ..unreachable(connect, KafkaError::failed("create the client", &error).to_string())
+    })
 }
 
 fn quiet_config(connect: &ConnectOptions) -> ClientConfig {
@@ -189,16 +216,22 @@ impl Session {
                 Err(error) => error,
             };
             while self.consumer.poll(PAUSE).is_some() && !self.remaining().is_zero() {}
-            let failures = lock(&self.consumer.context().0);
+            let failures = lock(&self.consumer.context().errors);
             let find = |wanted: &dyn Fn(Code) -> bool| failures.iter().rfind(|(code, _)| wanted(*code));
             let mut codes = failures.iter().map(|(code, _)| *code).chain(error.rdkafka_error_code());
             if let Some(code) = codes.find(|code| is_denial(*code)) {
                 return Err(denied(&cluster(&self.connect), code));
             }
+            if let Some((_, reason)) = failures.iter().rfind(|(_, reason)| is_certificate_alert(reason)) {
+                let fix = CLIENT_CERTIFICATE_FIX.into();
+                return Err(Finding { fix, ..unreachable(&self.connect, reason.clone()) });
+            }
             if let Some((code, reason)) = find(&|code| matches!(code, Code::Authentication | Code::SSL)) {
                 let fix = if *code == Code::SSL {
                     "set tls_ca_file to the authority of the brokers' certificates, use a host name that they \
                      contain, and use kafkas:// only for a TLS port"
+                } else if self.connect.uses_token() {
+                    "write a valid token to token_file, or correct sasl_mechanism"
                 } else {
                     "correct the user and the password in url or password_file, or sasl_mechanism"
                 };
@@ -225,6 +258,12 @@ impl Session {
         &self,
         request: impl AsyncFnOnce(&AdminClient<DefaultClientContext>, &AdminOptions) -> KafkaResult<T>,
     ) -> Result<T, Finding> {
+        // The admin client of rdkafka 0.40 never handles the event that asks for a token (`start_poll_thread`).
+        if self.connect.uses_token() {
+            let text = "with OAUTHBEARER, consign cannot create topics or read their settings";
+            let fix = "use Kafka's own tools, or run this command with a config that has another login";
+            return Err(Finding::error("broker-rights", cluster(&self.connect), text, fix));
+        }
         let timeout = Some(self.remaining());
         let options = AdminOptions::new().request_timeout(timeout).operation_timeout(timeout);
         let client = quiet_config(&self.connect).create();
@@ -258,6 +297,14 @@ pub(super) fn all_done(
         format!("the cluster refused the request: {code}"),
         fix,
     ))
+}
+
+/// Returns whether the broker has rejected the client's certificate, or its absence. In TLS 1.3 that happens after
+/// the handshake, so librdkafka reports a transport failure, and only OpenSSL's text names the alert.
+fn is_certificate_alert(reason: &str) -> bool {
+    reason
+        .split_once(" alert ")
+        .is_some_and(|(_, alert)| alert.contains("certificate") || alert.contains("unknown ca"))
 }
 
 pub(super) const fn is_denial(code: Code) -> bool {

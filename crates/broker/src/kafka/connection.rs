@@ -1,12 +1,16 @@
 //! The settings and the log that all clients of one cluster have in common.
 
+use std::error::Error;
 use std::fmt;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use consign_socket::password::{self, Password};
 use consign_socket::url::{self, Malformed};
+use rdkafka::client::OAuthToken;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::RDKafkaErrorCode;
 use rdkafka::{ClientConfig, ClientContext};
@@ -16,6 +20,9 @@ use super::KafkaError;
 const DEFAULT_PORT: u16 = 9092;
 /// Minimum interval between two warnings of one client. librdkafka reports every failed attempt to connect.
 const WARNING_INTERVAL: Duration = Duration::from_secs(30);
+/// The lifetime that librdkafka is told for a token, so that it asks again after four fifths of it. Only the
+/// broker judges the token's real lifetime.
+const TOKEN_LIFETIME: Duration = Duration::from_secs(10);
 
 /// How to reach a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,8 +56,10 @@ pub struct Sasl {
     pub mechanism: SaslMechanism,
     /// The user name.
     pub user: String,
-    /// The password.
+    /// The password, or the result of [`password::from_file`].
     pub password: String,
+    /// The file with the token of [`SaslMechanism::OAuthBearer`]. Another program must keep it valid.
+    pub token_file: Option<PathBuf>,
 }
 
 /// A SASL mechanism. It parses from its standard name, in any case.
@@ -64,12 +73,24 @@ pub enum SaslMechanism {
     /// `SCRAM-SHA-512`.
     #[default]
     ScramSha512,
+    /// `OAUTHBEARER` sends a token, so use it with TLS. See [`Sasl::with_token_file`].
+    OAuthBearer,
 }
 
 impl Sasl {
     /// Returns a login with the default mechanism.
     pub fn new(user: impl Into<String>, password: impl Into<String>) -> Self {
-        Self { mechanism: SaslMechanism::default(), user: user.into(), password: password.into() }
+        Self {
+            mechanism: SaslMechanism::default(),
+            user: user.into(),
+            password: password.into(),
+            token_file: None,
+        }
+    }
+
+    /// Returns an OAUTHBEARER login with the token in `file`, which clients read again every few seconds.
+    pub fn with_token_file(file: impl Into<PathBuf>) -> Self {
+        Self { mechanism: SaslMechanism::OAuthBearer, token_file: Some(file.into()), ..Self::new("", "") }
     }
 }
 
@@ -91,6 +112,7 @@ impl SaslMechanism {
             Self::Plain => "PLAIN",
             Self::ScramSha256 => "SCRAM-SHA-256",
             Self::ScramSha512 => "SCRAM-SHA-512",
+            Self::OAuthBearer => "OAUTHBEARER",
         }
     }
 }
@@ -99,9 +121,9 @@ impl FromStr for SaslMechanism {
     type Err = KafkaError;
 
     fn from_str(text: &str) -> Result<Self, KafkaError> {
-        let known = [Self::Plain, Self::ScramSha256, Self::ScramSha512];
+        let known = [Self::Plain, Self::ScramSha256, Self::ScramSha512, Self::OAuthBearer];
         known.into_iter().find(|mechanism| mechanism.name().eq_ignore_ascii_case(text)).ok_or_else(|| {
-            KafkaError::new("unknown SASL mechanism; use PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
+            KafkaError::new("unknown SASL mechanism; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
         })
     }
 }
@@ -144,11 +166,18 @@ impl ConnectOptions {
         })
     }
 
-    /// Returns when each TLS file was last changed. librdkafka reads them only when a client is created.
-    pub(crate) fn tls_file_dates(&self) -> Vec<SystemTime> {
+    /// Returns a hash of the password and the TLS files. librdkafka reads them only when a client is created, so
+    /// a client must be replaced to use new ones.
+    pub(crate) fn credentials_hash(&self) -> u64 {
         let files =
             self.tls.iter().flat_map(|tls| [&tls.ca_file, &tls.client_cert, &tls.client_key]).flatten();
-        files.filter_map(|file| file.metadata().ok()?.modified().ok()).collect()
+        let contents: Vec<_> = files.map(|file| std::fs::read(file).ok()).collect();
+        let password = self.sasl.as_ref().map(|sasl| Password::new(&sasl.password).current());
+        BuildHasherDefault::<DefaultHasher>::default().hash_one((contents, password))
+    }
+
+    pub(crate) fn uses_token(&self) -> bool {
+        self.sasl.as_ref().is_some_and(|sasl| sasl.token_file.is_some())
     }
 
     /// Returns the settings that producers, consumers and administration clients share.
@@ -190,10 +219,27 @@ impl ConnectOptions {
         }
         if let Some(sasl) = &self.sasl {
             config.set("sasl.mechanism", sasl.mechanism.name());
-            config.set("sasl.username", &sasl.user).set("sasl.password", &sasl.password);
+            match &sasl.token_file {
+                // librdkafka passes this setting to `read_token`.
+                Some(file) => config.set("sasl.oauthbearer.config", file.to_string_lossy()),
+                None => config
+                    .set("sasl.username", &sasl.user)
+                    .set("sasl.password", Password::new(&sasl.password).current()),
+            };
         }
         config
     }
+}
+
+/// Reads a token file. Every client context calls this from `generate_oauth_token`.
+pub(crate) fn read_token(file: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
+    let file = file.ok_or("OAUTHBEARER needs a token file")?;
+    let token =
+        password::read(file.as_ref()).map_err(|error| format!("cannot read the token in {file}: {error}"))?;
+    #[expect(clippy::disallowed_methods, reason = "librdkafka compares the expiry with the wall clock")]
+    let expiry = SystemTime::now().duration_since(UNIX_EPOCH)? + TOKEN_LIFETIME;
+    // The broker takes the principal from the token.
+    Ok(OAuthToken { token, principal_name: "consign".into(), lifetime_ms: expiry.as_millis().try_into()? })
 }
 
 /// A client context that passes librdkafka's log to `tracing`, and remembers why the last connection failed.
@@ -210,6 +256,11 @@ impl ClientLog {
     /// cause, such as a wrong password. It arrives only while the client is polled.
     pub(crate) fn take_error(&self) -> Option<String> {
         self.last_error.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
+    /// Like [`Self::take_error`], but keeps the error.
+    pub(crate) fn last_error(&self) -> Option<String> {
+        self.last_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Logs a warning, unless this client has logged one recently.

@@ -25,7 +25,7 @@ mod producers;
 mod record;
 mod topics;
 
-pub use self::debezium::{Converter, DebeziumFormat};
+pub use self::debezium::{ColumnKind, ColumnType, Converter, DebeziumFormat, Part};
 pub use self::record::check_topic_name;
 
 /// The default of the topic setting `max.message.bytes`.
@@ -60,6 +60,8 @@ pub struct DestinationOptions {
     pub delivery_timeout: Duration,
     /// Writes records as Debezium's outbox router does, instead of as CloudEvents.
     pub debezium: Option<DebeziumFormat>,
+    /// The topics in which an event with a NULL payload becomes a tombstone: a record with a null value.
+    pub tombstone_topics: Vec<String>,
 }
 
 impl DestinationOptions {
@@ -75,6 +77,7 @@ impl DestinationOptions {
             message_bytes_max: MESSAGE_BYTES_MAX,
             delivery_timeout: Duration::from_secs(12),
             debezium: None,
+            tombstone_topics: Vec::new(),
         }
     }
 

@@ -13,7 +13,7 @@ use rdkafka::metadata::Metadata;
 use rdkafka::{Message as _, Offset, TopicPartitionList};
 
 use super::KafkaError;
-use super::admin::{Admin, Session, client, denied, is_denial};
+use super::admin::{Admin, NO_GROUP, Session, client, denied, is_denial};
 use super::source::record::message;
 
 /// A partition is late if its next record has waited for this long.
@@ -109,8 +109,21 @@ impl Admin {
     /// Searches the records around the time `sent` for the event id. Reads at most 200,000 records.
     pub async fn find(&self, topic: &str, event_id: &str, sent: SystemTime) -> Result<Search, KafkaError> {
         let (topic, event_id) = (topic.to_owned(), event_id.to_owned());
-        // librdkafka reads only with a group's name. Nothing is committed for it, so the group never exists.
-        Ok(self.run("consign.trace", move |session| session.find(&topic, &event_id, sent)).await?)
+        Ok(self.run(NO_GROUP, move |session| session.find(&topic, &event_id, sent)).await?)
+    }
+
+    /// Returns the names of all topics that this user may describe.
+    pub async fn topic_names(&self) -> Result<Vec<String>, KafkaError> {
+        let names = |session: &Session| {
+            Ok(session.metadata(None)?.topics().iter().map(|it| it.name().to_owned()).collect())
+        };
+        Ok(self.run("", names).await?)
+    }
+
+    /// Returns the newest record of a topic, or `None` if it has none or does not deliver it in time.
+    pub async fn last_record(&self, topic: &str) -> Result<Option<Message>, KafkaError> {
+        let topic = topic.to_owned();
+        Ok(self.run(NO_GROUP, move |session| session.last_record(&topic)).await?)
     }
 
     /// Returns the first committed record at or after an offset, as a consumer of the group would receive it.
@@ -239,6 +252,26 @@ impl Session {
             }
         });
         Ok(lags.collect())
+    }
+
+    fn last_record(&self, topic: &str) -> Result<Option<Message>, Finding> {
+        let ids = partitions(&self.metadata(Some(topic))?)?;
+        if ids.is_empty() {
+            return Ok(None);
+        }
+        let first = self.offsets(topic, &ids, Offset::Beginning)?;
+        // The last offset may be the marker of a transaction.
+        let tail = |(id, end): (i32, i64)| (id, first.get(&id).copied().unwrap_or(0).max(end - 2)..end);
+        let tails = self.offsets(topic, &ids, Offset::End)?.into_iter().map(tail);
+        let mut newest: Option<(Option<i64>, Message)> = None;
+        let _ = self.read(topic, tails.collect(), |record| {
+            let written = record.timestamp().to_millis();
+            if newest.as_ref().is_none_or(|(known, _)| *known <= written) {
+                newest = Some((written, message(record)));
+            }
+            None::<()>
+        })?;
+        Ok(newest.map(|(_, record)| record))
     }
 
     fn find(&self, topic: &str, event_id: &str, sent: SystemTime) -> Result<Search, Finding> {

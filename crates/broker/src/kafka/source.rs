@@ -52,6 +52,12 @@ pub struct SourceOptions {
     pub prefetch: NonZeroU16,
     /// Maximum size of the unacknowledged records, which one record may exceed. Default: 64 MiB.
     pub held_bytes: usize,
+    /// Maximum size of one fetch from one broker, as it is stored: 16 KiB to 64 MiB. A broker still returns one
+    /// whole batch of any size. The client decompresses a response at once, so its memory is this size times the
+    /// compression ratio. Default: 64 KiB.
+    pub fetch_bytes: usize,
+    /// The header with the type that `event_types` is compared with, if a record has it.
+    pub type_header: Option<String>,
     /// What to do when records were deleted before they were read.
     pub on_lost_records: OnLostRecords,
     /// How long the partitions of a crashed member stay unread. Default: 45 s. Brokers allow 6 s to 30 min by default.
@@ -68,13 +74,16 @@ impl SourceOptions {
             event_types: Vec::new(),
             prefetch: const { NonZeroU16::new(200).unwrap() },
             held_bytes: 64 << 20,
+            fetch_bytes: 64 << 10,
+            type_header: None,
             on_lost_records: OnLostRecords::default(),
             session_timeout: Duration::from_secs(45),
         }
     }
 
     fn skips(&self, message: &Message) -> bool {
-        let Some(found) = &message.message_type else { return false };
+        let named = self.type_header.as_deref().and_then(|name| message.text_header(name));
+        let Some(found) = named.as_deref().or(message.message_type.as_deref()) else { return false };
         let matches = |wanted: &String| {
             wanted.strip_suffix(['*', '#']).map_or(wanted == found, |prefix| found.starts_with(prefix))
         };

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, Severity};
 use rdkafka::admin::{NewTopic, ResourceSpecifier, TopicReplication};
 use rdkafka::consumer::Consumer;
 use rdkafka::error::RDKafkaErrorCode as Code;
@@ -174,7 +174,14 @@ impl Topology {
         let broker = brokers.brokers().first().map(|broker| ResourceSpecifier::Broker(broker.id()));
         let wanted: Vec<_> = topics.keys().map(|name| ResourceSpecifier::Topic(name)).chain(broker).collect();
         let described =
-            session.administer(async |client, options| client.describe_configs(&wanted, options).await)?;
+            session.administer(async |client, options| client.describe_configs(&wanted, options).await);
+        let described = match described {
+            Err(unsupported) if session.connect.uses_token() => {
+                findings.push(Finding { severity: Severity::Warning, ..unsupported });
+                return Ok((findings, topics));
+            }
+            described => described?,
+        };
         // The answers are in the order of the request. A resource that the user may not describe has no entries.
         let mut settings = described.into_iter().map(|resource| {
             let entries = resource.into_iter().flat_map(|resource| resource.entries);

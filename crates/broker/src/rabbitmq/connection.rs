@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use consign_amqp::{ConnectError, ConnectOptions, Connection};
-use consign_core::ports::Readiness;
+use consign_core::ports::{Readiness, SourceFailure};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
@@ -62,7 +62,12 @@ pub(super) struct Supervisor {
 
 impl Supervisor {
     /// Starts connecting. `purpose` becomes part of the connection name, unless the options set a name.
-    pub fn start(mut options: ConnectOptions, purpose: &str) -> Self {
+    pub fn start(options: ConnectOptions, purpose: &str) -> Self {
+        Self::start_reporting(options, purpose, SourceFailure::default())
+    }
+
+    /// Like [`Self::start`], and records each failure to connect in `failure`.
+    pub fn start_reporting(mut options: ConnectOptions, purpose: &str, failure: SourceFailure) -> Self {
         options.connection_name.get_or_insert_with(|| format!("consign {purpose}"));
         let (connections, connection) = watch::channel(None);
         let (readiness_sender, readiness) =
@@ -73,6 +78,7 @@ impl Supervisor {
             readiness: readiness_sender,
             backoff: Backoff::new(),
             last_logged: String::new(),
+            failure,
         };
         Self { connection, readiness, task: tokio::spawn(reconnector.run()) }
     }
@@ -124,6 +130,7 @@ struct Reconnector {
     backoff: Backoff,
     /// The last failure that was logged, so that an outage produces only one log line.
     last_logged: String,
+    failure: SourceFailure,
 }
 
 impl Reconnector {
@@ -175,8 +182,9 @@ impl Reconnector {
 
     fn failed(&mut self, error: &ConnectError) {
         let reason = with_causes(error);
+        let fix = connect_advice(error);
+        self.failure.set(Some(format!("{reason}; {fix}")));
         if reason != self.last_logged {
-            let fix = connect_advice(error);
             match error {
                 ConnectError::AuthenticationRefused { .. } | ConnectError::VirtualHostRefused { .. } => {
                     tracing::error!(

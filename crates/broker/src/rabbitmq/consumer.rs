@@ -7,12 +7,15 @@ use std::time::Duration;
 
 use consign_amqp::{ChannelError, ConnectOptions, ConsumeOptions, Consumer, ConsumerEnd, DeliveryHandle};
 use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
-use consign_core::ports::Source;
+use consign_core::ports::{Source, SourceFailure};
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::connection::{Backoff, ConnectionWatch, Supervisor};
 use super::mapping::message;
+
+/// A failure is over when the consumer has been subscribed for this long, or has received a message.
+const RECOVERED_AFTER: Duration = Duration::from_secs(1);
 
 /// Options of a [`RabbitMqSource`].
 #[derive(Clone, Debug)]
@@ -42,6 +45,9 @@ pub struct RabbitMqSource {
     stopped: Arc<AtomicBool>,
     /// Reading pauses while this many body bytes are unacknowledged.
     bytes_max: usize,
+    failure: SourceFailure,
+    /// Whether `failure` has been cleared since the consumer was opened.
+    has_recovered: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,8 +83,9 @@ enum State {
 impl RabbitMqSource {
     /// Starts connecting in the background. Must be called on a tokio runtime.
     pub fn new(options: SourceOptions) -> Self {
-        let supervisor =
-            Supervisor::start(options.connect.clone(), &format!("consumer of {}", options.queue));
+        let failure = SourceFailure::default();
+        let purpose = format!("consumer of {}", options.queue);
+        let supervisor = Supervisor::start_reporting(options.connect.clone(), &purpose, failure.clone());
         Self {
             connections: supervisor.connection(),
             supervisor,
@@ -89,6 +96,8 @@ impl RabbitMqSource {
             no_stream: false,
             stopped: Arc::default(),
             bytes_max: usize::MAX,
+            failure,
+            has_recovered: false,
         }
     }
 
@@ -129,6 +138,7 @@ impl RabbitMqSource {
         self.state = match queue_type {
             QueueType::Other => {
                 self.no_stream = true;
+                self.record_recovery();
                 self.state = State::Open { consumer, since };
                 return Some(self.delivery(*held));
             }
@@ -149,6 +159,7 @@ impl RabbitMqSource {
         match opened {
             Ok(consumer) => {
                 tracing::info!(queue = %self.options.queue, channel = %consumer.id(), "consuming");
+                self.has_recovered = false;
                 State::Open { consumer, since: Instant::now() }
             }
             Err(error) => {
@@ -174,7 +185,14 @@ impl RabbitMqSource {
         self.back_off(&end.map_or_else(|| "the consumer ended".to_owned(), ToString::to_string))
     }
 
+    fn record_recovery(&mut self) {
+        if !std::mem::replace(&mut self.has_recovered, true) {
+            self.failure.set(None);
+        }
+    }
+
     fn back_off(&mut self, reason: &str) -> State {
+        self.failure.set(Some(reason.to_owned()));
         if reason == self.last_logged {
             tracing::debug!(queue = %self.options.queue, reason, "still cannot consume from the queue");
         } else {
@@ -228,12 +246,21 @@ impl Source for RabbitMqSource {
                 },
                 State::Open { consumer, since } => {
                     let since = *since;
-                    match consumer.next().await {
+                    let next = if self.has_recovered {
+                        consumer.next().await
+                    } else if let Ok(next) = timeout_at(since + RECOVERED_AFTER, consumer.next()).await {
+                        next
+                    } else {
+                        self.record_recovery();
+                        continue;
+                    };
+                    match next {
                         Some(held) if !self.no_stream && looks_like_a_stream(&held) => {
                             self.start_probing(held)
                         }
                         Some(delivery) => {
                             self.last_logged.clear();
+                            self.record_recovery();
                             return Some(self.delivery(delivery));
                         }
                         None => {
@@ -251,6 +278,10 @@ impl Source for RabbitMqSource {
                 }
             };
         }
+    }
+
+    fn failure(&self) -> Option<SourceFailure> {
+        Some(self.failure.clone())
     }
 
     async fn stop(&mut self) {

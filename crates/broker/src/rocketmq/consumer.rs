@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
 use consign_core::finding::{Finding, Severity};
-use consign_core::ports::Source;
+use consign_core::ports::{Source, SourceFailure};
 use consign_rocketmq::{Consumer, Filter, Options, StartError, Subscription};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -124,6 +124,10 @@ impl Source for RocketMqSource {
         let (ticket, message) = self.shared.next().await;
         let receipt = RocketMqReceipt { shared: Arc::clone(&self.shared), ticket: Some(ticket) };
         Some(Delivery { message, receipt })
+    }
+
+    fn failure(&self) -> Option<SourceFailure> {
+        Some(self.shared.failure.clone())
     }
 
     /// Releases all buffered messages, and any that pending receives still return.

@@ -1,8 +1,20 @@
 //! The records of Debezium's outbox router, as Kafka Connect's converters write them.
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use consign_core::event::Event;
 
+use self::json::{Expansion, Typed};
+
+mod check;
+mod column;
 mod json;
+
+pub use check::Part;
+pub use column::{ColumnKind, ColumnType};
 
 /// A Kafka Connect converter. It decides the bytes of a key or value, and therefore the partition of a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -13,6 +25,8 @@ pub enum Converter {
     String,
     /// `JsonConverter` with `schemas.enable = false`, which writes text as a JSON string, and NULL as `null`.
     Json,
+    /// `JsonConverter` with its default `schemas.enable = true`, which writes `{"schema":…,"payload":…}`.
+    JsonWithSchema,
 }
 
 /// The settings of the Debezium connector that a destination replaces.
@@ -28,16 +42,26 @@ pub struct DebeziumFormat {
     pub numeric_key: bool,
     /// Whether the payload column has MySQL's type JSON, which Debezium formats differently from a SELECT.
     pub mysql_json: bool,
-    /// `table.expand.json.payload`. Needs [`Converter::Json`] for values.
+    /// `table.expand.json.payload`. Needs a JSON converter for values.
     pub expand_json_payload: bool,
     /// `route.tombstone.on.empty.payload`.
     pub tombstone_on_empty_payload: bool,
-    /// The event headers that become fields of the value, after `payload`. Needs [`Converter::Json`] for values.
+    /// The event headers that become fields of the value, after `payload`. Needs a JSON converter for values.
     pub envelope: Vec<String>,
     /// The fields of `envelope` that are written without quotes.
     pub numeric_fields: Vec<String>,
     /// The event header that holds the number of the record's partition.
     pub partition_header: Option<String>,
+    /// The type of the aggregate id column. Default: `text not null`, or `bigint not null` with `numeric_key`.
+    pub key_type: Option<ColumnType>,
+    /// The type of the payload column. Default: `json`.
+    pub payload_type: Option<ColumnType>,
+    /// The types of the columns behind event headers. Default: `text`, or `bigint` for `numeric_fields`.
+    pub header_types: BTreeMap<String, ColumnType>,
+    /// `table.json.payload.null.behavior = optional_bytes`: an expanded payload keeps its null fields.
+    pub keep_null_fields: bool,
+    /// Starts the name of the envelope's schema: the connector's `topic.prefix`, the table's schema and its name.
+    pub schema_prefix: String,
 }
 
 impl DebeziumFormat {
@@ -57,34 +81,87 @@ impl DebeziumFormat {
         {
             event.payload = Some(json::as_in_binlog(text).into());
         }
+        for (name, text) in &mut event.headers {
+            let converted = self.header_types.get(name).map(|column| column.convert(text)).transpose();
+            if let Some(Cow::Owned(converted)) =
+                converted.map_err(|problem| format!("the header {name:?} {problem}"))?
+            {
+                *text = converted;
+            }
+        }
+        if let Some(id) = &mut event.aggregate.id
+            && let Cow::Owned(converted) =
+                self.key_type().convert(id).map_err(|problem| format!("the aggregate id {problem}"))?
+        {
+            *id = converted;
+        }
         // Java's `trim` removes spaces and control characters.
         let is_blank = event.payload.as_ref().is_none_or(|bytes| bytes.iter().all(|byte| *byte <= b' '));
         if self.tombstone_on_empty_payload && is_blank {
             event.payload = None;
-        } else if self.value_converter == Converter::Json {
-            let text = event.payload.as_deref().map(str::from_utf8).transpose().map_err(|_| {
-                "the payload is not UTF-8 text; for binary payloads, set value_converter = \"string\""
-                    .to_owned()
-            })?;
-            let expanded = text.filter(|_| self.expand_json_payload).and_then(json::expand);
-            let mut value = expanded.unwrap_or_else(|| json::scalar(text, false));
-            if !self.envelope.is_empty() {
-                let fields = self.envelope.iter().map(|name| {
-                    let field = json::scalar(header(name), self.numeric_fields.contains(name));
-                    [",", &json::quote(name), ":", &field].concat()
-                });
-                value = format!("{{\"payload\":{value}{}}}", fields.collect::<String>());
-            }
-            event.payload = Some(value.into());
+        } else if self.value_converter != Converter::String {
+            event.payload = Some(self.json_value(event)?.into());
         }
-        if self.key_converter == Converter::Json {
-            event.aggregate.id = Some(json::scalar(event.aggregate.id.as_deref(), self.numeric_key));
+        if self.key_converter != Converter::String {
+            let key = Typed::of(self.key_type(), event.aggregate.id.as_deref(), self.key_converter);
+            event.aggregate.id = Some(key.into_document());
         }
         let is_placed =
             |name: &String| self.envelope.contains(name) || self.partition_header.as_ref() == Some(name);
         event.headers.retain(|(name, _)| name != "id" && !is_placed(name));
         event.headers.insert(0, ("id".to_owned(), event.id.to_string()));
         Ok(partition)
+    }
+
+    fn json_value(&self, event: &Event) -> Result<String, String> {
+        let payload = self.json_payload(event.payload.as_deref())?;
+        if self.envelope.is_empty() {
+            return Ok(payload.into_document());
+        }
+        let field = |name: &String| {
+            let text = event.headers.iter().find(|(known, _)| known == name).map(|(_, text)| text.as_str());
+            (name.clone(), Typed::of(self.header_type(name), text, self.value_converter))
+        };
+        let fields: Vec<_> =
+            [("payload".to_owned(), payload)].into_iter().chain(self.envelope.iter().map(field)).collect();
+        let name =
+            format!("{}.{}.Value", self.schema_prefix, event.aggregate.kind.as_deref().unwrap_or_default());
+        Ok(Typed::envelope(&name, &fields).into_document())
+    }
+
+    fn json_payload(&self, payload: Option<&[u8]>) -> Result<Typed, String> {
+        let column = self.payload_type();
+        if column.kind == ColumnKind::Bytes {
+            return Ok(Typed::of(
+                column,
+                payload.map(|bytes| BASE64.encode(bytes)).as_deref(),
+                self.value_converter,
+            ));
+        }
+        let text = payload.map(str::from_utf8).transpose().map_err(|_| {
+            "the payload is not UTF-8 text; for binary payloads, set value_converter = \"string\" or payload_type = \"bytes\""
+                .to_owned()
+        })?;
+        let expansion = Expansion {
+            keeps_nulls: self.keep_null_fields,
+            has_schema: self.value_converter == Converter::JsonWithSchema,
+        };
+        let expanded = text.filter(|_| self.expand_json_payload).and_then(|text| expansion.expand(text));
+        Ok(expanded.unwrap_or_else(|| Typed::of(column, text, self.value_converter)))
+    }
+
+    fn key_type(&self) -> ColumnType {
+        let kind = if self.numeric_key { ColumnKind::BigInt } else { ColumnKind::Text };
+        self.key_type.unwrap_or(ColumnType::new(kind, false))
+    }
+
+    fn payload_type(&self) -> ColumnType {
+        self.payload_type.unwrap_or(ColumnType::new(ColumnKind::Json, true))
+    }
+
+    fn header_type(&self, name: &String) -> ColumnType {
+        let kind = if self.numeric_fields.contains(name) { ColumnKind::BigInt } else { ColumnKind::Text };
+        self.header_types.get(name).copied().unwrap_or(ColumnType::new(kind, true))
     }
 }
 
@@ -174,6 +251,41 @@ mod tests {
         }
         let deep = format!("{}1{}", r#"{"a":"#.repeat(20_000), "}".repeat(20_000));
         assert!(value(&expanded, Some(&deep)).unwrap().starts_with('"'));
+    }
+
+    #[test]
+    fn a_schema_describes_an_expanded_payload() {
+        let format = DebeziumFormat {
+            value_converter: Converter::JsonWithSchema,
+            expand_json_payload: true,
+            keep_null_fields: true,
+            ..json()
+        };
+        let expected = concat!(
+            r#"{"schema":{"type":"struct","fields":[{"type":"bytes","optional":true,"field":"n"},"#,
+            r#"{"type":"array","items":{"type":"struct","fields":[{"type":"int32","optional":true,"field":"x"},"#,
+            r#"{"type":"int32","optional":true,"field":"y"}],"optional":false,"name":"payload.d"},"optional":true,"#,
+            r#""field":"d"}],"optional":true,"name":"payload"},"payload":{"n":null,"d":[{"x":1,"y":null},{"x":3,"y":2}]}}"#
+        );
+        assert_eq!(
+            value(&format, Some(r#"{"n":null,"l":[],"d":[{"x":1},{"x":3,"y":2}]}"#)).unwrap(),
+            expected
+        );
+    }
+
+    #[test]
+    fn dates_and_times_become_debeziums_numbers_and_texts() {
+        for (column, text, expected) in [
+            ("date", "2026-12-28", "20815"),
+            ("timestamp(6)", "2026-12-28 08:00:00.123456", "1798444800123456"),
+            ("timestamp(3)", "1969-12-28 08:00:00.123", "-316799877"),
+            ("timestamptz(6)", "2026-12-28 09:00:00.12345+01", "2026-12-28T08:00:00.123450Z"),
+            ("timestamptz(0)", "2026-12-28 08:00:00", "2026-12-28T08:00:00Z"),
+        ] {
+            let column: ColumnType = column.parse().unwrap();
+            assert_eq!(column.convert(text).unwrap(), expected);
+            assert!(column.convert("infinity").is_err());
+        }
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! librdkafka's producers, and the supervisor thread that makes all blocking calls: it connects, looks up topics,
 //! and replaces the producers after a fatal error or an outage.
 
+use std::error::Error;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::thread;
@@ -8,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use consign_core::lease::Publish;
 use consign_core::ports::{PublishMode, Readiness};
+use rdkafka::client::OAuthToken;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::RDKafkaErrorCode as Code;
 use rdkafka::producer::{BaseRecord, DeliveryResult, Producer, ProducerContext, ThreadedProducer};
@@ -18,7 +20,7 @@ use super::outcome::{self, Subject};
 use super::topics::Topics;
 use super::{DestinationOptions, record};
 use crate::kafka::KafkaError;
-use crate::kafka::connection::ClientLog;
+use crate::kafka::connection::{ClientLog, read_token};
 
 /// How often the idle supervisor checks for failures.
 const TICK: Duration = Duration::from_millis(100);
@@ -39,6 +41,8 @@ pub(super) struct Shared {
     producers: RwLock<Option<Producers>>,
     log: ClientLog,
     all_brokers_down: AtomicBool,
+    /// Whether a connection has failed since the supervisor last compared the credentials.
+    connection_failed: AtomicBool,
     stopped: AtomicBool,
 }
 
@@ -46,11 +50,13 @@ pub(super) struct Producers {
     window: ThreadedProducer<Callbacks>,
     /// Sends each record in a batch of its own, so that an error belongs to that record.
     quarantine: ThreadedProducer<Callbacks>,
+    credentials_hash: u64,
 }
 
 impl Producers {
     pub(super) fn new(shared: &Arc<Shared>) -> Result<Self, KafkaError> {
         let options = &shared.options;
+        let credentials_hash = options.connect.credentials_hash();
         let mut config = options.connect.client_config("consign-relay");
         let create = |config: &rdkafka::ClientConfig| {
             let producer = config.create_with_context(Callbacks(Arc::clone(shared)));
@@ -76,7 +82,7 @@ impl Producers {
         let window = create(&config)?;
         // With idempotence, each rejected record would interrupt the sequence of the records behind it.
         config.set("enable.idempotence", "false").set("batch.num.messages", "1").set("linger.ms", "0");
-        Ok(Self { window, quarantine: create(&config)? })
+        Ok(Self { window, quarantine: create(&config)?, credentials_hash })
     }
 }
 
@@ -88,6 +94,7 @@ impl Shared {
             producers: RwLock::default(),
             log: ClientLog::default(),
             all_brokers_down: AtomicBool::new(false),
+            connection_failed: AtomicBool::new(false),
             stopped: AtomicBool::new(false),
         }
     }
@@ -112,8 +119,7 @@ impl Shared {
         let record = BaseRecord {
             topic: &publish.route.key,
             partition,
-            // A null value deletes the key from a compacted topic, so only Debezium's format has one.
-            payload: publish.event.payload.as_deref().or(self.options.debezium.is_none().then_some(&[])),
+            payload: record::value(publish, &self.options),
             key: publish.event.aggregate.id.as_deref(),
             timestamp: None,
             headers: Some(record::headers(&publish.event, &self.options)),
@@ -155,12 +161,18 @@ impl Shared {
         unavailable("the destination is closed".to_owned());
     }
 
-    /// Waits for the first response of a broker. Returns false if the destination was stopped.
+    /// Returns whether a connection has failed, and new producers would have other credentials.
+    fn needs_new_credentials(&self, producers: &Producers) -> bool {
+        self.connection_failed.swap(false, Ordering::Relaxed)
+            && self.options.connect.credentials_hash() != producers.credentials_hash
+    }
+
+    /// Waits for the first response of a broker. Returns false if these producers are of no further use.
     fn connect(&self, producers: &Producers, unavailable: impl Fn(String)) -> bool {
         let started = Instant::now();
         let mut explained = false;
         while producers.window.client().fetch_cluster_id(TICK).is_none() {
-            if self.is_stopped() {
+            if self.is_stopped() || self.needs_new_credentials(producers) {
                 return false;
             }
             let silent = !explained && started.elapsed() >= self.options.delivery_timeout;
@@ -179,11 +191,15 @@ impl Shared {
     /// Looks up topics until the producers must be replaced, and returns the reason.
     fn serve(&self, readiness: &watch::Sender<Readiness>) -> String {
         let producers = self.producers.read().unwrap_or_else(PoisonError::into_inner);
-        let client = producers.as_ref().expect("the supervisor has installed them").window.client();
+        let producers = producers.as_ref().expect("the supervisor has installed them");
+        let client = producers.window.client();
         let (mut silent_since, mut failed_reconnects) = (None, 0);
         while !self.is_stopped() {
             if let Some((_, cause)) = client.fatal_error() {
                 return format!("the Kafka producer failed and is being replaced: {cause}");
+            }
+            if self.needs_new_credentials(producers) {
+                return "a connection to Kafka failed, and the producer is being replaced to use new credentials".into();
             }
             // librdkafka also reports this state between two addresses of one host, so verify it.
             let down = self.all_brokers_down.load(Ordering::Relaxed);
@@ -229,11 +245,18 @@ impl Shared {
 struct Callbacks(Arc<Shared>);
 
 impl ClientContext for Callbacks {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn generate_oauth_token(&self, file: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
+        read_token(file)
+    }
+
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
         self.0.log.log(level, facility, message);
     }
 
     fn error(&self, error: rdkafka::error::KafkaError, reason: &str) {
+        self.0.connection_failed.store(true, Ordering::Relaxed);
         if code_of(&error) == Code::AllBrokersDown {
             self.0.all_brokers_down.store(true, Ordering::Relaxed);
         }

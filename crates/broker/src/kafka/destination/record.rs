@@ -1,6 +1,7 @@
-//! The topic and the headers of an event's record.
+//! The topic, the value and the headers of an event's record.
 
 use consign_core::event::Event;
+use consign_core::lease::Publish;
 use rdkafka::message::{Header, OwnedHeaders};
 
 use super::DestinationOptions;
@@ -19,6 +20,15 @@ pub fn check_topic_name(name: &str) -> Result<(), KafkaError> {
     Err(KafkaError::new(format!(
         "{name:?} is not a legal Kafka topic name; use 1 to 249 ASCII letters, digits, dots, underscores and hyphens"
     )))
+}
+
+/// Returns the record's value. A null value deletes the key from a compacted topic, so a NULL payload becomes an
+/// empty value unless the options ask for tombstones.
+pub(super) fn value<'p>(publish: &'p Publish, options: &DestinationOptions) -> Option<&'p [u8]> {
+    match publish.event.payload.as_deref() {
+        None if options.debezium.is_some() || options.tombstone_topics.contains(&publish.route.key) => None,
+        payload => Some(payload.unwrap_or_default()),
+    }
 }
 
 /// Returns the envelope's headers, with the names of the CloudEvents binding for Kafka (binary mode). An event in

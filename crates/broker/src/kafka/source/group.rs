@@ -1,24 +1,30 @@
 //! The client's callbacks, which run on the member's thread while it polls: rebalances, commits and the log.
 
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use consign_core::delivery::Position;
+use rdkafka::client::OAuthToken;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext, RebalanceProtocol};
 use rdkafka::error::{KafkaError, KafkaResult, RDKafkaErrorCode as Code};
 use rdkafka::types::RDKafkaRespErr;
-use rdkafka::{ClientContext, Offset, TopicPartitionList};
+use rdkafka::{ClientContext, Offset, Statistics, TopicPartitionList};
 
 use super::{Shared, SourceOptions};
-use crate::kafka::connection::ClientLog;
+use crate::kafka::connection::{ClientLog, read_token};
 
 /// How long a revocation waits for the transactions in progress. The new owner skips a later one as a duplicate.
 const REVOKE_WAIT: Duration = Duration::from_secs(2);
 const COMMITTED_WAIT: Duration = Duration::from_secs(15);
 const FIRST_OFFSETS_WAIT: Duration = Duration::from_secs(3);
+/// A join may have to wait until the session of a crashed member has timed out, and for this much longer.
+const JOIN_MARGIN: Duration = Duration::from_secs(5);
+/// A client that cannot read for this long is reported, whatever the session timeout.
+const BLOCKED_MAX: Duration = Duration::from_secs(50);
 /// Starts the metadata of a commit. The id of the topic follows.
 const TOPIC_ID_PREFIX: &str = "consign-topic-id=";
 /// The id that a broker before Kafka 2.8 gives to every topic.
@@ -35,6 +41,8 @@ pub(super) struct Session {
     pub rejoin: bool,
     /// When the group first gave this client an assignment, which may have been empty.
     pub joined_at: Option<Instant>,
+    /// Since when the client's statistics have shown that it cannot read.
+    pub blocked_since: Option<Instant>,
     /// Whether the partitions are paused. `None` after an assignment, because librdkafka remembers earlier pauses.
     pub paused: Option<bool>,
     /// librdkafka has stopped a partition. Its error names none, so all of them must be compared with the log.
@@ -50,13 +58,13 @@ pub(super) struct Group {
     pub shared: Arc<Shared>,
     session: Mutex<Session>,
     log: ClientLog,
-    tls_file_dates: Vec<SystemTime>,
+    credentials_hash: u64,
 }
 
 impl Group {
     pub(super) fn new(shared: Arc<Shared>, topic_id: Option<String>) -> Self {
         Self {
-            tls_file_dates: shared.options.connect.tls_file_dates(),
+            credentials_hash: shared.options.connect.credentials_hash(),
             shared,
             session: Mutex::new(Session { topic_id, ..Session::default() }),
             log: ClientLog::default(),
@@ -189,6 +197,26 @@ fn first_offsets(client: &BaseConsumer<Group>, partitions: TopicPartitionList) -
     positions.collect()
 }
 
+/// Returns what keeps the client from reading. librdkafka retries a lost connection or an unanswered join forever,
+/// and reports no error when it succeeds, so only its statistics tell whether such a problem lasts.
+fn obstacle(statistics: &Statistics, topic: &str, session: &Session) -> Option<String> {
+    let group = statistics.cgrp.as_ref()?;
+    if group.state != "up" {
+        return Some("cannot reach its group's coordinator".into());
+    }
+    if group.join_state != "steady" {
+        return Some(format!("cannot join its group (state {})", group.join_state));
+    }
+    // A client that fetches nothing lets its connections close.
+    let partitions =
+        statistics.topics.get(topic).filter(|_| session.paused == Some(false))?.partitions.values();
+    let is_connected =
+        |id| statistics.brokers.values().any(|broker| broker.nodeid == id && broker.state == "UP");
+    let mut assigned = partitions.filter(|it| it.desired && !session.lost.contains_key(&it.partition));
+    let unreachable = assigned.find(|partition| !is_connected(partition.broker))?;
+    Some(format!("cannot reach the leader of partition {}", unreachable.partition))
+}
+
 /// Returns whether the same client recovers from this error, as it does from restarts and rebalances.
 fn is_transient(code: Code) -> bool {
     matches!(
@@ -225,6 +253,29 @@ fn is_transient(code: Code) -> bool {
 }
 
 impl ClientContext for Group {
+    const ENABLE_REFRESH_OAUTH_TOKEN: bool = true;
+
+    fn generate_oauth_token(&self, file: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
+        read_token(file)
+    }
+
+    fn stats(&self, statistics: Statistics) {
+        let mut session = self.session();
+        let Some(obstacle) = obstacle(&statistics, &self.shared.options.topic, &session) else {
+            session.blocked_since = None;
+            return;
+        };
+        let blocked_for = session.blocked_since.get_or_insert_with(Instant::now).elapsed();
+        if blocked_for >= BLOCKED_MAX.min(self.shared.options.session_timeout + JOIN_MARGIN) {
+            let reason = match self.log.last_error() {
+                Some(error) => format!("{obstacle}; the client's last error was: {error}"),
+                None => obstacle,
+            };
+            self.log.warn(&format!("the consumer of group {} {reason}", self.shared.options.group));
+            self.shared.failure.set(Some(format!("it {reason}")));
+        }
+    }
+
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
         // This line is the only place where rdkafka shows a topic's id. It precedes the records of that topic.
         match message.split_once(" changed id from ").and_then(|(_, ids)| ids.split_once(" to ")) {
@@ -239,7 +290,7 @@ impl ClientContext for Group {
             return self.fail(reason);
         }
         // An expired certificate looks like any other failed connection.
-        if self.shared.options.connect.tls_file_dates() != self.tls_file_dates {
+        if self.shared.options.connect.credentials_hash() != self.credentials_hash {
             self.session().rejoin = true;
         }
         self.log.error(error, reason);

@@ -36,7 +36,7 @@ pub(super) struct Member {
 
 impl Member {
     pub(super) fn new(shared: &Arc<Shared>, topic_id: Option<String>) -> Result<Self, KafkaError> {
-        let SourceOptions { connect, group, session_timeout, .. } = &shared.options;
+        let SourceOptions { connect, group, session_timeout, fetch_bytes, .. } = &shared.options;
         let millis = |span: Duration| span.as_millis().to_string();
         let client = connect
             .client_config("consign-consumer")
@@ -56,12 +56,16 @@ impl Member {
             // A small queue needs a short backoff, or it runs empty before the next fetch.
             .set("queued.min.messages", "5000")
             .set("queued.max.messages.kbytes", "4096")
-            .set("fetch.max.bytes", "2097152")
+            .set("fetch.max.bytes", fetch_bytes.to_string())
+            .set("max.partition.fetch.bytes", fetch_bytes.to_string())
+            // librdkafka requires this limit on requests to be no larger than `fetch.max.bytes`.
+            .set("message.max.bytes", fetch_bytes.to_string())
             .set("fetch.queue.backoff.ms", "10")
             .set("fetch.wait.max.ms", "100")
             // Finds a new topic and new partitions. The age would otherwise shrink with the interval.
             .set("topic.metadata.refresh.interval.ms", "5000")
             .set("metadata.max.age.ms", "900000")
+            .set("statistics.interval.ms", "2000")
             // For the topic's id: see `Group::log`.
             .set("debug", "metadata")
             .set_log_level(RDKafkaLogLevel::Debug)
@@ -102,7 +106,8 @@ impl Member {
     }
 
     fn is_established(&self) -> bool {
-        self.group().session().joined_at.is_some_and(|at| at.elapsed() >= RECOVERED_AFTER)
+        let session = self.group().session();
+        session.blocked_since.is_none() && session.joined_at.is_some_and(|at| at.elapsed() >= RECOVERED_AFTER)
     }
 
     fn consume(&self) -> KafkaResult<()> {

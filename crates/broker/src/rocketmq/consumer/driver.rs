@@ -3,6 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use consign_core::ports::SourceFailure;
 use consign_core::time::Monotonic;
 use consign_rocketmq::{CallError, Code, Consumer, GroupSettings, Handle, HandleKept, Received};
 use tokio::sync::{Notify, watch};
@@ -37,6 +38,10 @@ pub(super) const CLOSE_WAIT: Duration = Duration::from_secs(8);
 /// Initial backoff after a failed receive.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
+/// How long an ordered group waits for its settings before that counts as a failure.
+const SETTINGS_WAIT: Duration = Duration::from_secs(10);
+/// A failed acknowledgement is reported until another one succeeds, but for no longer than this.
+const ACK_FAILURE_EXPIRES_AFTER: Duration = Duration::from_mins(1);
 
 /// State shared by a source, its receipts and its background task.
 #[derive(Debug)]
@@ -51,6 +56,7 @@ pub(super) struct Shared {
     pub ordered: bool,
     pub broker_retries: bool,
     pub dead_letter_topic: bool,
+    pub failure: SourceFailure,
 }
 
 impl Shared {
@@ -66,6 +72,7 @@ impl Shared {
             ordered,
             broker_retries: options.broker_retries,
             dead_letter_topic: options.dead_letter_topic,
+            failure: SourceFailure::default(),
         }
     }
 
@@ -117,8 +124,8 @@ impl Shared {
     }
 }
 
-/// The answers of one call, and the time at which it was sent.
-type Answered = (Vec<(Ticket, Request, Answer<Handle>)>, Instant);
+/// The results of one call, and the time at which it was sent.
+type Answered = (Vec<(Ticket, Request, Result<Answer<Handle>, HandleKept>)>, Instant);
 
 struct Receive {
     slots: usize,
@@ -140,8 +147,10 @@ pub(super) struct Driver {
     /// When to query the group's settings again, while they do not match the options.
     group_at: Option<Instant>,
     pause: Duration,
-    /// The last failure that was logged, so that a missing topic produces only one warning.
-    last_logged: String,
+    /// Why receiving fails. Each reason is logged once, so that a missing topic produces only one warning.
+    receive_failure: Option<String>,
+    /// Why the last acknowledgement failed, and when.
+    ack_failure: Option<(String, Instant)>,
     /// When a closing source stops waiting for the broker.
     end_by: Option<Instant>,
 }
@@ -162,7 +171,8 @@ impl Driver {
             receive_at: now,
             group_at: None,
             pause: PAUSE_MIN,
-            last_logged: String::new(),
+            receive_failure: None,
+            ack_failure: None,
             end_by: None,
         }
     }
@@ -172,6 +182,7 @@ impl Driver {
         let shared = Arc::clone(&self.shared);
         loop {
             self.start();
+            self.report_failure();
             if self.is_finished() {
                 break;
             }
@@ -196,6 +207,12 @@ impl Driver {
             self.start_receives();
         }
         self.start_calls();
+    }
+
+    fn report_failure(&mut self) {
+        self.ack_failure.take_if(|(_, at)| at.elapsed() >= ACK_FAILURE_EXPIRES_AFTER);
+        let ack_failure = self.ack_failure.as_ref().map(|(reason, _)| reason);
+        self.shared.failure.set(self.receive_failure.as_ref().or(ack_failure).cloned());
     }
 
     fn is_finished(&mut self) -> bool {
@@ -267,7 +284,11 @@ impl Driver {
                 self.group_at = None;
                 return true;
             }
-            (true, None) => return false,
+            (true, None) if self.shared.origin.elapsed() < SETTINGS_WAIT => return false,
+            (true, None) => {
+                "the proxy does not send the group's settings: check that it is reachable, and that this account \
+                 may subscribe to the topic and the group"
+            }
             (true, Some(false)) => {
                 "the group is missing or not ordered on the broker: run consign topology apply, or follow \
                  the advice of consign topology check if the group exists"
@@ -298,7 +319,7 @@ impl Driver {
         match failure {
             None => {
                 self.pause = PAUSE_MIN;
-                self.last_logged.clear();
+                self.receive_failure = None;
             }
             Some(error) => {
                 self.log_failure(&format!("{error}; {CONNECT_ADVICE}"));
@@ -310,11 +331,11 @@ impl Driver {
 
     fn log_failure(&mut self, reason: &str) {
         let SourceOptions { group, topic, .. } = &self.options;
-        if reason == self.last_logged {
+        if self.receive_failure.as_deref() == Some(reason) {
             tracing::debug!(%group, %topic, reason, "still cannot receive messages");
         } else {
             tracing::warn!(%group, %topic, reason, "cannot receive messages; retrying");
-            reason.clone_into(&mut self.last_logged);
+            self.receive_failure = Some(reason.to_owned());
         }
     }
 
@@ -341,7 +362,15 @@ impl Driver {
         let Some((answers, sent)) = finished(answered) else { return };
         let (sent, now) = (self.shared.moment(sent), self.shared.now());
         let mut tracker = self.shared.tracker();
-        for (ticket, request, answer) in answers {
+        for (ticket, request, result) in answers {
+            if request == Request::Settle(Settlement::Ack) {
+                // An expired handle concerns only its own message.
+                let error = result.as_ref().err().map(|kept| &kept.error);
+                let error = error.filter(|error| error.code() != Some(Code::INVALID_RECEIPT_HANDLE));
+                self.ack_failure =
+                    error.map(|error| (format!("cannot acknowledge: {error}"), Instant::now()));
+            }
+            let answer = result.unwrap_or_else(classify);
             tracker.answered(ticket, request, answer, sent, now);
         }
     }
@@ -361,10 +390,10 @@ async fn acknowledge(consumer: Consumer, calls: Vec<Call<Handle>>) -> Answered {
     let (tickets, handles): (Vec<_>, Vec<_>) =
         calls.into_iter().map(|call| (call.ticket, call.handle)).unzip();
     let results = consumer.ack_many(handles, sent + CALL_WAIT).await;
-    let answers = tickets.into_iter().zip(results).map(|(ticket, result)| {
-        let answer = result.map_or_else(classify, |()| Answer::Done);
-        (ticket, Request::Settle(Settlement::Ack), answer)
-    });
+    let answers = tickets
+        .into_iter()
+        .zip(results)
+        .map(|(ticket, result)| (ticket, Request::Settle(Settlement::Ack), result.map(|()| Answer::Done)));
     (answers.collect(), sent)
 }
 
@@ -389,7 +418,7 @@ async fn one_call(consumer: Consumer, call: Call<Handle>, max_attempts: Option<u
             consumer.change_invisible(handle, duration, deadline).await.map(Answer::Extended)
         }
     };
-    (vec![(ticket, request, result.unwrap_or_else(classify))], sent)
+    (vec![(ticket, request, result)], sent)
 }
 
 /// Classifies a failed call. Codes from 50000 are server errors, which are often temporary.

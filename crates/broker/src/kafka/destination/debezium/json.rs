@@ -6,10 +6,53 @@ use std::fmt::{self, Write};
 use serde::de::{Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
+use super::{ColumnType, Converter};
+
 /// Payloads that are nested more deeply are not expanded.
 const DEPTH_MAX: usize = 64;
 /// Nor are those with an array whose objects would have more fields in all, missing ones included.
 const FIELDS_MAX: usize = 1 << 20;
+
+/// A JSON value, and the members of its schema if the converter writes schemas.
+pub struct Typed {
+    value: String,
+    schema: Option<String>,
+}
+
+impl Typed {
+    pub fn of(column: ColumnType, text: Option<&str>, converter: Converter) -> Self {
+        Self {
+            value: column.json(text),
+            schema: (converter == Converter::JsonWithSchema).then(|| column.schema()),
+        }
+    }
+
+    /// Combines the payload and further columns.
+    pub fn envelope(name: &str, fields: &[(String, Self)]) -> Self {
+        let members: Vec<_> =
+            fields.iter().map(|(name, field)| [&quote(name), ":", &field.value].concat()).collect();
+        let schemas: Option<Vec<_>> =
+            fields.iter().map(|(name, field)| Some((&**name, field.schema.as_deref()?))).collect();
+        Self {
+            value: format!("{{{}}}", members.join(",")),
+            schema: schemas.map(|it| struct_schema(name, false, &it)),
+        }
+    }
+
+    /// Returns the bytes of a record's key or value.
+    pub fn into_document(self) -> String {
+        match self.schema {
+            Some(schema) => format!(r#"{{"schema":{{{schema}}},"payload":{}}}"#, self.value),
+            None => self.value,
+        }
+    }
+}
+
+fn struct_schema(name: &str, optional: bool, fields: &[(&str, &str)]) -> String {
+    let fields: Vec<_> =
+        fields.iter().map(|(name, schema)| format!(r#"{{{schema},"field":{}}}"#, quote(name))).collect();
+    format!(r#""type":"struct","fields":[{}],"optional":{optional},"name":{}"#, fields.join(","), quote(name))
+}
 
 /// Writes a column's value. Text that is not a number or a boolean keeps its quotes even if `bare` is set.
 pub fn scalar(text: Option<&str>, bare: bool) -> String {
@@ -84,62 +127,115 @@ pub fn as_in_binlog(mut text: &str) -> String {
     out
 }
 
-/// Writes a payload as Debezium's `JsonSchemaData` does, which infers a Connect schema from it: fields without a
-/// type (null and empty arrays) are dropped, and the objects of an array all get the same fields. Returns `None`
-/// where Debezium sends a string instead: for anything but an object, and for an array of mixed types.
-pub fn expand(payload: &str) -> Option<String> {
-    payload.starts_with('{').then(|| write_alike(&[payload], 0))??.pop()
+/// Writes a payload as Debezium's `JsonSchemaData` does, which infers a Connect schema from it. The objects of an
+/// array all get the same fields.
+#[derive(Clone, Copy)]
+pub struct Expansion {
+    /// Whether null fields get the type `bytes`. Otherwise they are dropped, as empty arrays always are.
+    pub keeps_nulls: bool,
+    pub has_schema: bool,
 }
 
-/// Writes values that share a schema. The result is empty if they have no type.
-fn write_alike(values: &[&str], depth: usize) -> Option<Vec<String>> {
-    let mut kinds = values.iter().filter(|value| **value != "null").map(|value| Kind::of(value));
-    let Some(kind) = kinds.next() else { return Some(Vec::new()) };
-    if depth > DEPTH_MAX || kinds.any(|other| other != kind) {
-        return None;
+/// Values that share a schema. There are none if they have no type.
+#[derive(Default)]
+struct Alike {
+    values: Vec<String>,
+    /// Empty unless [`Expansion::has_schema`].
+    schema: String,
+}
+
+impl Expansion {
+    /// Returns `None` where Debezium sends a string instead: for anything but an object, and for an array of mixed
+    /// types.
+    pub fn expand(self, payload: &str) -> Option<Typed> {
+        let mut written = payload.starts_with('{').then(|| self.write_alike(&[payload], "payload", 0))??;
+        Some(Typed { value: written.values.pop()?, schema: self.has_schema.then_some(written.schema) })
     }
-    let each = |write: &mut dyn FnMut(usize, &str) -> Option<String>| {
-        let write = |(row, value): (usize, &&str)| {
-            if *value == "null" { Some("null".to_owned()) } else { write(row, value) }
+
+    /// `path` is the name of the values' schema.
+    fn write_alike(self, values: &[&str], path: &str, depth: usize) -> Option<Alike> {
+        let mut kinds = values.iter().filter(|value| **value != "null").map(|value| Kind::of(value));
+        let kind = kinds.next();
+        if depth > DEPTH_MAX || kinds.any(|other| Some(other) != kind) {
+            return None;
+        }
+        let scalars = |name: &str, write: &dyn Fn(&str) -> Option<String>| {
+            let schema = self.schema(|| format!(r#""type":"{name}","optional":true"#));
+            Some(Alike { values: write_each(values, |_, value| write(value))?, schema })
         };
-        values.iter().enumerate().map(write).collect()
-    };
-    match kind {
-        Kind::Boolean => each(&mut |_, value| Some(value.to_owned())),
-        Kind::Int | Kind::Long => each(&mut |_, value| Some(value.parse::<i64>().ok()?.to_string())),
-        Kind::Double => {
-            each(&mut |_, value| value.parse().ok().filter(|it: &f64| it.is_finite()).map(double))
-        }
-        Kind::Text => each(&mut |_, value| Some(quote(&serde_json::from_str::<String>(value).ok()?))),
-        Kind::Array => {
-            let arrays =
-                values.iter().map(|value| serde_json::from_str(value).map(Option::unwrap_or_default));
-            let arrays: Vec<Vec<&RawValue>> = arrays.collect::<Result<_, _>>().ok()?;
-            let elements: Vec<&str> = arrays.iter().flatten().map(|element| element.get()).collect();
-            let mut written = write_alike(&elements, depth + 1)?.into_iter();
-            if written.len() == 0 {
-                return elements.is_empty().then(Vec::new);
+        let integer = |value: &str| Some(value.parse::<i64>().ok()?.to_string());
+        match kind {
+            None if self.keeps_nulls => scalars("bytes", &|_| None),
+            None => Some(Alike::default()),
+            Some(Kind::Boolean) => scalars("boolean", &|value| Some(value.to_owned())),
+            Some(Kind::Int) => scalars("int32", &integer),
+            Some(Kind::Long) => scalars("int64", &integer),
+            Some(Kind::Double) => {
+                scalars("double", &|value| value.parse().ok().filter(|it: &f64| it.is_finite()).map(double))
             }
-            each(&mut |row, _| {
-                Some(format!("[{}]", written.by_ref().take(arrays[row].len()).collect::<Vec<_>>().join(",")))
-            })
-        }
-        Kind::Object => {
-            let mut fields = Fields { rows: values.len(), ..Fields::default() };
-            for (row, value) in values.iter().enumerate().filter(|(_, value)| **value != "null") {
-                fields.row = row;
-                serde_json::Deserializer::from_str(value).deserialize_map(&mut fields).ok()?;
+            Some(Kind::Text) => {
+                scalars("string", &|value| Some(quote(&serde_json::from_str::<String>(value).ok()?)))
             }
-            let write =
-                |(name, column): &(String, Vec<&str>)| Some((quote(name), write_alike(column, depth + 1)?));
-            let columns: Vec<_> = fields.columns.iter().map(write).collect::<Option<_>>()?;
-            each(&mut |row, _| {
-                let typed =
-                    columns.iter().filter_map(|(name, column)| Some(format!("{name}:{}", column.get(row)?)));
-                Some(format!("{{{}}}", typed.collect::<Vec<_>>().join(",")))
-            })
+            Some(Kind::Array) => self.write_arrays(values, path, depth),
+            Some(Kind::Object) => self.write_objects(values, path, depth),
         }
     }
+
+    fn write_arrays(self, values: &[&str], path: &str, depth: usize) -> Option<Alike> {
+        let arrays = values.iter().map(|value| serde_json::from_str(value).map(Option::unwrap_or_default));
+        let arrays: Vec<Vec<&RawValue>> = arrays.collect::<Result<_, _>>().ok()?;
+        let elements: Vec<&str> = arrays.iter().flatten().map(|element| element.get()).collect();
+        if elements.is_empty() {
+            return Some(Alike::default());
+        }
+        let written =
+            self.write_alike(&elements, path, depth + 1).filter(|written| !written.values.is_empty())?;
+        let schema =
+            self.schema(|| format!(r#""type":"array","items":{{{}}},"optional":true"#, written.schema));
+        let mut written = written.values.into_iter();
+        let values = write_each(values, |row, _| {
+            Some(format!("[{}]", written.by_ref().take(arrays[row].len()).collect::<Vec<_>>().join(",")))
+        })?;
+        Some(Alike { values, schema })
+    }
+
+    fn write_objects(self, values: &[&str], path: &str, depth: usize) -> Option<Alike> {
+        let mut fields = Fields { rows: values.len(), ..Fields::default() };
+        for (row, value) in values.iter().enumerate().filter(|(_, value)| **value != "null") {
+            fields.row = row;
+            serde_json::Deserializer::from_str(value).deserialize_map(&mut fields).ok()?;
+        }
+        let mut columns = Vec::with_capacity(fields.columns.len());
+        for (name, column) in &fields.columns {
+            let written = self.write_alike(column, &self.schema(|| format!("{path}.{name}")), depth + 1)?;
+            columns.extend((!written.values.is_empty()).then(|| (name, quote(name), written)));
+        }
+        let schema = self.schema(|| {
+            let schemas: Vec<_> =
+                columns.iter().map(|(name, _, written)| (name.as_str(), &*written.schema)).collect();
+            // Debezium's `mergeSchema` loses `optional` when it combines objects that have different fields.
+            let count = |values: &[&str]| values.iter().filter(|value| **value != "null").count();
+            let is_merged =
+                fields.columns.iter().any(|(_, column)| ![0, count(values)].contains(&count(column)));
+            struct_schema(path, !is_merged, &schemas)
+        });
+        let values = write_each(values, |row, _| {
+            let members = columns.iter().map(|(_, name, written)| format!("{name}:{}", written.values[row]));
+            Some(format!("{{{}}}", members.collect::<Vec<_>>().join(",")))
+        })?;
+        Some(Alike { values, schema })
+    }
+
+    fn schema(self, write: impl FnOnce() -> String) -> String {
+        if self.has_schema { write() } else { String::new() }
+    }
+}
+
+/// Calls `write` with the index and text of each value that is not null.
+fn write_each(values: &[&str], mut write: impl FnMut(usize, &str) -> Option<String>) -> Option<Vec<String>> {
+    let each = values.iter().enumerate();
+    each.map(|(row, value)| if *value == "null" { Some("null".to_owned()) } else { write(row, value) })
+        .collect()
 }
 
 /// Java's `Double.toString`.

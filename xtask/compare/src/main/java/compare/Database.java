@@ -17,7 +17,7 @@ final class Database implements AutoCloseable {
         POSTGRES
     }
 
-    private static final String NAME = "shop";
+    static final String NAME = "shop";
 
     final Kind kind;
     final Servers.Server server;

@@ -125,8 +125,8 @@ public final class DebeziumEngineMain implements DebeziumEngine.ChangeConsumer<R
     }
 
     private static Converter converter(String name, boolean isKey) {
-        Converter converter = name.equals("json") ? new JsonConverter() : new StringConverter();
-        converter.configure(Map.of("schemas.enable", "false"), isKey);
+        Converter converter = name.equals("string") ? new StringConverter() : new JsonConverter();
+        converter.configure(Map.of("schemas.enable", name.equals("json-with-schema")), isKey);
         return converter;
     }
 }

@@ -55,7 +55,7 @@ final class DebeziumRelay implements Relay, AutoCloseable {
         settings.compute(key, (unused, old) -> value == null ? null : value.toString());
     }
 
-    /** Selects Kafka Connect's converters, each "string" or "json". */
+    /** Selects Kafka Connect's converters, each "string", "json" or "json-with-schema". */
     void setConverters(String key, String value) {
         set("sink.key", key);
         set("sink.value", value);

@@ -9,22 +9,44 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.UUID;
+import java.util.function.Function;
+import java.util.stream.Collectors;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.common.header.Header;
 
 /** Sends the same rows through Debezium and through consign's preset, and compares the Kafka records. */
 final class Wire {
-    /** Where the columns {@code type} and {@code tenant} go. */
+    /** Where {@code type}, {@code tenant} and the other further columns go. */
     private enum Placement {
         NOWHERE,
         HEADER,
         ENVELOPE
     }
 
-    private record Format(String key, String value, boolean expand, Placement placement) {
+    private enum Expansion {
+        NONE,
+        EXPANDED,
+        EXPANDED_WITH_NULLS
+    }
+
+    private record Format(String key, String value, Expansion expansion, Placement placement) {
+        boolean expand() {
+            return expansion != Expansion.NONE;
+        }
+
+        boolean keepsNulls() {
+            return expansion == Expansion.EXPANDED_WITH_NULLS;
+        }
+
+        /** StringConverter writes the description of a Java object for bytes, and Debezium cannot expand them. */
+        List<WireRows.Table> tables() {
+            boolean takesBytes = !value.equals("string") && !expand();
+            return WireRows.TABLES.stream().filter(table -> takesBytes || !table.isBinary()).toList();
+        }
+
         @Override
         public String toString() {
-            return "key " + key + ", value " + value + (expand ? ", expanded" : "")
+            return "key " + key + ", value " + value + (expand() ? ", expanded" : "") + (keepsNulls() ? " with nulls" : "")
                     + (placement == Placement.NOWHERE ? "" : ", columns in the " + Options.name(placement));
         }
     }
@@ -43,7 +65,11 @@ final class Wire {
                 }
             }
             Integer partition = record.key() == null ? null : record.partition();
-            return new Seen(record.topic(), partition, text(record.key()), text(record.value()), headers);
+            // Debezium caches an envelope's schema, so its name has the table and aggregate type of an earlier record.
+            String value = record.value() == null
+                    ? null
+                    : text(record.value()).replaceAll("(\"shop\\.\\w+)\\.\\w+\\.\\w+(\\.Value\")", "$1$2");
+            return new Seen(record.topic(), partition, text(record.key()), value, headers);
         }
 
         private static String text(byte[] bytes) {
@@ -68,14 +94,19 @@ final class Wire {
         }
     }
 
+    private static final String SCHEMA = "json-with-schema";
     private static final List<Format> FORMATS = List.of(
-            new Format("string", "string", false, Placement.NOWHERE),
-            new Format("json", "json", false, Placement.NOWHERE),
-            new Format("string", "json", true, Placement.NOWHERE),
-            new Format("json", "string", false, Placement.HEADER),
-            new Format("string", "json", false, Placement.ENVELOPE),
-            new Format("json", "json", true, Placement.ENVELOPE));
-    private static final String HEADER_COLUMNS = "header_columns = { eventType = 'type', tenant = 'tenant' }\n";
+            new Format("string", "string", Expansion.NONE, Placement.NOWHERE),
+            new Format("json", "json", Expansion.NONE, Placement.NOWHERE),
+            new Format("string", "json", Expansion.EXPANDED, Placement.NOWHERE),
+            new Format("string", "json", Expansion.EXPANDED_WITH_NULLS, Placement.NOWHERE),
+            new Format("json", "string", Expansion.NONE, Placement.HEADER),
+            new Format("string", "json", Expansion.NONE, Placement.ENVELOPE),
+            new Format("json", "json", Expansion.EXPANDED, Placement.ENVELOPE),
+            new Format(SCHEMA, SCHEMA, Expansion.NONE, Placement.NOWHERE),
+            new Format(SCHEMA, SCHEMA, Expansion.EXPANDED, Placement.HEADER),
+            new Format("string", SCHEMA, Expansion.NONE, Placement.ENVELOPE),
+            new Format("string", SCHEMA, Expansion.EXPANDED_WITH_NULLS, Placement.ENVELOPE));
     private static final int ARRIVAL_SECONDS = 60;
 
     private final Options options;
@@ -118,12 +149,12 @@ final class Wire {
             database.execute("DELETE FROM " + table.name());
         }
         startDebezium(database, topics, debezium, format);
-        List<WireRows.Row> rows = WireRows.insert(database);
+        List<WireRows.Row> rows = WireRows.insert(database, format.tables());
         Map<String, Seen> expected = read(topics, debezium, rows);
         debezium.forget();
 
         // The preset depends on the column types, so each table needs its own config.
-        for (WireRows.Table table : WireRows.TABLES) {
+        for (WireRows.Table table : format.tables()) {
             List<WireRows.Row> own = rows.stream().filter(row -> row.table().equals(table)).toList();
             String sections = consignSections(database, table, format);
             ConsignRelay consign = new ConsignRelay(options, servers, database, topics, sections);
@@ -136,9 +167,11 @@ final class Wire {
 
     private static void startDebezium(Database database, KafkaTopics topics, DebeziumRelay debezium, Format format)
             throws Exception {
-        String placed = "type:%1$s:eventType,tenant:%1$s".formatted(Options.name(format.placement()));
+        String placed = ("type:%1$s:eventType,tenant:%1$s" + eachExtra(extra -> "," + extra.name() + ":%1$s"))
+                .formatted(Options.name(format.placement()));
         debezium.setConverters(format.key(), format.value());
         debezium.set("transforms.outbox.table.expand.json.payload", format.expand());
+        debezium.set("transforms.outbox.table.json.payload.null.behavior", format.keepsNulls() ? "optional_bytes" : null);
         debezium.set("transforms.outbox.table.fields.additional.placement",
                 format.placement() == Placement.NOWHERE ? null : placed);
         debezium.set("poll.interval.ms", 20);
@@ -147,7 +180,7 @@ final class Wire {
         // Debezium skips the rows that exist when it starts, so insert rows until one arrives.
         String table = WireRows.TABLES.get(0).name();
         Wait.until("Debezium to start", 100, () -> {
-            database.execute("INSERT INTO %s VALUES ('%s', 'order', '0', 'Probe', '{}', NULL)"
+            database.execute("INSERT INTO %s (id, aggregatetype, type, payload) VALUES ('%s', 'order', 'Probe', '{}')"
                     .formatted(table, UUID.randomUUID()));
             return debezium.process().isAlive() && topics.unread() > 0;
         });
@@ -155,13 +188,28 @@ final class Wire {
     }
 
     private static String consignSections(Database database, WireRows.Table table, Format format) {
+        boolean hasEnvelope = format.placement() == Placement.ENVELOPE;
+        String names = eachExtra(extra -> ", '" + extra.name() + "'");
+        String columns = eachExtra(extra -> ", %1$s = '%1$s'".formatted(extra.name()));
+        String types = eachExtra(extra -> ", %s = '%s'".formatted(extra.name(), extra.setting(database)));
+        String prefix = "shop.%s.%s".formatted(database.choose(Database.NAME, "public"), table.name());
         return ConsignRelay.preset(format.key(), format.value())
-                + "numeric_key = " + table.hasNumericId() + "\n"
+                + "key_type = '" + (table.hasNumericId() ? "bigint" : "text") + "'\n"
+                + "payload_type = '" + table.payloadSetting() + "'\n"
+                + "header_types = { eventType = 'text not null'" + types + " }\n"
                 + "mysql_json = " + (database.kind == Database.Kind.MYSQL && table.holdsOnlyJson()) + "\n"
                 + "expand_json_payload = " + format.expand() + "\n"
-                + (format.placement() == Placement.ENVELOPE ? "envelope = ['eventType', 'tenant']\n" : "")
+                + "keep_null_fields = " + format.keepsNulls() + "\n"
+                + (hasEnvelope ? "envelope = ['eventType', 'tenant'" + names + "]\n" : "")
+                + (hasEnvelope && format.value().equals(SCHEMA) ? "schema_prefix = '" + prefix + "'\n" : "")
                 + ConsignRelay.appendOnly(table.name())
-                + (format.placement() == Placement.NOWHERE ? "" : HEADER_COLUMNS);
+                + (format.placement() == Placement.NOWHERE
+                        ? ""
+                        : "header_columns = { eventType = 'type', tenant = 'tenant'" + columns + " }\n");
+    }
+
+    private static String eachExtra(Function<WireRows.Extra, String> text) {
+        return WireRows.EXTRAS.stream().map(text).collect(Collectors.joining());
     }
 
     /** Reads the records of the rows, stops the relay, and returns the records by their {@code id} header. */
