@@ -16,6 +16,8 @@ use consign_core::delivery::Position;
 use consign_core::finding::Finding;
 use consign_core::relay::{Order, RelaySettings};
 use consign_core::route::{DestinationName, Route};
+use consign_store::AppendOnlyTable;
+use consign_store::introspection::Column;
 use toml::Spanned;
 use toml::de::DeValue;
 
@@ -216,6 +218,16 @@ pub trait BrokerConfig: Send + Sync + 'static {
     /// Compares the broker with the config.
     fn check<'a>(&'a self, at: At<'a>) -> Work<'a, Vec<Finding>>;
 
+    /// Returns whether the destination writes the records of Debezium's outbox router.
+    fn imitates_debezium(&self) -> bool {
+        false
+    }
+
+    /// Returns the columns of an append-only table for which the records would differ from Debezium's.
+    fn needed_settings(&self, _table: &AppendOnlyTable, _columns: &[Column]) -> Vec<NeededSetting> {
+        Vec::new()
+    }
+
     /// Returns the reason why the broker is unreachable, or `None` if it is reachable or local.
     fn unreachable<'a>(&'a self, _at: At<'a>) -> Work<'a, Option<String>> {
         Box::pin(async { Ok(None) })
@@ -292,6 +304,15 @@ pub type Destinations = BTreeMap<DestinationName, DestinationConfig>;
 pub struct At<'a> {
     pub config: &'a Config,
     pub name: &'a DestinationName,
+}
+
+/// A column that a destination writes differently than Debezium does.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct NeededSetting {
+    pub column: Column,
+    /// The line of TOML for the destination's `debezium` that corrects this, if there is one.
+    pub setting: Option<String>,
 }
 
 /// What the consumers of a destination read.

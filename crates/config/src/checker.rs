@@ -344,15 +344,13 @@ impl<'a> Checker<'a> {
         let path = self.path(path);
         match text::read(&path, Limit::SECRET) {
             Ok(text) => {
-                // Editors and `echo` add a trailing line break that is not part of the secret.
-                let text = text.strip_suffix('\n').unwrap_or(&text);
-                let text = text.strip_suffix('\r').unwrap_or(text);
+                let text = consign_socket::password::trim(&text);
                 if text.is_empty() {
                     self.reject(key, format!("{} is empty: write the secret to this file", path.display()));
                     return None;
                 }
                 self.check_secret(key, &path);
-                Some(Secret::new(text))
+                Some(Secret::of_file(text, path))
             }
             Err(_) if self.owner == Owner::OtherService => Some(Secret::new("NotOnThisMachineAtAll")),
             Err(problem) => {

@@ -124,6 +124,7 @@ pub fn consumers(
     checker.unique(&names, |index| format!("consumer[{index}].name"));
     source::check_shared_groups(checker, &raw);
     sharing::check(checker, &raw, context);
+    sharing::check_headers(checker, &raw);
     raw.into_iter()
         .enumerate()
         .filter_map(|(index, raw)| consumer(checker, &format!("consumer[{index}]"), raw, context))

@@ -71,7 +71,7 @@ pub use broker::embedded::EmbeddedConfig;
 pub use broker::kafka::KafkaConfig;
 pub use broker::rabbitmq::RabbitMqConfig;
 pub use broker::rocketmq::{GroupConfig, RocketMqConfig};
-pub use broker::{At, BrokerConfig, DestinationConfig, QueueInfo, Reach, Reads};
+pub use broker::{At, BrokerConfig, DestinationConfig, NeededSetting, QueueInfo, Reach, Reads};
 #[doc(hidden)]
 pub use consumer::unhandled_name as strays;
 pub use dashboard::{DashboardConfig, Permission, ProxyConfig, PublicUrl, Token};

@@ -43,12 +43,37 @@ pub struct Broker {
 impl Broker {
     /// Opens queue files and starts connecting to brokers. An unavailable broker is not an error.
     pub async fn open(config: &Config, clock: ProcessClock) -> anyhow::Result<Self> {
+        Self::open_publishing_to(config, clock, &|_| true).await
+    }
+
+    /// Like [`Self::open`], but starts a publisher only where consumers send dead letters, because their account
+    /// may not be allowed to publish.
+    pub async fn open_for_consumers(config: &Config, clock: ProcessClock) -> anyhow::Result<Self> {
+        let gets_dead_letters = |name: &DestinationName| {
+            config
+                .consumers
+                .iter()
+                .filter_map(|it| it.dead_letter.as_ref())
+                .any(|route| route.destination == *name)
+        };
+        Self::open_publishing_to(config, clock, &gets_dead_letters).await
+    }
+
+    async fn open_publishing_to(
+        config: &Config,
+        clock: ProcessClock,
+        publishes_to: &(dyn Fn(&DestinationName) -> bool + Sync),
+    ) -> anyhow::Result<Self> {
         let (mut destinations, mut brokers) = (BTreeMap::new(), BTreeMap::new());
         for (name, destination) in &config.destinations {
             let Some(broker) = destination.open(At { config, name }).await? else { continue };
-            let destination = broker.destination(&format!("consign/{name}"), clock).await;
-            destinations
-                .insert(name.clone(), Arc::new(destination.with_context(|| format!("destination {name}"))?));
+            if publishes_to(name) {
+                let destination = broker.destination(&format!("consign/{name}"), clock).await;
+                destinations.insert(
+                    name.clone(),
+                    Arc::new(destination.with_context(|| format!("destination {name}"))?),
+                );
+            }
             brokers.insert(name.clone(), broker);
         }
         Ok(Self { destinations, brokers, providers: Providers::open(config).await?, clock })
@@ -101,6 +126,7 @@ impl Broker {
             event_types: Some(consumer.events.clone()).filter(|events| !events.is_empty()),
             prefetch: consumer.prefetch.try_into()?,
             held_bytes: consumer.held_bytes,
+            format: consumer.consumer.format().clone(),
         })
     }
 

@@ -59,6 +59,7 @@ mod word;
 
 pub use consumer::{
     RawBinding, RawCompare, RawConsumer, RawDeadLetter, RawGuard, RawHistory, RawRows, RawStatement,
+    RawTombstone,
 };
 pub use dashboard::{LISTEN, RawDashboard, RawProxy, RawToken};
 pub use fraction::Fraction;

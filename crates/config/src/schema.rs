@@ -121,8 +121,8 @@ impl Validated {
                 "the payload has {bytes} bytes, which exceeds message_bytes_max ({bytes_max})"
             ));
         }
-        if let Some(schema) = self.schema.as_ref().filter(|_| message.undecodable.is_none()) {
-            schema.check(&message.body)?;
+        if let Some(schema) = self.schema.as_ref().filter(|_| !self.consumer.handles_as_tombstone(message)) {
+            schema.check(&self.consumer.decode(message).map_err(|refusal| refusal.to_string())?.body)?;
         }
         self.consumer.operation(message).map_err(|rejection| rejection.to_string())
     }
@@ -137,6 +137,10 @@ impl<Tx: InboxTransaction> Interpret<Tx> for Validated {
 
     fn interpret(&self, message: &Message) -> Result<(Operation, DeclaredChange), String> {
         self.operation(message)
+    }
+
+    fn keys_by_position(&self, message: &Message) -> bool {
+        self.consumer.keys_by_position(message)
     }
 }
 

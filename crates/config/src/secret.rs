@@ -1,20 +1,44 @@
 //! A string wrapper that keeps secrets out of messages, logs and debug output.
 
 use std::fmt;
+use std::path::PathBuf;
+
+use consign_socket::password;
 
 /// A password. `Debug` and `Display` show `***`.
-#[derive(Clone, PartialEq, Eq)]
-pub struct Secret(String);
+#[derive(Clone, Eq)]
+pub struct Secret {
+    text: String,
+    /// The file that the secret came from, if it can be read again.
+    file: Option<PathBuf>,
+}
 
 impl Secret {
     /// Wraps `text` as a secret.
     pub fn new(text: impl Into<String>) -> Self {
-        Self(text.into())
+        Self { text: text.into(), file: None }
+    }
+
+    pub(crate) fn of_file(text: &str, file: PathBuf) -> Self {
+        // A pipe can be read only once.
+        Self { text: text.into(), file: file.is_file().then_some(file) }
     }
 
     /// Returns the secret. Call this only where the secret is sent.
     pub fn expose(&self) -> &str {
-        &self.0
+        &self.text
+    }
+
+    /// Returns the value for a client's password option. If the secret came from a file, the client then reads
+    /// that file again for new connections.
+    pub fn for_client(&self) -> String {
+        self.file.as_ref().map_or_else(|| self.text.clone(), |file| password::from_file(file, &self.text))
+    }
+}
+
+impl PartialEq for Secret {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
     }
 }
 

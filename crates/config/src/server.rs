@@ -59,7 +59,7 @@ const MYSQL: Syntax = Syntax {
 const POSTGRES: Syntax = Syntax {
     example: "postgres://user@host:5432/database",
     keys: postgres::Options::PARAMETERS,
-    listed: 17,
+    listed: 20,
     mode: "sslmode",
     off: "disable",
     verified: "verify-full",
@@ -197,6 +197,13 @@ fn check_query(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl, syntax
         {
             checker
                 .reject(key, format!("the URL has an unknown ssl-mode: use one of {}", SSL_MODES.join(", ")));
+        } else if name == "options" && value.to_ascii_lowercase().contains("timezone=") {
+            checker.add_finding(Finding::warning(
+                "url-time-zone",
+                key,
+                "the time zone in the URL's options has no effect, because the driver overrides it with UTC",
+                "remove it, and set time_zone in [store]",
+            ));
         } else if name == "statement-cache-capacity" && value.parse::<usize>().is_err() {
             checker.reject(key, "statement-cache-capacity in the URL must be a whole number");
         } else if (syntax.files.contains(&name.as_str())

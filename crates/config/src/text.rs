@@ -14,7 +14,8 @@ pub struct Limit {
 
 impl Limit {
     pub const CONFIG: Self = Self { bytes: 4 << 20, stated: "4 MiB, the limit for a config file" };
-    pub const SECRET: Self = Self { bytes: 8 << 10, stated: "8 KiB, the limit for a secret" };
+    pub const SECRET: Self =
+        Self { bytes: consign_socket::password::FILE_BYTES_MAX, stated: "8 KiB, the limit for a secret" };
     pub const SCHEMA: Self = Self { bytes: 4 << 20, stated: "4 MiB, the limit for a JSON schema" };
     pub const PEM: Self = Self { bytes: 4 << 20, stated: "4 MiB, the limit for a certificate or key file" };
     pub const SQL: Self = Self { bytes: 64 << 20, stated: "64 MiB, the limit for an SQL file" };

@@ -1,5 +1,7 @@
 //! Compares the configured exchanges, queues, topics and groups with the brokers, or creates them.
 
+use std::io::Write;
+
 use anyhow::Context;
 use consign_core::finding::Finding;
 use consign_core::route::DestinationName;
@@ -43,7 +45,7 @@ pub async fn errors_if_applied(config: &Config) -> anyhow::Result<Vec<Finding>> 
 
 /// Creates the configured topology at every destination, even if [`errors_if_applied`] reports errors.
 pub async fn apply(config: &Config) -> anyhow::Result<()> {
-    apply_reporting(config, |line| eprintln!("{line}")).await
+    apply_reporting(config, |line| drop(writeln!(std::io::stderr(), "{line}"))).await
 }
 
 pub(crate) async fn apply_reporting(config: &Config, report: fn(&str)) -> anyhow::Result<()> {

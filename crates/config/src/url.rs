@@ -156,6 +156,11 @@ impl ConnectionUrl {
         text
     }
 
+    /// Returns the value for the password option of a client. See [`Secret::for_client`].
+    pub(crate) fn client_password(&self) -> Option<String> {
+        self.password.as_ref().map(Secret::for_client)
+    }
+
     fn without_query(&self, password: Option<String>) -> String {
         let user = encode(self.user.as_deref().unwrap_or(""));
         let credentials = match password {

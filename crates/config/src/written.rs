@@ -57,6 +57,18 @@ impl Written {
         serde_json::from_str(self.0.get(key)?).ok()
     }
 
+    /// Returns the files with the credentials of HTTP providers, as they are written. These secrets belong to the
+    /// loaded config. All other clients read their files themselves.
+    pub fn provider_secret_files(&self) -> Vec<String> {
+        let is_file = |key: &&String| key.ends_with(".auth_file") || key.contains(".signing_files[");
+        self.0
+            .keys()
+            .filter(|key| is_credential(key))
+            .filter(is_file)
+            .filter_map(|key| self.text(key))
+            .collect()
+    }
+
     /// Compares this config with `new`. Only reloadable values are shown, because the others may be secret.
     pub fn difference(&self, new: &Self) -> Difference {
         let keys: BTreeSet<&String> = self.0.keys().chain(new.0.keys()).collect();

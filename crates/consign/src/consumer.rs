@@ -51,6 +51,13 @@ pub trait Interpret<Tx>: Send + Sync {
 
     /// Parses a message. An error means that the message can never be processed and becomes a dead letter.
     fn interpret(&self, message: &Message) -> Result<(Operation, Self::Handler), String>;
+
+    /// Returns whether this message's business key contains its position in a topic. Such a key cannot recognise a
+    /// record that its producer sent twice, so the consumer reports it.
+    fn keys_by_position(&self, message: &Message) -> bool {
+        let _ = message;
+        false
+    }
 }
 
 impl<Tx: InboxTransaction> Interpret<Tx> for DeclaredConsumer {
@@ -62,6 +69,10 @@ impl<Tx: InboxTransaction> Interpret<Tx> for DeclaredConsumer {
 
     fn interpret(&self, message: &Message) -> Result<(Operation, DeclaredChange), String> {
         self.operation(message).map_err(|refusal| refusal.to_string())
+    }
+
+    fn keys_by_position(&self, message: &Message) -> bool {
+        self.keys_by_position(message)
     }
 }
 
@@ -157,6 +168,14 @@ where
         if let Some(lost_ranges) = source.lost_ranges() {
             self.observer.watch_losses(lost_ranges);
         }
+        let (stop_reporting, reporting_stopped) = crate::shutdown::shutdown();
+        let reporting = report_problems(
+            self.consumer.name().to_owned(),
+            progress.clone(),
+            Arc::clone(&store),
+            reporting_stopped,
+        );
+        let reporting = tokio::spawn(reporting);
         let process = Process {
             progress,
             consumer: self.consumer.name().to_owned(),
@@ -181,8 +200,19 @@ where
             source_stopped,
             rest,
         };
-        running.run(source, parked, shutdown, halted).await
+        let end = running.run(source, parked, shutdown, halted).await;
+        stop_reporting.request();
+        reporting.await.expect("the task that reports problems panicked");
+        end
     }
+}
+
+async fn report_problems<S: InboxStore>(consumer: String, progress: Progress, store: Arc<S>, stop: Shutdown) {
+    let store = &*store;
+    let write = |reporter: String, problem, duration| async move {
+        store.report_problem(&reporter, &problem, duration).await
+    };
+    crate::problems::report(|| progress.problems(&consumer), write, stop).await;
 }
 
 type Held<Q, S, H> = WorkerQueues<AnyReceipt<<Q as Source>::Receipt, S>, H>;
@@ -316,6 +346,10 @@ where
     }
 
     fn accept(&mut self, delivery: Delivery<Q::Receipt>) {
+        if self.consumer.keys_by_position(&delivery.message) {
+            let id = delivery.message.id.as_deref().unwrap_or_default();
+            self.worker.surroundings.progress.record_position_key(self.consumer.name(), id);
+        }
         self.interpret(AnyReceipt::from_broker(delivery), None);
     }
 

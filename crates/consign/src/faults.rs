@@ -1,4 +1,4 @@
-//! Logs problems with the outbox table while a relay runs, such as unclaimable rows, a missing index, or a
+//! Logs problems with the tables while a relay or consumer runs, such as unclaimable rows, a missing index, or a
 //! column that rejects a status. Operators would otherwise not run `consign doctor` until an event is missed.
 
 use std::collections::BTreeMap;
@@ -15,12 +15,31 @@ use crate::shutdown::Shutdown;
 #[doc(hidden)]
 pub use self::report as tell;
 
-const CHECK_EVERY: Duration = Duration::from_mins(10);
+pub(crate) const CHECK_EVERY: Duration = Duration::from_mins(10);
 const LOG_EVERY: Duration = Duration::from_hours(1);
 
 /// Runs `check` every ten minutes until shutdown, and logs each finding for `outbox` at most once an hour.
-pub async fn report<F>(outbox: &str, check: impl Fn() -> F, mut stop: Shutdown)
+pub async fn report<F>(outbox: &str, check: impl Fn() -> F, stop: Shutdown)
 where
+    F: Future<Output = Result<Vec<Finding>, StoreError>>,
+{
+    log_findings(Some(outbox), None, check, stop).await;
+}
+
+/// Like [`report`], for the statements of a consumer.
+pub async fn report_of_consumer<F>(consumer: &str, check: impl Fn() -> F, stop: Shutdown)
+where
+    F: Future<Output = Result<Vec<Finding>, StoreError>>,
+{
+    log_findings(None, Some(consumer), check, stop).await;
+}
+
+async fn log_findings<F>(
+    outbox: Option<&str>,
+    consumer: Option<&str>,
+    check: impl Fn() -> F,
+    mut stop: Shutdown,
+) where
     F: Future<Output = Result<Vec<Finding>, StoreError>>,
 {
     let mut last_logged = BTreeMap::new();
@@ -31,13 +50,15 @@ where
                     due(&mut last_logged, faults, Instant::now())
                 {
                     match severity {
-                        Severity::Error => tracing::error!(outbox, subject, fix, "{text}"),
-                        Severity::Warning | Severity::Fine => tracing::warn!(outbox, subject, fix, "{text}"),
+                        Severity::Error => tracing::error!(outbox, consumer, subject, fix, "{text}"),
+                        Severity::Warning | Severity::Fine => {
+                            tracing::warn!(outbox, consumer, subject, fix, "{text}");
+                        }
                     }
                 }
             }
-            // The relay already logs that the database is unavailable.
-            Err(error) => tracing::debug!(outbox, %error, "cannot check the outbox table for problems"),
+            // Relays and consumers already log that the database is unavailable.
+            Err(error) => tracing::debug!(outbox, consumer, %error, "cannot check the tables for problems"),
         }
         if tokio::time::timeout(CHECK_EVERY, stop.requested()).await.is_ok() {
             return;

@@ -153,6 +153,7 @@ pub mod opening;
 pub mod outbox;
 pub mod partitions;
 pub mod pause;
+mod problems;
 pub mod relay;
 pub mod reload;
 pub mod retention;

@@ -40,6 +40,10 @@ impl Pauses {
         self.0.borrow().iter().flatten().find(|pause| pause.is(kind, name)).cloned()
     }
 
+    pub(crate) fn current(&self) -> Vec<Pause> {
+        self.0.borrow().clone().unwrap_or_default()
+    }
+
     /// Returns whether the database has answered once. Nothing may be published or consumed before that.
     pub fn are_known(&self) -> bool {
         self.0.borrow().is_some()

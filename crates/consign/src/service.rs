@@ -340,7 +340,11 @@ impl<DB: Supported> Consign<DB> {
         });
         let (watched, stop, outbox_name) = (outbox.clone(), shutdown.clone(), name.clone());
         parts.spawn(async move {
-            watched.report_faults(&outbox_name, stop).await;
+            let home = watched.table().database().clone().into();
+            tokio::join!(
+                watched.report_faults(&outbox_name, stop.clone()),
+                watched.report_problems(home, stop)
+            );
             Ended::Support
         });
         let destination_name = DestinationName::new(broker_name);

@@ -1,7 +1,7 @@
 //! The checks of `consign doctor`.
 
 use consign_config::parts::Store;
-use consign_config::{Config, parts, topology};
+use consign_config::{Config, Reads, parts, topology};
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use consign_store::diagnostic::counted;
@@ -52,7 +52,9 @@ async fn stuck_events(
         let mut stuck = or_empty(stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await)?;
         // If this service only consumes, other problems in the outbox belong to another service's relay.
         stuck.groups.retain(|group| config.produces() || group.cause == Cause::NoRoute);
-        findings.extend(stuck.shown().iter().map(|group| of_events(&outbox.name, group, stuck.truncated)));
+        findings.extend(
+            stuck.shown().iter().map(|group| of_events(config, &outbox.name, group, stuck.truncated)),
+        );
         let failed = stuck.groups.into_iter().filter(|group| group.cause == Cause::Failed);
         failing.extend(failed.filter_map(|group| group.target));
     }
@@ -69,13 +71,17 @@ fn or_empty(groups: Result<Groups, StoreError>) -> Result<Groups, StoreError> {
     }
 }
 
-fn of_events(outbox: &str, group: &Group, truncated: bool) -> Finding {
+fn of_events(config: &Config, outbox: &str, group: &Group, truncated: bool) -> Finding {
     let subject = match &group.target {
         Some(destination) => format!("outbox {outbox:?}, destination {destination}"),
         None => format!("outbox {outbox:?}"),
     };
     let text = describe(group, "event", truncated);
     let graded = if group.age >= GRACE { Finding::error } else { Finding::warning };
+    let has_topics = config
+        .destinations
+        .iter()
+        .any(|(name, it)| group.target.as_deref() == Some(name.as_str()) && it.reads() == Reads::Groups);
     match group.cause {
         Cause::NoRoute => Finding::error(
             "events-without-route",
@@ -88,8 +94,13 @@ fn of_events(outbox: &str, group: &Group, truncated: bool) -> Finding {
             "events-failing",
             subject,
             text,
-            "add the route key to the `bindings` of a queue in the config and run `consign topology apply`, or correct \
-             the `key` of the route; the relay retries by itself",
+            if has_topics {
+                "add the topic to `topic` of the destination and run `consign topology apply`, or correct the `key` of \
+                 the route; the relay retries by itself"
+            } else {
+                "add the route key to the `bindings` of a queue in the config and run `consign topology apply`, or \
+                 correct the `key` of the route; the relay retries by itself"
+            },
         ),
         Cause::Failed | Cause::Held | Cause::OlderThanPurge => graded(
             "events-failing",

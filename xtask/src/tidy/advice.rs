@@ -5,10 +5,11 @@ use std::path::Path;
 const PAGE: &str = "docs/internals/proof/advice.md";
 
 /// Hyphenated strings that look like finding codes but are not.
-const OTHERS: [&str; 11] = [
+const OTHERS: [&str; 12] = [
     "at-most-once",
     "drop-head",
     "exchange-as-configured",
+    "json-with-schema",
     "queue-as-configured",
     "ssl-ca",
     "ssl-cert",

@@ -60,10 +60,10 @@ pub struct Arguments {
     #[arg(long, value_parser = ["scram-sha-512", "scram-sha-256", "plain"])]
     sasl_mechanism: Option<String>,
     /// For Debezium's table and Kafka: the connector's key converter [default: json].
-    #[arg(long, value_parser = ["string", "json"])]
+    #[arg(long, value_parser = ["string", "json", "json-with-schema"])]
     key_converter: Option<String>,
     /// The connector's value converter [default: json].
-    #[arg(long, value_parser = ["string", "json"])]
+    #[arg(long, value_parser = ["string", "json", "json-with-schema"])]
     value_converter: Option<String>,
     /// The certificate authorities of the broker (PEM), relative to the config [default: the system's].
     #[arg(long, value_name = "FILE")]
@@ -125,6 +125,7 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
                     "{url}: {error:#}\nCheck the address, user and password, and that the database exists."
                 )
             })?;
+            session_settings(&mut draft, &opened).await?;
             (url.path.clone().unwrap_or_default(), Some(opened))
         }
     };
@@ -171,6 +172,21 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
         "Next{config}: consign migrate && consign topology apply && consign doctor && consign run\n"
     ))?;
     Ok(exit)
+}
+
+/// Writes the settings under which consumers' statements mean what they mean in the role's other sessions.
+async fn session_settings(draft: &mut Draft, database: &consign_store::Database) -> anyhow::Result<()> {
+    let consign_store::Database::Postgres(server) = database else { return Ok(()) };
+    let defaults = server.session_defaults().await?;
+    if let Some(zone) = defaults.time_zone {
+        draft.comment("The time zone of this role's other sessions. It applies to columns without a zone.");
+        draft.set("time_zone", zone);
+    }
+    if let Some(schemas) = defaults.schema {
+        draft.comment("The URL's schema, and the schemas with the operators of extensions such as citext.");
+        draft.set("schema", schemas);
+    }
+    Ok(())
 }
 
 fn folder(file: &Path) -> &Path {

@@ -9,6 +9,8 @@ use consign_operations::output::{self, Exit};
 use consign_store::diagnostic::counted;
 use consign_store::{Migration, Rebuilds};
 
+use super::doctor;
+
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 #[command(
@@ -65,6 +67,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     }
     let rebuilds = decide(&arguments, rebuilding)?;
     report(&store.migrate_with(&config, rebuilds).await.map_err(reworded)?);
+    for finding in store.grant_findings(&config).await? {
+        eprint!("{}", doctor::lines(&finding));
+    }
     Ok(Exit::Fine)
 }
 

@@ -11,6 +11,7 @@ use anyhow::{Context, bail};
 use consign::adapters::{AnyDestination, Start};
 use consign::clock::ProcessClock;
 use consign::consumer::{ConflictPolicy, ConsumerEnd, ConsumerRuntime, ConsumerSettings, DeadLetters};
+use consign::faults;
 use consign::metrics::consumed::MeasuredConsumer;
 use consign::metrics::counters;
 use consign::metrics::measured::measured;
@@ -97,7 +98,11 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     let Some(opened) = Box::pin(opening).await? else {
         return Ok(Exit::Fine);
     };
-    let broker = Box::pin(Broker::open(&config, clock)).await?;
+    let broker = if role.relays() {
+        Box::pin(Broker::open(&config, clock)).await?
+    } else {
+        Box::pin(Broker::open_for_consumers(&config, clock)).await?
+    };
     let Opened { store, outboxes, inbox } = opened;
     store.warn_of_exposure();
     monitoring.spawn(rotate(broker.providers().clone(), controls.tables.clone()));
@@ -220,7 +225,10 @@ async fn serve(
             shutdown.clone(),
         ));
         let (watched, outbox, stop) = (Arc::clone(&store), name.clone(), shutdown.clone());
-        keepers.spawn(async move { watched.report_faults(&outbox, stop).await });
+        let home = databases.home.clone();
+        keepers.spawn(async move {
+            tokio::join!(watched.report_faults(&outbox, stop.clone()), watched.report_problems(home, stop));
+        });
         let (pauses, table) = (databases.pauses(Some(&name)), store.table().clone());
         let (store, destinations) = measured(&dashboard.registry, &name, store, &destinations);
         let runtime = RelayRuntime {
@@ -242,11 +250,20 @@ async fn serve(
     }
     let filter = Arc::new(AnyFilter::open(config)?);
     let mut consumers = JoinSet::new();
+    // These only read, and stop when the set is dropped.
+    let mut checks = JoinSet::new();
     let mut started = 0;
     if let Some(inbox) = inbox {
         let start = |consumer| start(config, consumer, clock, broker, &inbox, &filter, dashboard);
         let starts: Vec<Start> = config.own_consumers().map(start).collect::<anyhow::Result<_>>()?;
         started = starts.len();
+        for consumer in config.own_consumers() {
+            let (consumer, inbox, stop) = (Arc::clone(&consumer.consumer), inbox.clone(), shutdown.clone());
+            checks.spawn(async move {
+                faults::report_of_consumer(consumer.name(), || inbox.all_statement_findings(&consumer), stop)
+                    .await;
+            });
+        }
         consumers.extend(broker.consume(config, starts, (&inbox, &databases.pauses(None)), &shutdown).await?);
     }
     tracing::info!(relays = relays.len(), consumers = started, "running");

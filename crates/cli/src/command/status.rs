@@ -6,6 +6,7 @@ use std::time::Duration;
 use consign_config::parts::{self, Store};
 use consign_config::{At, Config, ConfigArguments, ConsumerConfig, OutboxConfig};
 use consign_core::ports::StoreError;
+use consign_core::problem::Problem;
 use consign_operations::effects::Open;
 use consign_operations::output::{self, Exit, Style, Table};
 use consign_operations::pause::{self, Pause};
@@ -125,14 +126,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
             "reason": held.reason,
         })
     });
-    let mut transactions = Vec::new();
-    if let Some(transaction) = &config.transaction {
-        let standing = store.transaction_markers(transaction).standing().await?;
-        transactions.push(json!({
-            "store": transaction.store.as_str(), "unconfirmed": standing.unconfirmed,
-            "oldest_unconfirmed_seconds": standing.oldest_unconfirmed.map(|age| age.as_secs_f64()),
-        }));
-    }
+    let transactions = transaction_documents(config, store).await?;
     let (mut queues, mut groups) = (Vec::new(), Vec::new());
     for (name, destination) in &config.destinations {
         queues.extend(destination.status(At { config, name }).await?);
@@ -144,7 +138,9 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         }
     }
     let pauses = pause::list(config, store).await?.unwrap_or_default();
+    let problems = store.problems(config).await;
     Ok(json!({
+        "problems": problems.iter().map(problem_document).collect::<Vec<_>>(),
         "pauses": pauses.iter().map(|pause| pause_document(config, pause, &mut notes)).collect::<Vec<_>>(),
         "consumers": config.consumers.iter().map(consumer_document).collect::<Vec<_>>(),
         "outbox": outboxes,
@@ -163,6 +159,20 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         "groups": groups,
         "notes": notes,
     }))
+}
+
+async fn transaction_documents(config: &Config, store: &Store) -> anyhow::Result<Vec<Value>> {
+    let Some(transaction) = &config.transaction else { return Ok(Vec::new()) };
+    let standing = store.transaction_markers(transaction).standing().await?;
+    Ok(vec![json!({
+        "store": transaction.store.as_str(), "unconfirmed": standing.unconfirmed,
+        "oldest_unconfirmed_seconds": standing.oldest_unconfirmed.map(|age| age.as_secs_f64()),
+    })])
+}
+
+fn problem_document(problem: &Problem) -> Value {
+    let finding = problem.finding();
+    json!({ "code": finding.code, "subject": finding.subject, "error": finding.text, "fix": finding.fix })
 }
 
 fn pause_document(
@@ -279,6 +289,7 @@ fn order_document(outbox: &str, order: &OrderStatus) -> Value {
 
 fn print(document: &Value) -> anyhow::Result<()> {
     print_rows(&["paused", "name", "since_utc", "seconds", "actor", "note"], &document["pauses"])?;
+    print_rows(&["subject", "error"], &document["problems"])?;
     let outbox = [
         "name",
         "new",

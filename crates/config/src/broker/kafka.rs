@@ -1,16 +1,17 @@
 //! `type = "kafka"`: the cluster, its topics and its consumer groups.
 
 use consign_broker::kafka::{
-    ConnectOptions, Converter, DebeziumFormat, DestinationOptions, OnLostRecords, SaslMechanism,
-    SourceOptions, Topic, check_topic_name,
+    ConnectOptions, DestinationOptions, OnLostRecords, Sasl, SaslMechanism, SourceOptions, Topic,
+    check_topic_name,
 };
 use consign_core::relay::RelaySettings;
 
-use self::keys::{Keys, RawDebezium, RawGroup, RawTopic};
+use self::keys::{Keys, RawGroup, RawTopic};
 use crate::checker::Checker;
 use crate::destination::{TlsFiles, check_content_type, check_tls, tls_files};
 use crate::url::is_kafka;
 
+mod debezium;
 mod inspect;
 pub mod keys;
 mod open;
@@ -47,7 +48,9 @@ impl KafkaConfig {
 pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettings) -> Option<KafkaConfig> {
     let tls = tls_files(checker, key, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
     // After an invalid URL, a stand-in lets the groups, routes and consumers be validated too.
-    let connect = connect(checker, key, raw.url, raw.password_file, &raw.sasl_mechanism, tls)
+    let login =
+        Login { password_file: raw.password_file, token_file: raw.token_file, mechanism: raw.sasl_mechanism };
+    let connect = connect(checker, key, raw.url, login, tls)
         .or_else(|| ConnectOptions::parse(&format!("kafka://{key}")).ok())?;
     let mut options = DestinationOptions::new(connect);
     options.compression =
@@ -63,10 +66,11 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettin
     check_content_type(checker, key, raw.content_type.as_deref());
     if let Some(raw) = raw.debezium {
         checker.forbid(key, &["content_type"], "has no effect in Debezium's format: remove it");
-        options.debezium = Some(debezium(checker, &format!("{key}.debezium"), raw));
+        options.debezium = Some(debezium::read(checker, &format!("{key}.debezium"), raw));
     }
     let mut config = KafkaConfig { options, topics: Vec::new(), groups: Vec::new() };
     for (index, raw) in raw.topic.into_iter().enumerate() {
+        config.options.tombstone_topics.extend(raw.name.clone().filter(|_| raw.tombstones));
         config.topics.extend(topic(checker, &format!("{key}.topic[{index}]"), raw, &config.topics));
     }
     for (index, raw) in raw.group.into_iter().enumerate() {
@@ -75,12 +79,18 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettin
     Some(config)
 }
 
+/// The unvalidated keys of a SASL login.
+struct Login {
+    password_file: Option<String>,
+    token_file: Option<String>,
+    mechanism: String,
+}
+
 fn connect(
     checker: &mut Checker<'_>,
     key: &str,
     url: Option<String>,
-    password_file: Option<String>,
-    mechanism: &str,
+    Login { password_file, token_file, mechanism }: Login,
     files: TlsFiles,
 ) -> Option<ConnectOptions> {
     let [url_key, password_key, mechanism_key] =
@@ -102,52 +112,49 @@ fn connect(
     if let Some(tls) = &mut connect.tls {
         (tls.ca_file, tls.client_cert, tls.client_key) = (files.ca, files.client_cert, files.client_key);
     }
+    if mechanism == SaslMechanism::OAuthBearer {
+        connect.sasl = Some(token_login(checker, key, token_file, &connect)?);
+        return Some(connect);
+    }
+    checker.forbid(
+        key,
+        &["token_file"],
+        "needs sasl_mechanism = \"oauthbearer\": add that, or remove this key",
+    );
     match &mut connect.sasl {
         Some(_) if mechanism == SaslMechanism::Plain && connect.tls.is_none() => checker.reject(
             &mechanism_key,
             "\"plain\" would send the password unencrypted: write kafkas:// in url, or use SCRAM",
         ),
-        Some(sasl) => sasl.mechanism = mechanism,
+        Some(sasl) => {
+            sasl.mechanism = mechanism;
+            sasl.password = url.client_password().unwrap_or_default();
+        }
         None => checker.forbid(key, &["sasl_mechanism"], "has no effect without a login: add a user to url"),
     }
     Some(connect)
 }
 
-fn debezium(checker: &mut Checker<'_>, key: &str, raw: RawDebezium) -> DebeziumFormat {
-    // There is no default, because the wrong converter would move keys to other partitions without any error.
-    let mut converter = |name: &str, word| {
-        let key = format!("{key}.{name}");
-        let word = checker.required(
-            &key,
-            word,
-            &format!("{name} = \"string\" or \"json\", as in the connector's settings"),
-        )?;
-        checker.choice(&key, &word, &[("string", Converter::String), ("json", Converter::Json)])
-    };
-    let mut format = DebeziumFormat::default();
-    format.key_converter = converter("key_converter", raw.key_converter).unwrap_or_default();
-    format.value_converter = converter("value_converter", raw.value_converter).unwrap_or(Converter::Json);
-    for (name, is_set) in
-        [("expand_json_payload", raw.expand_json_payload), ("envelope", !raw.envelope.is_empty())]
-    {
-        if is_set && format.value_converter != Converter::Json {
-            checker.reject(
-                &format!("{key}.{name}"),
-                "needs value_converter = \"json\": change that, or remove this key",
-            );
-        }
+fn token_login(
+    checker: &mut Checker<'_>,
+    key: &str,
+    token_file: Option<String>,
+    connect: &ConnectOptions,
+) -> Option<Sasl> {
+    if connect.sasl.is_some() {
+        checker.reject(
+            &format!("{key}.url"),
+            "OAUTHBEARER takes the user from the token: remove the user and its password",
+        );
     }
-    let fields: Vec<&str> = raw.envelope.iter().map(String::as_str).collect();
-    checker.unique(&[&["payload"], &fields[..]].concat(), |_| format!("{key}.envelope"));
-    for name in &raw.numeric_fields {
-        checker.known(&format!("{key}.numeric_fields"), name, &fields, "add it to envelope");
+    if connect.tls.is_none() {
+        let text = "\"oauthbearer\" would send the token unencrypted: write kafkas:// in url";
+        checker.reject(&format!("{key}.sasl_mechanism"), text);
     }
-    (format.numeric_key, format.mysql_json) = (raw.numeric_key, raw.mysql_json);
-    (format.expand_json_payload, format.tombstone_on_empty_payload) =
-        (raw.expand_json_payload, raw.tombstone_on_empty_payload);
-    (format.envelope, format.numeric_fields, format.partition_header) =
-        (raw.envelope, raw.numeric_fields, raw.partition_header);
-    format
+    let key = format!("{key}.token_file");
+    let file = checker.required(&key, token_file, "token_file = \"kafka.token\"")?;
+    checker.secret(&key, &file)?;
+    Some(Sasl::with_token_file(checker.path(&file)))
 }
 
 fn topic(checker: &mut Checker<'_>, key: &str, raw: RawTopic, earlier: &[Topic]) -> Option<Topic> {
@@ -183,6 +190,7 @@ fn group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, config: &KafkaConf
     let on_lost_records = checker.choice(&format!("{key}.on_lost_records"), &raw.on_lost_records, &choices);
     let session_timeout =
         checker.seconds(&format!("{key}.session_timeout_seconds"), raw.session_timeout_seconds, 1..=1800);
+    let fetch_bytes = checker.within(&format!("{key}.fetch_bytes"), raw.fetch_bytes, 16 << 10..=64 << 20);
     let (name_key, topic_key) = (format!("{key}.name"), format!("{key}.topic"));
     let topic = checker.required(&topic_key, raw.topic, "topic = \"orders\"");
     let topic = topic.inspect(|topic| routes::require_topic(checker, &topic_key, topic, config));
@@ -198,6 +206,8 @@ fn group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, config: &KafkaConf
         checker.reject(&name_key, format!("{name:?} is used twice: give each topic a group of its own"));
     }
     let mut group = SourceOptions::new(config.options.connect.clone(), topic.unwrap_or_default(), name);
-    (group.on_lost_records, group.session_timeout) = (on_lost_records.unwrap_or_default(), session_timeout);
+    group.on_lost_records = on_lost_records.unwrap_or_default();
+    group.session_timeout = session_timeout;
+    group.fetch_bytes = fetch_bytes;
     Some(group)
 }

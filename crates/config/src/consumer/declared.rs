@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use consign_core::declared::{
     Binding, BindingSource, Bindings, ComparedBinding, DeclaredComparison, DeclaredConsumer, DeclaredGuard,
     DeclaredRule, EarlierDeclared, InvalidComparison, InvalidConsumer, InvalidGuard, InvalidHistory,
-    KeyTemplate, Statement,
+    KeyTemplate, MessageFormat, OnTombstone, Statement,
 };
 use consign_core::value::ValueType;
 
 use crate::checker::{Checker, Named};
-use crate::raw::{RawBinding, RawCompare, RawConsumer, RawHistory, RawStatement};
+use crate::destination::check_short_string;
+use crate::raw::{RawBinding, RawCompare, RawConsumer, RawHistory, RawStatement, RawTombstone};
 use crate::store::{INBOX_COLUMNS, InboxConfig};
 
 /// A generous limit that fits the 32-bit column in which versions are stored.
@@ -24,6 +25,8 @@ pub fn declared(
     guard: Option<DeclaredGuard>,
     inbox: &InboxConfig,
 ) -> Option<DeclaredConsumer> {
+    let format = message_format(checker, key, &raw);
+    let on_tombstone = raw.tombstone.and_then(|raw| on_tombstone(checker, &format!("{key}.tombstone"), raw));
     let skipped = raw.bind.iter().filter(|(_, raw)| !raw.skip.is_empty());
     let skipped = skipped.map(|(name, raw)| (name.clone(), raw.skip.clone())).collect();
     let bindings = bindings(checker, &format!("{key}.bind"), raw.bind);
@@ -38,7 +41,12 @@ pub fn declared(
         Some(DeclaredComparison::Columns(_)) | None => format!("{key}.compare"),
     };
     match DeclaredConsumer::new(name?, template?, bindings, comparison?, statements) {
-        Ok(consumer) => versioned(checker, key, consumer.skipping(skipped), history?, guard),
+        Ok(mut consumer) => {
+            if let Some(on_tombstone) = on_tombstone {
+                consumer = consumer.with_tombstones(on_tombstone);
+            }
+            versioned(checker, key, consumer.with_format(format).skipping(skipped), history?, guard)
+        }
         Err(problems) => {
             for problem in problems {
                 match problem {
@@ -49,6 +57,27 @@ pub fn declared(
             None
         }
     }
+}
+
+fn message_format(checker: &mut Checker<'_>, key: &str, raw: &RawConsumer) -> MessageFormat {
+    let mut header = |name: &str, header: &Option<String>| {
+        header.clone().inspect(|header| check_short_string(checker, &format!("{key}.{name}"), header))
+    };
+    let mut format = MessageFormat::default();
+    format.id_header = header("id_header", &raw.id_header);
+    format.type_header = header("type_header", &raw.type_header);
+    format.unwrap_json = raw.unwrap_json;
+    format.takes_tombstones = raw.tombstone.is_some();
+    format
+}
+
+fn on_tombstone(checker: &mut Checker<'_>, key: &str, raw: RawTombstone) -> Option<OnTombstone> {
+    for name in raw.bind.keys() {
+        checker.forbid(&format!("{key}.bind.{name}"), &["skip"], "has no effect on tombstones: remove it");
+    }
+    let bindings = bindings(checker, &format!("{key}.bind"), raw.bind)?;
+    let statements = statements(checker, key, raw.statement, raw.statements.as_deref(), &bindings);
+    Some(OnTombstone::new(bindings, statements))
 }
 
 /// Parses a required key template.
@@ -244,19 +273,26 @@ fn statements(
     bindings: &Bindings,
 ) -> Vec<Statement> {
     let word_key = format!("{key}.statements");
+    let section = if key.ends_with(".tombstone") {
+        "[[consumer.tombstone.statement]]"
+    } else {
+        "[[consumer.statement]]"
+    };
     match word {
         None if raw.is_empty() => checker.reject(
             &word_key,
-            "the consumer has no statements: add [[consumer.statement]], or write statements = \"none\" to \
-             only record the business key",
+            format!(
+                "the consumer has no statements: add {section}, or write statements = \"none\" to only record the \
+                 business key"
+            ),
         ),
         Some("none") if !raw.is_empty() => {
-            checker.reject(&word_key, "\"none\" conflicts with [[consumer.statement]]: remove one of them");
+            checker.reject(&word_key, format!("\"none\" conflicts with {section}: remove one of them"));
         }
         Some(word) if word != "none" => {
             checker.reject(
                 &word_key,
-                format!("unknown value {word:?}: use \"none\", or write the SQL in [[consumer.statement]]"),
+                format!("unknown value {word:?}: use \"none\", or write the SQL in {section}"),
             );
         }
         Some(_) | None => {}

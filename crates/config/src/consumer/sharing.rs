@@ -105,3 +105,23 @@ fn place(consumer: &RawConsumer, context: &Context<'_>) -> Option<(String, Strin
         context.destinations.get(&DestinationName::new(source.as_str())).and_then(|it| it.address());
     Some((address.unwrap_or_else(|| source.clone()), queue))
 }
+
+/// Requires the consumers of one queue to name the same headers, because the type decides which of them gets a message.
+pub fn check_headers(checker: &mut Checker<'_>, raw: &[RawConsumer]) {
+    for (index, consumer) in raw.iter().enumerate() {
+        let shares = |other: &&RawConsumer| {
+            other.queue.is_some() && other.queue == consumer.queue && other.source == consumer.source
+        };
+        let Some(first) = raw[..index].iter().find(shares) else { continue };
+        for (name, differs) in [
+            ("id_header", first.id_header != consumer.id_header),
+            ("type_header", first.type_header != consumer.type_header),
+        ] {
+            if differs {
+                let text =
+                    "differs from an earlier consumer of the same queue: give all of them the same value";
+                checker.reject(&format!("consumer[{index}].{name}"), text);
+            }
+        }
+    }
+}

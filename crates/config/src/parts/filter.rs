@@ -5,7 +5,8 @@ use consign_core::filter::{DuplicateFilter, Hint, NoFilter};
 use consign_core::operation::Operation;
 use consign_filter::{FilterOptions, RedisFilter};
 
-use crate::Config;
+use crate::secret::Secret;
+use crate::{Config, ConnectionUrl};
 
 /// The configured duplicate filter, if any.
 pub enum AnyFilter {
@@ -17,7 +18,9 @@ impl AnyFilter {
     /// Creates the filter. It connects on first use, and an unavailable filter only slows consumers down.
     pub fn open(config: &Config) -> anyhow::Result<Self> {
         let Some(filter) = &config.filter else { return Ok(Self::None(NoFilter)) };
-        let mut options = FilterOptions::new(filter.url.expose(), filter.ttl);
+        let url =
+            ConnectionUrl { password: filter.url.client_password().map(Secret::new), ..filter.url.clone() };
+        let mut options = FilterOptions::new(url.expose(), filter.ttl);
         options.prefix.clone_from(&filter.prefix);
         options.deadline = filter.timeout;
         options.ca_file.clone_from(&filter.tls_ca_file);

@@ -8,6 +8,7 @@ use consign::partitions::RelayOutbox;
 use consign::pause::Pauses;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
+use consign_core::problem::Problem;
 use consign_core::relay::Order;
 use consign_core::transaction::marker::MarkerStore;
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
@@ -20,6 +21,7 @@ use consign_store::{Database, Inbox, Outbox, TransactionMarkers};
 use crate::{Config, InboxConfig, OutboxConfig, RelayConfig, TransactionConfig};
 
 mod connect;
+mod debezium;
 mod effects;
 mod pauses;
 mod schema;
@@ -126,6 +128,13 @@ impl Store {
             };
             let checking = async {
                 effects::open(config, opened.table()).await?;
+                if let Some(table) = &outbox.append_only {
+                    for Finding { subject, text, fix, .. } in
+                        debezium::findings(config, opened.table().database(), table).await?
+                    {
+                        tracing::warn!(outbox = outbox.name, subject, fix, "{text}");
+                    }
+                }
                 opened.clone().looked_at().await
             };
             let opened = match checking.await {
@@ -171,16 +180,55 @@ impl Store {
             }
         }
         if config.consumes() {
-            findings.extend(self.inbox(config)?.findings().await?);
+            let inbox = self.inbox(config)?;
+            findings.extend(inbox.findings().await?);
+            for consumer in config.own_consumers() {
+                findings.extend(inbox.all_statement_findings(&consumer.consumer).await?);
+            }
         }
+        findings.extend(self.grant_findings(config).await?);
+        findings.extend(self.problems(config).await.iter().map(Problem::finding));
         if let Some(settings) = config.api {
+            findings.extend(self.home.storage_findings(&Identifier::table("consign_idempotency")?).await?);
             findings.push(effects::of_api(&self.home, settings).await?);
         }
         if let Some(transaction) = &config.transaction {
+            findings.extend(self.home.storage_findings(&Identifier::table("consign_transaction")?).await?);
             let standing = self.transaction_markers(transaction).standing().await;
             findings.push(transactions::judge(transaction, standing));
         }
         Ok(findings)
+    }
+
+    /// Warns of tables that everyone, or the role of a public API, may read or change.
+    pub async fn grant_findings(&self, config: &Config) -> anyhow::Result<Vec<Finding>> {
+        let mut in_home = vec![Identifier::table(&config.inbox.table)?];
+        let mut findings = Vec::new();
+        for outbox in &config.outboxes {
+            let table = Identifier::table(&outbox.table)?;
+            match self.elsewhere.get(&outbox.name) {
+                // Another finding reports a shard that is unavailable.
+                Some(shard) => findings.extend(shard.grant_findings(vec![table]).await.unwrap_or_default()),
+                None => in_home.push(table),
+            }
+        }
+        findings.extend(self.home.grant_findings(in_home).await?);
+        Ok(findings)
+    }
+
+    /// Returns the problems that the running relays and consumers of this config report. There are none if the
+    /// account cannot read `consign_process`.
+    pub async fn problems(&self, config: &Config) -> Vec<Problem> {
+        let is_own = |problem: &Problem| {
+            if problem.kind.is_of_outbox() {
+                let mut tables =
+                    config.outboxes.iter().filter_map(|outbox| Identifier::table(&outbox.table).ok());
+                tables.any(|table| table.as_str() == problem.subject)
+            } else {
+                config.consumers.iter().any(|it| it.consumer.name() == problem.subject)
+            }
+        };
+        self.home.problems().await.unwrap_or_default().into_iter().filter(is_own).collect()
     }
 
     /// Returns the statistics of one outbox.
@@ -218,6 +266,9 @@ impl Store {
         findings.extend(store.findings().await?);
         if let Some(table) = &outbox.append_only {
             findings.extend(store.append_only_findings(table).await?);
+            if config.destinations.values().any(|destination| destination.imitates_debezium()) {
+                findings.extend(debezium::findings(config, store.database(), table).await?);
+            }
         }
         if let Ok(Some(owner)) = store.owner().await {
             let text = format!("{owner} is the leader of this outbox in exclusive mode");

@@ -17,6 +17,9 @@ sections! {
         pub queue: Option<String>,
         pub group: Option<String>,
         pub events: Vec<String>,
+        pub id_header: Option<String>,
+        pub type_header: Option<String>,
+        pub unwrap_json: bool,
         pub external: bool,
         pub push_to: Option<String>,
         pub prefetch: u64 = Subscription::PREFETCH.get().into(),
@@ -36,6 +39,13 @@ sections! {
         pub retry_delay_seconds: u64 = ConsumerSettings::default().retry_delay.as_secs(),
         pub on_conflict: String = "record_and_ack".into(),
         pub dead_letter: Option<RawDeadLetter>,
+        pub bind: BTreeMap<String, RawBinding>,
+        pub statement: Vec<RawStatement>,
+        pub statements: Option<String>,
+        pub tombstone: Option<RawTombstone>,
+    }
+
+    pub struct RawTombstone {
         pub bind: BTreeMap<String, RawBinding>,
         pub statement: Vec<RawStatement>,
         pub statements: Option<String>,

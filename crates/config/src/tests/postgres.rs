@@ -13,6 +13,8 @@ async fn urls_of_providers_and_orms_reach_the_driver() {
         ("postgres://%2Ftmp/x", "", "/tmp 5432 Prefer"),
         ("postgres://db/x?sslmode=no-verify&currentSchema=shop", "", "db 5432 Require"),
         ("postgres://db/x?sslmode=require&sslrootcert=ca.pem", "", "db 5432 VerifyCa"),
+        ("postgresql://db/x?sslmode=require&channel_binding=require", "", "db 5432 VerifyFull"),
+        ("postgres://db/x?sslaccept=strict&sslnegotiation=direct", "", "db 5432 VerifyFull"),
         ("postgres://db/x?ssl=true&options=-c%20search_path=shop", "", "db 5432 VerifyFull"),
         ("postgres://db/x?sslrootcert=system", "", "db 5432 VerifyFull"),
         ("postgres://db/x?sslrootcert=system", "tls = 'off'", "db 5432 Disable"),
@@ -33,7 +35,8 @@ fn unsupported_settings_are_rejected_without_showing_the_password() {
     for (url, keys, expected) in [
         ("postgres://a:s3cr3t@one,two/x", "", "with one host"),
         ("postgres://a:s3cr3t@db/x?host=one,two", "", "with one host"),
-        ("postgres://a:s3cr3t@db/x?channel_binding=require", "", "not supported: remove it"),
+        ("postgres://a:s3cr3t@db/x?channel_binding=require&sslmode=disable", "", "needs TLS"),
+        ("postgres://a:s3cr3t@db/x?gssencmode=require", "", "not supported"),
         ("postgres://db/x?sslmode=s3cr3t", "", "set sslmode to disable"),
         ("postgres://db/x", "[[outbox]]\nurl = 'mysql://db/x'", "the same database engine"),
         ("postgres://db/x", "pooled = true\n[relay]\nlisten_channel = 'c'", "does not work through a pooler"),
@@ -56,4 +59,16 @@ fn a_shard_inherits_the_schema_and_the_pooler_setting() {
 
     let shard = config.outboxes[0].database.as_ref().and_then(crate::Database::postgres_url).unwrap();
     assert_eq!(shard.expose(), "postgres://far/x?schema=own&pgbouncer=true");
+}
+
+/// `pgjdbc/pgjdbc#2439`.
+#[test]
+fn a_time_zone_in_the_options_of_a_url_is_reported() {
+    let codes = |rest: &str| -> Vec<_> {
+        let config = read(&format!("[store]\nurl = 'postgres://db/x{rest}")).unwrap();
+        config.findings.iter().map(|finding| finding.code).collect()
+    };
+
+    assert_eq!(codes("?options=-c%20TimeZone%3DAsia/Tokyo'"), ["url-time-zone"]);
+    assert_eq!(codes("'\ntime_zone = 'Asia/Tokyo'"), [""; 0]);
 }

@@ -58,6 +58,7 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
         ("dead_letter", shown::<raw::RawDeadLetter>()),
         ("bind.NAME", shown::<raw::RawBinding>()),
         ("[[consumer.statement]]", shown::<raw::RawStatement>()),
+        ("[consumer.tombstone]", shown::<raw::RawTombstone>()),
         ("[transaction]", required(&["store"], shown::<raw::RawTransaction>())),
         ("[filter]", shown::<raw::RawFilter>()),
         ("[dashboard]", optional("url", shown::<raw::RawDashboard>())),
@@ -71,7 +72,7 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
     ] {
         assert_eq!(keys(section), expected, "section {section}");
     }
-    assert_eq!(documented.len(), 38, "the page has an unexpected section: {:?}", documented.keys());
+    assert_eq!(documented.len(), 39, "the page has an unexpected section: {:?}", documented.keys());
 }
 
 #[test]

@@ -8,6 +8,7 @@ use std::num::NonZeroU16;
 use std::pin::pin;
 use std::time::Duration;
 
+use consign_core::declared::MessageFormat;
 use consign_core::ports::{InboxStore, Parking};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, OptionFuture, join, join_all};
@@ -31,6 +32,7 @@ pub struct Reader {
     pub event_types: Option<Vec<String>>,
     pub prefetch: NonZeroU16,
     pub held_bytes: usize,
+    pub format: MessageFormat,
 }
 
 /// Runs a consumer on an open source. It is called again after each resume.
@@ -108,7 +110,8 @@ impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
             };
             if shared.is_none() {
                 let source = reader.open(NonZeroU16::new(total).unwrap_or(reader.prefetch)).await?;
-                shared = Some(SharedQueue::new(source, self.store.clone(), self.policy.clone(), self.clock));
+                let queue = SharedQueue::new(source, self.store.clone(), self.policy.clone(), self.clock);
+                shared = Some(queue.with_format(reader.format.clone()));
             }
             let part = shared.as_mut().map(|queue| queue.part(&reader.consumer, event_types, total));
             sources.extend(part.map(AnySource::Shared));

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use consign_core::ports::SourceFailure;
+use consign_core::problem::{Problem, ProblemKind};
 use tokio::time::Instant;
 
 /// A consumer is stalled after its deliveries have failed for this long without any completing.
@@ -12,7 +13,9 @@ const FAILING_FOR: Duration = Duration::from_secs(20);
 const BUSY_FOR: Duration = Duration::from_secs(40);
 /// Retries are at most a minute apart, so a longer silence means that another process completed the delivery.
 const FAILURES_EXPIRE_AFTER: Duration = Duration::from_secs(70);
-const ERROR_BYTES_MAX: usize = 300;
+/// A record without an id is reported for this long.
+const POSITION_KEY_EXPIRES_AFTER: Duration = Duration::from_hours(1);
+const ERROR_BYTES_MAX: usize = 500;
 
 /// A handle on the progress of one running consumer. Clones share the state.
 #[derive(Clone, Debug, Default)]
@@ -25,6 +28,8 @@ struct State {
     /// The failures since a delivery was last completed.
     failing: Option<Failing>,
     source: SourceFailure,
+    /// The id of a recent record whose position was used in a business key, and when it arrived.
+    position_key: Option<(String, Instant)>,
 }
 
 #[derive(Debug)]
@@ -32,6 +37,13 @@ struct Failing {
     first: Instant,
     last: Instant,
     error: String,
+}
+
+impl State {
+    fn recent_position_key(&self) -> Option<&str> {
+        let (id, at) = self.position_key.as_ref()?;
+        (at.elapsed() < POSITION_KEY_EXPIRES_AFTER).then_some(id)
+    }
 }
 
 impl Progress {
@@ -58,6 +70,28 @@ impl Progress {
             None => (busy?, "a handler, the database or the broker does not return"),
         };
         Some(format!("no progress for {} s while messages wait: {reason}", duration.as_secs()))
+    }
+
+    /// Returns the problems that `status` and `doctor` cannot see by themselves.
+    pub(super) fn problems(&self, consumer: &str) -> Vec<Problem> {
+        let state = self.state();
+        let cannot_read = state.source.get().map(|error| (ProblemKind::CannotRead, one_line(&error)));
+        let position_key = state.recent_position_key().map(|id| (ProblemKind::PositionAsKey, id.to_owned()));
+        cannot_read
+            .into_iter()
+            .chain(position_key)
+            .map(|(kind, detail)| Problem::new(kind, consumer, detail))
+            .collect()
+    }
+
+    /// Records and logs a business key that contains a record's position, unless a recent one is known.
+    pub(super) fn record_position_key(&self, consumer: &str, id: &str) {
+        let mut state = self.state();
+        if state.recent_position_key().is_none() {
+            state.position_key = Some((id.to_owned(), Instant::now()));
+            let finding = Problem::new(ProblemKind::PositionAsKey, consumer, id).finding();
+            tracing::warn!(consumer, fix = finding.fix, "{}", finding.text);
+        }
     }
 
     pub(super) fn began(&self) {

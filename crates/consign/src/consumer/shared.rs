@@ -10,6 +10,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use consign_core::consumer::AnyReceipt;
+use consign_core::declared::MessageFormat;
 use consign_core::delivery::{Delivery, Message, Receipt};
 use consign_core::inbox::Failed;
 use consign_core::ports::{InboxStore, ParkDelivery, ParkReason, Parking, Source, SourceFailure, StoreError};
@@ -57,6 +58,7 @@ pub struct SharedQueue<Q: Source, S> {
     source: Q,
     store: Arc<S>,
     policy: UnhandledPolicy,
+    format: MessageFormat,
     clock: ProcessClock,
     subscribers: Vec<Subscriber<Q::Receipt>>,
     stop: Arc<Notify>,
@@ -102,7 +104,22 @@ where
     pub fn new(source: Q, store: S, policy: UnhandledPolicy, clock: ProcessClock) -> Self {
         let (store, stop, stage) =
             (Arc::new(store), Arc::new(Notify::new()), watch::Sender::new(Stage::Open));
-        Self { source, store, policy, clock, subscribers: Vec::new(), stop, stage }
+        Self {
+            source,
+            store,
+            policy,
+            format: MessageFormat::default(),
+            clock,
+            subscribers: Vec::new(),
+            stop,
+            stage,
+        }
+    }
+
+    /// Takes the id and type of each message from the headers that `format` names.
+    #[must_use]
+    pub fn with_format(self, format: MessageFormat) -> Self {
+        Self { format, ..self }
     }
 
     /// Registers a consumer for `event_types` and returns its source. If two consumers list a type, the first
@@ -150,12 +167,15 @@ where
                     (_, None) => {}
                 },
                 delivery = self.source.next(), if held.is_none() => match delivery {
-                    Some(delivery) => if let Some(subscriber) = self.subscriber(&delivery.message) {
-                        held = Some((subscriber, delivery));
-                    } else {
-                        self.log_unhandled(&mut logged, &delivery.message);
-                        working.push(self.park(delivery, shutdown.clone()));
-                    },
+                    Some(mut delivery) => {
+                        self.format.identify(&mut delivery.message);
+                        if let Some(subscriber) = self.subscriber(&delivery.message) {
+                            held = Some((subscriber, delivery));
+                        } else {
+                            self.log_unhandled(&mut logged, &delivery.message);
+                            working.push(self.park(delivery, shutdown.clone()));
+                        }
+                    }
                     None => break,
                 },
                 (parked, until) = overdue.next(OVERDUE_MAX), if !stopping => {
@@ -184,7 +204,10 @@ where
     }
 
     fn subscriber(&self, message: &Message) -> Option<usize> {
-        let event_type = message.message_type.as_ref()?;
+        let Some(event_type) = &message.message_type else {
+            return (self.format.takes_tombstones && message.is_tombstone() && self.subscribers.len() == 1)
+                .then_some(0);
+        };
         self.subscribers.iter().position(|subscriber| subscriber.event_types.contains(event_type))
     }
 

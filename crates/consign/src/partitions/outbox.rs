@@ -5,6 +5,7 @@ use std::time::Duration;
 use consign_core::finding::{Finding, Severity};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, OutboxStore, StoreError};
+use consign_core::problem::{Problem, ProblemKind};
 use consign_core::relay::{Order, RelaySettings};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
@@ -13,12 +14,13 @@ use consign_store::order::OrderSettings;
 use consign_store::{
     AppendOnlyOutbox, AppendOnlyTable, Backend, Database, DeleteWatch, ExclusiveOutbox, OrderedOutbox, Outbox,
 };
+use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::{Holdings, PARTITIONS, Partitioned};
 use crate::draw::SystemDraw;
-use crate::faults;
 use crate::shutdown::Shutdown;
+use crate::{faults, problems};
 
 /// An outbox together with the mode in which a relay claims its events.
 #[derive(Clone, Debug)]
@@ -111,6 +113,37 @@ impl<D: Backend> RelayOutbox<D> {
             faults.extend(findings.into_iter().filter(|finding| finding.severity != Severity::Fine));
         }
         Ok(faults)
+    }
+
+    /// Reports the rows that the relay skips or cannot see to `status` and `doctor` until shutdown. `home` is the database that has
+    /// the table `consign_process`.
+    pub async fn report_problems(&self, home: Database, stop: Shutdown) {
+        let home = &home;
+        let write = |reporter: String, problem, duration| async move {
+            home.report_problem(&reporter, &problem, duration).await
+        };
+        let hidden_rows = watch::Sender::new(None);
+        let current =
+            || self.table().rejected_rows().into_iter().chain(hidden_rows.borrow().clone()).collect();
+        tokio::select! {
+            () = problems::report(current, write, stop) => {}
+            () = self.watch_row_security(&hidden_rows) => {}
+        }
+    }
+
+    /// Never returns. It checks more often during a problem, so that `status` soon shows the fix.
+    async fn watch_row_security(&self, problem: &watch::Sender<Option<Problem>>) {
+        const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
+        loop {
+            if let Ok(faults) = self.faults().await {
+                let table = self.table().mapping().table().as_str();
+                let fault = faults.into_iter().find(|fault| fault.code == "table-row-security");
+                problem
+                    .send_replace(fault.map(|fault| Problem::new(ProblemKind::HiddenRows, table, fault.fix)));
+            }
+            let interval = if problem.borrow().is_some() { RECHECK_INTERVAL } else { faults::CHECK_EVERY };
+            tokio::time::sleep(interval).await;
+        }
     }
 
     /// Logs the [`faults`](Self::faults) under the name `outbox` until shutdown. With an append-only table, also

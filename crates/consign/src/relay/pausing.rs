@@ -30,20 +30,17 @@ pub(super) async fn follow<B: Backend>(
 ) {
     pauses.until(|_| true).await;
     loop {
-        let (paused, running): (Vec<_>, Vec<_>) =
-            names.iter().cloned().partition(|name| pauses.of(Pausable::Destination, name.as_str()).is_some());
+        // A pause may be of a destination that the config no longer has, and its events may now have another route.
+        let all_paused = paused_destinations(&pauses.current());
+        let paused: Vec<_> = names.iter().filter(|name| all_paused.contains(name)).cloned().collect();
         let is_marked = !paused.is_empty() && outbox.can_wake(order).await == Ok(true);
         let _ = changes.send((paused.clone(), if is_marked { DELAY } else { DELAY_UNMARKED })).await;
-        let changed = |now: &[Pause]| {
-            let is_paused =
-                |name: &DestinationName| now.iter().any(|it| it.is(Pausable::Destination, name.as_str()));
-            names.iter().any(|name| is_paused(name) != paused.contains(name))
-        };
+        let changed = |now: &[Pause]| paused_destinations(now) != all_paused;
         // This also runs at startup, because the resume may have come while no relay ran.
         let waking = async {
             loop {
-                if names.len() > 1 && !running.is_empty() {
-                    wake(&outbox, &running, order).await;
+                if paused.len() < names.len() {
+                    wake(&outbox, &all_paused, order).await;
                 }
                 late.notified().await;
             }
@@ -55,12 +52,17 @@ pub(super) async fn follow<B: Backend>(
     }
 }
 
+fn paused_destinations(pauses: &[Pause]) -> Vec<DestinationName> {
+    let of_destinations = pauses.iter().filter(|pause| pause.kind == Pausable::Destination);
+    of_destinations.map(|pause| DestinationName::new(pause.name.as_str())).collect()
+}
+
 /// Repeats until a pass finds no events or the same events, which then wait for another reason. One pass is not
 /// enough: it takes a bounded number, and meanwhile an ordered claim may postpone new events behind them.
-async fn wake<B: Backend>(outbox: &Outbox<B>, resumed: &[DestinationName], order: Order) {
+async fn wake<B: Backend>(outbox: &Outbox<B>, paused: &[DestinationName], order: Order) {
     let (mut passes, mut last) = (0, None);
     while passes < PASSES_MAX {
-        match outbox.wake(resumed, order).await {
+        match outbox.wake_except(paused, order).await {
             Ok(woken) if woken.is_none() && order == Order::Competing || last == Some(woken) => return,
             Ok(woken) => (passes, last) = (passes + 1, Some(woken)),
             Err(error) => {

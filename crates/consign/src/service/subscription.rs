@@ -69,6 +69,7 @@ pub(super) fn readers(subscriptions: &Subscriptions, broker_name: &str, broker: 
             event_types: is_shared.then(|| event_types.clone()),
             prefetch: *prefetch,
             held_bytes: Subscription::HELD_BYTES,
+            format: consign_core::declared::MessageFormat::default(),
         }
     };
     subscriptions.iter().map(reader).collect()

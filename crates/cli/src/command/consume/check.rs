@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use consign_config::parts;
-use consign_config::{Config, ConsumerConfig, Database, setup, topology};
+use consign_config::{Config, ConsumerConfig, setup, topology};
 use consign_core::declared::{DeclaredConsumer, KEY_CHARACTERS_MAX};
 use consign_core::finding::{Finding, Severity};
-use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
 use consign_operations::output::{self, Exit};
 use consign_store::Inbox;
@@ -67,9 +66,7 @@ async fn lines(config: &Config, inbox: &Inbox) -> anyhow::Result<Vec<Line>> {
             line.findings.extend(progress.cloned());
         }
         lines.push(line);
-        let counts_twice =
-            matches!(&config.store.database, Database::MySql { url, .. } if !url.is_postgres());
-        lines.extend(statement_lines(inbox, &consumer.consumer, counts_twice).await?);
+        lines.extend(statement_lines(inbox, &consumer.consumer).await?);
     }
     let findings: Vec<Finding> =
         shared.into_iter().filter(|finding| finding.severity != Severity::Fine).collect();
@@ -160,50 +157,20 @@ fn queue_findings(topology: &[Finding], queue: &str) -> impl Iterator<Item = Fin
     topology.iter().filter(concerns).cloned()
 }
 
-async fn statement_lines(
-    inbox: &Inbox,
-    consumer: &DeclaredConsumer,
-    counts_twice: bool,
-) -> anyhow::Result<Vec<Line>> {
-    let mut lines = Vec::new();
-    for (index, statement) in consumer.statements().iter().enumerate() {
-        let wanted = statement.parameters().len();
-        let subject = format!("{} statement {}", consumer.name(), index + 1);
-        let finding = match inbox.prepare(statement.sql()).await {
-            Ok(found) if found == wanted => (counts_twice && statement.is_miscounted()).then(|| {
-                Finding::warning(
-                    "statement-row-count",
-                    &subject,
-                    format!(
-                        "expect_rows is {}, but the server counts an updated existing row twice",
-                        statement.expect_rows
-                    ),
-                    "write expect_rows = \">=1\"",
-                )
-            }),
-            Ok(found) => Some(Finding::error(
-                "statement-parameters",
-                &subject,
-                format!("the parameter count differs: the server finds {found}, but consign binds {wanted}"),
-                "write every value as :name outside of quotes and comments",
-            )),
-            Err(StoreError::Schema(reason) | StoreError::Data(reason)) => Some(Finding::error(
-                "statement-refused",
-                &subject,
-                reason,
-                "correct the statement's sql, or create the tables and columns that it uses",
-            )),
-            Err(error) => return Err(error.into()),
-        };
-        lines.push(Line {
-            subject,
-            consumer: Some(consumer.name().to_owned()),
-            statement: Some(index + 1),
-            fine: format!("binds {}; rows expected: {}", counted(wanted, "value"), statement.expect_rows),
-            findings: finding.into_iter().collect(),
-        });
-    }
-    Ok(lines)
+async fn statement_lines(inbox: &Inbox, consumer: &DeclaredConsumer) -> anyhow::Result<Vec<Line>> {
+    let checked = consumer.all_statements().zip(inbox.statement_findings(consumer).await?);
+    let lines = checked.enumerate().map(|(index, ((statement, _), findings))| Line {
+        subject: format!("{} statement {}", consumer.name(), index + 1),
+        consumer: Some(consumer.name().to_owned()),
+        statement: Some(index + 1),
+        fine: format!(
+            "binds {}; rows expected: {}",
+            counted(statement.parameters().len(), "value"),
+            statement.expect_rows
+        ),
+        findings,
+    });
+    Ok(lines.collect())
 }
 
 fn print(lines: &[Line], json: bool) -> anyhow::Result<()> {

@@ -111,13 +111,17 @@ fn server(draft: &mut Draft, arguments: &Arguments, kind: &str, url: &str) -> an
 fn debezium(draft: &mut Draft, arguments: &Arguments) -> anyhow::Result<()> {
     draft.add("\n# Debezium's record format. docs/guides/debezium.md maps your connector's settings to it.\n[destination.main.debezium]");
     for (part, given) in [("key", &arguments.key_converter), ("value", &arguments.value_converter)] {
-        let question = format!("What is the connector's {part}.converter: string or json?");
+        let question = format!("What is the connector's {part}.converter: string, json or json-with-schema?");
         let answer =
             draft.ask(given.as_deref(), &question, &format!("--{part}-converter NAME"), Some("json"))?;
         draft.set(&format!("{part}_converter"), answer);
     }
-    for key in draft.debezium.take().unwrap_or_default() {
-        draft.set(key, true);
+    let columns = draft.debezium.take().unwrap_or_default();
+    let config = draft.config()?;
+    let tables = config.outboxes.iter().filter_map(|outbox| outbox.append_only.as_ref());
+    for table in tables {
+        let needed = config.destinations.values().flat_map(|it| it.needed_settings(table, &columns));
+        needed.filter_map(|it| it.setting).for_each(|setting| draft.add(&setting));
     }
     draft.notes.push(
         "compare [destination.main.debezium] with your connector: another converter changes partitions and values.".into(),

@@ -9,6 +9,7 @@ use anyhow::{bail, ensure};
 use consign_config::{Config, ConnectionUrl, Environment, Secret, writes_password};
 use consign_core::finding::Severity;
 use consign_operations::output::printable;
+use consign_store::introspection::Column;
 
 /// Maximum length of an answer, in bytes.
 const ANSWER_MAX: usize = 4096;
@@ -33,8 +34,8 @@ pub struct Draft {
     pub notes: Vec<String>,
     /// The variables that the user has to set, each with a description of its value.
     pub unset: BTreeMap<String, String>,
-    /// Set for Debezium's table: the keys of the Kafka preset that its column types turn on.
-    pub debezium: Option<Vec<&'static str>>,
+    /// Set for Debezium's table: its columns, whose types decide some settings of the Kafka preset.
+    pub debezium: Option<Vec<Column>>,
     /// The process's variables, and those of `unset`.
     environment: Environment,
     file: PathBuf,

@@ -63,15 +63,11 @@ pub async fn section(
         }
         return Ok(Vec::new());
     };
-    if let consign_config::Database::MySql { url, .. } = place
+    if matches!(place, consign_config::Database::MySql { .. })
         && arguments.column.is_empty()
-        && let Some([_, _, key, _, payload]) = debezium(draft, arguments, &table, &columns)
+        && write_debezium_table(draft, arguments, &table, &columns)
     {
-        let keys = [
-            ("numeric_key", key == ColumnKind::Integer),
-            ("mysql_json", payload == ColumnKind::Json && !url.is_postgres()),
-        ];
-        draft.debezium = Some(keys.iter().filter(|it| it.1).map(|it| it.0).collect());
+        draft.debezium = Some(columns.into_iter().map(|(column, _)| column).collect());
         return Ok(Vec::new());
     }
     let mapped = map_columns(draft, arguments, &table, &columns)?;
@@ -148,20 +144,19 @@ fn records_delivery(column: &Column) -> bool {
     name != "trace_state" && name.split('_').any(is_marker)
 }
 
-/// Writes the section for Debezium's table, which has no status. Returns the kinds of its five columns, or
-/// `None` for any other table.
-fn debezium(
+/// Writes the section for Debezium's table, which has no status. Returns false for any other table.
+fn write_debezium_table(
     draft: &mut Draft,
     arguments: &Arguments,
     table: &Identifier,
     columns: &[(Column, bool)],
-) -> Option<[ColumnKind; 5]> {
+) -> bool {
     const STANDARD: [&str; 5] = ["event_id", "aggregate_type", "aggregate_id", "event_type", "payload"];
     const NAMES: [&str; 5] = ["id", "aggregatetype", "aggregateid", "type", "payload"];
     let find = |name: &&str| columns.iter().map(|it| &it.0).find(|it| it.name.eq_ignore_ascii_case(name));
-    let found = NAMES.iter().map(find).collect::<Option<Vec<_>>>()?;
+    let Some(found) = NAMES.iter().map(find).collect::<Option<Vec<_>>>() else { return false };
     if columns.iter().any(|(column, _)| records_delivery(column)) {
-        return None;
+        return false;
     }
     draft.add("\n# Events that fail move to this table. `consign migrate` creates it.\n[[outbox]]");
     let is_taken = table.local().eq_ignore_ascii_case(OutboxMapping::TABLE);
@@ -188,7 +183,7 @@ fn debezium(
         "{table} is Debezium's table. Producers must not delete their rows, and existing rows wait for `consign \
          adopt`. Read docs/guides/debezium.md before you start the relay."
     ));
-    Some(std::array::from_fn(|at| found[at].kind))
+    true
 }
 
 /// Only a table that is called an outbox is a default: a table of `events` may be an inbox or a log.

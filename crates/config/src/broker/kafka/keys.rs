@@ -1,9 +1,12 @@
 //! The unvalidated keys of a Kafka destination. Builds without Kafka have them too, for the JSON Schema.
 
+use std::collections::BTreeMap;
+
 sections! {
     pub struct Keys {
         pub url: Option<String>,
         pub password_file: Option<String>,
+        pub token_file: Option<String>,
         pub sasl_mechanism: String = "scram-sha-512".into(),
         pub tls_ca_file: Option<String>,
         pub tls_client_cert_file: Option<String>,
@@ -28,6 +31,11 @@ sections! {
         pub envelope: Vec<String>,
         pub numeric_fields: Vec<String>,
         pub partition_header: Option<String>,
+        pub key_type: Option<String>,
+        pub payload_type: Option<String>,
+        pub header_types: BTreeMap<String, String>,
+        pub keep_null_fields: bool,
+        pub schema_prefix: Option<String>,
     }
 
     pub struct RawTopic {
@@ -35,6 +43,7 @@ sections! {
         pub partitions: u64 = 6,
         pub replicas: u64 = 3,
         pub compacted: bool,
+        pub tombstones: bool,
     }
 
     pub struct RawGroup {
@@ -42,5 +51,6 @@ sections! {
         pub topic: Option<String>,
         pub on_lost_records: String = "stop".into(),
         pub session_timeout_seconds: u64 = 45,
+        pub fetch_bytes: u64 = 65_536,
     }
 }

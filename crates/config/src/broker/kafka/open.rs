@@ -8,11 +8,13 @@ use consign_core::delivery::Position;
 use consign_core::finding::{Finding, Severity};
 use consign_core::relay::Order;
 use consign_core::route::{DestinationName, Route};
+use consign_store::AppendOnlyTable;
 use consign_store::diagnostic::counted;
+use consign_store::introspection::Column;
 
 use super::inspect::Groups;
-use super::{KafkaConfig, routes};
-use crate::broker::{At, BrokerConfig, Counter, Destinations, QueueInfo, Target, Work};
+use super::{KafkaConfig, debezium, routes};
+use crate::broker::{At, BrokerConfig, Counter, Destinations, NeededSetting, QueueInfo, Target, Work};
 use crate::checker::Checker;
 
 impl KafkaConfig {
@@ -81,13 +83,35 @@ impl BrokerConfig for KafkaConfig {
         options.content_type = config.written.content_type(name.as_str());
         for group in &mut groups {
             let reader = config.consumers.iter().find(|it| it.source == *name && it.queue == group.group);
+            group.type_header = reader.and_then(|reader| reader.consumer.format().type_header.clone());
             group.event_types = reader.map(|reader| reader.events.clone()).unwrap_or_default();
         }
         Box::pin(async { Ok(Some(AnyBroker::Kafka(Box::new(options), groups))) })
     }
 
     fn check<'a>(&'a self, at: At<'a>) -> Work<'a, Vec<Finding>> {
-        Box::pin(async move { Ok(self.topology(at).check(&self.admin()?).await) })
+        Box::pin(async move {
+            let admin = self.admin()?;
+            let mut findings = self.topology(at).check(&admin).await;
+            let is_reachable =
+                findings.iter().all(|it| it.code != "broker-unreachable" || it.severity == Severity::Fine);
+            if let Some(format) = self.options.debezium.as_ref().filter(|_| is_reachable) {
+                findings.extend(debezium::check(format, self, &admin, at).await);
+            }
+            Ok(findings)
+        })
+    }
+
+    fn imitates_debezium(&self) -> bool {
+        self.options.debezium.is_some()
+    }
+
+    fn needed_settings(&self, table: &AppendOnlyTable, columns: &[Column]) -> Vec<NeededSetting> {
+        self.options
+            .debezium
+            .iter()
+            .flat_map(|format| debezium::needed_settings(format, table, columns))
+            .collect()
     }
 
     fn unreachable<'a>(&'a self, _: At<'a>) -> Work<'a, Option<String>> {

@@ -13,7 +13,7 @@ pub fn connect_options(url: &ConnectionUrl, tls: &TlsFiles) -> anyhow::Result<Co
         host: url.host.clone(),
         port: url.port.unwrap_or(if encrypted { 5671 } else { 5672 }),
         user: url.user.clone().unwrap_or_else(|| "guest".into()),
-        password: url.password.as_ref().map_or("guest".into(), |secret| secret.expose().into()),
+        password: url.client_password().unwrap_or_else(|| "guest".into()),
         virtual_host: url.path.clone().unwrap_or_else(|| "/".into()),
         tls: encrypted.then(|| tls.options()),
         ..ConnectOptions::default()

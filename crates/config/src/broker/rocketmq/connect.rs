@@ -39,7 +39,7 @@ pub fn connect_options(config: &RocketMqConfig) -> anyhow::Result<Options> {
 
 fn credentials(config: &RocketMqConfig) -> Option<Credentials> {
     let (Some(user), Some(secret)) = (&config.url.user, &config.url.password) else { return None };
-    Some(Credentials { access_key: user.clone(), secret_key: secret.expose().to_owned() })
+    Some(Credentials { access_key: user.clone(), secret_key: secret.for_client() })
 }
 
 /// Starts a producer for the relay. An unavailable proxy is not an error.

@@ -59,6 +59,7 @@ async fn open(
     match database {
         Database::MySql { url, time_zone } if url.is_postgres() => {
             let mut options = postgres::Options::new(url.expose());
+            options.password = url.client_password();
             options.time_zone.clone_from(time_zone);
             if store.tls == Tls::Off {
                 options.encryption = postgres::Encryption::Off;
@@ -72,6 +73,7 @@ async fn open(
         }
         Database::MySql { url, time_zone } => {
             let mut options = mysql::Options::new(driver_url(url));
+            options.password = url.client_password();
             options.time_zone.clone_from(time_zone);
             if store.tls == Tls::Off {
                 options.encryption = mysql::Encryption::Off;
