@@ -8,6 +8,10 @@
 //! - [`dist`] builds and checks the packages.
 //! - [`workspace`] locates the repository and cargo.
 
+// Unlike the standard macros, these do not panic if the reader of a pipe has exited, as `head` does.
+#[macro_use(eprint, eprintln, print, println)]
+extern crate anstream;
+
 mod compare;
 mod dependencies;
 mod dist;

@@ -22,7 +22,9 @@ impl Format {
     pub fn start(self, default: Option<&str>) {
         let filter =
             filter(std::env::var("CONSIGN_LOG").ok().or(default.map(Into::into))) + ",consign::fatal=error";
-        let log = tracing_subscriber::fmt().with_env_filter(EnvFilter::new(filter));
+        // The subscriber would report a failed write with `eprintln!`, which panics if stderr is a closed pipe.
+        let log =
+            tracing_subscriber::fmt().log_internal_errors(false).with_env_filter(EnvFilter::new(filter));
         if self == Self::Json {
             log.json().flatten_event(true).with_writer(|| JsonLines).init();
             std::panic::set_hook(Box::new(move |panic| self.fatal(panic)));

@@ -4,6 +4,10 @@
 //! - `signals`: graceful shutdown. `reload`: SIGHUP. `supervisor`: systemd. `retention`: background purges.
 //! - `help`: `--help`. `logging`: logs. `actor`: flags for the audit log. `pace`: rate limits for bulk commands.
 
+// Unlike the standard macros, these do not panic if the reader of a pipe has exited, as `head` does.
+#[macro_use(eprint, eprintln)]
+extern crate anstream;
+
 mod actor;
 mod command;
 mod demo;

@@ -5,6 +5,10 @@
 //! - `database`, `queue`, `topic`, `relay_process`: the tables, queues, topics and processes that they create
 //! - `runner`, `durations`: Ctrl-C handling, the report and quantiles
 
+// Unlike the standard macros, these do not panic if the reader of a pipe has exited, as `head` does.
+#[macro_use(eprintln)]
+extern crate anstream;
+
 mod consume;
 mod database;
 mod durations;

@@ -7,6 +7,10 @@
 //! - `servers`: the servers to use; `provisioner`, `sandbox`: an isolated database and queue for each side
 //! - `audit`: counts defects; `record`: the timeline; `report`, `html`, `text`: the output
 
+// Unlike the standard macros, these do not panic if the reader of a pipe has exited, as `head` does.
+#[macro_use(eprintln)]
+extern crate anstream;
+
 mod audit;
 mod cache;
 mod database;

@@ -33,6 +33,7 @@ fn commands_behave_as_shell_users_expect() {
             "141.",
             false,
         ),
+        ("exec 3> >(true); wait $!; CONSIGN_LOG=debug consign migrate 2>&3; echo \"$?.\"", "0.", false),
         ("source <(consign completions bash) && complete -p consign", "-F _consign", false),
         (
             "consign man pages && cat pages/consign.1 pages/consign-dead-list.1",
