@@ -247,3 +247,46 @@ async fn missing_rights_and_a_narrow_retry_table_are_reported_until_they_are_fix
     drain(relay).await;
     assert_eq!(switch.complaints(), [""; 0]);
 }
+
+/// Publishes the same rows directly, and through the copy trigger.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, MariaDB and PostgreSQL"]
+async fn the_copy_trigger_makes_the_same_messages_as_the_relay() {
+    const HEADERS: [&str; 6] = ["NULL", "''", "'null'", "'[]'", r#"'{"a":"é"}'"#, r#"'{"tenant":"own"}'"#];
+    const MESSAGES: &str =
+        "SELECT message_id || CAST(body AS TEXT) || headers FROM consign_queue_message ORDER BY message_id";
+    for server in [Some(Server::MySql), Some(Server::MariaDb), None] {
+        let keys =
+            "header_columns.tenant = 'tenant'\ncolumns.headers = 'headers'\ncolumns.created_at = 'created'";
+        let switch = Switch::on(server, keys).await;
+        let Switch { sql, config, .. } = &switch;
+        sql.run("ALTER TABLE outboxevent ADD headers TEXT, ADD created TIMESTAMP(6) NULL").await;
+        if server.is_some() {
+            sql.run("ALTER TABLE outboxevent MODIFY payload TEXT CHARACTER SET latin1").await;
+        }
+        switch.change("\"outbox_event\"", "'r2$$b'");
+        set_up(config);
+        must(&["adopt", "--existing-rows", "publish"], config);
+        let publish = async || {
+            for (number, headers) in (1..).zip(HEADERS) {
+                let values =
+                    format!("'{}', 'order', '1', 'Paid', '[\"Müller\"]', NULL, {headers}", id(number));
+                sql.run(&format!("INSERT INTO outboxevent VALUES ({values}, '2026-03-01 08:00:00.5')")).await;
+            }
+            let relay = Child::start("relay", config, &[]);
+            switch.queue().until(SOON, "SELECT COUNT(*) FROM consign_queue_message", 6).await;
+            drain(relay).await;
+            let messages = switch.queue().lines(MESSAGES).await;
+            switch.queue().run("DELETE FROM consign_queue_message").await;
+            messages
+        };
+        let direct = publish().await;
+
+        sql.run(&run(&["migrate", "--print", "--copy-trigger"], config).stdout).await;
+        switch.change(&format!("[outbox.append_only]\n{keys}\ntable = \"outboxevent\""), "");
+
+        assert_eq!(publish().await, direct, "{server:?}");
+        let dated = "SELECT COUNT(*) FROM r2$$b WHERE created_at = '2026-03-01 08:00:00.5'";
+        assert_eq!(sql.number(dated).await, 6, "{server:?}");
+    }
+}

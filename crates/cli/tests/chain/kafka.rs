@@ -3,6 +3,8 @@
 //! [`Shop`] is the fixture for all end-to-end tests on Kafka.
 
 mod debezium;
+mod logins;
+mod other_producers;
 mod permissions;
 mod publishing;
 
@@ -70,8 +72,13 @@ impl Shop {
 
     /// Publishes one `OrderPaid` record for each line `key|value`, with a header `origin`.
     pub fn produce(&self, lines: &str) {
-        let mut command =
-            kcat(&["-P", "-t", &self.name, "-K|", "-H", "ce_type=OrderPaid", "-H", "origin=kcat"]);
+        self.produce_with(&["ce_type=OrderPaid", "origin=kcat"], lines);
+    }
+
+    /// Like [`Shop::produce`], with these headers. An empty value is a tombstone.
+    pub fn produce_with(&self, headers: &[&str], lines: &str) {
+        let mut command = kcat(&["-P", "-t", &self.name, "-K|", "-Z"]);
+        command.args(headers.iter().flat_map(|header| ["-H", header]));
         let mut child = command.stdin(Stdio::piped()).spawn().unwrap();
         child.stdin.take().unwrap().write_all(lines.as_bytes()).unwrap();
         assert!(child.wait().unwrap().success());

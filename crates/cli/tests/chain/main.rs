@@ -1,13 +1,13 @@
 //! End-to-end tests that run the `consign` binary against real databases and brokers.
 //!
 //! - Relay: `rows`, `routing`, `ordered`, `exclusive`, `append_only`, `many_relays`, `shards`, `deployment`, `reloading`
-//! - Consumer: `consumer`, `consumer_options`, `shared_queue`
+//! - Consumer: `consumer`, `consumer_options`, `shared_queue`, `statement_checks`
 //! - Faults: `crash`, `consumer_kills`, `lost_confirms`, `recovery`, `row_locks`, `constraints`, `clock`,
 //!   `signals`
 //! - Systemic failures: `route_circuit`, `consumer_circuit`
 //! - Existing systems and data: `init`, `interop`, `upgrade`, `migrate`, `languages`
 //! - Operator tools: `commands`, `operations`, `replaying`, `browser`, `metrics`, `telemetry`, `security`,
-//!   `lab`
+//!   `rotation`, `lab`
 //! - PostgreSQL: `postgres` (poolers, TLS and notifications)
 //! - Brokers: `brokers` (the fixes of topology findings), `kafka`, `rocketmq`
 //! - Documentation: `manual` (the README and the tutorial)
@@ -46,6 +46,7 @@ mod recovery;
 mod reloading;
 mod replaying;
 mod rocketmq;
+mod rotation;
 mod route_circuit;
 mod routing;
 mod row_locks;
@@ -54,6 +55,7 @@ mod security;
 mod shards;
 mod shared_queue;
 mod signals;
+mod statement_checks;
 mod telemetry;
 mod upgrade;
 mod web;

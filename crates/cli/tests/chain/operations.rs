@@ -18,6 +18,7 @@ pub mod site;
 mod status;
 mod stuck;
 mod trace;
+mod undone_writes;
 
 /// Runs each test on MySQL with RabbitMQ, and on SQLite with the embedded queue.
 macro_rules! on_both {

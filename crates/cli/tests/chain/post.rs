@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use consign_amqp::{Connection, ConsumeOptions, FieldTable, FieldValue, Properties, Publication, Verdict};
+use consign_testkit::waiting::poll;
 use futures_util::StreamExt;
 use serde_json::Value;
 use sqlx::AssertSqlSafe;
@@ -277,4 +278,30 @@ pub async fn cell(world: &World, sql: &str) -> String {
     let cell: Option<String> =
         sqlx::query_scalar(AssertSqlSafe(sql.to_owned())).fetch_one(&world.pool).await.unwrap();
     cell.unwrap_or_default()
+}
+
+/// Returns `doctor`'s first error or warning with this code.
+pub fn complaint(config: &Path, code: &str) -> Option<Value> {
+    let ended = run(&["doctor", "--json"], config);
+    let report: Value = serde_json::from_str(&ended.stdout).unwrap_or_else(|_| panic!("{}", ended.stderr));
+    let mut findings = report["findings"].as_array().unwrap().iter();
+    findings.find(|finding| finding["code"] == code && finding["severity"] != "fine").cloned()
+}
+
+/// Waits until `status` shows a problem of a running process with this code, and returns its text.
+pub async fn until_problem(config: &Path, code: &str) -> String {
+    let find = async || {
+        let status = document(&["status"], config, 0);
+        let problem = status["problems"].as_array()?.iter().find(|problem| problem["code"] == code)?;
+        Some(problem["error"].as_str()?.to_owned())
+    };
+    poll(2 * SOON, Duration::from_secs(1), find)
+        .await
+        .unwrap_or_else(|| panic!("status does not show {code}"))
+}
+
+/// Waits until `status` shows no problem of a running process.
+pub async fn until_no_problem(config: &Path) {
+    let is_clear = async || document(&["status"], config, 0)["problems"].as_array()?.is_empty().then_some(());
+    poll(2 * SOON, Duration::from_secs(1), is_clear).await.expect("status still shows a problem");
 }

@@ -78,6 +78,9 @@ async fn the_server_is_verified_and_the_password_is_checked_but_never_shown() {
 
     let ended = [
         (plan(PASSWORD, "sslmode=disable&token=s3cr3t", &authority), 0, ""),
+        // Neon's default URL. consign verifies the certificate in place of the channel binding.
+        (plan(PASSWORD, "sslmode=require&channel_binding=require", &authority), 0, ""),
+        (plan(PASSWORD, "sslmode=require&channel_binding=require", ""), 1, "invalid peer certificate"),
         (plan("s3cr3t", "", &authority), 1, "password authentication failed"),
         (plan(PASSWORD, "sslrootcert=system", ""), 1, "invalid peer certificate"),
     ];

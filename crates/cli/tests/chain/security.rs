@@ -139,16 +139,16 @@ fn patterns(page: &str, who: &str, world: &World) -> [String; 3] {
 }
 
 /// Runs `rabbitmqctl` on the broker.
-fn control(broker: Broker, arguments: &[&str]) {
+pub fn control(broker: Broker, arguments: &[&str]) {
     let node = if url(broker) == url(Broker::RabbitMq4) { "rabbitmq4" } else { "rabbitmq" };
     consign_testkit::servers::services(&[&["ctl", node], arguments].concat(), &[]).unwrap();
 }
 
 /// A RabbitMQ user, which is deleted on drop.
-struct Account(Broker, String);
+pub struct Account(Broker, String);
 
 impl Account {
-    fn add(broker: Broker, user: String, [configure, write, read]: [&str; 3]) -> Self {
+    pub fn add(broker: Broker, user: String, [configure, write, read]: [&str; 3]) -> Self {
         control(broker, &["add_user", &user, "word"]);
         let account = Self(broker, user);
         control(broker, &["set_permissions", "-p", "/", &account.1, configure, write, read]);

@@ -1,10 +1,10 @@
 //! Servers are killed, frozen or run out of memory. The program must recover by itself and apply each event
 //! once.
 //!
-//! These tests need exclusive use of the MySQL, RabbitMQ 4, RocketMQ and Redis servers that
+//! These tests need exclusive use of the MySQL, PostgreSQL, RabbitMQ 4, RocketMQ and Redis servers that
 //! `cargo xtask services` runs. `cargo xtask test` arranges that. To run them alone with `--ignored`, export `CONSIGN_XTASK`
 //! (the path of the xtask binary), `CONSIGN_TEST_MYSQL_URL`, `CONSIGN_TEST_RABBITMQ4_URL`,
-//! `CONSIGN_TEST_ROCKETMQ_URL` and `CONSIGN_TEST_REDIS_URL`.
+//! `CONSIGN_TEST_POSTGRES_URL`, `CONSIGN_TEST_ROCKETMQ_URL` and `CONSIGN_TEST_REDIS_URL`.
 
 #[path = "../chain/harness.rs"]
 mod harness;
@@ -12,6 +12,7 @@ mod inbox;
 mod rocketmq;
 mod rocketmq_settings;
 mod servers;
+mod standby;
 
 use std::time::Duration;
 

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use consign_testkit::postgres::TestDatabase;
 use consign_testkit::servers::services;
 use tokio::sync::{Mutex, MutexGuard};
 use toml::Table;
@@ -56,6 +57,14 @@ impl Scene<Site> {
     fn prepared(place: Site, servers: Servers, lock: MutexGuard<'static, ()>) -> Self {
         place.prepare();
         Self { _servers: servers, place, _lock: lock }
+    }
+}
+
+impl Scene<TestDatabase> {
+    /// Sets up an empty database on PostgreSQL.
+    pub async fn on_postgres() -> Self {
+        let (servers, lock) = Servers::acquire(&["postgres"]).await;
+        Self { _servers: servers, place: TestDatabase::new().await, _lock: lock }
     }
 }
 

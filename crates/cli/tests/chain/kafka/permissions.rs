@@ -6,8 +6,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::{POINTS, Shop};
-use crate::harness::Child;
-use crate::post::must;
+use crate::harness::{Child, assert_contains};
+use crate::post::{must, run, until_no_problem, until_problem};
 use crate::web::Client;
 
 /// The user of `CONSIGN_TEST_KAFKA_TLS_URL`.
@@ -97,13 +97,42 @@ async fn a_consumer_is_not_ready_until_it_may_read_its_topic_and_join_its_group(
 
         let problems = health.until("/readyz", error).await;
         assert!(problems.contains("cannot read from the broker"), "{problems}");
+        assert_contains(&until_problem(&shop.config, "consumer-cannot-read").await, &[error]);
+        run(&["doctor"], &shop.config).assert_stdout(1, &[error, "[consumer-cannot-read]"]);
 
         allow(USER, READ, resource_type, &resource).await;
         shop.until(PATIENCE, POINTS, 5).await;
         wait_until("the consumer is ready", async || health.get("/readyz").await.status() == 200).await;
+        until_no_problem(&shop.config).await;
     };
     tokio::join!(
         without_read(TOPIC, "", "Topic authorization failed"),
         without_read(GROUP, "-award", "Group authorization failed")
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and Kafka"]
+async fn consuming_and_tracing_need_no_producer_and_no_further_group() {
+    let shop = Shop::new(&[("dead_letter = ", "# ")]).await;
+    allow("User:other", READ, GROUP, "consign.trace").await;
+    let mut relay = start_as_user(&shop, "relay").await;
+    shop.run(
+        r#"INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload)
+           VALUES ('e-1', 1, 'OrderPaid', '{"orderId":1,"userId":7,"amount":5}')"#,
+    )
+    .await;
+    shop.until(PATIENCE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+    relay.drain(PATIENCE).await;
+    allow(USER, READ, TOPIC, &shop.name).await;
+    let config = shop.config.with_file_name("user.toml");
+
+    for _ in 0..8 {
+        let trace = run(&["trace", "e-1"], &config).stdout;
+        assert!(trace.contains("offset 0") && !trace.contains("uthorization"), "{trace}");
+    }
+    let consumer = Child::start("consume", &config, &[("CONSIGN_LOG", "debug")]);
+    shop.until(PATIENCE, POINTS, 5).await;
+
+    assert!(!consumer.log().contains("#producer"), "{}", consumer.log());
 }

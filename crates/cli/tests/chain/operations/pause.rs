@@ -3,7 +3,7 @@
 use super::site::{Site, drain};
 use crate::harness::{Child, assert_contains};
 use crate::metrics::LISTEN;
-use crate::post::SOON;
+use crate::post::{SOON, must};
 use crate::web::Client;
 
 super::on_both! { a_retry_ends_a_backoff_but_not_a_schedule }
@@ -137,4 +137,22 @@ async fn a_retry_ends_a_backoff_but_not_a_schedule(site: Site) {
     assert!(site.json_of_failure(&["retry", "scheduled"]).to_string().contains("has scheduled it"));
     let waiting = format!("SELECT event_id FROM outbox_event WHERE available_at > {}", site.now());
     assert_eq!(site.texts(&waiting).await, ["scheduled"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_resume_wakes_the_events_of_a_destination_that_the_config_no_longer_has() {
+    let site = Site::on_sqlite_and_embedded().await;
+    let with_other = site.config_with("other.toml", |text| format!("{OTHER}{text}"));
+    must(&["topology", "apply"], &with_other);
+    must(&["pause", "--destination", "other"], &with_other);
+    site.event("e-1", "Other", "{}").await;
+    let relay = Child::start("relay", &with_other, &[]);
+    site.until("SELECT COUNT(*) FROM outbox_event WHERE last_error IS NOT NULL", 1).await;
+    drain(relay).await;
+    let relay = Child::monitored("relay", &site.config, &[]);
+    relay.until_started().await;
+
+    site.json(&["resume", "--destination", "other"]);
+
+    site.until(SENT, 1).await;
 }

@@ -228,6 +228,11 @@ impl Site {
         self.sql.run(&statements.replace("{now}", self.now()).replace("{long_ago}", long_ago)).await;
     }
 
+    /// Runs a statement that may fail.
+    pub async fn attempt(&self, statement: &str) -> Result<u64, String> {
+        self.sql.attempt(statement).await
+    }
+
     /// Returns the single value of a query, or 0 if it is NULL.
     pub async fn number(&self, query: &str) -> i64 {
         self.sql.number_or_zero(query).await

@@ -5,6 +5,7 @@ use consign_rocketmq::admin::TopicConfig;
 use super::DEADLINE;
 use crate::harness::Child;
 use crate::harness::rocketmq::Site;
+use crate::post::{until_no_problem, until_problem};
 
 /// The bits of a topic's permission.
 const READ: u32 = 4;
@@ -60,11 +61,12 @@ async fn consumers_resume_when_read_permission_is_restored() {
     permit(&site, WRITE).await;
     site.world.purchase_all(FIRST + 1..=ORDERS).await;
     site.world.until_sent(DEADLINE, ORDERS).await;
-    consumers.until_logged(DEADLINE, "cannot receive messages").await;
+    until_problem(&site.config, "consumer-cannot-read").await;
     assert!(!site.world.is_consumed(ORDERS).await, "the topic must not be readable");
     permit(&site, READ | WRITE).await;
 
     site.world.eventually_finished(DEADLINE, ORDERS).await;
+    until_no_problem(&site.config).await;
     assert!(relay.is_running() && consumers.is_running());
     site.assert_whole(ORDERS).await;
     site.clean().await;

@@ -157,3 +157,33 @@ async fn the_relay_and_doctor_reach_a_provider_through_the_proxy_of_the_environm
     );
     assert!(!stub.requests(1).1.to_lowercase().contains("proxy-authorization"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs openssl"]
+async fn a_renewed_certificate_and_a_new_token_are_used_without_a_signal() {
+    let site = Site::on_sqlite_and_embedded().await;
+    let (stub, folder) = (provider(&site).await, site.config.parent().unwrap());
+    let renewed = tempfile::tempdir().unwrap();
+    front(&stub, folder).await;
+    let port = front(&stub, renewed.path()).await;
+    std::fs::write(folder.join("auth"), "Bearer old").unwrap();
+    let secured = format!("https://localhost:{port}/messages'\n{FILES}\nauth_file = 'auth'");
+    site.config_with("consign.toml", |text| {
+        text.replacen(&format!("http://{}/messages'", stub.address), &secured, 1)
+    });
+    request(&site, "blind", 1, &[]).await;
+    let relay = site.start();
+    site.until("SELECT COUNT(*) > 0 FROM consign_attempt WHERE detail LIKE '%certificate%'", 1).await;
+
+    std::fs::write(folder.join("auth"), "Bearer new").unwrap();
+    relay.until_logged(SOON, "reloaded credentials").await;
+    for file in ["own.pem", "own.key"] {
+        std::fs::copy(renewed.path().join(file), folder.join(file)).unwrap();
+    }
+
+    site.until(FOLLOW_UPS, 1).await;
+    assert_eq!(
+        Message { head: stub.requests(1).1, body: String::new() }.header("authorization"),
+        "Bearer new"
+    );
+}
