@@ -52,9 +52,9 @@ pub struct SourceOptions {
     pub prefetch: NonZeroU16,
     /// Maximum size of the unacknowledged records, which one record may exceed. Default: 64 MiB.
     pub held_bytes: usize,
-    /// Maximum size of one fetch from one broker, as it is stored: 16 KiB to 64 MiB. A broker still returns one
+    /// Maximum size of one fetch from one broker, as it is stored: 4 KiB to 64 MiB. A broker still returns one
     /// whole batch of any size. The client decompresses a response at once, so its memory is this size times the
-    /// compression ratio. Default: 64 KiB.
+    /// compression ratio. Default: 16 KiB.
     pub fetch_bytes: usize,
     /// The header with the type that `event_types` is compared with, if a record has it.
     pub type_header: Option<String>,
@@ -74,7 +74,7 @@ impl SourceOptions {
             event_types: Vec::new(),
             prefetch: const { NonZeroU16::new(200).unwrap() },
             held_bytes: 64 << 20,
-            fetch_bytes: 64 << 10,
+            fetch_bytes: 16 << 10,
             type_header: None,
             on_lost_records: OnLostRecords::default(),
             session_timeout: Duration::from_secs(45),

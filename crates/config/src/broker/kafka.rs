@@ -190,7 +190,7 @@ fn group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, config: &KafkaConf
     let on_lost_records = checker.choice(&format!("{key}.on_lost_records"), &raw.on_lost_records, &choices);
     let session_timeout =
         checker.seconds(&format!("{key}.session_timeout_seconds"), raw.session_timeout_seconds, 1..=1800);
-    let fetch_bytes = checker.within(&format!("{key}.fetch_bytes"), raw.fetch_bytes, 16 << 10..=64 << 20);
+    let fetch_bytes = checker.within(&format!("{key}.fetch_bytes"), raw.fetch_bytes, 4 << 10..=64 << 20);
     let (name_key, topic_key) = (format!("{key}.name"), format!("{key}.topic"));
     let topic = checker.required(&topic_key, raw.topic, "topic = \"orders\"");
     let topic = topic.inspect(|topic| routes::require_topic(checker, &topic_key, topic, config));

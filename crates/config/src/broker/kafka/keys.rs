@@ -51,6 +51,6 @@ sections! {
         pub topic: Option<String>,
         pub on_lost_records: String = "stop".into(),
         pub session_timeout_seconds: u64 = 45,
-        pub fetch_bytes: u64 = 65_536,
+        pub fetch_bytes: u64 = 16_384,
     }
 }
