@@ -165,7 +165,7 @@ impl Drop for Account {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn the_documented_privileges_are_sufficient() {
-    let page = include_str!("../../../../docs/operations/security.md");
+    let page = include_str!("../../../../docs/reference/privileges.md");
     let world = World::unmigrated().await;
     let name = account(&world).to_owned();
     let broker = url(Broker::RabbitMq);

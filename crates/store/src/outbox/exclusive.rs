@@ -321,7 +321,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
             tracing::warn!(
                 relay = self.shared.relay,
                 "the leader claims every row, because the table does not allow reading rows in one query: \
-                 see docs/operations/performance.md"
+                 see docs/reference/relay.md"
             );
         }
         Ok(Arc::clone(kept.insert(Arc::new(table))))
