@@ -42,7 +42,7 @@ tests:
           - exp_labels: { severity: page, job: shop, outbox: outbox }
             exp_annotations:
               summary: "shop: an event in outbox outbox has waited for 10m 0s"
-              runbook: docs/operations/monitoring.md#eventslate
+              runbook: docs/operations/runbooks.md#eventslate
       - { alertname: EventsLate, eval_time: 17m, exp_alerts: [] }
 
   - name: one row that another program deleted alerts, and a small backlog does not
@@ -57,7 +57,7 @@ tests:
           - exp_labels: { severity: page, job: shop, outbox: outbox, state: deleted_by_others }
             exp_annotations:
               summary: "shop: the append-only table of outbox outbox has rows in the state deleted_by_others"
-              runbook: docs/operations/monitoring.md#appendonlyrows
+              runbook: docs/operations/runbooks.md#appendonlyrows
 
   - name: an idle relay alerts while events wait, even if another service has an outbox with the same name
     interval: 1m
@@ -75,7 +75,7 @@ tests:
           - exp_labels: { severity: page, job: shop, outbox: outbox }
             exp_annotations:
               summary: "shop: no relay is claiming events from outbox outbox"
-              runbook: docs/operations/monitoring.md#norelay
+              runbook: docs/operations/runbooks.md#norelay
 
   - name: relays that have exited alert while consumers of the service still run
     interval: 1m
@@ -92,8 +92,8 @@ tests:
           - exp_labels: { severity: page, job: shop, outbox: outbox }
             exp_annotations:
               summary: "shop: no relay is claiming events from outbox outbox"
-              runbook: docs/operations/monitoring.md#norelay
-      - { alertname: Silent, eval_time: 30m, exp_alerts: [] }
+              runbook: docs/operations/runbooks.md#norelay
+      - { alertname: ProcessDown, eval_time: 30m, exp_alerts: [] }
 
   - name: an unavailable broker raises only one alert, although relays also stop claiming
     interval: 1m
@@ -102,45 +102,45 @@ tests:
       - { series: 'consign_outbox_events{job="shop",instance="a",outbox="outbox",status="new"}', values: "1x40" }
       - { series: 'consign_claims_total{job="shop",instance="a",outbox="outbox"}', values: "0+60x10 600x20 600+60x10" }
     alert_rule_test:
-      - { alertname: DestinationClosed, eval_time: 14m, exp_alerts: [] }
-      - alertname: DestinationClosed
+      - { alertname: DestinationUnavailable, eval_time: 14m, exp_alerts: [] }
+      - alertname: DestinationUnavailable
         eval_time: 25m
         exp_alerts:
           - exp_labels: { severity: page, job: shop, destination: main }
             exp_annotations:
               summary: "shop: the broker or HTTP provider of destination main is unreachable, blocked or keeps failing"
-              runbook: docs/operations/monitoring.md#destinationclosed
+              runbook: docs/operations/runbooks.md#destinationunavailable
       - { alertname: NoRelay, eval_time: 25m, exp_alerts: [] }
-      - { alertname: DestinationClosed, eval_time: 35m, exp_alerts: [] }
+      - { alertname: DestinationUnavailable, eval_time: 35m, exp_alerts: [] }
       - { alertname: NoRelay, eval_time: 35m, exp_alerts: [] }
 
   - name: no process has ever been scraped
     interval: 1m
     alert_rule_test:
-      - { alertname: Silent, eval_time: 4m, exp_alerts: [] }
-      - alertname: Silent
+      - { alertname: ProcessDown, eval_time: 4m, exp_alerts: [] }
+      - alertname: ProcessDown
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: page }
             exp_annotations:
               summary: "consign: Prometheus cannot scrape any process"
-              runbook: docs/operations/monitoring.md#silent
+              runbook: docs/operations/runbooks.md#processdown
       - { alertname: EventsLate, eval_time: 6m, exp_alerts: [] }
       - { alertname: NoRelay, eval_time: 6m, exp_alerts: [] }
-      - { alertname: StoreAway, eval_time: 6m, exp_alerts: [] }
+      - { alertname: DatabaseUnavailable, eval_time: 6m, exp_alerts: [] }
 
   - name: the only service stops responding
     interval: 1m
     input_series:
       - { series: 'consign_build_info{job="shop",instance="a",version="1"}', values: "1x10 stale" }
     alert_rule_test:
-      - alertname: Silent
+      - alertname: ProcessDown
         eval_time: 30m
         exp_alerts:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
               summary: "shop: Prometheus cannot scrape any process"
-              runbook: docs/operations/monitoring.md#silent
+              runbook: docs/operations/runbooks.md#processdown
 
   - name: a service that stops responding raises one alert, and a service that is updated raises none
     interval: 1m
@@ -151,14 +151,14 @@ tests:
       - { series: 'consign_build_info{job="bank",instance="b",version="1"}', values: "1x10 stale" }
       - { series: 'consign_build_info{job="bank",instance="b",version="2"}', values: "_x10 1x30" }
     alert_rule_test:
-      - { alertname: Silent, eval_time: 10m, exp_alerts: [] }
-      - alertname: Silent
+      - { alertname: ProcessDown, eval_time: 10m, exp_alerts: [] }
+      - alertname: ProcessDown
         eval_time: 30m
         exp_alerts:
           - exp_labels: { severity: page, job: shop }
             exp_annotations:
               summary: "shop: Prometheus cannot scrape any process"
-              runbook: docs/operations/monitoring.md#silent
+              runbook: docs/operations/runbooks.md#processdown
       - { alertname: NoRelay, eval_time: 30m, exp_alerts: [] }
       - { alertname: ConsumerStuck, eval_time: 30m, exp_alerts: [] }
 
@@ -171,16 +171,16 @@ tests:
       - { series: 'consign_outbox_events{job="shop",instance="a",outbox="outbox",status="new"}', values: "1x10 stale _x9 1x10" }
       - { series: 'consign_claims_total{job="shop",instance="a",outbox="outbox"}', values: "0+60x10 600x10 600+60x10" }
     alert_rule_test:
-      - { alertname: StoreAway, eval_time: 11m, exp_alerts: [] }
-      - alertname: StoreAway
+      - { alertname: DatabaseUnavailable, eval_time: 11m, exp_alerts: [] }
+      - alertname: DatabaseUnavailable
         eval_time: 15m
         exp_alerts:
           - exp_labels: { severity: page, job: shop, store: store }
             exp_annotations:
               summary: "shop: the database store is unavailable"
-              runbook: docs/operations/monitoring.md#storeaway
+              runbook: docs/operations/runbooks.md#databaseunavailable
       - { alertname: NoRelay, eval_time: 19m, exp_alerts: [] }
-      - { alertname: StoreAway, eval_time: 25m, exp_alerts: [] }
+      - { alertname: DatabaseUnavailable, eval_time: 25m, exp_alerts: [] }
 
   - name: a consumer without progress alerts; duplicates count as progress, and failures do not
     interval: 1m
@@ -199,7 +199,7 @@ tests:
           - exp_labels: { severity: page, job: shop, consumer: points }
             exp_annotations:
               summary: "shop: consumer points is making no progress"
-              runbook: docs/operations/monitoring.md#consumerstuck
+              runbook: docs/operations/runbooks.md#consumerstuck
 
   - name: lost records alert at once, and a late partition after a while
     interval: 1m
@@ -215,7 +215,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop, consumer: points }
             exp_annotations:
               summary: "shop: consumer points is stuck or far behind in some partitions (1)"
-              runbook: docs/operations/monitoring.md#partitionlate
+              runbook: docs/operations/runbooks.md#partitionlate
       - { alertname: RecordsLost, eval_time: 9m, exp_alerts: [] }
       - alertname: RecordsLost
         eval_time: 11m
@@ -223,14 +223,14 @@ tests:
           - exp_labels: { severity: page, job: shop, consumer: points }
             exp_annotations:
               summary: "shop: records were deleted before consumer points read them"
-              runbook: docs/operations/monitoring.md#recordslost
+              runbook: docs/operations/runbooks.md#recordslost
       - alertname: RecordsLost
         eval_time: 45m
         exp_alerts:
           - exp_labels: { severity: page, job: shop, consumer: sms }
             exp_annotations:
               summary: "shop: records were deleted before consumer sms read them"
-              runbook: docs/operations/monitoring.md#recordslost
+              runbook: docs/operations/runbooks.md#recordslost
       - { alertname: RecordsLost, eval_time: 70m, exp_alerts: [] }
 
   - name: consumers that have exited alert while a relay of the service still runs
@@ -247,7 +247,7 @@ tests:
           - exp_labels: { severity: page, job: shop, consumer: points }
             exp_annotations:
               summary: "shop: consumer points is making no progress"
-              runbook: docs/operations/monitoring.md#consumerstuck
+              runbook: docs/operations/runbooks.md#consumerstuck
 
   - name: unroutable messages alert, even right after startup
     interval: 1m
@@ -262,7 +262,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop, destination: main }
             exp_annotations:
               summary: "shop: the broker has no queue bound for some messages to destination main"
-              runbook: docs/operations/monitoring.md#unroutable
+              runbook: docs/operations/runbooks.md#unroutable
       - { alertname: Unroutable, eval_time: 35m, exp_alerts: [] }
 
   - name: dead letters and conflicts alert until they are resolved
@@ -274,23 +274,23 @@ tests:
       - { series: 'consign_inbox_open{job="shop",instance="a",consumer="points",kind="conflict"}', values: "0 3x20 0x10" }
       - { series: 'consign_inbox_open{job="shop",instance="a",consumer="points",kind="parked"}', values: "7x31" }
     alert_rule_test:
-      - { alertname: ForPeople, eval_time: 5m, exp_alerts: [] }
-      - alertname: ForPeople
+      - { alertname: OperatorActionNeeded, eval_time: 5m, exp_alerts: [] }
+      - alertname: OperatorActionNeeded
         eval_time: 10m
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop, outbox: outbox }
             exp_annotations:
               summary: "shop: dead events in outbox outbox (2)"
-              runbook: docs/operations/monitoring.md#forpeople
+              runbook: docs/operations/runbooks.md#operatoractionneeded
           - exp_labels: { severity: ticket, job: shop, consumer: points, kind: dead }
             exp_annotations:
               summary: "shop: dead letters of consumer points (1)"
-              runbook: docs/operations/monitoring.md#forpeople
+              runbook: docs/operations/runbooks.md#operatoractionneeded
           - exp_labels: { severity: ticket, job: shop, consumer: points, kind: conflict }
             exp_annotations:
               summary: "shop: unresolved conflicts of consumer points (3)"
-              runbook: docs/operations/monitoring.md#forpeople
-      - { alertname: ForPeople, eval_time: 25m, exp_alerts: [] }
+              runbook: docs/operations/runbooks.md#operatoractionneeded
+      - { alertname: OperatorActionNeeded, eval_time: 25m, exp_alerts: [] }
 
   - name: failing messages alert while no other message succeeds
     interval: 1m
@@ -300,14 +300,14 @@ tests:
       - { series: 'consign_inbox_open{job="shop",instance="a",consumer="sms",kind="parked"}', values: "4x60" }
       - { series: 'consign_deliveries_total{job="shop",instance="a",consumer="sms",result="applied"}', values: "0+1x60" }
     alert_rule_test:
-      - { alertname: Refused, eval_time: 29m, exp_alerts: [] }
-      - alertname: Refused
+      - { alertname: MessagesParked, eval_time: 29m, exp_alerts: [] }
+      - alertname: MessagesParked
         eval_time: 40m
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop, consumer: points }
             exp_annotations:
               summary: "shop: failed messages of consumer points are waiting for a retry, and no message succeeds (4)"
-              runbook: docs/operations/monitoring.md#refused
+              runbook: docs/operations/runbooks.md#messagesparked
 
   - name: losing more than one lease in a thousand alerts, and losing a single lease does not
     interval: 1m
@@ -317,14 +317,14 @@ tests:
       - { series: 'consign_settles_total{job="bank",instance="b",outbox="outbox",result="sent"}', values: "0+1000x60" }
       - { series: 'consign_settles_total{job="bank",instance="b",outbox="outbox",result="fenced"}', values: "0x20 1x40" }
     alert_rule_test:
-      - { alertname: Fenced, eval_time: 10m, exp_alerts: [] }
-      - alertname: Fenced
+      - { alertname: LeasesExceeded, eval_time: 10m, exp_alerts: [] }
+      - alertname: LeasesExceeded
         eval_time: 40m
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop, outbox: outbox }
             exp_annotations:
               summary: "shop: relays of outbox outbox exceed their leases, so events are published twice"
-              runbook: docs/operations/monitoring.md#fenced
+              runbook: docs/operations/runbooks.md#leasesexceeded
 
   - name: discrepancies raise one alert for all processes, until a run finds none
     interval: 1m
@@ -339,7 +339,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop, check: points, kind: missing }
             exp_annotations:
               summary: "shop: check points found keys that are missing (3)"
-              runbook: docs/operations/monitoring.md#discrepancies
+              runbook: docs/operations/runbooks.md#discrepancies
       - { alertname: Discrepancies, eval_time: 15m, exp_alerts: [] }
 
   - name: a scheduled check that never finishes alerts, and finished or unscheduled checks do not
@@ -358,7 +358,7 @@ tests:
           - exp_labels: { severity: ticket, job: shop, check: points }
             exp_annotations:
               summary: "shop: check points is not finishing, so lost events would go unnoticed"
-              runbook: docs/operations/monitoring.md#reconcilelate
+              runbook: docs/operations/runbooks.md#reconcilelate
 
   - name: a call that was executed twice alerts, and an in-doubt call does not count as one
     interval: 1m
@@ -366,14 +366,14 @@ tests:
       - { series: 'consign_effects_open{job="shop",destination="refunds",kind="doubled"}', values: "0 0 1 1" }
       - { series: 'consign_effects_open{job="shop",destination="sms",kind="doubtful"}', values: "5x3" }
     alert_rule_test:
-      - { alertname: EffectDoubled, eval_time: 1m, exp_alerts: [] }
-      - alertname: EffectDoubled
+      - { alertname: HttpCallDuplicated, eval_time: 1m, exp_alerts: [] }
+      - alertname: HttpCallDuplicated
         eval_time: 3m
         exp_alerts:
           - exp_labels: { severity: page, job: shop, destination: refunds }
             exp_annotations:
               summary: "shop: refunds executed HTTP calls twice (1)"
-              runbook: docs/operations/monitoring.md#effectdoubled
+              runbook: docs/operations/runbooks.md#httpcallduplicated
 
   - name: a provider that keeps failing alerts, and so do its in-doubt calls unless they are resolved soon
     interval: 1m
@@ -382,22 +382,22 @@ tests:
       - { series: 'consign_effects_open{job="shop",outbox="outbox",destination="refunds",kind="doubtful"}', values: "3x20 0x10" }
       - { series: 'consign_effects_open{job="shop",outbox="outbox",destination="sms",kind="doubtful"}', values: "1x9 0 1x9 0x10" }
     alert_rule_test:
-      - alertname: DestinationClosed
+      - alertname: DestinationUnavailable
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: page, job: shop, destination: refunds }
             exp_annotations:
               summary: "shop: the broker or HTTP provider of destination refunds is unreachable, blocked or keeps failing"
-              runbook: docs/operations/monitoring.md#destinationclosed
-      - { alertname: EffectsInDoubt, eval_time: 14m, exp_alerts: [] }
-      - alertname: EffectsInDoubt
+              runbook: docs/operations/runbooks.md#destinationunavailable
+      - { alertname: HttpCallsInDoubt, eval_time: 14m, exp_alerts: [] }
+      - alertname: HttpCallsInDoubt
         eval_time: 18m
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop, outbox: outbox, destination: refunds }
             exp_annotations:
               summary: "shop: the outcome of calls to provider refunds is unknown (3)"
-              runbook: docs/operations/monitoring.md#effectsindoubt
-      - { alertname: EffectsInDoubt, eval_time: 22m, exp_alerts: [] }
+              runbook: docs/operations/runbooks.md#httpcallsindoubt
+      - { alertname: HttpCallsInDoubt, eval_time: 22m, exp_alerts: [] }
 
   - name: a single event that keeps failing or has no route alerts, unless another process has its route
     interval: 1m
@@ -413,14 +413,14 @@ tests:
           - exp_labels: { severity: ticket, job: shop, outbox: outbox, destination: refunds }
             exp_annotations:
               summary: "shop: events of outbox outbox fail at destination refunds (1)"
-              runbook: docs/operations/monitoring.md#eventsfailing
+              runbook: docs/operations/runbooks.md#eventsfailing
       - alertname: EventsWithoutRoute
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: ticket, job: shop, outbox: outbox }
             exp_annotations:
               summary: "shop: no route matches some events of outbox outbox (1)"
-              runbook: docs/operations/monitoring.md#eventswithoutroute
+              runbook: docs/operations/runbooks.md#eventswithoutroute
       - { alertname: EventsFailing, eval_time: 12m, exp_alerts: [] }
       - { alertname: EventsWithoutRoute, eval_time: 12m, exp_alerts: [] }
 
@@ -441,4 +441,4 @@ tests:
           - exp_labels: { severity: ticket, job: shop, consumer: points }
             exp_annotations:
               summary: "shop: points has been paused for more than an hour"
-              runbook: docs/operations/monitoring.md#stillpaused
+              runbook: docs/operations/runbooks.md#stillpaused

@@ -1,4 +1,5 @@
-# Alerts for Prometheus 2.42 or newer. docs/operations/monitoring.md has the runbooks and explains how to load this file.
+# Alerts for Prometheus 2.42 or newer. docs/operations/monitoring.md explains how to load this file, and
+# docs/operations/runbooks.md has the runbooks, in the same order.
 #
 # Rules group by `job`, because two services may use the same outbox or consumer name. A stopped process exports
 # no metrics, so the rules expect every series that a service exported within the last day.
@@ -6,27 +7,33 @@
 groups:
   - name: consign
     rules:
+      - alert: ProcessDown
+        expr: |
+          count by (job) (last_over_time(consign_build_info[1d])) unless on (job) consign_build_info
+          or on () absent(consign_build_info)
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ or $labels.job `consign` }}: Prometheus cannot scrape any process"
+          runbook: docs/operations/runbooks.md#processdown
+
+      - alert: DatabaseUnavailable
+        expr: min by (job, store) (consign_store_up) == 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.job }}: the database {{ $labels.store }} is unavailable"
+          runbook: docs/operations/runbooks.md#databaseunavailable
+
       - alert: EventsLate
         expr: max by (job, outbox) (consign_outbox_oldest_pending_seconds) > 60
         for: 5m
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.job }}: an event in outbox {{ $labels.outbox }} has waited for {{ $value | humanizeDuration }}"
-          runbook: docs/operations/monitoring.md#eventslate
+          runbook: docs/operations/runbooks.md#eventslate
 
-      # Rows of an append-only table have no age, so EventsLate does not see them.
-      - alert: AppendOnlyRows
-        expr: |
-          max by (job, outbox, state) (
-            consign_append_only_rows{state!="waiting"} > 0 or consign_append_only_rows{state="waiting"} > 10000
-          )
-        for: 5m
-        labels: { severity: page }
-        annotations:
-          summary: "{{ $labels.job }}: the append-only table of outbox {{ $labels.outbox }} has rows in the state {{ $labels.state }}"
-          runbook: docs/operations/monitoring.md#appendonlyrows
-
-      # A relay also stops claiming while all destinations are down, which DestinationClosed reports. The second
+      # A relay also stops claiming while all destinations are down, which DestinationUnavailable reports. The second
       # half covers an outbox whose relays have all exited while other processes of the service still run.
       - alert: NoRelay
         expr: |
@@ -44,33 +51,61 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.job }}: no relay is claiming events from outbox {{ $labels.outbox }}"
-          runbook: docs/operations/monitoring.md#norelay
+          runbook: docs/operations/runbooks.md#norelay
 
-      - alert: Silent
-        expr: |
-          count by (job) (last_over_time(consign_build_info[1d])) unless on (job) consign_build_info
-          or on () absent(consign_build_info)
-        for: 5m
-        labels: { severity: page }
-        annotations:
-          summary: "{{ or $labels.job `consign` }}: Prometheus cannot scrape any process"
-          runbook: docs/operations/monitoring.md#silent
-
-      - alert: StoreAway
-        expr: min by (job, store) (consign_store_up) == 0
-        for: 2m
-        labels: { severity: page }
-        annotations:
-          summary: "{{ $labels.job }}: the database {{ $labels.store }} is unavailable"
-          runbook: docs/operations/monitoring.md#storeaway
-
-      - alert: DestinationClosed
+      - alert: DestinationUnavailable
         expr: min by (job, destination) (consign_destination_accepting) == 0
         for: 5m
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.job }}: the broker or HTTP provider of destination {{ $labels.destination }} is unreachable, blocked or keeps failing"
-          runbook: docs/operations/monitoring.md#destinationclosed
+          runbook: docs/operations/runbooks.md#destinationunavailable
+
+      - alert: Unroutable
+        expr: sum by (job, destination) (increase(consign_publishes_total{outcome="unroutable"}[10m])) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.job }}: the broker has no queue bound for some messages to destination {{ $labels.destination }}"
+          runbook: docs/operations/runbooks.md#unroutable
+
+      # Fires for any error, and for a single failing event, which may be too few to open a circuit breaker.
+      - alert: EventsFailing
+        expr: max by (job, outbox, destination) (consign_outbox_failing_events) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.job }}: events of outbox {{ $labels.outbox }} fail at destination {{ $labels.destination }} ({{ $value }})"
+          runbook: docs/operations/runbooks.md#eventsfailing
+
+      # Uses `min`, because during a deployment an event is not stuck as long as one process has a route for it.
+      - alert: EventsWithoutRoute
+        expr: min by (job, outbox) (consign_outbox_unrouted_events) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.job }}: no route matches some events of outbox {{ $labels.outbox }} ({{ $value }})"
+          runbook: docs/operations/runbooks.md#eventswithoutroute
+
+      # Rows of an append-only table have no age, so EventsLate does not see them.
+      - alert: AppendOnlyRows
+        expr: |
+          max by (job, outbox, state) (
+            consign_append_only_rows{state!="waiting"} > 0 or consign_append_only_rows{state="waiting"} > 10000
+          )
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.job }}: the append-only table of outbox {{ $labels.outbox }} has rows in the state {{ $labels.state }}"
+          runbook: docs/operations/runbooks.md#appendonlyrows
+
+      - alert: StillPaused
+        expr: |
+          max by (job, destination) (consign_destination_paused_seconds) > 3600
+          or max by (job, consumer) (consign_consumer_paused_seconds) > 3600
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.job }}: {{ or $labels.destination $labels.consumer }} has been paused for more than an hour"
+          runbook: docs/operations/runbooks.md#stillpaused
 
       # As in NoRelay, the second half covers consumers whose processes have all exited.
       - alert: ConsumerStuck
@@ -89,7 +124,31 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.job }}: consumer {{ $labels.consumer }} is making no progress"
-          runbook: docs/operations/monitoring.md#consumerstuck
+          runbook: docs/operations/runbooks.md#consumerstuck
+
+      # A failing message is dead-lettered only after another one succeeds, and a quiet service may have no other.
+      - alert: MessagesParked
+        expr: |
+          max by (job, consumer) (consign_inbox_open{kind="parked"}) > 0
+          unless on (job, consumer) sum by (job, consumer) (rate(consign_deliveries_total{result="applied"}[10m])) > 0
+        for: 30m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.job }}: failed messages of consumer {{ $labels.consumer }} are waiting for a retry, and no message succeeds ({{ $value }})"
+          runbook: docs/operations/runbooks.md#messagesparked
+
+      - alert: OperatorActionNeeded
+        expr: |
+          max by (job, outbox) (consign_outbox_events{status="dead"}) > 0
+          or max by (job, consumer, kind) (consign_inbox_open{kind=~"dead|conflict"}) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: >-
+            {{ $labels.job }}: {{ if $labels.outbox }}dead events in outbox {{ $labels.outbox }}
+            {{- else if eq $labels.kind "dead" }}dead letters of consumer {{ $labels.consumer }}
+            {{- else }}unresolved conflicts of consumer {{ $labels.consumer }}{{ end }} ({{ $value }})
+          runbook: docs/operations/runbooks.md#operatoractionneeded
 
       - alert: PartitionLate
         expr: max by (job, consumer) (consign_queue_partitions{state="late"}) > 0
@@ -97,7 +156,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.job }}: consumer {{ $labels.consumer }} is stuck or far behind in some partitions ({{ $value }})"
-          runbook: docs/operations/monitoring.md#partitionlate
+          runbook: docs/operations/runbooks.md#partitionlate
 
       # A consumer that continues after a loss only counts it, often before the first scrape.
       - alert: RecordsLost
@@ -110,58 +169,9 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.job }}: records were deleted before consumer {{ $labels.consumer }} read them"
-          runbook: docs/operations/monitoring.md#recordslost
+          runbook: docs/operations/runbooks.md#recordslost
 
-      - alert: Unroutable
-        expr: sum by (job, destination) (increase(consign_publishes_total{outcome="unroutable"}[10m])) > 0
-        labels: { severity: ticket }
-        annotations:
-          summary: "{{ $labels.job }}: the broker has no queue bound for some messages to destination {{ $labels.destination }}"
-          runbook: docs/operations/monitoring.md#unroutable
-
-      # Fires for any error, and for a single failing event, which may be too few to open a circuit breaker.
-      - alert: EventsFailing
-        expr: max by (job, outbox, destination) (consign_outbox_failing_events) > 0
-        for: 5m
-        labels: { severity: ticket }
-        annotations:
-          summary: "{{ $labels.job }}: events of outbox {{ $labels.outbox }} fail at destination {{ $labels.destination }} ({{ $value }})"
-          runbook: docs/operations/monitoring.md#eventsfailing
-
-      # Uses `min`, because during a deployment an event is not stuck as long as one process has a route for it.
-      - alert: EventsWithoutRoute
-        expr: min by (job, outbox) (consign_outbox_unrouted_events) > 0
-        for: 5m
-        labels: { severity: ticket }
-        annotations:
-          summary: "{{ $labels.job }}: no route matches some events of outbox {{ $labels.outbox }} ({{ $value }})"
-          runbook: docs/operations/monitoring.md#eventswithoutroute
-
-      - alert: ForPeople
-        expr: |
-          max by (job, outbox) (consign_outbox_events{status="dead"}) > 0
-          or max by (job, consumer, kind) (consign_inbox_open{kind=~"dead|conflict"}) > 0
-        for: 5m
-        labels: { severity: ticket }
-        annotations:
-          summary: >-
-            {{ $labels.job }}: {{ if $labels.outbox }}dead events in outbox {{ $labels.outbox }}
-            {{- else if eq $labels.kind "dead" }}dead letters of consumer {{ $labels.consumer }}
-            {{- else }}unresolved conflicts of consumer {{ $labels.consumer }}{{ end }} ({{ $value }})
-          runbook: docs/operations/monitoring.md#forpeople
-
-      # A failing message is dead-lettered only after another one succeeds, and a quiet service may have no other.
-      - alert: Refused
-        expr: |
-          max by (job, consumer) (consign_inbox_open{kind="parked"}) > 0
-          unless on (job, consumer) sum by (job, consumer) (rate(consign_deliveries_total{result="applied"}[10m])) > 0
-        for: 30m
-        labels: { severity: ticket }
-        annotations:
-          summary: "{{ $labels.job }}: failed messages of consumer {{ $labels.consumer }} are waiting for a retry, and no message succeeds ({{ $value }})"
-          runbook: docs/operations/monitoring.md#refused
-
-      - alert: Fenced
+      - alert: LeasesExceeded
         expr: |
           sum by (job, outbox) (rate(consign_settles_total{result="fenced"}[15m]))
             > 0.001 * sum by (job, outbox) (rate(consign_settles_total[15m]))
@@ -169,14 +179,30 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.job }}: relays of outbox {{ $labels.outbox }} exceed their leases, so events are published twice"
-          runbook: docs/operations/monitoring.md#fenced
+          runbook: docs/operations/runbooks.md#leasesexceeded
+
+      - alert: HttpCallDuplicated
+        expr: max by (job, destination) (consign_effects_open{kind="doubled"}) > 0
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.destination }} executed HTTP calls twice ({{ $value }})"
+          runbook: docs/operations/runbooks.md#httpcallduplicated
+
+      # A retry or a lookup resolves most in-doubt calls within minutes.
+      - alert: HttpCallsInDoubt
+        expr: max by (job, outbox, destination) (consign_effects_open{kind="doubtful"}) > 0
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.job }}: the outcome of calls to provider {{ $labels.destination }} is unknown ({{ $value }})"
+          runbook: docs/operations/runbooks.md#httpcallsindoubt
 
       - alert: Discrepancies
         expr: max by (job, check, kind) (consign_reconcile_discrepancies) > 0
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.job }}: check {{ $labels.check }} found keys that are {{ $labels.kind }} ({{ $value }})"
-          runbook: docs/operations/monitoring.md#discrepancies
+          runbook: docs/operations/runbooks.md#discrepancies
 
       # The hour allows for the first run, before which the check has never finished.
       - alert: ReconcileLate
@@ -187,29 +213,4 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.job }}: check {{ $labels.check }} is not finishing, so lost events would go unnoticed"
-          runbook: docs/operations/monitoring.md#reconcilelate
-
-      - alert: EffectDoubled
-        expr: max by (job, destination) (consign_effects_open{kind="doubled"}) > 0
-        labels: { severity: page }
-        annotations:
-          summary: "{{ $labels.job }}: {{ $labels.destination }} executed HTTP calls twice ({{ $value }})"
-          runbook: docs/operations/monitoring.md#effectdoubled
-
-      # A retry or a lookup resolves most in-doubt calls within minutes.
-      - alert: EffectsInDoubt
-        expr: max by (job, outbox, destination) (consign_effects_open{kind="doubtful"}) > 0
-        for: 15m
-        labels: { severity: ticket }
-        annotations:
-          summary: "{{ $labels.job }}: the outcome of calls to provider {{ $labels.destination }} is unknown ({{ $value }})"
-          runbook: docs/operations/monitoring.md#effectsindoubt
-
-      - alert: StillPaused
-        expr: |
-          max by (job, destination) (consign_destination_paused_seconds) > 3600
-          or max by (job, consumer) (consign_consumer_paused_seconds) > 3600
-        labels: { severity: ticket }
-        annotations:
-          summary: "{{ $labels.job }}: {{ or $labels.destination $labels.consumer }} has been paused for more than an hour"
-          runbook: docs/operations/monitoring.md#stillpaused
+          runbook: docs/operations/runbooks.md#reconcilelate

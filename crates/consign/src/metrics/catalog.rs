@@ -1,4 +1,4 @@
-//! The names and help texts of all metrics. `docs/operations/monitoring.md` also lists their labels.
+//! The names and help texts of all metrics. `docs/reference/metrics.md` also lists their labels.
 
 use super::Metric;
 
@@ -54,7 +54,7 @@ mod tests {
 
     #[test]
     fn the_page_explains_every_metric_and_no_other() {
-        let page = include_str!("../../../../docs/operations/monitoring.md");
+        let page = include_str!("../../../../docs/reference/metrics.md");
         let rows = page.lines().filter_map(|line| line.strip_prefix("| `consign_")?.split('`').next());
 
         let mut documented: Vec<String> = rows.map(|name| format!("consign_{name}")).collect();
@@ -84,14 +84,13 @@ mod tests {
 
     #[test]
     fn every_alert_names_its_own_heading_of_the_page() {
-        let page = include_str!("../../../../docs/operations/monitoring.md");
-        let (_, runbooks) = page.split_once("\n## Alert runbooks\n").expect("the page has the section");
-        let headings: Vec<&str> = runbooks.lines().filter_map(|line| line.strip_prefix("### ")).collect();
+        let page = include_str!("../../../../docs/operations/runbooks.md");
+        let headings: Vec<&str> = page.lines().filter_map(|line| line.strip_prefix("### ")).collect();
         let rules = include_str!("../../../../monitoring/alerts.yml").split("- alert: ").skip(1);
         let alerts: Vec<&str> = rules
             .map(|rule| {
                 let name = rule.lines().next().unwrap_or_default();
-                let runbook = format!("runbook: docs/operations/monitoring.md#{}\n", name.to_lowercase());
+                let runbook = format!("runbook: docs/operations/runbooks.md#{}\n", name.to_lowercase());
                 assert!(rule.contains(&runbook), "{name} has no {runbook}");
                 name
             })
