@@ -37,7 +37,7 @@ pub fn judge(transaction: &TransactionConfig, standing: Result<Standing, StoreEr
                  delivered them"
             ),
             "check whether the consumers applied these messages and resolve each one as described in \
-             docs/guides/rocketmq.md",
+             docs/reference/rocketmq-transactions.md",
         )
     } else if oldest >= LATE {
         Finding::warning(
