@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::effect::Attempt;
+use consign_core::failure::FailureReason;
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, Proof, UnknownReason};
 use consign_core::ports::{Destination, PublishMode, Readiness};
@@ -60,10 +61,7 @@ impl Destination for Effects {
     async fn publish(&self, _: PublishMode, Publish { event, route, deadline }: Publish) -> Outcome {
         let (options, deadline) = (self.provider.options(), self.clock.instant(deadline));
         let Ok(_turn) = timeout(options.limits.deadline / 3, self.provider.turn()).await else {
-            return Outcome::Refused {
-                reason: "other outboxes use all of its concurrency".into(),
-                retry_after: None,
-            };
+            return Outcome::Refused { reason: FailureReason::ConcurrencyUsed.into(), retry_after: None };
         };
         let token = u128::from_be_bytes(SystemDraw.bits());
         let attempt = Attempt { event, destination: route.destination, terms: options.terms(), token };

@@ -9,7 +9,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::outcome::{Outcome, UnknownReason, answer_reason, without_body};
+use consign_core::failure::FailureReason;
+use consign_core::outcome::{Outcome, UnknownReason, without_body};
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, Input, Relay, Report};
 use consign_failpoint as failpoint;
@@ -358,8 +359,8 @@ where
 
 /// Suggests new credentials only for an open circuit: a firewall can return these statuses for single events.
 fn circuit_advice(why: &str) -> &'static str {
-    if [401, 403, 407].iter().any(|status| why == answer_reason(*status, "", &[])) {
-        "; if no event succeeds, correct `auth` or `auth_file` and send SIGHUP"
+    if matches!(FailureReason::parse(why).http_status(), Some(401 | 403 | 407)) {
+        "; if no event succeeds, correct `auth_file`, or correct `auth` and send SIGHUP"
     } else {
         ""
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::event::{Event, EventId};
+use crate::failure::FailureReason;
 use crate::outcome::Proof;
 use crate::route::Route;
 use crate::safeguard::{Safeguard, stands};
@@ -273,7 +274,7 @@ impl Pending {
         const LEAST_WAIT: Duration = Duration::from_millis(500);
         let latest = self.lease.ends.minus(limits.margin);
         if now.plus(LEAST_WAIT.min(limits.deadline)) > latest && stands(Safeguard::LeaseBudget) {
-            return Err(self.release(Duration::ZERO, "too little of the lease was left to publish"));
+            return Err(self.release(Duration::ZERO, &FailureReason::LeaseTooShort.to_string()));
         }
         let timeout = now.plus(limits.deadline);
         let deadline = if stands(Safeguard::DeadlineInLease) { timeout.min(latest) } else { timeout };

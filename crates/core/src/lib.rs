@@ -20,8 +20,8 @@
 //! - Related patterns: [`effect`] (HTTP calls), [`once`] (idempotent APIs), [`transaction`] (RocketMQ
 //!   transactions).
 //! - Adapters implement the traits in [`ports`].
-//! - Support: [`json`] and [`value`] (exact payload values), [`time`], [`finding`], [`safeguard`] (mutation
-//!   tests).
+//! - Support: [`json`] and [`value`] (exact payload values), [`time`], [`failure`] (typed reasons), [`finding`],
+//!   [`problem`], [`safeguard`] (mutation tests).
 
 #![warn(missing_docs)]
 
@@ -31,6 +31,7 @@ pub mod declared;
 pub mod delivery;
 pub mod effect;
 pub mod event;
+pub mod failure;
 pub mod filter;
 pub mod finding;
 pub mod guard;

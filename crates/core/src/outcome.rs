@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::answer::Ending;
+use crate::failure::FailureReason;
 
 // Earlier names, kept so that existing programs compile.
 #[doc(hidden)]
@@ -118,17 +119,18 @@ impl fmt::Display for UnknownReason {
             Self::ConnectionLost(reason) => write!(formatter, "connection lost: {reason}"),
             Self::ChannelClosed(reason) => write!(formatter, "channel closed: {reason}"),
             Self::Inconclusive(answer) => write!(formatter, "inconclusive response: {answer}"),
-            Self::Answered { status, retry_after: None } => write!(formatter, "{ANSWERED}{status}"),
+            Self::Answered { status, retry_after: None } => {
+                FailureReason::Answered(&status.to_string()).fmt(formatter)
+            }
             Self::Answered { status, retry_after: Some(_) } => {
-                write!(formatter, "{ANSWERED}{status} with Retry-After")
+                FailureReason::Answered(&format!("{status} with Retry-After")).fmt(formatter)
             }
             Self::Abandoned => formatter.write_str("abandoned while waiting for the outcome"),
         }
     }
 }
 
-/// The prefix of every reason that quotes a provider's answer, and the separator before the body.
-const ANSWERED: &str = "the provider answered ";
+/// Separates a provider's status from its body.
 const BEFORE_BODY: &str = ", body: ";
 /// Maximum characters of a response body in a reason, and maximum bytes scanned for them.
 const BODY_CHARS_MAX: usize = 120;
@@ -160,11 +162,12 @@ pub fn answer_reason(status: u16, remark: &str, body: &[u8]) -> String {
     let line = masked.split_whitespace().collect::<Vec<_>>().join(" ");
     // The attempt log uses this text to find publishes that may have arrived.
     let line = line.replace("unknown: ", "unknown ");
-    match line.char_indices().nth(BODY_CHARS_MAX) {
-        _ if line.is_empty() => format!("{ANSWERED}{status}{remark}"),
-        Some((end, _)) => format!("{ANSWERED}{status}{remark}{BEFORE_BODY}{}...", &line[..end]),
-        None => format!("{ANSWERED}{status}{remark}{BEFORE_BODY}{line}"),
-    }
+    let answer = match line.char_indices().nth(BODY_CHARS_MAX) {
+        _ if line.is_empty() => format!("{status}{remark}"),
+        Some((end, _)) => format!("{status}{remark}{BEFORE_BODY}{}...", &line[..end]),
+        None => format!("{status}{remark}{BEFORE_BODY}{line}"),
+    };
+    FailureReason::Answered(&answer).into()
 }
 
 /// Strips the response body that [`answer_reason`] appended, because logs must not contain bodies.
@@ -172,23 +175,10 @@ pub fn without_body(reason: &str) -> &str {
     reason.split_once(BEFORE_BODY).map_or(reason, |(before, _)| before)
 }
 
-/// Returns true if the reason comes from [`answer_reason`], so the request reached the provider.
-pub(crate) fn is_answer(reason: &str) -> bool {
-    reason.starts_with(ANSWERED)
-}
-
-/// The prefix of every reason from [`partition_reason`].
-const PARTITION_UNAVAILABLE: &str = "a partition is unavailable: ";
-
 /// Marks the reason of an [`Outcome::Refused`] or [`UnknownReason::Inconclusive`] as the failure of one partition
 /// of the destination. The relay counts no attempt, and keeps publishing to the other partitions.
 pub fn partition_reason(cause: &str) -> String {
-    format!("{PARTITION_UNAVAILABLE}{cause}")
-}
-
-/// Returns true if the reason comes from [`partition_reason`].
-pub(crate) fn is_partition_failure(reason: &str) -> bool {
-    reason.starts_with(PARTITION_UNAVAILABLE)
+    FailureReason::PartitionUnavailable(cause).into()
 }
 
 /// Identifies a broker channel. A reopened channel gets a new id, so its delivery tags stay distinct.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::failure::FailureReason;
 use crate::safeguard::{Safeguard, stands};
 use crate::time::Draw;
 
@@ -75,5 +76,5 @@ impl RetryPolicy {
 
 /// Formats the `last_error` of a row that has used up its retries.
 pub(crate) fn exhausted_reason(attempts: u32, why: &str) -> String {
-    format!("given up after {attempts} attempt{}: {why}", if attempts == 1 { "" } else { "s" })
+    FailureReason::Exhausted { attempts, last: why }.into()
 }

@@ -2,6 +2,7 @@
 
 use consign_config::parts::Store;
 use consign_config::{Config, Reads, parts, topology};
+use consign_core::failure::FailureReason;
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use consign_store::diagnostic::counted;
@@ -78,6 +79,8 @@ fn of_events(config: &Config, outbox: &str, group: &Group, truncated: bool) -> F
     };
     let text = describe(group, "event", truncated);
     let graded = if group.age >= GRACE { Finding::error } else { Finding::warning };
+    let is_unroutable =
+        matches!(FailureReason::parse(&group.error).root_cause(), FailureReason::Unroutable(_));
     let has_topics = config
         .destinations
         .iter()
@@ -90,7 +93,7 @@ fn of_events(config: &Config, outbox: &str, group: &Group, truncated: bool) -> F
             "add the route or the destination to the config of the relays, then send them SIGHUP for a route or restart \
              them for a destination; the events wait until then",
         ),
-        Cause::Failed | Cause::Held if group.error.contains("unroutable") => graded(
+        Cause::Failed | Cause::Held if is_unroutable => graded(
             "events-failing",
             subject,
             text,

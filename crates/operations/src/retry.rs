@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use anyhow::{Context, bail};
 use consign_config::Config;
 use consign_core::event::EventId;
-use consign_core::relay::PAUSE_PREFIX;
+use consign_core::failure::FailureReason;
 use consign_store::criteria::Criteria;
 use consign_store::record::Audit;
 use consign_store::{Outbox, Scan};
@@ -41,7 +41,11 @@ pub async fn check(outbox: &Outbox, id: &EventId) -> anyhow::Result<()> {
     let traced =
         outbox.trace(id).await?.context("there is no such event: check the id with `consign trace`")?;
     match traced.status.as_str() {
-        "NEW" if traced.last_error.is_some_and(|error| error.starts_with(PAUSE_PREFIX)) => {
+        "NEW"
+            if traced
+                .last_error
+                .is_some_and(|error| matches!(FailureReason::parse(&error), FailureReason::Paused(_))) =>
+        {
             bail!("the event waits for its paused destination: run `consign resume`")
         }
         "NEW" => bail!("the event is already due, or its producer has scheduled it for later"),

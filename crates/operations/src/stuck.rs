@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consign_config::Config;
+use consign_core::failure::FailureReason;
 use consign_core::ports::{ParkReason, StoreError};
-use consign_core::relay::{PAUSE_PREFIX, pause_reason};
+use consign_core::relay::pause_reason;
 use consign_core::route::{DestinationName, NoRoute};
 use consign_store::pause::Pausable;
 use consign_store::status::{Due, ParkedMessage, WaitingEvent, WaitingEvents};
@@ -23,15 +24,6 @@ pub const GROUPS_SHOWN: usize = 20;
 pub const GRACE: Duration = Duration::from_secs(30);
 /// A relay postpones an event by an hour at most, which is its cap on `Retry-After`.
 const POSTPONED_MAX: Duration = Duration::from_hours(1);
-/// Prefixes of the reasons that a relay stores when it postpones an event that did not fail.
-const NO_FAILURES: [&str; 6] = [
-    PAUSE_PREFIX,
-    "an earlier event of its aggregate",
-    "the destination is slow",
-    "one suspect at a time",
-    "other outboxes use all of its concurrency",
-    "too little of the lease was left",
-];
 const NO_ERROR_COLUMN: &str = "the table has no column last_error";
 
 /// Why the members of a group wait.
@@ -189,7 +181,7 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
         (Err(no_route), error) if config.produces() || error.is_none() && overdue.is_some() => {
             (Cause::NoRoute, no_route.to_string())
         }
-        (_, Some(error)) if NO_FAILURES.iter().any(|reason| error.starts_with(reason)) => {
+        (_, Some(error)) if FailureReason::parse(&error).is_postponement() => {
             (age >= GRACE).then_some((Cause::Queued, error))?
         }
         (_, Some(error)) => (Cause::Failed, error),

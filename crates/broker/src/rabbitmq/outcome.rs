@@ -1,6 +1,7 @@
 //! Converts the AMQP client's verdict on a publish to an [`Outcome`].
 
 use consign_amqp::{ChannelError, ChannelId, CloseReason, ClosedBy, NotSent, Verdict};
+use consign_core::failure::FailureReason;
 use consign_core::outcome::{
     ChannelId as CoreChannelId, DeliveryTag, Outcome, Proof, UnknownReason, partition_reason,
 };
@@ -74,7 +75,7 @@ fn closed(code: u16, text: String, sharing: InFlight) -> Outcome {
 
 /// Returns whether the topic permissions have denied the message's routing key.
 pub(super) fn is_denied_key(outcome: &Outcome) -> bool {
-    matches!(outcome, Outcome::Refused { reason, .. } if reason.starts_with(&partition_reason("")))
+    matches!(outcome, Outcome::Refused { reason, .. } if matches!(FailureReason::parse(reason), FailureReason::PartitionUnavailable(_)))
 }
 
 fn mentions_resources(text: &str) -> bool {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use consign_core::failure::FailureReason;
 use consign_core::relay::{Order, pause_reason};
 use consign_core::route::DestinationName;
 use consign_core::settle::{SettleBatch, Transition};
@@ -77,6 +78,7 @@ async fn wake<B: Backend>(outbox: &Outbox<B>, paused: &[DestinationName], order:
 pub(super) fn is_late(batch: &SettleBatch, paused: &[DestinationName]) -> bool {
     batch.settlements.iter().any(|settlement| {
         matches!(settlement.to(), Transition::Release { why, .. }
-            if why.starts_with(consign_core::relay::PAUSE_PREFIX) && paused.iter().all(|name| pause_reason(name) != *why))
+            if matches!(FailureReason::parse(why), FailureReason::Paused(_))
+                && paused.iter().all(|name| pause_reason(name) != *why))
     })
 }

@@ -13,32 +13,22 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use crate::delivery::Message;
+use crate::failure::{History, ProbeTimer, Verdict};
 use crate::inbox::Processed;
 use crate::safeguard::{Safeguard, stands};
 use crate::time::Monotonic;
 
 /// The circuit opens after this many distinct keys fail in a row.
 const FAILURES_TO_OPEN: usize = 10;
-const PROBE_EVERY: Duration = Duration::from_secs(1);
 /// Maximum delay of a delivery that an open circuit holds back. Closing the circuit ends the delay early.
 const UNTRIED_MAX: Duration = Duration::from_mins(1);
 const LOG_EVERY: Duration = Duration::from_mins(1);
 /// Maximum number of failed deliveries tracked. Further ones are not dead-lettered until there is space.
 const REMEMBERED_MAX: usize = 100_000;
-/// A full table is cleared after this long, because other instances may have processed its deliveries.
-const CLEAR_AFTER: Duration = Duration::from_mins(10);
+/// A full history evicts the deliveries that first failed this long ago.
+const STALE_AFTER: Duration = Duration::from_mins(10);
 /// Maximum number of event types tracked separately. Further types share one record.
 const TYPES_MAX: usize = 1_000;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fault {
-    /// The message: another delivery was applied since its first failure, and no others are failing.
-    Own,
-    /// Not known yet: nothing was applied since the first failure, or others are failing too.
-    Unknown,
-    /// A systemic failure: the circuit is open.
-    Common,
-}
 
 /// Identifies a delivery across its attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,13 +44,12 @@ pub(super) struct Attribution {
     applied: u64,
     types: HashMap<String, Record>,
     /// For each failed delivery, the value of `applied` at its first failure.
-    failed: HashMap<u64, u64>,
+    failed: History<u64, u64>,
     /// For each delivery whose error looks like an outage, the sequence number of its first such failure. Set
     /// to 0 once a later delivery in the same batch is applied.
     outages: HashMap<u64, u64>,
     /// The last sequence number used in `outages`.
     outages_seen: u64,
-    emptied_at: Monotonic,
     /// When a circuit last closed, or else when this process started.
     steady_since: Monotonic,
     /// Whether any parked delivery is waiting for another delivery to succeed.
@@ -93,9 +82,8 @@ pub(super) struct Round {
 
 #[derive(Debug)]
 struct OpenCircuit {
-    since: Monotonic,
+    timer: ProbeTimer,
     reason: String,
-    probe_at: Monotonic,
     /// When to log the open circuit next; `None` before the first log line.
     log_at: Option<Monotonic>,
 }
@@ -136,10 +124,9 @@ impl Attribution {
         Self {
             applied: 0,
             types: HashMap::new(),
-            failed: HashMap::new(),
+            failed: History::new(REMEMBERED_MAX, STALE_AFTER),
             outages: HashMap::new(),
             outages_seen: 0,
-            emptied_at: now,
             steady_since: now,
             held: false,
         }
@@ -152,7 +139,7 @@ impl Attribution {
     /// Records a failure that looks like an outage. Returns true if a delivery of the same type was applied
     /// strictly after the first such failure: a concurrent success may have preceded a real outage.
     pub(super) fn outage_is_disproved(&mut self, id: DeliveryId<'_>, round: &mut Round) -> bool {
-        if !self.failed.contains_key(&id.name) {
+        if self.failed.get(&id.name).is_none() {
             return false;
         }
         round.outages.push((id.event_type.to_owned(), id.name));
@@ -189,27 +176,27 @@ impl Attribution {
     }
 
     /// Records a failure and returns its cause. `begun` is the applied count when the attempt started.
-    pub(super) fn failed(&mut self, id: DeliveryId<'_>, begun: u64, reason: &str, now: Monotonic) -> Fault {
+    pub(super) fn failed(&mut self, id: DeliveryId<'_>, begun: u64, reason: &str, now: Monotonic) -> Verdict {
         if !stands(Safeguard::OthersSucceed) {
-            return Fault::Own;
+            return Verdict::Poison;
         }
         let (known, applied) = (self.failed.get(&id.name).copied(), self.applied);
         let record = self.record(id.event_type);
         let alone = record.in_a_row.iter().all(|other| *other == id.name);
-        let fault = if let Some(circuit) = &mut record.circuit {
+        let verdict = if let Some(circuit) = &mut record.circuit {
             reason.clone_into(&mut circuit.reason);
-            Fault::Common
+            Verdict::Systemic
         } else if known.is_some_and(|first| first < record.applied) {
             // If other deliveries are failing too, a systemic failure may be starting.
-            if alone { Fault::Own } else { Fault::Unknown }
+            if alone { Verdict::Poison } else { Verdict::Undecided }
         } else {
             record.in_a_row.insert(id.name);
             if record.in_a_row.len() < FAILURES_TO_OPEN {
-                Fault::Unknown
+                Verdict::Undecided
             } else {
-                let (reason, probe_at) = (reason.to_owned(), now.plus(PROBE_EVERY));
-                record.circuit = Some(OpenCircuit { since: now, reason, probe_at, log_at: None });
-                Fault::Common
+                let timer = ProbeTimer::start(now, now);
+                record.circuit = Some(OpenCircuit { timer, reason: reason.to_owned(), log_at: None });
+                Verdict::Systemic
             }
         };
         if known.is_none() {
@@ -217,17 +204,12 @@ impl Attribution {
             // shared dependency may have broken since that success.
             self.remember(id.name, if alone { begun } else { applied }, now);
         }
-        fault
+        verdict
     }
 
     fn remember(&mut self, name: u64, first: u64, now: Monotonic) {
-        if self.failed.len() >= REMEMBERED_MAX && now.since(self.emptied_at) >= CLEAR_AFTER {
-            self.failed.clear();
-            self.outages.clear();
-            self.emptied_at = now;
-        }
-        if self.failed.len() < REMEMBERED_MAX {
-            self.failed.insert(name, first);
+        if self.failed.record(now, name, first) {
+            self.outages.retain(|name, _| self.failed.get(name).is_some());
         }
     }
 
@@ -267,8 +249,8 @@ impl Attribution {
             self.failed.clear();
             self.outages.clear();
         }
-        let OpenCircuit { since, reason, .. } = circuit;
-        Some(CircuitReport { event_type: id.event_type.to_owned(), reason, since })
+        let OpenCircuit { timer, reason, .. } = circuit;
+        Some(CircuitReport { event_type: id.event_type.to_owned(), reason, since: timer.open_since })
     }
 
     pub(super) fn forget(&mut self, name: u64) {
@@ -288,12 +270,12 @@ impl Attribution {
         let Some(record) = self.types.get_mut(event_type) else { return Admission::Tried };
         match &mut record.circuit {
             None => Admission::Tried,
-            Some(circuit) if circuit.probe_at <= now => {
-                circuit.probe_at = now.plus(PROBE_EVERY);
+            Some(circuit) if circuit.timer.is_due(now) => {
+                circuit.timer.postpone(now, ProbeTimer::INTERVAL_MIN);
                 Admission::Tried
             }
             Some(circuit) => {
-                let wait = now.since(circuit.since).clamp(PROBE_EVERY, UNTRIED_MAX);
+                let wait = circuit.timer.backoff(now, UNTRIED_MAX);
                 Admission::Waits(wait, circuit.reason.clone())
             }
         }
@@ -304,7 +286,7 @@ impl Attribution {
     pub(super) fn probe_at(&self) -> Option<Monotonic> {
         let any_open = self.types.values().filter_map(|record| record.circuit.as_ref());
         let works = self.types.values().any(|record| record.works && record.circuit.is_none());
-        any_open.map(|circuit| circuit.probe_at).min().filter(|_| !works)
+        any_open.map(|circuit| circuit.timer.due_at).min().filter(|_| !works)
     }
 
     /// Returns an open circuit that is due to be logged: once when it opens, then every minute.
@@ -316,7 +298,7 @@ impl Attribution {
             }
             circuit.log_at = Some(now.plus(LOG_EVERY));
             let (event_type, reason) = (event_type.clone(), circuit.reason.clone());
-            Some(CircuitReport { event_type, reason, since: circuit.since })
+            Some(CircuitReport { event_type, reason, since: circuit.timer.open_since })
         })
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::attribution::{DeliveryId, Fault};
+use super::attribution::DeliveryId;
 use super::failure::HELD_FOR;
 #[cfg(feature = "mutants")]
 use super::mutants;
@@ -11,6 +11,7 @@ use super::worker::{Report, RetryPlan, TRIES_IN_MEMORY, Worker};
 use super::{DeadLetters, News, Surroundings};
 use crate::delivery::{Delivery, Message, Receipt, is_record_header};
 use crate::event::{Aggregate, Event, EventId};
+use crate::failure::Verdict;
 use crate::filter::DuplicateFilter;
 use crate::inbox::{Failed, ProcessError};
 use crate::lease::Publish;
@@ -65,12 +66,12 @@ where
             return Some(failed);
         }
         let (reason, now) = (failed.error.to_string(), self.surroundings.now());
-        let fault = {
+        let verdict = {
             let mut attribution = self.attribution();
             let begun = attribution.applied();
             attribution.failed(DeliveryId::new(&failed.message, None), begun, &reason, now)
         };
-        if fault == Fault::Own {
+        if verdict == Verdict::Poison {
             return Some(failed);
         }
         self.attribution().hold();

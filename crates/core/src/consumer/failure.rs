@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use super::attribution::{Admission, CircuitReport, DeliveryId, Fault, Round, type_of};
+use super::attribution::{Admission, CircuitReport, DeliveryId, Round, type_of};
 use super::worker::{Report, RetryPlan, Worker};
 use super::{AnyReceipt, News, Surroundings};
 use crate::delivery::{Message, Receipt};
+use crate::failure::Verdict;
 use crate::filter::DuplicateFilter;
 use crate::guard::Step;
 use crate::inbox::{Cause, Committed, Failed, ProcessError, Processed, Unit};
@@ -98,37 +99,37 @@ where
             }
             return self.wait(failed, operation, self.for_step(attempt), report).await;
         }
-        let fault = self.fault(&mut failed, &operation.key, round);
+        let verdict = self.verdict(&mut failed, &operation.key, round);
         let last = attempt >= self.settings.attempts_max && stands(Safeguard::LastAttempt);
         // A database error does not count as an attempt: the delivery waits for a recovery, a migration or a
         // new release. The delay does not grow, because this same process may receive the delivery again.
         let refused = matches!(failed.error, ProcessError::Handler(_));
         let attempts = attempt - u32::from(!refused);
         let held = RetryPlan { reason: ParkReason::Held, attempts, delay: HELD_FOR, in_memory: !refused };
-        let wait = match fault {
-            Fault::Own if last && refused => {
+        let wait = match verdict {
+            Verdict::Poison if last && refused => {
                 return self.dead_letter_or_retry(failed, operation, report).await;
             }
             // Later messages wait behind this one and give no evidence, and the broker would drop it.
-            Fault::Unknown if last && refused && failed.stays_with_broker() => {
+            Verdict::Undecided if last && refused && failed.stays_with_broker() => {
                 return self.dead_letter_or_retry(failed, operation, report).await;
             }
-            Fault::Own | Fault::Unknown if !last && refused => self.for_next_try(attempt),
-            Fault::Own => held,
-            Fault::Unknown => {
+            Verdict::Poison | Verdict::Undecided if !last && refused => self.for_next_try(attempt),
+            Verdict::Poison => held,
+            Verdict::Undecided => {
                 self.attribution().hold();
                 held
             }
-            Fault::Common => RetryPlan { attempts: attempt - 1, in_memory: true, ..held },
+            Verdict::Systemic => RetryPlan { attempts: attempt - 1, in_memory: true, ..held },
         };
         self.wait(failed, operation, wait, report).await
     }
 
     /// Attributes a failure. A database error becomes a handler failure if the message provably causes it.
-    fn fault<R>(&self, failed: &mut Failed<R>, key: &str, round: &mut Round) -> Fault {
+    fn verdict<R>(&self, failed: &mut Failed<R>, key: &str, round: &mut Round) -> Verdict {
         let (id, now) = (DeliveryId::new(&failed.message, Some(key)), self.surroundings.now());
         let mut attribution = self.attribution();
-        let fault = attribution.failed(id, round.applied, &failed.error.to_string(), now);
+        let verdict = attribution.failed(id, round.applied, &failed.error.to_string(), now);
         let (
             Cause::Statement,
             ProcessError::Store(
@@ -136,16 +137,16 @@ where
             ),
         ) = (failed.cause, &failed.error)
         else {
-            return fault;
+            return verdict;
         };
         let disproved = attribution.outage_is_disproved(id, round);
-        if fault == Fault::Own && disproved || !stands(Safeguard::OutageNeedsLaterSuccess) {
+        if verdict == Verdict::Poison && disproved || !stands(Safeguard::OutageNeedsLaterSuccess) {
             failed.error = ProcessError::Handler(format!(
                 "the database rejects this message and accepts others: {text}"
             ));
-            return Fault::Own;
+            return Verdict::Poison;
         }
-        if fault == Fault::Own { Fault::Unknown } else { fault }
+        if verdict == Verdict::Poison { Verdict::Undecided } else { verdict }
     }
 
     pub(super) async fn dead_letter_or_retry<R: Receipt>(

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::failure::FailureReason;
 use crate::lease::{Claim, ClaimRequest};
 use crate::ports::{Claimed, StoreError};
 use crate::route::Route;
@@ -17,8 +18,6 @@ use super::{Command, Phase, Relay, Report};
 const NO_ROUTE_DELAY: Duration = Duration::from_secs(30);
 /// Delay of an unreadable row when the table or its mapping may be the cause.
 const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
-/// `consign status` matches the text before the colon, so do not change it.
-const ONE_SUSPECT: &str = "one suspect at a time: another suspected poison message is published first";
 
 impl<D: Draw> Relay<D> {
     pub(super) fn has_capacity(&self) -> bool {
@@ -134,7 +133,9 @@ impl<D: Draw> Relay<D> {
             }
             Ok(route) if !claim.suspect || !stands(Safeguard::SuspectAlone) => self.queue(now, claim, route),
             Ok(route) if self.alone.is_none() => self.alone = Some((claim, route)),
-            Ok(_) => self.push_settlement(now, claim.release(Duration::ZERO, ONE_SUSPECT)),
+            Ok(_) => {
+                self.push_settlement(now, claim.release(Duration::ZERO, FailureReason::AnotherSuspectFirst))
+            }
         }
     }
 
@@ -146,7 +147,7 @@ impl<D: Draw> Relay<D> {
         let destination = self.destination(&route.destination);
         if shared && destination.crowded(rows, bytes) {
             let delay = destination.return_delay(now, SURPLUS_DELAY);
-            self.push_settlement(now, claim.release(delay, "the destination is slow"));
+            self.push_settlement(now, claim.release(delay, FailureReason::DestinationSlow));
         } else {
             destination.queue(claim, route);
         }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use crate::failure::FailureReason;
 use crate::lease::{Claim, Pending, PublishId};
 use crate::ports::PublishMode;
 use crate::route::Route;
@@ -102,7 +103,8 @@ impl DestinationState {
     }
 
     pub(super) fn note_cause(&mut self, cause: &str) {
-        self.unavailable_reason = unsent_because(UNAVAILABLE, cause);
+        self.unavailable_reason =
+            FailureReason::DestinationUnavailable(&FailureReason::without_unknown(cause)).into();
     }
 
     /// Releases a row unpublished because of the destination. A row that has failed at a provider keeps its own error.
@@ -162,12 +164,6 @@ impl DestinationState {
         self.quarantined -= usize::from(publish.mode == PublishMode::Quarantine);
         Some(publish)
     }
-}
-
-/// Builds the `last_error` of a row that is released because of another event's failure. Removes `unknown: `
-/// from `cause`, because that text marks rows that may have been delivered.
-pub(super) fn unsent_because(what: &str, cause: &str) -> String {
-    format!("{what}: {}", cause.replace("unknown: ", ""))
 }
 
 #[cfg(test)]

@@ -4,10 +4,10 @@
 //! is compared with what happened to other events. A *strike* is a repeated failure of an event while the provider was
 //! shown to work, and several strikes prove that the event is the cause.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::event::EventId;
+use crate::failure::{History, Verdict};
 use crate::safeguard::{Safeguard, stands};
 use crate::time::Monotonic;
 
@@ -20,9 +20,9 @@ const FAILED_MAX: usize = 10_000;
 const MEMORY: Duration = Duration::from_hours(1);
 
 /// The recent results of this relay's calls to one provider.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Evidence {
-    failed: BTreeMap<EventId, Failed>,
+    failed: History<EventId, Failed>,
     /// When the latest successful call started. Its answer may arrive after an outage has begun, so the end proves less.
     success_started: Option<Monotonic>,
     /// When the latest failed first attempt of any event started.
@@ -57,6 +57,19 @@ pub(super) struct FailedCall<'a> {
     pub(super) asks_to_wait: bool,
 }
 
+impl Default for Evidence {
+    fn default() -> Self {
+        Self {
+            failed: History::new(FAILED_MAX, MEMORY),
+            success_started: None,
+            first_failure_started: None,
+            recovery: None,
+            delays_single_events: false,
+            retries_in_doubt_calls: false,
+        }
+    }
+}
+
 impl Evidence {
     /// Returns the event's last failure, unless a lower attempt count shows that an operator has requeued it.
     pub(super) fn last_failure(&self, event: &EventId, attempt: u32) -> Option<Failed> {
@@ -72,27 +85,23 @@ impl Evidence {
         })
     }
 
-    /// Records a failure. Returns true when the event is proven to be the cause.
-    pub(super) fn failed(&mut self, now: Monotonic, call: FailedCall<'_>) -> bool {
+    /// Records a failure. The destination's circuits decide whether it is systemic.
+    pub(super) fn failed(&mut self, now: Monotonic, call: FailedCall<'_>) -> Verdict {
         let before = self.last_failure(call.event, call.attempt);
         if before.is_none() && call.attempt <= 1 {
             self.first_failure_started = self.first_failure_started.max(Some(call.started));
         }
         let strikes = before.map_or(0, |failed| failed.strikes).saturating_add(call.strike.into());
-        if self.failed.remove(call.event).is_none() && self.failed.len() >= FAILED_MAX {
-            self.failed.retain(|_, failed| now.since(failed.at) < MEMORY);
-        }
-        if self.failed.len() < FAILED_MAX {
-            let failed = Failed { at: now, strikes, in_doubt: call.in_doubt, attempt: call.attempt };
-            self.failed.insert(call.event.clone(), failed);
-        }
+        let failed = Failed { at: now, strikes, in_doubt: call.in_doubt, attempt: call.attempt };
+        self.failed.record(now, call.event.clone(), failed);
         self.retries_in_doubt_calls |= call.in_doubt && before.is_some_and(|failed| failed.in_doubt);
         let recovered = self.recovered_after(now);
         self.delays_single_events |= call.strike && call.asks_to_wait && recovered.is_none();
         // A recovery shows that this provider also fails for healthy events, as under a rate limit or while
         // it flaps. The proof must then be much longer than any run of bad luck that was seen.
         let needed = STRIKES_TO_PROVE.saturating_mul(recovered.map_or(1, |most| most.saturating_add(2)));
-        strikes >= needed || (strikes > 0 && !stands(Safeguard::RepeatedStrikes))
+        let is_proven = strikes >= needed || (strikes > 0 && !stands(Safeguard::RepeatedStrikes));
+        if is_proven { Verdict::Poison } else { Verdict::Undecided }
     }
 
     pub(super) fn succeeded(&mut self, now: Monotonic, event: &EventId, started: Monotonic) {

@@ -7,8 +7,9 @@
 use std::time::Duration;
 
 use crate::event::Event;
+use crate::failure::{FailureReason, Verdict};
 use crate::lease::{Pending, PublishId};
-use crate::outcome::{Outcome, UnknownReason, is_partition_failure};
+use crate::outcome::{Outcome, UnknownReason};
 use crate::ports::PublishMode;
 use crate::retry::{RetryPolicy, UnroutablePolicy, exhausted_reason};
 use crate::route::DestinationName;
@@ -19,7 +20,6 @@ use crate::time::{Draw, Monotonic};
 use super::circuit::granted;
 use super::destination::InFlight;
 use super::provider_judge::{Failure, IN_DOUBT_POLL, is_explicit, is_final};
-use super::route_circuit::Cause;
 use super::{Phase, Relay, Report};
 
 /// Delay before retrying an event that was rejected for the first time.
@@ -32,6 +32,10 @@ const PARTITION_RETRY: Duration = Duration::from_secs(1);
 enum DeadLetterWhen {
     AtOnce,
     AfterLastAttempt,
+}
+
+fn is_partition_failure(reason: &str) -> bool {
+    matches!(FailureReason::parse(reason), FailureReason::PartitionUnavailable(_))
 }
 
 impl<D: Draw> Relay<D> {
@@ -133,7 +137,8 @@ impl<D: Draw> Relay<D> {
     ) {
         self.totals.unroutable += 1;
         self.answered(now, name);
-        let why = format!("unroutable: {code} {text} (route key {:?})", publish.route.key);
+        let why = FailureReason::Unroutable(&format!("{code} {text} (route key {:?})", publish.route.key))
+            .to_string();
         let event = &publish.pending.event;
         if self.log_limiter.should_log(now, Some(name), &event.event_type) {
             self.report(Report::Unroutable(event.id.clone(), name.clone(), why.clone()));
@@ -154,7 +159,7 @@ impl<D: Draw> Relay<D> {
         unknown: &UnknownReason,
     ) {
         self.totals.unknown += 1;
-        let why = format!("unknown: {unknown}");
+        let why = FailureReason::Unknown(&unknown.to_string()).to_string();
         let circuit = &self.destination(name).circuit;
         let answered = circuit.answered_since(publish.started);
         let unavailable = circuit.is_unavailable();
@@ -254,17 +259,17 @@ impl<D: Draw> Relay<D> {
             self.report(Report::Paused(route, why));
         }
         match cause {
-            Cause::Event if at_once => Transition::Dead { reason: why },
-            Cause::Event if last => Transition::Dead { reason: exhausted_reason(pending.attempt, &why) },
+            Verdict::Poison if at_once => Transition::Dead { reason: why },
+            Verdict::Poison if last => Transition::Dead { reason: exhausted_reason(pending.attempt, &why) },
             // Retry a first rejection quickly, to find its cause.
-            Cause::Undecided if at_once && pending.attempt <= 1 => {
+            Verdict::Undecided if at_once && pending.attempt <= 1 => {
                 if self.log_limiter.should_log(now, Some(name), &pending.event.event_type) {
                     self.report(Report::Accused(pending.event.id.clone(), name.clone(), why.clone()));
                 }
                 Transition::Retry { delay: FIRST_RETRY, why }
             }
-            Cause::Event | Cause::Undecided => Transition::Retry { delay, why },
-            Cause::Route => Transition::Retry { delay: self.open_route_delay(now, name), why },
+            Verdict::Poison | Verdict::Undecided => Transition::Retry { delay, why },
+            Verdict::Systemic => Transition::Retry { delay: self.open_route_delay(now, name), why },
         }
     }
 

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use crate::failure::FailureReason;
 use crate::route::DestinationName;
 use crate::settle::Transition;
 use crate::time::{Draw, Monotonic};
@@ -13,11 +14,11 @@ use crate::time::{Draw, Monotonic};
 use super::Relay;
 
 /// The start of every [`pause_reason`]. It is stored in tables, so do not change it.
-pub const PAUSE_PREFIX: &str = "paused by an operator: ";
+pub const PAUSE_PREFIX: &str = FailureReason::PAUSED_PREFIX;
 
 /// Returns the `last_error` of a row that is postponed because its destination is paused.
 pub fn pause_reason(destination: &DestinationName) -> String {
-    format!("{PAUSE_PREFIX}destination {destination}")
+    FailureReason::Paused(&format!("destination {destination}")).into()
 }
 
 impl<D: Draw> Relay<D> {

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::answer::Ending;
-use crate::outcome::{Outcome, UnknownReason, is_answer};
+use crate::failure::{FailureReason, Verdict};
+use crate::outcome::{Outcome, UnknownReason};
 use crate::retry::{UnroutablePolicy, exhausted_reason};
 use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, stands};
@@ -62,22 +63,24 @@ pub(super) fn is_explicit(ending: &Ending) -> bool {
 impl Failure {
     /// Returns `None` for an outcome that `judge.rs` handles for all destinations.
     pub(super) fn of(outcome: &Outcome) -> Option<Self> {
+        let is_answer = |reason| matches!(FailureReason::parse(reason), FailureReason::Answered(_));
+        let in_doubt = |cause: &str| FailureReason::Unknown(cause).to_string();
         let (why, kind, retry_after) = match outcome {
             Outcome::Refused { reason, retry_after } => {
                 (reason.clone(), if is_answer(reason) { Kind::Refused } else { Kind::Unsent }, *retry_after)
             }
-            Outcome::Unroutable { text, .. } => (format!("unroutable: {text}"), Kind::Unroutable, None),
-            Outcome::Unknown(UnknownReason::Inconclusive(answer)) => {
-                (format!("unknown: {answer}"), Kind::Unknown, None)
+            Outcome::Unroutable { text, .. } => {
+                (FailureReason::Unroutable(text).into(), Kind::Unroutable, None)
             }
+            Outcome::Unknown(UnknownReason::Inconclusive(answer)) => (in_doubt(answer), Kind::Unknown, None),
             Outcome::Unknown(unknown @ UnknownReason::Answered { retry_after, .. }) => {
-                (format!("unknown: {unknown}"), Kind::Unknown, *retry_after)
+                (in_doubt(&unknown.to_string()), Kind::Unknown, *retry_after)
             }
             Outcome::Unknown(UnknownReason::ConfirmTimedOut) => {
-                ("unknown: the provider did not answer before the deadline".into(), Kind::Unknown, None)
+                (in_doubt("the provider did not answer before the deadline"), Kind::Unknown, None)
             }
             Outcome::Unknown(unknown @ UnknownReason::ConnectionLost(_)) => {
-                (format!("unknown: {unknown}"), Kind::Unknown, None)
+                (in_doubt(&unknown.to_string()), Kind::Unknown, None)
             }
             Outcome::Doubtful { reason, again: again @ Some(_) } if is_answer(reason) => {
                 (reason.clone(), Kind::Busy, *again)
@@ -109,7 +112,7 @@ impl<D: Draw> Relay<D> {
         let asks_to_wait = failure.retry_after.is_some() && !busy;
         let (started, in_doubt) = (publish.started, matches!(failure.kind, Kind::Unknown));
         let call = FailedCall { event: &event.id, attempt, started, strike, in_doubt, asks_to_wait };
-        let proven = destination.provider.evidence.failed(now, call) && sent;
+        let proven = destination.provider.evidence.failed(now, call) == Verdict::Poison && sent;
         let tolerable = publish.call.group == Group::Backlog && sent && !asks_to_wait;
         if !(strike || proven || busy || (tolerable && destination.provider.tolerates(now, in_doubt))) {
             self.count_against_provider(now, &publish, &failure);

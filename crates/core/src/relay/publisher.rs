@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::failure::FailureReason;
 use crate::lease::{Claim, Pending, Publish, PublishId, PublishLimits};
 use crate::ports::{PublishMode, Readiness};
 use crate::route::{DestinationName, Route};
@@ -10,13 +11,9 @@ use crate::settle::{Settlement, Transition};
 use crate::time::{Draw, Monotonic};
 
 use super::circuit::Admission;
-use super::destination::unsent_because;
 use super::provider_state::{Call, Group};
 use super::route_circuit::ROW_WAIT;
 use super::{Command, Relay, Report};
-
-/// The `last_error` prefix of a row that is released because its route's circuit is open.
-const ROUTE_OPEN: &str = "the route's circuit breaker is open because events of many aggregates failed";
 
 impl<D: Draw> Relay<D> {
     pub(super) fn pump(&mut self, now: Monotonic) {
@@ -122,7 +119,7 @@ impl<D: Draw> Relay<D> {
             Admission::Probe | Admission::Full if !self.is_free(now, &claim, &route.destination) => {
                 let delay = self.open_route_delay(now, &route.destination);
                 let cause = self.route_circuits.open_cause(&self.routes, &route.destination, claim.event());
-                let why = unsent_because(ROUTE_OPEN, cause);
+                let why = FailureReason::RouteOpen(&FailureReason::without_unknown(cause)).to_string();
                 self.push_settlement(now, claim.release(delay, why));
                 return None;
             }

@@ -6,6 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use crate::event::{Event, EventId};
+use crate::failure::{History, ProbeTimer, Verdict};
 use crate::safeguard::{Safeguard, stands};
 use crate::systemic::SystemicFailure;
 use crate::time::Monotonic;
@@ -16,20 +17,12 @@ use super::destination::InFlight;
 pub(super) const FAILURES_TO_OPEN: usize = 5;
 /// Maximum number of failed events tracked per route.
 const FAILED_MAX: usize = 10_000;
-const PROBE_INTERVAL: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5));
+/// A full history evicts the events that have not failed for this long.
+const STALE_AFTER: Duration = Duration::from_mins(10);
+const PROBE_INTERVAL_MAX: Duration = Duration::from_secs(5);
 /// Average delay of a row that is released because the circuit is open.
 pub(super) const ROW_WAIT: Duration = Duration::from_secs(2);
 const LOG_EVERY: Duration = Duration::from_mins(1);
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cause {
-    /// The event: it failed before, and another event has succeeded since.
-    Event,
-    /// There is not enough evidence yet.
-    Undecided,
-    /// The route: its circuit is open.
-    Route,
-}
 
 #[derive(Debug)]
 pub(super) struct RouteCircuit {
@@ -39,7 +32,7 @@ pub(super) struct RouteCircuit {
     pub(super) succeeded_at: Option<Monotonic>,
     /// The last success that another relay reported.
     succeeded_elsewhere: Option<Monotonic>,
-    failed: BTreeMap<EventId, Failed>,
+    failed: History<EventId, Failed>,
     /// Hashes of the aggregates that failed since the last known success, and when each attempt started.
     failed_aggregates: BTreeMap<u64, Monotonic>,
     pub(super) open: Option<OpenCircuit>,
@@ -57,9 +50,7 @@ struct Failed {
 /// An open circuit, which admits only an occasional probe.
 #[derive(Clone, Debug)]
 pub(super) struct OpenCircuit {
-    pub(super) since: Monotonic,
-    /// The earliest time for the next probe.
-    until: Monotonic,
+    pub(super) timer: ProbeTimer,
     /// Whether this relay has requested the next probe from the other relays.
     pub(super) asked: bool,
     /// Since when this relay may send a probe.
@@ -88,7 +79,7 @@ impl RouteCircuit {
             scope,
             succeeded_at: None,
             succeeded_elsewhere: None,
-            failed: BTreeMap::new(),
+            failed: History::new(FAILED_MAX, STALE_AFTER),
             failed_aggregates: BTreeMap::new(),
             open: None,
             last_logged: None,
@@ -104,41 +95,38 @@ impl RouteCircuit {
     }
 
     /// Records a failed publish and decides whether the event or its route caused it.
-    pub(super) fn failed(&mut self, now: Monotonic, publish: &InFlight, why: &str) -> Cause {
+    pub(super) fn failed(&mut self, now: Monotonic, publish: &InFlight, why: &str) -> Verdict {
         let event = &publish.pending.event;
         // A leader may hold a row twice. Ignore the older attempt, which would backdate the failure.
         if self.failed.get(&event.id).is_some_and(|failed| publish.started < failed.last) {
-            return Cause::Undecided;
-        }
-        if self.failed.len() >= FAILED_MAX {
-            self.failed.clear();
+            return Verdict::Undecided;
         }
         // On a first attempt, any earlier failure predates a requeue by an operator and does not count.
         let before = self.failed.remove(&event.id).filter(|_| publish.pending.attempt > 1);
         let before = before.map(|failed| failed.first);
         let failed = Failed { first: before.unwrap_or(publish.started), last: publish.started };
-        self.failed.insert(event.id.clone(), failed);
+        self.failed.record(now, event.id.clone(), failed);
         let others = self.succeeded_at.max(self.succeeded_elsewhere);
         let event_at_fault = before.is_some_and(|before| others >= Some(before));
         if let Some(open) = &mut self.open {
             open.failed_again(now, why);
-            return Cause::Route;
+            return Verdict::Systemic;
         }
         if event_at_fault || !stands(Safeguard::BlameNeedsSuccess) {
-            return Cause::Event;
+            return Verdict::Poison;
         }
         // Another relay saw the earlier failure and has the evidence, so this one adds nothing.
         let written = publish.started.minus(publish.pending.age);
         if before.is_none() && publish.pending.attempt > 1 && others >= Some(written) {
-            return Cause::Undecided;
+            return Verdict::Undecided;
         }
         self.failed_aggregates.insert(aggregate(event), publish.started);
         if self.failed_aggregates.len() < FAILURES_TO_OPEN {
-            return Cause::Undecided;
+            return Verdict::Undecided;
         }
         self.failed_aggregates.clear();
         self.open = Some(OpenCircuit::new(publish.started, now, why));
-        Cause::Route
+        Verdict::Systemic
     }
 
     /// Returns the open circuit's error if it is due to be logged.
@@ -169,7 +157,7 @@ impl RouteCircuit {
     ) -> RouteAdmission {
         let Some(open) = &mut self.open else { return RouteAdmission::Admit };
         let Some(may_probe_since) = open.may_probe_since else {
-            return if now >= open.until && !open.asked {
+            return if open.timer.is_due(now) && !open.asked {
                 RouteAdmission::ProbeDue
             } else {
                 RouteAdmission::Wait
@@ -184,7 +172,8 @@ impl RouteCircuit {
         if again {
             open.round = now;
         }
-        (open.may_probe_since, open.until) = (None, now.plus(probe_timeout));
+        open.may_probe_since = None;
+        open.timer.postpone(now, probe_timeout);
         RouteAdmission::Admit
     }
 
@@ -211,8 +200,8 @@ impl RouteCircuit {
         }
         let open = self.open.get_or_insert_with(|| OpenCircuit::new(since, now, &failure.reason));
         // Zero means that the probe is due, and may have been for a long time.
-        open.until = if left.is_zero() { open.until.min(now) } else { now.plus(left) };
-        open.since = open.since.min(since);
+        open.timer.due_at = if left.is_zero() { open.timer.due_at.min(now) } else { now.plus(left) };
+        open.timer.open_since = open.timer.open_since.min(since);
         open.asked = false;
         // Keep the permission to probe until it is used, because all rows may be waiting to retry.
         open.may_probe_since = open.may_probe_since.or(failure.probe.then_some(now));
@@ -222,19 +211,19 @@ impl RouteCircuit {
 
 impl OpenCircuit {
     fn new(since: Monotonic, now: Monotonic, why: &str) -> Self {
-        let until = now.plus(PROBE_INTERVAL.0);
-        Self { since, until, asked: false, may_probe_since: None, round: now, why: why.into(), learnt: now }
+        let timer = ProbeTimer::start(since, now);
+        Self { timer, asked: false, may_probe_since: None, round: now, why: why.into(), learnt: now }
     }
 
     /// Records another failure. The probe interval grows with the age of the outage, within bounds.
     fn failed_again(&mut self, now: Monotonic, why: &str) {
-        self.until = now.plus(now.since(self.since).clamp(PROBE_INTERVAL.0, PROBE_INTERVAL.1));
+        self.timer.postpone(now, self.timer.backoff(now, PROBE_INTERVAL_MAX));
         self.why = why.into();
         (self.asked, self.may_probe_since) = (false, None);
     }
 
     pub(super) fn left(&self, now: Monotonic) -> Duration {
-        self.until.since(now)
+        self.timer.due_at.since(now)
     }
 }
 

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::event::Event;
+use crate::failure::Verdict;
 use crate::ports::StoreError;
 use crate::route::{DestinationName, RouteTable};
 use crate::systemic::{SystemicFailure, SystemicFailureNote, scope};
 use crate::time::Monotonic;
 
 use super::destination::InFlight;
-use super::route_circuit::{Cause, RouteAdmission, RouteCircuit};
+use super::route_circuit::{RouteAdmission, RouteCircuit};
 
 /// Maximum number of routes tracked per destination, since a producer can use any number of event types.
 const ROUTES_MAX: usize = 1_000;
@@ -117,22 +118,22 @@ impl RouteCircuits {
         publish: &InFlight,
         why: &str,
         last: bool,
-    ) -> (Cause, Option<(String, String)>) {
+    ) -> (Verdict, Option<(String, String)>) {
         let event = &publish.pending.event;
         let circuit = self.circuit(routes, &publish.route.destination, event);
         let cause = circuit.failed(now, publish, why);
         let failed_first = circuit.failed_first(&event.id).unwrap_or(publish.started);
-        if last && cause == Cause::Event {
+        if last && cause == Verdict::Poison {
             circuit.forget(&event.id);
         }
         let due_report = circuit.due_report(now).map(|why| (circuit.scope.clone(), why));
         let pause = circuit.open.as_ref().map(|open| open.left(now));
         let scope = circuit.scope.clone();
         // Any success after this time closes the circuit, or shows that the event is the cause.
-        let ago = now.since(circuit.open.as_ref().map_or(failed_first, |open| open.since));
+        let ago = now.since(circuit.open.as_ref().map_or(failed_first, |open| open.timer.open_since));
         self.maybe_open |= pause.is_some();
         // Share an undecided final attempt too, so that other relays report their successes on this route.
-        if pause.is_some() || (last && cause == Cause::Undecided) {
+        if pause.is_some() || (last && cause == Verdict::Undecided) {
             self.queue_note(now, SystemicFailureNote::Failed { scope, ago, reason: why.into(), pause });
         }
         (cause, due_report)

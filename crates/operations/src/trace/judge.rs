@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use consign_broker::embedded::Look;
+use consign_core::failure::FailureReason;
 use consign_core::guard::Verdict;
 use consign_core::operation::Operation;
 use consign_core::value::Timestamp;
@@ -131,7 +132,7 @@ pub fn attempts(lines: &mut Lines<'_>, destination: &str, attempts: &[TracedAtte
             lines.fact(here, Evidence::Proved, at, text);
             copies = Copies::Out;
         } else if may_have_arrived(attempt) {
-            let why = without_unknown_tag(attempt.detail.as_deref().unwrap_or(&attempt.outcome));
+            let why = FailureReason::without_unknown(attempt.detail.as_deref().unwrap_or(&attempt.outcome));
             let text = format!("{relay} has no confirmation{times}, so the message may have arrived: {why}");
             lines.fact(here, Evidence::Inferred, at, text);
             let what = format!("whether the message from {relay} arrived");
@@ -145,15 +146,10 @@ pub fn attempts(lines: &mut Lines<'_>, destination: &str, attempts: &[TracedAtte
     copies
 }
 
-/// Removes the `unknown: ` tag from a stored error, since the line already says that the outcome is unknown.
-fn without_unknown_tag(error: &str) -> String {
-    error.replacen("unknown: ", "", 1)
-}
-
 /// Returns whether the outcome is unknown: the error says so, the lease expired, or the relay was fenced.
 fn may_have_arrived(attempt: &TracedAttempt) -> bool {
     matches!(attempt.outcome.as_str(), "swept" | "fenced")
-        || attempt.detail.as_ref().is_some_and(|detail| detail.contains("unknown: "))
+        || attempt.detail.as_deref().is_some_and(FailureReason::may_have_arrived)
 }
 
 /// Reports the row's status, unless the attempts already imply it.
@@ -166,7 +162,8 @@ fn status_line(
 ) {
     let last_logged = logged.first().and_then(|attempt| attempt.detail.as_ref());
     let error = traced.last_error.as_ref().filter(|error| Some(*error) != last_logged);
-    let because = error.map(|error| format!(": {}", without_unknown_tag(error))).unwrap_or_default();
+    let because =
+        error.map(|error| format!(": {}", FailureReason::without_unknown(error))).unwrap_or_default();
     // Failures that were not the event's fault are logged, but not counted.
     let tries = match (traced.attempts, logged.len()) {
         (0, _) => String::new(),

@@ -16,7 +16,7 @@ fn id(key: &str) -> DeliveryId<'static> {
     of_type("OrderPaid", key)
 }
 
-fn fail(attribution: &mut Attribution, key: &str, second: u64) -> Fault {
+fn fail(attribution: &mut Attribution, key: &str, second: u64) -> Verdict {
     let begun = attribution.applied();
     attribution.failed(id(key), begun, "0 rows", at(second))
 }
@@ -25,16 +25,16 @@ fn apply(attribution: &mut Attribution, key: &str, second: u64) -> Option<Monoto
     attribution.concluded(id(key), Processed::Applied, at(second)).map(|circuit| circuit.since)
 }
 
-fn fail_many(attribution: &mut Attribution, second: u64) -> Vec<Fault> {
+fn fail_many(attribution: &mut Attribution, second: u64) -> Vec<Verdict> {
     (0..=FAILURES_TO_OPEN).map(|number| fail(attribution, &number.to_string(), second)).collect()
 }
 
 fn open_circuit() -> Attribution {
     let mut attribution = Attribution::new(START);
-    let faults = fail_many(&mut attribution, 0);
-    let (few, many) = faults.split_at(FAILURES_TO_OPEN - 1);
-    assert!(few.iter().all(|fault| *fault == Fault::Unknown), "{faults:?}");
-    assert_eq!(many, [Fault::Common; 2]);
+    let verdicts = fail_many(&mut attribution, 0);
+    let (few, many) = verdicts.split_at(FAILURES_TO_OPEN - 1);
+    assert!(few.iter().all(|verdict| *verdict == Verdict::Undecided), "{verdicts:?}");
+    assert_eq!(many, [Verdict::Systemic; 2]);
     attribution
 }
 
@@ -45,9 +45,9 @@ fn a_failed_delivery_is_at_fault_once_another_was_applied() {
     let alone = [fail(&mut attribution, "bad", 0), fail(&mut attribution, "bad", 1)];
     apply(&mut attribution, "good", 2);
 
-    assert_eq!(alone, [Fault::Unknown; 2]);
-    assert_eq!([fail(&mut attribution, "bad", 3), fail(&mut attribution, "bad", 4)], [Fault::Own; 2]);
-    assert_eq!(fail(&mut attribution, "another", 5), Fault::Unknown);
+    assert_eq!(alone, [Verdict::Undecided; 2]);
+    assert_eq!([fail(&mut attribution, "bad", 3), fail(&mut attribution, "bad", 4)], [Verdict::Poison; 2]);
+    assert_eq!(fail(&mut attribution, "another", 5), Verdict::Undecided);
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn a_concurrent_success_counts_against_a_failed_delivery() {
 
     let first = attribution.failed(id("bad"), begun, "0 rows", at(0));
 
-    assert_eq!((first, fail(&mut attribution, "bad", 1)), (Fault::Unknown, Fault::Own));
+    assert_eq!((first, fail(&mut attribution, "bad", 1)), (Verdict::Undecided, Verdict::Poison));
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn a_duplicate_does_not_prove_that_the_handler_works() {
         attribution.concluded(id("repeat"), processed, at(1));
     }
 
-    assert_eq!(fail(&mut attribution, "bad", 2), Fault::Unknown);
+    assert_eq!(fail(&mut attribution, "bad", 2), Verdict::Undecided);
 }
 
 #[test]
@@ -81,9 +81,9 @@ fn no_delivery_is_at_fault_while_others_start_failing() {
 
     fail(&mut attribution, "another", 2);
 
-    assert_eq!(fail(&mut attribution, "bad", 3), Fault::Unknown);
+    assert_eq!(fail(&mut attribution, "bad", 3), Verdict::Undecided);
     apply(&mut attribution, "good", 4);
-    assert_eq!(fail(&mut attribution, "bad", 5), Fault::Own);
+    assert_eq!(fail(&mut attribution, "bad", 5), Verdict::Poison);
 }
 
 #[test]
@@ -97,7 +97,10 @@ fn an_open_circuit_admits_one_probe_at_a_time() {
         [admits(30), admits(30), admits(500), admits(500)],
         [Admission::Tried, waits(30), Admission::Tried, waits(60)]
     );
-    assert_eq!((attribution.probe_at(), fail(&mut attribution, "0", 500)), (Some(at(501)), Fault::Common));
+    assert_eq!(
+        (attribution.probe_at(), fail(&mut attribution, "0", 500)),
+        (Some(at(501)), Verdict::Systemic)
+    );
     apply(&mut attribution, "good", 502);
     assert_eq!(attribution.admits("OrderPaid", at(502)), Admission::Tried);
     assert_eq!(attribution.probe_at(), None);
@@ -110,7 +113,7 @@ fn each_event_type_has_its_own_circuit() {
     fail_many(&mut attribution, 1);
     attribution.concluded(of_type("OrderShipped", "2"), Processed::Applied, at(2));
 
-    assert_eq!(fail(&mut attribution, "0", 3), Fault::Common);
+    assert_eq!(fail(&mut attribution, "0", 3), Verdict::Systemic);
     assert_eq!(attribution.admits("OrderShipped", at(1)), Admission::Tried);
     assert_eq!(attribution.probe_at(), None, "another event type still works");
 }
@@ -120,7 +123,7 @@ fn known_poison_messages_do_not_open_the_circuit() {
     let mut attribution = open_circuit();
     apply(&mut attribution, "good", 1);
 
-    assert_eq!(fail_many(&mut attribution, 2), [Fault::Own; FAILURES_TO_OPEN + 1]);
+    assert_eq!(fail_many(&mut attribution, 2), [Verdict::Poison; FAILURES_TO_OPEN + 1]);
 }
 
 #[test]
@@ -129,7 +132,7 @@ fn a_successful_retry_clears_the_other_failures() {
 
     apply(&mut attribution, "0", 1);
 
-    assert_eq!(fail(&mut attribution, "1", 2), Fault::Unknown);
+    assert_eq!(fail(&mut attribution, "1", 2), Verdict::Undecided);
 }
 
 #[test]
@@ -162,11 +165,11 @@ fn the_failure_table_is_bounded_and_cleared_when_old() {
     for name in 0..=REMEMBERED_MAX {
         attribution.remember(name as u64, 0, at(0));
     }
-    assert_eq!(attribution.failed.len(), REMEMBERED_MAX);
+    assert_eq!([0, REMEMBERED_MAX as u64].map(|name| attribution.failed.get(&name)), [Some(&0), None]);
 
-    attribution.remember(u64::MAX, 0, START.plus(CLEAR_AFTER));
+    attribution.remember(u64::MAX, 0, START.plus(STALE_AFTER));
 
-    assert_eq!(attribution.failed.len(), 1);
+    assert_eq!([0, u64::MAX].map(|name| attribution.failed.get(&name)), [None, Some(&0)]);
 }
 
 #[test]

@@ -1,0 +1,194 @@
+//! Why an event was not sent. Reasons travel as text, in a released `Outcome` and in the column `last_error`. Only this
+//! module writes or reads the parts of that text on which a decision depends.
+
+use std::fmt;
+
+// Tables and SQL statements contain these texts, so do not change them.
+const PAUSED: &str = "paused by an operator: ";
+const ANSWERED: &str = "the provider answered ";
+const PARTITION_UNAVAILABLE: &str = "a partition is unavailable: ";
+const UNROUTABLE: &str = "unroutable: ";
+const UNKNOWN: &str = "unknown: ";
+const ROUTE_OPEN: &str = "the route's circuit breaker is open because events of many aggregates failed: ";
+const DESTINATION_UNAVAILABLE: &str = "the destination is unavailable: ";
+const EXHAUSTED: &str = "given up after ";
+
+/// The reasons without a detail: the start that identifies each in a short column, and the rest of its text.
+const FIXED: [(FailureReason<'static>, &str, &str); 5] = [
+    (FailureReason::BehindEarlierEvent, "an earlier event of its aggregate", " is not SENT yet"),
+    (FailureReason::DestinationSlow, "the destination is slow", ""),
+    (
+        FailureReason::AnotherSuspectFirst,
+        "one suspect at a time",
+        ": another suspected poison message is published first",
+    ),
+    (FailureReason::ConcurrencyUsed, "other outboxes use all of its concurrency", ""),
+    (FailureReason::LeaseTooShort, "too little of the lease was left", " to publish"),
+];
+
+/// A reason with its detail. [`FailureReason::parse`] is the inverse of `Display`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FailureReason<'a> {
+    /// An operator has paused this object.
+    Paused(&'a str),
+    /// In ordered mode, an earlier event of the aggregate is not sent yet.
+    BehindEarlierEvent,
+    /// The destination's queue in the relay is full.
+    DestinationSlow,
+    /// Events that may have crashed a relay are published one at a time.
+    AnotherSuspectFirst,
+    /// All calls that an HTTP destination allows are in flight.
+    ConcurrencyUsed,
+    /// The lease could have expired during the publish.
+    LeaseTooShort,
+    /// The request has reached an HTTP provider. The detail starts with the status.
+    Answered(&'a str),
+    /// One partition, topic or routing key has failed, and the rest of the destination works.
+    PartitionUnavailable(&'a str),
+    /// The destination has no queue or topic for the event.
+    Unroutable(&'a str),
+    /// The destination may have accepted the event.
+    Unknown(&'a str),
+    /// The event was not tried, because other events of its route have failed for this reason.
+    RouteOpen(&'a str),
+    /// The event was not tried, because its destination has failed for this reason.
+    DestinationUnavailable(&'a str),
+    /// The event has used up its retries.
+    Exhausted {
+        /// The number of attempts.
+        attempts: u32,
+        /// The reason of the last attempt.
+        last: &'a str,
+    },
+    /// Any other text.
+    Other(&'a str),
+}
+
+impl<'a> FailureReason<'a> {
+    /// The start of every [`FailureReason::Paused`], for SQL statements.
+    pub const PAUSED_PREFIX: &'static str = PAUSED;
+
+    /// Reads a reason, which a short column may have truncated.
+    pub fn parse(text: &'a str) -> Self {
+        if let Some((reason, ..)) = FIXED.iter().find(|(_, start, _)| text.starts_with(start)) {
+            return *reason;
+        }
+        let after = |prefix| text.strip_prefix(prefix);
+        let exhausted = || {
+            let (count, last) = after(EXHAUSTED)?.split_once(": ")?;
+            Some(Self::Exhausted { attempts: count.split(' ').next()?.parse().ok()?, last })
+        };
+        after(PAUSED)
+            .map(Self::Paused)
+            .or_else(|| after(ANSWERED).map(Self::Answered))
+            .or_else(|| after(PARTITION_UNAVAILABLE).map(Self::PartitionUnavailable))
+            .or_else(|| after(UNROUTABLE).map(Self::Unroutable))
+            .or_else(|| after(UNKNOWN).map(Self::Unknown))
+            .or_else(|| after(ROUTE_OPEN).map(Self::RouteOpen))
+            .or_else(|| after(DESTINATION_UNAVAILABLE).map(Self::DestinationUnavailable))
+            .or_else(exhausted)
+            .unwrap_or(Self::Other(text))
+    }
+
+    /// Returns the failure behind a reason that only quotes one.
+    #[must_use]
+    pub fn root_cause(mut self) -> Self {
+        while let Self::RouteOpen(cause)
+        | Self::DestinationUnavailable(cause)
+        | Self::Exhausted { last: cause, .. } = self
+        {
+            self = Self::parse(cause);
+        }
+        self
+    }
+
+    /// Returns whether the relay has postponed the event although nothing failed.
+    pub fn is_postponement(self) -> bool {
+        matches!(self, Self::Paused(_)) || FIXED.iter().any(|(reason, ..)| *reason == self)
+    }
+
+    /// Returns the status with which an HTTP provider has answered.
+    pub fn http_status(self) -> Option<u16> {
+        let Self::Answered(answer) = self else { return None };
+        answer.split(|next: char| !next.is_ascii_digit()).next()?.parse().ok()
+    }
+
+    /// Returns whether `text` contains a [`FailureReason::Unknown`] at any depth, as `attempts_unknown.sql` does.
+    pub fn may_have_arrived(text: &str) -> bool {
+        text.contains(UNKNOWN)
+    }
+
+    /// Returns `text` in a form for which [`FailureReason::may_have_arrived`] is false. Use it to quote another event's
+    /// failure.
+    pub fn without_unknown(text: &str) -> String {
+        text.replace(UNKNOWN, "")
+    }
+}
+
+impl fmt::Display for FailureReason<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match *self {
+            Self::Paused(object) => write!(formatter, "{PAUSED}{object}"),
+            Self::Answered(answer) => write!(formatter, "{ANSWERED}{answer}"),
+            Self::PartitionUnavailable(cause) => write!(formatter, "{PARTITION_UNAVAILABLE}{cause}"),
+            Self::Unroutable(cause) => write!(formatter, "{UNROUTABLE}{cause}"),
+            Self::Unknown(cause) => write!(formatter, "{UNKNOWN}{cause}"),
+            Self::RouteOpen(cause) => write!(formatter, "{ROUTE_OPEN}{cause}"),
+            Self::DestinationUnavailable(cause) => write!(formatter, "{DESTINATION_UNAVAILABLE}{cause}"),
+            Self::Exhausted { attempts: 1, last } => write!(formatter, "{EXHAUSTED}1 attempt: {last}"),
+            Self::Exhausted { attempts, last } => write!(formatter, "{EXHAUSTED}{attempts} attempts: {last}"),
+            Self::Other(text) => formatter.write_str(text),
+            Self::BehindEarlierEvent
+            | Self::DestinationSlow
+            | Self::AnotherSuspectFirst
+            | Self::ConcurrencyUsed
+            | Self::LeaseTooShort => {
+                let (_, start, rest) = FIXED.iter().find(|(reason, ..)| reason == self).ok_or(fmt::Error)?;
+                write!(formatter, "{start}{rest}")
+            }
+        }
+    }
+}
+
+impl From<FailureReason<'_>> for String {
+    fn from(reason: FailureReason<'_>) -> Self {
+        reason.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::FailureReason::{self, *};
+
+    #[test]
+    fn every_reason_is_read_as_it_was_written() {
+        let with_detail = [
+            Paused,
+            Answered,
+            PartitionUnavailable,
+            Unroutable,
+            Unknown,
+            RouteOpen,
+            DestinationUnavailable,
+            Other,
+        ];
+        let exhausted = [1, 12].map(|attempts| Exhausted { attempts, last: "a: b" });
+        let fixed =
+            [BehindEarlierEvent, DestinationSlow, AnotherSuspectFirst, ConcurrencyUsed, LeaseTooShort];
+        for reason in with_detail.map(|reason| reason("a: b")).into_iter().chain(exhausted).chain(fixed) {
+            assert_eq!(FailureReason::parse(&reason.to_string()), reason);
+        }
+        assert_eq!(BehindEarlierEvent.to_string(), crate::relay::BEHIND);
+    }
+
+    #[test]
+    fn the_root_cause_is_found_behind_reasons_that_quote_it() {
+        let text =
+            "given up after 3 attempts: the destination is unavailable: the provider answered 401, body: no";
+        assert_eq!(FailureReason::parse(text).root_cause().http_status(), Some(401));
+        // A provider's body is not taken for a reason.
+        let text = "the provider answered 500, body: unroutable: x";
+        assert!(matches!(FailureReason::parse(text).root_cause(), Answered(_)));
+    }
+}
