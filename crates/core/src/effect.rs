@@ -25,7 +25,7 @@ use crate::event::{Event, EventId};
 use crate::outcome::{Outcome, Proof, answer_reason};
 use crate::ports::StoreError;
 use crate::route::DestinationName;
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 
 pub use crate::answer::{Answer, Ending, LearntBy, Verdict, key_of};
 pub use fingerprint::{Fingerprint, IdConflict};
@@ -63,7 +63,7 @@ impl Terms {
             SecondCopy::Harmless => true,
             SecondCopy::Harmful => false,
             SecondCopy::Recognised(kept) => {
-                since.saturating_add(within) < kept || !stands(Safeguard::DoubtAge)
+                since.saturating_add(within) < kept || !is_enabled(Safeguard::DoubtAge)
             }
         }
     }
@@ -267,7 +267,7 @@ impl Attempt {
             Reply::Open(outcome) => (outcome, false),
         };
         // A rejected retry says nothing about the earlier calls.
-        land(log, &call, undone && (first || !stands(Safeguard::DoubtOutlivesRefusal))).await;
+        land(log, &call, undone && (first || !is_enabled(Safeguard::DoubtOutlivesRefusal))).await;
         Ok(outcome)
     }
 
@@ -293,7 +293,7 @@ impl Attempt {
             let age = provider.lookup_age();
             let quiet = earlier.quiet.saturating_sub(age);
             let rest = settled.saturating_sub(quiet);
-            if (!rest.is_zero() || quiet.is_zero()) && stands(Safeguard::SettledLookup) {
+            if (!rest.is_zero() || quiet.is_zero()) && is_enabled(Safeguard::SettledLookup) {
                 let reason = match age.as_secs() {
                     0 => "the lookup found nothing, but the provider may still be processing the last call"
                         .into(),

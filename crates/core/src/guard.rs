@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 
 /// The ordering check of one operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -132,7 +132,7 @@ impl Guard {
         let last = applied.and_then(|progress| progress.version);
         match &self.step {
             Step::ApplyIfNewer { version } => match last {
-                Some(last) if last >= *version && stands(Safeguard::NewerVersion) => Verdict::Stale,
+                Some(last) if last >= *version && is_enabled(Safeguard::NewerVersion) => Verdict::Stale,
                 Some(_) | None => Verdict::Apply(Progress { version: Some(*version), state: None }),
             },
             Step::Sequential { version, first } => {
@@ -140,7 +140,7 @@ impl Guard {
                 let expected = last.map_or(*first, |last| last.saturating_add(1));
                 if last.is_some_and(|last| *version <= last) || *version < expected {
                     Verdict::Stale
-                } else if *version == expected || !stands(Safeguard::NextVersion) {
+                } else if *version == expected || !is_enabled(Safeguard::NextVersion) {
                     Verdict::Apply(Progress { version: Some(*version), state: None })
                 } else {
                     Verdict::Gap { expected, version: *version }

@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use crate::ports::Claimed;
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::Monotonic;
 
 // Earlier name, kept so that existing programs compile.
@@ -104,7 +104,7 @@ impl Leader {
     /// Returns how to fetch the next rows.
     pub fn taking(&self, now: Monotonic) -> Taking {
         match (self.inherited, now < self.fallback_until) {
-            (1.., _) if stands(Safeguard::FirstClaims) => Taking::Inherit,
+            (1.., _) if is_enabled(Safeguard::FirstClaims) => Taking::Inherit,
             (_, true) => Taking::Claim,
             (_, false) => Taking::Read,
         }
@@ -112,7 +112,7 @@ impl Leader {
 
     /// Returns true if a due row may be fetched. Check before reading: its settle may commit at any time.
     pub fn is_free(&self, id: &str) -> bool {
-        let held = self.held.contains_key(id) && stands(Safeguard::HeldIsNotRead);
+        let held = self.held.contains_key(id) && is_enabled(Safeguard::HeldIsNotRead);
         !held && !self.locked.contains_key(id)
     }
 
@@ -135,11 +135,11 @@ impl Leader {
             claimed.claims.retain(|claim| kept.contains(claim.event().id.as_str()));
             claimed.malformed.retain(|settlement| kept.contains(settlement.id().as_str()));
         }
-        self.track(rows, claimed.more);
+        self.track_rows(rows, claimed.more);
         claimed
     }
 
-    fn track(&mut self, rows: Vec<(String, Held)>, more: bool) {
+    fn track_rows(&mut self, rows: Vec<(String, Held)>, more: bool) {
         // A suspended leader may keep its rows locked, no matter how many later rows are fetched.
         let locked = self.locked.len().min(self.inherited);
         self.inherited = if more { self.inherited.saturating_sub(rows.len()).max(locked) } else { locked };
@@ -203,7 +203,7 @@ mod tests {
     #[test]
     fn a_row_is_held_until_its_own_request_has_settled_it() {
         let mut leader = leader(false);
-        leader.track(rows(&["a"], Some(5)), false);
+        leader.track_rows(rows(&["a"], Some(5)), false);
         leader.settled("a", 2);
         assert!(!leader.is_free("a") && leader.is_free("b") && !leader.is_idle());
         assert_eq!((leader.checksum("a", 1), leader.checksum("a", 2)), (Some(5), None));
@@ -215,7 +215,7 @@ mod tests {
     #[test]
     fn a_new_lease_keeps_what_was_claimed_and_nothing_that_was_read() {
         let mut leader = leader(false);
-        leader.track([rows(&["read"], Some(5)), rows(&["claimed"], None)].concat(), false);
+        leader.track_rows([rows(&["read"], Some(5)), rows(&["claimed"], None)].concat(), false);
 
         leader.begin(8, at(20), false);
 
@@ -242,18 +242,18 @@ mod tests {
     #[test]
     fn takeover_claims_end_with_the_inherited_rows_but_wait_for_locked_ones() {
         let mut counted = leader(true);
-        counted.track(rows(&["a", "b"], None), true);
+        counted.track_rows(rows(&["a", "b"], None), true);
         assert_eq!(counted.taking(at(0)), Taking::Inherit);
-        counted.track(rows(&["c"], None), true);
+        counted.track_rows(rows(&["c"], None), true);
         assert_eq!(counted.taking(at(0)), Taking::Read);
 
         let mut short = leader(true);
         short.pass_by("locked".into(), at(0));
-        short.track(rows(&["a"], None), false);
+        short.track_rows(rows(&["a"], None), false);
         assert_eq!((short.sweep(at(0)), short.taking(at(0))), (2, Taking::Inherit));
         assert!(!short.is_free("locked"));
         assert_eq!(short.sweep(at(1)), 1);
-        short.track(rows(&["locked"], None), false);
+        short.track_rows(rows(&["locked"], None), false);
         assert_eq!(short.taking(at(1)), Taking::Read);
     }
 
@@ -261,7 +261,7 @@ mod tests {
     fn a_row_that_was_read_and_never_settled_is_inherited() {
         for (checksum, taking) in [(Some(5), Taking::Inherit), (None, Taking::Read)] {
             let mut leader = leader(false);
-            leader.track(rows(&["a"], checksum), false);
+            leader.track_rows(rows(&["a"], checksum), false);
 
             assert_eq!((leader.sweep(at(29)), leader.sweep(at(30))), (1, 0));
             assert_eq!(leader.taking(at(30)), taking);

@@ -8,7 +8,7 @@ use crate::event::{Event, EventId};
 use crate::failure::FailureReason;
 use crate::outcome::Proof;
 use crate::route::Route;
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{Settlement, Transition, Trial, Tries};
 use crate::time::Monotonic;
 
@@ -273,11 +273,11 @@ impl Pending {
         // With less time than this, the outcome would almost certainly be unknown.
         const LEAST_WAIT: Duration = Duration::from_millis(500);
         let latest = self.lease.ends.minus(limits.margin);
-        if now.plus(LEAST_WAIT.min(limits.deadline)) > latest && stands(Safeguard::LeaseBudget) {
+        if now.plus(LEAST_WAIT.min(limits.deadline)) > latest && is_enabled(Safeguard::LeaseBudget) {
             return Err(self.release(Duration::ZERO, &FailureReason::LeaseTooShort.to_string()));
         }
         let timeout = now.plus(limits.deadline);
-        let deadline = if stands(Safeguard::DeadlineInLease) { timeout.min(latest) } else { timeout };
+        let deadline = if is_enabled(Safeguard::DeadlineInLease) { timeout.min(latest) } else { timeout };
         self.trial = Trial::Tried;
         Ok((Publish { event: Arc::clone(&self.event), route, deadline }, self))
     }

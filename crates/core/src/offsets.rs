@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use crate::delivery::{Position, ReceiptLost};
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::Monotonic;
 
 /// How long the limits must stay reached before fetching is paused. A pause discards the records that the client has
@@ -54,8 +54,8 @@ struct Partition<T> {
 }
 
 impl<T> Partition<T> {
-    fn prefix(&self) -> Option<i64> {
-        let lowest = self.unfinished.keys().next().filter(|_| stands(Safeguard::FinishedPrefix));
+    fn finished_prefix(&self) -> Option<i64> {
+        let lowest = self.unfinished.keys().next().filter(|_| is_enabled(Safeguard::FinishedPrefix));
         lowest.copied().or(self.position)
     }
 }
@@ -124,7 +124,7 @@ impl<T: Clone> Offsets<T> {
         self.bytes -= released.unfinished.values().map(|unfinished| unfinished.bytes).sum::<usize>();
         self.ready.retain(|ticket| ticket.position.partition != partition);
         self.retries.retain(|(_, ticket)| ticket.position.partition != partition);
-        Some(Position::new(partition, released.prefix()?))
+        Some(Position::new(partition, released.finished_prefix()?))
     }
 
     /// Returns each assigned partition with the next offset to read, if that is known.
@@ -144,7 +144,7 @@ impl<T: Clone> Offsets<T> {
 
     /// Decides whether to read another record.
     pub fn intake(&mut self, now: Monotonic) -> Intake {
-        if !self.is_full() || !stands(Safeguard::UnfinishedLimit) {
+        if !self.is_full() || !is_enabled(Safeguard::UnfinishedLimit) {
             self.full_since = None;
             return Intake::Read;
         }
@@ -202,7 +202,8 @@ impl<T: Clone> Offsets<T> {
     /// Marks a record as finished. Fails, and changes nothing, if the ticket's assignment has ended.
     #[expect(clippy::needless_pass_by_value, reason = "a ticket can be used only once")]
     pub fn finish(&mut self, ticket: Ticket) -> Result<(), ReceiptLost> {
-        if let Some(finished) = self.redeem(&ticket)?.unfinished.remove(&ticket.position.offset) {
+        if let Some(finished) = self.partition_of_ticket(&ticket)?.unfinished.remove(&ticket.position.offset)
+        {
             self.records -= 1;
             self.bytes -= finished.bytes;
         }
@@ -211,18 +212,18 @@ impl<T: Clone> Offsets<T> {
 
     /// Hands the record out again at `at`. No commit passes the record meanwhile. Fails like [`Offsets::finish`].
     pub fn retry(&mut self, ticket: Ticket, at: Monotonic) -> Result<(), ReceiptLost> {
-        self.redeem(&ticket)?;
-        if stands(Safeguard::RetryFromMemory) {
+        self.partition_of_ticket(&ticket)?;
+        if is_enabled(Safeguard::RetryFromMemory) {
             self.retries.insert((at, ticket));
         }
         Ok(())
     }
 
-    fn redeem(&mut self, ticket: &Ticket) -> Result<&mut Partition<T>, ReceiptLost> {
+    fn partition_of_ticket(&mut self, ticket: &Ticket) -> Result<&mut Partition<T>, ReceiptLost> {
         let number = ticket.position.partition;
         match self.partitions.get_mut(&number) {
             Some(partition)
-                if partition.assignment == ticket.assignment || !stands(Safeguard::AssignmentFence) =>
+                if partition.assignment == ticket.assignment || !is_enabled(Safeguard::AssignmentFence) =>
             {
                 partition.in_progress = partition.in_progress.saturating_sub(1);
                 Ok(partition)
@@ -234,7 +235,7 @@ impl<T: Clone> Offsets<T> {
     /// Returns the offsets that have changed since the last call. The caller commits them.
     pub fn commits(&mut self) -> Vec<Position> {
         let changed = self.partitions.iter_mut().filter_map(|(number, partition)| {
-            let prefix = partition.prefix()?;
+            let prefix = partition.finished_prefix()?;
             (partition.committed.replace(prefix) != Some(prefix)).then(|| Position::new(*number, prefix))
         });
         changed.collect()
@@ -242,7 +243,7 @@ impl<T: Clone> Offsets<T> {
 
     /// Makes the next [`Offsets::commits`] return every partition.
     pub fn commit_failed(&mut self) {
-        for partition in self.partitions.values_mut().filter(|_| stands(Safeguard::CommitAgain)) {
+        for partition in self.partitions.values_mut().filter(|_| is_enabled(Safeguard::CommitAgain)) {
             partition.committed = None;
         }
     }

@@ -222,12 +222,12 @@ impl<D: Draw> Relay<D> {
             return;
         }
         match input {
-            Input::Claimed(claimed) => self.claimed(now, claimed),
+            Input::Claimed(claimed) => self.handle_claimed(now, claimed),
             Input::ClaimFailed(error) => self.claim_failed(now, error),
-            Input::Outcome(id, outcome) => self.completed(now, id, outcome),
-            Input::Settled(batch, answers) => self.settled(now, &batch, &answers),
+            Input::Outcome(id, outcome) => self.handle_outcome(now, id, outcome),
+            Input::Settled(batch, answers) => self.handle_settled(now, &batch, &answers),
             Input::SettleFailed(batch, error) => self.settle_failed(now, batch, error),
-            Input::Swept(swept) => self.swept(now, swept),
+            Input::Swept(swept) => self.handle_swept(now, swept),
             Input::SweepFailed(error) => self.sweep_failed(now, error),
             Input::Trouble(known) => {
                 let (entries, failures): (Vec<_>, _) =
@@ -238,7 +238,7 @@ impl<D: Draw> Relay<D> {
                 }
             }
             Input::TroubleUnshared(error) => self.route_circuits.exchange_failed(now, &error),
-            Input::Readiness(name, readiness) => self.readiness(now, name, readiness),
+            Input::Readiness(name, readiness) => self.update_readiness(now, name, readiness),
             Input::Wakeup => self.wake(now),
             Input::Timer => {}
             Input::Reconfigure(settings, routes) => self.reconfigure(&settings, routes),
@@ -289,15 +289,15 @@ impl<D: Draw> Relay<D> {
 
     /// Returns the number of rows that the relay has claimed and not yet settled.
     pub fn held(&self) -> usize {
-        self.publishing() + self.settlements.len() + self.settling + self.unsettled_rows()
+        self.publishes_in_flight() + self.settlements.len() + self.settling + self.unsettled_rows()
     }
 
     fn unsettled_rows(&self) -> usize {
         self.unsettled.iter().map(|batch| batch.settlements.len()).sum()
     }
 
-    fn publishing(&self) -> usize {
-        self.destinations.values().map(DestinationState::held).sum::<usize>()
+    fn publishes_in_flight(&self) -> usize {
+        self.destinations.values().map(DestinationState::held_rows).sum::<usize>()
             + self.chains.rows()
             + usize::from(self.alone.is_some())
     }
@@ -312,12 +312,12 @@ impl<D: Draw> Relay<D> {
         self.poll = settings.bounded_poll(self.poll);
         self.settings = RelaySettings { order, ..settings.clone() };
         self.routes = routes;
-        self.route_circuits.forget();
+        self.route_circuits.reset_all();
     }
 
     fn advance(&mut self, now: Monotonic) {
         self.abandon_drain(now);
-        self.pump(now);
+        self.start_publishes(now);
         self.settle(now);
         self.sweep(now);
         self.handover.expire(now);

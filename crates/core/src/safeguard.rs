@@ -104,12 +104,12 @@ safeguards! {
 /// Returns true unless a mutation test has disabled the safeguard.
 #[cfg(not(feature = "mutants"))]
 #[inline]
-pub(crate) const fn stands(_: Safeguard) -> bool {
+pub(crate) const fn is_enabled(_: Safeguard) -> bool {
     true
 }
 
 #[cfg(feature = "mutants")]
-pub(crate) use removal::{made_up_proof, stands};
+pub(crate) use removal::{is_enabled, made_up_proof};
 #[cfg(feature = "mutants")]
 pub use removal::{remove, remove_for_good};
 
@@ -137,7 +137,7 @@ mod removal {
         let _ = REMOVED_FOR_GOOD.set(safeguard);
     }
 
-    pub(crate) fn stands(safeguard: Safeguard) -> bool {
+    pub(crate) fn is_enabled(safeguard: Safeguard) -> bool {
         REMOVED.get() != Some(safeguard) && REMOVED_FOR_GOOD.get() != Some(&safeguard)
     }
 

@@ -84,7 +84,7 @@ impl Settlement {
         self.ending.as_ref()
     }
 
-    pub(crate) fn instead(self, to: Transition) -> Self {
+    pub(crate) fn with_transition(self, to: Transition) -> Self {
         Self { to, ..self }
     }
 

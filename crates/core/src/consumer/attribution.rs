@@ -15,7 +15,7 @@ use std::time::Duration;
 use crate::delivery::Message;
 use crate::failure::{History, ProbeTimer, Verdict};
 use crate::inbox::Processed;
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::Monotonic;
 
 /// The circuit opens after this many distinct keys fail in a row.
@@ -132,7 +132,7 @@ impl Attribution {
         }
     }
 
-    pub(super) const fn round(&self) -> Round {
+    pub(super) const fn begin_round(&self) -> Round {
         Round { applied: self.applied, outages_seen: self.outages_seen, outages: Vec::new() }
     }
 
@@ -147,7 +147,7 @@ impl Attribution {
             self.outages_seen += 1;
             self.outages_seen
         });
-        first <= self.record(id.event_type).applied_after_outage
+        first <= self.type_record(id.event_type).applied_after_outage
     }
 
     /// Records a success as later than the failures of earlier rounds and those earlier in this round.
@@ -155,18 +155,18 @@ impl Attribution {
         if self.outages.is_empty() {
             return;
         }
-        let record = self.record(event_type);
+        let record = self.type_record(event_type);
         record.applied_after_outage = record.applied_after_outage.max(round.outages_seen);
         for (_, name) in round.outages.extract_if(.., |(failed, _)| failed == event_type) {
             self.outages.entry(name).and_modify(|first| *first = 0);
         }
     }
 
-    pub(super) const fn applied(&self) -> u64 {
+    pub(super) const fn applied_count(&self) -> u64 {
         self.applied
     }
 
-    fn record(&mut self, event_type: &str) -> &mut Record {
+    fn type_record(&mut self, event_type: &str) -> &mut Record {
         let known = self.types.contains_key(event_type);
         let name = if known || self.types.len() < TYPES_MAX { event_type } else { "" };
         if !known {
@@ -176,12 +176,18 @@ impl Attribution {
     }
 
     /// Records a failure and returns its cause. `begun` is the applied count when the attempt started.
-    pub(super) fn failed(&mut self, id: DeliveryId<'_>, begun: u64, reason: &str, now: Monotonic) -> Verdict {
-        if !stands(Safeguard::OthersSucceed) {
+    pub(super) fn record_failure(
+        &mut self,
+        id: DeliveryId<'_>,
+        begun: u64,
+        reason: &str,
+        now: Monotonic,
+    ) -> Verdict {
+        if !is_enabled(Safeguard::OthersSucceed) {
             return Verdict::Poison;
         }
         let (known, applied) = (self.failed.get(&id.name).copied(), self.applied);
-        let record = self.record(id.event_type);
+        let record = self.type_record(id.event_type);
         let alone = record.in_a_row.iter().all(|other| *other == id.name);
         let verdict = if let Some(circuit) = &mut record.circuit {
             reason.clone_into(&mut circuit.reason);
@@ -202,29 +208,29 @@ impl Attribution {
         if known.is_none() {
             // A concurrent success is evidence against a single failing delivery. If several are failing, a
             // shared dependency may have broken since that success.
-            self.remember(id.name, if alone { begun } else { applied }, now);
+            self.remember_first_failure(id.name, if alone { begun } else { applied }, now);
         }
         verdict
     }
 
-    fn remember(&mut self, name: u64, first: u64, now: Monotonic) {
+    fn remember_first_failure(&mut self, name: u64, first: u64, now: Monotonic) {
         if self.failed.record(now, name, first) {
             self.outages.retain(|name, _| self.failed.get(name).is_some());
         }
     }
 
     /// Records that a parked delivery is waiting for another delivery to succeed.
-    pub(super) const fn hold(&mut self) {
+    pub(super) const fn record_held_delivery(&mut self) {
         self.held = true;
     }
 
     /// Returns true if this result should wake the deliveries that are waiting for a success.
-    pub(super) fn releases(&mut self, processed: Processed) -> bool {
+    pub(super) fn should_wake_held(&mut self, processed: Processed) -> bool {
         processed == Processed::Applied && std::mem::take(&mut self.held)
     }
 
     /// Records a committed result. If its event type's circuit was open, closes the circuit and returns it.
-    pub(super) fn concluded(
+    pub(super) fn record_result(
         &mut self,
         id: DeliveryId<'_>,
         processed: Processed,
@@ -236,7 +242,7 @@ impl Attribution {
         }
         let applied = self.applied + u64::from(processed == Processed::Applied);
         self.applied = applied;
-        let record = self.record(id.event_type);
+        let record = self.type_record(id.event_type);
         record.works = true;
         record.in_a_row.clear();
         if processed == Processed::Applied {
@@ -253,7 +259,7 @@ impl Attribution {
         Some(CircuitReport { event_type: id.event_type.to_owned(), reason, since: timer.open_since })
     }
 
-    pub(super) fn forget(&mut self, name: u64) {
+    pub(super) fn forget_delivery(&mut self, name: u64) {
         self.failed.remove(&name);
         self.outages.remove(&name);
         for record in self.types.values_mut() {
@@ -266,7 +272,7 @@ impl Attribution {
     }
 
     /// Decides whether a delivery of this type is attempted now. An open circuit admits one probe at a time.
-    pub(super) fn admits(&mut self, event_type: &str, now: Monotonic) -> Admission {
+    pub(super) fn admit_delivery(&mut self, event_type: &str, now: Monotonic) -> Admission {
         let Some(record) = self.types.get_mut(event_type) else { return Admission::Tried };
         match &mut record.circuit {
             None => Admission::Tried,

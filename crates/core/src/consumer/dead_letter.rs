@@ -19,7 +19,7 @@ use crate::outcome::Outcome;
 use crate::ports::{Destination, InboxStore, ParkReason, Parking, PublishMode, StoreError};
 use crate::route::Route;
 #[cfg(feature = "mutants")]
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 
 impl<S, D, F, E> Worker<S, D, F, E>
 where
@@ -32,7 +32,7 @@ where
     /// stays unacknowledged until stored, because brokers drop a message that is returned too often.
     pub async fn refuse<R: Receipt>(&self, delivery: Delivery<R>, reason: String) -> Report {
         let mut report = Report::default();
-        let failed = self.counted(Failed::refused(delivery, reason), None);
+        let failed = self.with_attempt_number(Failed::refused(delivery, reason), None);
         let Some(mut failed) = self.park_invalid(failed, &mut report).await else {
             self.report_open_circuit();
             return report;
@@ -42,11 +42,11 @@ where
                 self.dead_letter(failed, None, &mut report).await
             } else {
                 // The dead-letter destination keeps failing, so use the table.
-                self.record(failed, None, &mut report).await
+                self.store_dead_letter(failed, None, &mut report).await
             };
             let Err(back) = dead_lettered else { break };
             // A parked delivery is redelivered when its lease expires.
-            if back.refusals().is_some() || !self.surroundings.pause(self.pause(tries)).await {
+            if back.refusals().is_some() || !self.surroundings.pause(self.retry_delay(tries)).await {
                 self.hand_back(back, Duration::ZERO, &mut report).await;
                 break;
             }
@@ -68,13 +68,13 @@ where
         let (reason, now) = (failed.error.to_string(), self.surroundings.now());
         let verdict = {
             let mut attribution = self.attribution();
-            let begun = attribution.applied();
-            attribution.failed(DeliveryId::new(&failed.message, None), begun, &reason, now)
+            let begun = attribution.applied_count();
+            attribution.record_failure(DeliveryId::new(&failed.message, None), begun, &reason, now)
         };
         if verdict == Verdict::Poison {
             return Some(failed);
         }
-        self.attribution().hold();
+        self.attribution().record_held_delivery();
         let attempt = failed.message.delivery_count;
         self.surroundings
             .tell_about(failed.message.id.as_deref(), &News::Unread { reason: &reason, attempt });
@@ -91,7 +91,7 @@ where
                 Err((failed, StoreError::Schema(_) | StoreError::Data(_))) => return Some(failed),
                 Err((failed, _)) => failed,
             };
-            if !self.surroundings.pause(self.pause(tries)).await {
+            if !self.surroundings.pause(self.retry_delay(tries)).await {
                 self.hand_back(failed, Duration::ZERO, report).await;
                 return None;
             }
@@ -109,7 +109,7 @@ where
     ) -> Result<(), Failed<R>> {
         let (reason, suspect) = (failed.error.to_string(), DeliveryId::new(&failed.message, key).name);
         let DeadLetters::Destination(destination, route) = self.dead_letters.as_ref() else {
-            return self.record(failed, key, report).await;
+            return self.store_dead_letter(failed, key, report).await;
         };
         let publish = self.dead_letter_publish(&failed.message, &reason, route.clone());
         let id = failed.message.id.clone();
@@ -117,7 +117,7 @@ where
         let settled = match &outcome {
             Outcome::Confirmed(proof) => failed.dead_lettered(proof).await,
             #[cfg(feature = "mutants")]
-            _ if !stands(Safeguard::DeadLetterProof) => mutants::acknowledge_unproven(failed).await,
+            _ if !is_enabled(Safeguard::DeadLetterProof) => mutants::acknowledge_unproven(failed).await,
             Outcome::Rejected { reason: why }
             | Outcome::Declined { reason: why, .. }
             | Outcome::Doubtful { reason: why, .. }
@@ -126,14 +126,14 @@ where
                 failed.error = ProcessError::Handler(format!(
                     "{reason}; dead-letter destination {place} rejected the message: {why}"
                 ));
-                return self.record(failed, key, report).await;
+                return self.store_dead_letter(failed, key, report).await;
             }
             Outcome::Refused { reason: why, .. } => {
-                self.tell(&News::NotDead { key, why });
+                self.report_news(&News::NotDead { key, why });
                 return Err(failed);
             }
             Outcome::Unknown(why) => {
-                self.tell(&News::NotDead { key, why: &why.to_string() });
+                self.report_news(&News::NotDead { key, why: &why.to_string() });
                 return Err(failed);
             }
         };
@@ -143,7 +143,7 @@ where
     }
 
     /// Stores a dead letter in the consumer's own database.
-    pub(super) async fn record<R: Receipt>(
+    pub(super) async fn store_dead_letter<R: Receipt>(
         &self,
         failed: Failed<R>,
         key: Option<&str>,
@@ -158,14 +158,14 @@ where
                 Ok(())
             }
             Err((failed, error)) => {
-                self.tell(&News::NotDead { key, why: &error.to_string() });
+                self.report_news(&News::NotDead { key, why: &error.to_string() });
                 Err(failed)
             }
         }
     }
 
     fn dead_lettered(&self, suspect: u64, key: Option<&str>, settled: bool, report: &mut Report) {
-        self.attribution().forget(suspect);
+        self.attribution().forget_delivery(suspect);
         if let Some(key) = key {
             self.attempts().forget(key);
         }

@@ -12,7 +12,7 @@ use crate::guard::Step;
 use crate::inbox::{Cause, Committed, Failed, ProcessError, Processed, Unit};
 use crate::operation::Operation;
 use crate::ports::{Destination, InboxStore, ParkDelivery, ParkReason, Parking, StoreError};
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 
 /// Retry delay while a failure's cause is unknown. It is short because the retry may detect a recovery.
 pub(super) const HELD_FOR: Duration = Duration::from_secs(3);
@@ -25,7 +25,7 @@ where
     E: Surroundings,
 {
     /// Returns the deliveries that the circuit breaker admits, and parks the others.
-    pub(super) async fn admitted<R: Receipt, H>(
+    pub(super) async fn filter_admitted<R: Receipt, H>(
         &self,
         units: Vec<Unit<AnyReceipt<R, S>, H>>,
         report: &mut Report,
@@ -35,7 +35,7 @@ where
         }
         let (mut admitted, now) = (Vec::with_capacity(units.len()), self.surroundings.now());
         for unit in units {
-            let admission = self.attribution().admits(type_of(&unit.delivery.message), now);
+            let admission = self.attribution().admit_delivery(type_of(&unit.delivery.message), now);
             let Admission::Waits(delay, reason) = admission else {
                 admitted.push(unit);
                 continue;
@@ -46,7 +46,7 @@ where
                 self.hand_back(failed, delay, report).await;
                 continue;
             }
-            let attempts = self.refusals(&failed, Some(&operation.key));
+            let attempts = self.failed_attempts(&failed, Some(&operation.key));
             let wait = RetryPlan { reason: ParkReason::Held, attempts, delay, in_memory: true };
             if let Err((failed, _)) = self.park(failed, Some(&operation), wait, report).await {
                 // Parking failed, so the delivery is attempted after all.
@@ -57,26 +57,27 @@ where
     }
 
     /// Records a committed result, and wakes the deliveries that were waiting for a success.
-    pub(super) fn concluded<R>(&self, committed: &Committed<R>, key: &str, round: &mut Round) {
+    pub(super) fn record_result<R>(&self, committed: &Committed<R>, key: &str, round: &mut Round) {
         let (now, processed) = (self.surroundings.now(), committed.processed);
         let (ended, releases) = {
             let mut attribution = self.attribution();
             if processed == Processed::Applied {
                 attribution.applied_in(round, type_of(&committed.message));
             }
-            let ended = attribution.concluded(DeliveryId::new(&committed.message, Some(key)), processed, now);
-            (ended, attribution.releases(processed))
+            let ended =
+                attribution.record_result(DeliveryId::new(&committed.message, Some(key)), processed, now);
+            (ended, attribution.should_wake_held(processed))
         };
         if ended.is_some() || releases {
             self.surroundings.wake_held();
         }
         if let Some(CircuitReport { event_type, since, .. }) = ended {
-            self.tell(&News::GoingOn { event_type: &event_type, after: now.since(since) });
+            self.report_news(&News::GoingOn { event_type: &event_type, after: now.since(since) });
         }
     }
 
     /// Handles a failed or out-of-order delivery. Returns it if the worker must keep it in memory.
-    pub(super) async fn failed<R: Receipt>(
+    pub(super) async fn handle_failure<R: Receipt>(
         &self,
         failed: Failed<R>,
         operation: &Operation,
@@ -85,22 +86,22 @@ where
         report: &mut Report,
     ) -> Option<Failed<R>> {
         report.course.refused += 1;
-        self.tell(&News::Refused { operation, error: &failed.error, message: &failed.message });
-        let mut failed = self.counted(failed, Some(&operation.key));
+        self.report_news(&News::Refused { operation, error: &failed.error, message: &failed.message });
+        let mut failed = self.with_attempt_number(failed, Some(&operation.key));
         if failed.cause == Cause::BeforeCutoff {
             // Always use the dead-letter table: an operator can release the message only from there.
-            return self.record(failed, Some(&operation.key), report).await.err();
+            return self.store_dead_letter(failed, Some(&operation.key), report).await.err();
         }
         let (attempt, now) = (failed.message.delivery_count, self.surroundings.now());
         if matches!(failed.error, ProcessError::Gap { .. }) {
             let left = self.attribution().step_may_come_for(self.settings.gap_wait, now);
-            if overdue && left.is_zero() && stands(Safeguard::GapEnds) {
+            if overdue && left.is_zero() && is_enabled(Safeguard::GapEnds) {
                 return self.dead_letter_or_retry(failed, operation, report).await;
             }
-            return self.wait(failed, operation, self.for_step(attempt), report).await;
+            return self.postpone_delivery(failed, operation, self.for_step(attempt), report).await;
         }
-        let verdict = self.verdict(&mut failed, &operation.key, round);
-        let last = attempt >= self.settings.attempts_max && stands(Safeguard::LastAttempt);
+        let verdict = self.attribute_failure(&mut failed, &operation.key, round);
+        let last = attempt >= self.settings.attempts_max && is_enabled(Safeguard::LastAttempt);
         // A database error does not count as an attempt: the delivery waits for a recovery, a migration or a
         // new release. The delay does not grow, because this same process may receive the delivery again.
         let refused = matches!(failed.error, ProcessError::Handler(_));
@@ -117,19 +118,19 @@ where
             Verdict::Poison | Verdict::Undecided if !last && refused => self.for_next_try(attempt),
             Verdict::Poison => held,
             Verdict::Undecided => {
-                self.attribution().hold();
+                self.attribution().record_held_delivery();
                 held
             }
             Verdict::Systemic => RetryPlan { attempts: attempt - 1, in_memory: true, ..held },
         };
-        self.wait(failed, operation, wait, report).await
+        self.postpone_delivery(failed, operation, wait, report).await
     }
 
     /// Attributes a failure. A database error becomes a handler failure if the message provably causes it.
-    fn verdict<R>(&self, failed: &mut Failed<R>, key: &str, round: &mut Round) -> Verdict {
+    fn attribute_failure<R>(&self, failed: &mut Failed<R>, key: &str, round: &mut Round) -> Verdict {
         let (id, now) = (DeliveryId::new(&failed.message, Some(key)), self.surroundings.now());
         let mut attribution = self.attribution();
-        let verdict = attribution.failed(id, round.applied, &failed.error.to_string(), now);
+        let verdict = attribution.record_failure(id, round.applied, &failed.error.to_string(), now);
         let (
             Cause::Statement,
             ProcessError::Store(
@@ -140,7 +141,7 @@ where
             return verdict;
         };
         let disproved = attribution.outage_is_disproved(id, round);
-        if verdict == Verdict::Poison && disproved || !stands(Safeguard::OutageNeedsLaterSuccess) {
+        if verdict == Verdict::Poison && disproved || !is_enabled(Safeguard::OutageNeedsLaterSuccess) {
             failed.error = ProcessError::Handler(format!(
                 "the database rejects this message and accepts others: {text}"
             ));
@@ -159,7 +160,7 @@ where
         let attempt = failed.message.delivery_count;
         let early = matches!(failed.error, ProcessError::Gap { .. });
         let wait = if early { self.for_step(attempt) } else { self.for_next_try(attempt) };
-        self.wait(failed, operation, wait, report).await
+        self.postpone_delivery(failed, operation, wait, report).await
     }
 
     /// Waiting for an earlier version does not count as an attempt.
@@ -176,13 +177,13 @@ where
         RetryPlan {
             reason: ParkReason::Retry,
             attempts: attempt,
-            delay: self.pause(attempt),
+            delay: self.retry_delay(attempt),
             in_memory: false,
         }
     }
 
     /// Parks a delivery or returns it to the broker. Returns it to the caller if it must stay in memory.
-    async fn wait<R: Receipt>(
+    async fn postpone_delivery<R: Receipt>(
         &self,
         failed: Failed<R>,
         operation: &Operation,
@@ -200,7 +201,7 @@ where
         }
         let detail = failed.error.to_string();
         let RetryPlan { reason, attempts, .. } = wait;
-        self.tell(&News::Parking { operation, reason, detail: &detail, attempts });
+        self.report_news(&News::Parking { operation, reason, detail: &detail, attempts });
         match self.park(failed, Some(operation), wait, report).await {
             Ok(()) => None,
             Err((failed, StoreError::Schema(_) | StoreError::Data(_))) if wait.in_memory => Some(failed),
@@ -210,11 +211,11 @@ where
                 let ends = counted >= self.settings.attempts_max && wait.reason != ParkReason::Retry;
                 let failed =
                     if ends { self.dead_letter(failed, Some(key), report).await.err()? } else { failed };
-                self.hand_back(failed, self.pause(counted), report).await;
+                self.hand_back(failed, self.retry_delay(counted), report).await;
                 None
             }
             Err((mut failed, error)) => {
-                self.tell(&News::NotParked { operation, error: &error });
+                self.report_news(&News::NotParked { operation, error: &error });
                 failed.error = ProcessError::Store(error);
                 Some(failed)
             }

@@ -56,7 +56,7 @@ impl<R, S: Parking> AnyReceipt<R, S> {
     }
 
     /// Returns true if the lease has expired, so that another consumer may take the delivery.
-    pub(super) fn lapsed(&self, now: Monotonic) -> bool {
+    pub(super) fn is_expired(&self, now: Monotonic) -> bool {
         matches!(self, Self::Parked(parked) if parked.until <= now)
     }
 }

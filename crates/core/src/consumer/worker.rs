@@ -16,7 +16,7 @@ use crate::filter::{DuplicateFilter, Hint};
 use crate::inbox::{Cause, Committed, Concluded, Failed, Handler, Inbox, ProcessError, Processed, Unit};
 use crate::operation::Operation;
 use crate::ports::{Destination, InboxStore, ParkReason, Parking, StoreError};
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::Monotonic;
 
 /// Unacknowledged deliveries are parked after this many consecutive failures, which take 15 minutes at most.
@@ -103,23 +103,23 @@ where
         let mut report = Report::default();
         report.course.rows = batch.units.len();
         report.totals.batches = 1;
-        self.work(batch, &mut report).await;
+        self.process_batch(batch, &mut report).await;
         self.surroundings.resume();
         self.report_open_circuit();
         report
     }
 
-    async fn work<R: Receipt, H: Handler<S::Transaction>>(
+    async fn process_batch<R: Receipt, H: Handler<S::Transaction>>(
         &self,
         batch: Batch<AnyReceipt<R, S>, H>,
         report: &mut Report,
     ) {
         let Batch { mut units, mut look_first, overdue, .. } = batch;
         drop_stale(&mut units, report);
-        let mut units = self.admitted(units, report).await;
+        let mut units = self.filter_admitted(units, report).await;
         let (mut tries, mut began, mut stuck) = (0, None, false);
         #[cfg(feature = "mutants")]
-        if !stands(Safeguard::CommitBeforeAck) {
+        if !is_enabled(Safeguard::CommitBeforeAck) {
             mutants::acknowledge_early(&mut units).await;
         }
         loop {
@@ -127,28 +127,28 @@ where
             // lease, so they would be processed forever.
             let now = self.surroundings.now();
             let stuck_at = began.get_or_insert(now).plus(STUCK_AFTER);
-            units.retain(|unit| !unit.delivery.receipt.lapsed(now));
+            units.retain(|unit| !unit.delivery.receipt.is_expired(now));
             let mut in_memory = Vec::new();
-            let mut round = self.attribution().round();
+            let mut round = self.attribution().begin_round();
             for Concluded { result, operation, handler } in self.run(units, look_first).await {
                 let kept = match result {
-                    Ok(committed) => self.committed(committed, &operation, &mut round, report).await,
+                    Ok(committed) => self.finish_committed(committed, &operation, &mut round, report).await,
                     Err(failed) => match &failed.error {
                         ProcessError::Store(error)
                             if matches!(error, StoreError::Schema(_)) || failed.cause == Cause::Statement =>
                         {
-                            self.failed(failed, &operation, overdue, &mut round, report).await
+                            self.handle_failure(failed, &operation, overdue, &mut round, report).await
                         }
                         ProcessError::Store(_) | ProcessError::CommitUnknown(_) => Some(failed),
                         #[cfg(feature = "mutants")]
                         ProcessError::Handler(_) | ProcessError::Gap { .. }
-                            if report.course.rows > 1 && !stands(Safeguard::AckByDelivery) =>
+                            if report.course.rows > 1 && !is_enabled(Safeguard::AckByDelivery) =>
                         {
                             let _ = mutants::acknowledge_unproven(failed).await;
                             None
                         }
                         ProcessError::Handler(_) | ProcessError::Gap { .. } => {
-                            self.failed(failed, &operation, overdue, &mut round, report).await
+                            self.handle_failure(failed, &operation, overdue, &mut round, report).await
                         }
                     },
                 };
@@ -160,10 +160,11 @@ where
             }
             let Some((failed, operation, _)) = in_memory.first() else { return };
             // Keep the deliveries in memory, so that the broker does not raise their delivery count.
-            self.tell(&News::InHand { operation, error: &failed.error, rows: in_memory.len(), tries });
+            self.report_news(&News::InHand { operation, error: &failed.error, rows: in_memory.len(), tries });
             let probe = (!failed.stays_with_broker()).then(|| operation.clone());
             let left = stuck_at.since(self.surroundings.now());
-            let pause = if left.is_zero() { self.pause(tries) } else { self.pause(tries).min(left) };
+            let pause =
+                if left.is_zero() { self.retry_delay(tries) } else { self.retry_delay(tries).min(left) };
             if !self.surroundings.pause(pause).await {
                 for (failed, ..) in in_memory {
                     self.hand_back(failed, Duration::ZERO, report).await;
@@ -213,8 +214,8 @@ where
             let key = operation.key.as_str();
             // Retry soon if the delivery only shared a stuck batch, and late if it is stuck again.
             let parked_before = failed.refusals().is_some();
-            let delay = self.pause(if parked_before { TRIES_IN_MEMORY } else { tries });
-            let attempts = self.refusals(&failed, Some(key));
+            let delay = self.retry_delay(if parked_before { TRIES_IN_MEMORY } else { tries });
+            let attempts = self.failed_attempts(&failed, Some(key));
             let wait = RetryPlan { reason: ParkReason::Retry, attempts, delay, in_memory: true };
             let back = match self.park(failed, Some(&operation), wait, report).await {
                 Ok(()) => continue,
@@ -223,7 +224,10 @@ where
                 }
                 // The message still fails and is too large to park.
                 Err((failed, StoreError::Data(_))) => {
-                    match self.dead_letter(self.counted(failed, Some(key)), Some(key), report).await {
+                    match self
+                        .dead_letter(self.with_attempt_number(failed, Some(key)), Some(key), report)
+                        .await
+                    {
                         Ok(()) => continue,
                         Err(failed) => failed,
                     }
@@ -263,7 +267,7 @@ where
         }
         let mut concluded = self.inbox.process_all(unknown, look_first).await;
         #[cfg(feature = "mutants")]
-        if !stands(Safeguard::HintIsChecked) {
+        if !is_enabled(Safeguard::HintIsChecked) {
             concluded.extend(known.drain(..).map(Concluded::believed));
         }
         if !known.is_empty() {
@@ -272,7 +276,7 @@ where
         let applied = |concluded: &&Concluded<R, H>| {
             let processed = concluded.result.as_ref().map(|committed| committed.processed);
             matches!(processed, Ok(Processed::Applied | Processed::Duplicate))
-                || !stands(Safeguard::FilterHearsCommits)
+                || !is_enabled(Safeguard::FilterHearsCommits)
         };
         let remembered: Vec<&Operation> =
             concluded.iter().filter(applied).map(|concluded| &concluded.operation).collect();
@@ -281,7 +285,7 @@ where
     }
 
     /// Acknowledges a delivery or applies the conflict policy. Returns it if it must stay in memory.
-    async fn committed<R: Receipt>(
+    async fn finish_committed<R: Receipt>(
         &self,
         committed: Committed<R>,
         operation: &Operation,
@@ -290,8 +294,8 @@ where
     ) -> Option<Failed<R>> {
         let (key, processed) = (&operation.key, committed.processed);
         self.attempts().forget(key);
-        self.concluded(&committed, key, round);
-        self.tell(&News::Processed { operation, processed, message: &committed.message });
+        self.record_result(&committed, key, round);
+        self.report_news(&News::Processed { operation, processed, message: &committed.message });
         match processed {
             Processed::Applied => report.totals.applied += 1,
             Processed::Duplicate => report.totals.duplicates += 1,
@@ -309,7 +313,7 @@ where
                 ConflictPolicy::DeadLetter => {
                     let failed = committed.refuse("conflict: same business key, different content");
                     return self
-                        .dead_letter_or_retry(self.counted(failed, Some(key)), operation, report)
+                        .dead_letter_or_retry(self.with_attempt_number(failed, Some(key)), operation, report)
                         .await;
                 }
                 ConflictPolicy::Stop => {
@@ -321,22 +325,30 @@ where
             }
         }
         match committed.ack().await {
-            Ok(_) => self.tell(&News::Acknowledged { operation }),
+            Ok(_) => self.report_news(&News::Acknowledged { operation }),
             Err(_) => report.totals.receipts_lost += 1,
         }
         None
     }
 
     /// Returns the number of earlier failed attempts, from the receipt or else from memory.
-    pub(super) fn refusals<R: Receipt>(&self, failed: &Failed<R>, key: Option<&str>) -> u32 {
+    pub(super) fn failed_attempts<R: Receipt>(&self, failed: &Failed<R>, key: Option<&str>) -> u32 {
         let here = || key.map_or(0, |key| self.attempts().of(key));
         let refused = failed.refusals().unwrap_or_else(here);
-        if stands(Safeguard::OnlyRefusalsCount) { refused } else { failed.message.delivery_count.max(1) - 1 }
+        if is_enabled(Safeguard::OnlyRefusalsCount) {
+            refused
+        } else {
+            failed.message.delivery_count.max(1) - 1
+        }
     }
 
     /// Replaces the broker's delivery count with the attempt number, which appears in logs and dead letters.
-    pub(super) fn counted<R: Receipt>(&self, mut failed: Failed<R>, key: Option<&str>) -> Failed<R> {
-        failed.message.delivery_count = self.refusals(&failed, key) + 1;
+    pub(super) fn with_attempt_number<R: Receipt>(
+        &self,
+        mut failed: Failed<R>,
+        key: Option<&str>,
+    ) -> Failed<R> {
+        failed.message.delivery_count = self.failed_attempts(&failed, key) + 1;
         failed
     }
 
@@ -358,13 +370,13 @@ where
         let _ = delivery.receipt.retry(Duration::ZERO).await;
     }
 
-    pub(super) fn pause(&self, attempt: u32) -> Duration {
+    pub(super) fn retry_delay(&self, attempt: u32) -> Duration {
         const PAUSE_MAX: Duration = Duration::from_mins(1);
         let ceiling = self.settings.retry_delay.saturating_mul(1 << attempt.saturating_sub(1).min(6));
         ceiling.min(PAUSE_MAX).mul_f64(0.5 + self.surroundings.fraction() / 2.0)
     }
 
-    pub(super) fn tell(&self, news: &News<'_>) {
+    pub(super) fn report_news(&self, news: &News<'_>) {
         self.surroundings.tell(news);
     }
 
@@ -372,7 +384,11 @@ where
         let now = self.surroundings.now();
         let circuit = self.attribution().due_report(now);
         if let Some(CircuitReport { event_type, reason, since }) = circuit {
-            self.tell(&News::Pausing { event_type: &event_type, reason: &reason, lasts: now.since(since) });
+            self.report_news(&News::Pausing {
+                event_type: &event_type,
+                reason: &reason,
+                lasts: now.since(since),
+            });
         }
     }
 

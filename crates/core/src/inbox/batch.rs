@@ -14,7 +14,7 @@ use std::collections::{HashMap, VecDeque};
 use crate::inbox::transaction::{self, Halt, classify};
 use crate::inbox::{Failure, Handler, ProcessError, Processed, Work};
 use crate::ports::{InboxStore, StoreError};
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 
 const CONTENDED_TRIES: u32 = 5;
 
@@ -37,7 +37,7 @@ where
     let mut batch = Batch { store, work, results: vec![None; work.len()] };
     let mut queue = rounds(work, look_first);
     while let Some(group) = queue.pop_front() {
-        if let Err(error) = batch.advance(group, &mut queue).await {
+        if let Err(error) = batch.attempt_group(group, &mut queue).await {
             // The database failed, and the remaining groups would fail in the same way.
             batch.fail_the_rest(&error);
             break;
@@ -52,7 +52,7 @@ fn rounds<H>(work: &[Work<'_, H>], look_first: bool) -> VecDeque<Group> {
     let mut seen: HashMap<&str, usize> = HashMap::new();
     for (index, work) in work.iter().enumerate() {
         let mut round = *seen.entry(work.operation.key.as_str()).and_modify(|round| *round += 1).or_insert(0);
-        if !stands(Safeguard::CopiesInTurn) {
+        if !is_enabled(Safeguard::CopiesInTurn) {
             round = 0;
         }
         if round == rounds.len() {
@@ -84,11 +84,15 @@ where
     H: Handler<S::Transaction>,
 {
     /// Attempts one group. An error is a database failure that affects all remaining groups.
-    async fn advance(&mut self, mut group: Group, queue: &mut VecDeque<Group>) -> Result<(), ProcessError> {
+    async fn attempt_group(
+        &mut self,
+        mut group: Group,
+        queue: &mut VecDeque<Group>,
+    ) -> Result<(), ProcessError> {
         if group.read_markers {
             let halt = self.read_markers(&mut group).await;
             if let Err(halt) = halt {
-                return self.halted(halt, group, queue);
+                return self.handle_halt(halt, group, queue);
             }
         }
         if group.members.is_empty() {
@@ -102,7 +106,7 @@ where
                 }
                 Ok(())
             }
-            Err(halt) => self.halted(halt, group, queue),
+            Err(halt) => self.handle_halt(halt, group, queue),
         }
     }
 
@@ -121,10 +125,10 @@ where
             let Work { operation, message, .. } = self.work[index];
             let result = match operation.same_as(&marker) {
                 Ok(true) => Ok(Processed::Duplicate),
-                Ok(false) if !stands(Safeguard::ConflictIsRecorded) => Ok(Processed::Duplicate),
+                Ok(false) if !is_enabled(Safeguard::ConflictIsRecorded) => Ok(Processed::Duplicate),
                 Ok(false) => match self.store.record_conflict(operation, message, &marker).await {
                     Ok(()) => Ok(Processed::Conflict),
-                    Err(_) if !stands(Safeguard::ConflictRecordCommitted) => Ok(Processed::Conflict),
+                    Err(_) if !is_enabled(Safeguard::ConflictRecordCommitted) => Ok(Processed::Conflict),
                     Err(error) => Err(classify(error)),
                 },
                 // The message is valid. It waits until the config includes that comparison version.
@@ -136,7 +140,7 @@ where
         Ok(())
     }
 
-    fn halted(
+    fn handle_halt(
         &mut self,
         halt: Halt,
         mut group: Group,
@@ -154,7 +158,7 @@ where
                     "another transaction repeatedly inserted this deduplication record and rolled back"
                         .into(),
                 );
-                self.fail(&group.members, &ProcessError::Store(contended));
+                self.fail_members(&group.members, &ProcessError::Store(contended));
             }
             Halt::At(at, result) if group.members.len() == 1 => {
                 self.results[group.members[at]] = Some(result);
@@ -168,7 +172,7 @@ where
                 queue.push_front(group);
             }
             Halt::Whole(error) => {
-                self.fail(&group.members, &error);
+                self.fail_members(&group.members, &error);
                 // The other groups were not part of that COMMIT.
                 return Err(match error {
                     ProcessError::CommitUnknown(cause) => {
@@ -181,7 +185,7 @@ where
         Ok(())
     }
 
-    fn fail(&mut self, members: &[usize], error: &ProcessError) {
+    fn fail_members(&mut self, members: &[usize], error: &ProcessError) {
         for &index in members {
             self.results[index] = Some(Err(error.clone().into()));
         }

@@ -7,7 +7,7 @@ use crate::inbox::{
     Cause, EachFailed, Failure, Handler, HandlerError, ProcessError, Processed, Work, cutoff,
 };
 use crate::ports::{Advance, CommitError, InboxStore, InboxTransaction, Mark, StoreError};
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 
 /// Why a transaction was rolled back.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ where
     if let Err(halt) = insert_markers(&mut tx, work).await {
         return Err(roll_back(tx, halt).await);
     }
-    if !stands(Safeguard::MarkerInTransaction) {
+    if !is_enabled(Safeguard::MarkerInTransaction) {
         let _ = tx.commit().await;
         tx = begin(store).await?;
     }
@@ -40,8 +40,8 @@ where
     }
     match tx.commit().await {
         Ok(()) => Ok(()),
-        Err(CommitError::RolledBack(_)) if !stands(Safeguard::RollbackIsNotCommitted) => Ok(()),
-        Err(CommitError::Unknown(_)) if !stands(Safeguard::UnknownIsNotCommitted) => Ok(()),
+        Err(CommitError::RolledBack(_)) if !is_enabled(Safeguard::RollbackIsNotCommitted) => Ok(()),
+        Err(CommitError::Unknown(_)) if !is_enabled(Safeguard::UnknownIsNotCommitted) => Ok(()),
         Err(CommitError::RolledBack(error)) => Err(located(work.len(), None, classify(error))),
         Err(CommitError::Unknown(error)) => Err(Halt::Whole(ProcessError::CommitUnknown(error))),
     }
@@ -76,7 +76,7 @@ async fn changes<Tx: InboxTransaction, H: Handler<Tx>>(
             ProcessError::Store(
                 StoreError::Unavailable(_) | StoreError::Contended(_) | StoreError::Schema(_)
             )
-        ) && stands(Safeguard::StatementErrorIsIsolated)
+        ) && is_enabled(Safeguard::StatementErrorIsIsolated)
             && tx.only_statement_failed().await
         {
             return Err(isolated(work.len(), at, Failure { error, cause: Cause::Statement }));
@@ -90,7 +90,7 @@ async fn changes<Tx: InboxTransaction, H: Handler<Tx>>(
 /// purge could otherwise delete one between this check and the insert.
 async fn check_cutoff<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]) -> Result<(), Halt> {
     let dated = work.iter().find(|work| cutoff::event_time(work.message).is_some());
-    let Some(dated) = dated.filter(|_| stands(Safeguard::PurgeCutoff)) else { return Ok(()) };
+    let Some(dated) = dated.filter(|_| is_enabled(Safeguard::PurgeCutoff)) else { return Ok(()) };
     let found = tx.purge_cutoff(&dated.operation.consumer).await;
     let found = found.map_err(|error| Halt::Whole(ProcessError::Store(error)))?;
     let old = found.and_then(|time| work.iter().position(|work| cutoff::precedes(work.message, time)));
@@ -157,7 +157,7 @@ async fn save<Tx: InboxTransaction, H>(
     work: &[Work<'_, H>],
     advances: &Advances<'_>,
 ) -> Result<(), Halt> {
-    let Some(first) = work.first().filter(|_| !advances.is_empty() && stands(Safeguard::ProgressIsSaved))
+    let Some(first) = work.first().filter(|_| !advances.is_empty() && is_enabled(Safeguard::ProgressIsSaved))
     else {
         return Ok(());
     };
@@ -209,7 +209,7 @@ pub(super) fn classify(error: StoreError) -> ProcessError {
 async fn roll_back<Tx: InboxTransaction>(tx: Tx, halt: Halt) -> Halt {
     let guard =
         if matches!(halt, Halt::Taken) { Safeguard::TakenRollsBack } else { Safeguard::RefusalRollsBack };
-    if !stands(guard) {
+    if !is_enabled(guard) {
         let _ = tx.commit().await;
         return halt;
     }

@@ -12,7 +12,7 @@ pub(super) struct Backoff {
 
 impl Backoff {
     /// Records a failure and returns the delay: exponential, with jitter so that relays do not retry in step.
-    pub(super) fn failed(&mut self, error: &StoreError, draw: &mut impl Draw) -> Duration {
+    pub(super) fn record_failure(&mut self, error: &StoreError, draw: &mut impl Draw) -> Duration {
         const DOUBLINGS_MAX: u32 = 10;
         let (base, cap) = match error {
             // Lock contention is brief, so retry almost at once.
@@ -28,11 +28,11 @@ impl Backoff {
         ceiling.mul_f64(0.5 + draw.fraction() / 2.0)
     }
 
-    pub(super) fn succeeded(&mut self) {
+    pub(super) fn record_success(&mut self) {
         self.failures = 0;
     }
 
-    pub(super) fn failing(&self) -> bool {
+    pub(super) fn is_failing(&self) -> bool {
         self.failures > 0
     }
 }
@@ -44,7 +44,7 @@ mod tests {
 
     fn delays(error: &StoreError, fraction: f64) -> Vec<u128> {
         let mut backoff = Backoff::default();
-        (0..12).map(|_| backoff.failed(error, &mut Fixed(fraction)).as_micros()).collect()
+        (0..12).map(|_| backoff.record_failure(error, &mut Fixed(fraction)).as_micros()).collect()
     }
 
     #[test]
@@ -68,15 +68,15 @@ mod tests {
     fn a_success_ends_the_series() {
         let mut backoff = Backoff::default();
         let fail = |backoff: &mut Backoff| {
-            backoff.failed(&StoreError::Contended("deadlock".into()), &mut Fixed(1.0)).as_millis()
+            backoff.record_failure(&StoreError::Contended("deadlock".into()), &mut Fixed(1.0)).as_millis()
         };
-        assert!(!backoff.failing());
+        assert!(!backoff.is_failing());
 
         fail(&mut backoff);
-        assert_eq!((fail(&mut backoff), backoff.failing()), (10, true));
-        backoff.succeeded();
+        assert_eq!((fail(&mut backoff), backoff.is_failing()), (10, true));
+        backoff.record_success();
 
-        assert!(!backoff.failing());
+        assert!(!backoff.is_failing());
         assert_eq!(fail(&mut backoff), 5);
     }
 }

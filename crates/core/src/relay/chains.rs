@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use crate::event::EventId;
 use crate::lease::Claim;
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{Settlement, Transition};
 use crate::time::{Draw, Monotonic};
 
@@ -64,8 +64,8 @@ impl Chains {
     }
 
     /// Adds a claim to its aggregate's chain. Returns the claim if it can be published now.
-    pub(super) fn enlist(&mut self, claim: Claim) -> Option<Claim> {
-        if self.order == Order::Competing || !stands(Safeguard::Chain) {
+    pub(super) fn add_claim(&mut self, claim: Claim) -> Option<Claim> {
+        if self.order == Order::Competing || !is_enabled(Safeguard::Chain) {
             return Some(claim);
         }
         let aggregate = &claim.event.aggregate;
@@ -77,18 +77,18 @@ impl Chains {
             followers.push_back(claim);
             return None;
         }
-        self.lead(&claim, key.clone());
+        self.make_head(&claim, key.clone());
         self.followers.insert(key, VecDeque::new());
         Some(claim)
     }
 
-    fn lead(&mut self, claim: &Claim, aggregate: AggregateKey) {
+    fn make_head(&mut self, claim: &Claim, aggregate: AggregateKey) {
         let token = claim.lease.token.bits();
         self.heads.insert(claim.event.id.clone(), Head { aggregate, token });
     }
 
     /// Removes the head that `settlement` belongs to, and returns its aggregate.
-    fn leave(&mut self, settlement: &Settlement) -> Option<AggregateKey> {
+    fn remove_head(&mut self, settlement: &Settlement) -> Option<AggregateKey> {
         let token = settlement.token().bits();
         let head = self.heads.get(settlement.id())?;
         if head.token != token {
@@ -99,39 +99,39 @@ impl Chains {
 
     /// Makes the next event of the finished event's aggregate the head, and returns it.
     fn next(&mut self, finished: &Settlement) -> Option<Claim> {
-        let key = self.leave(finished)?;
+        let key = self.remove_head(finished)?;
         let Some(claim) = self.followers.get_mut(&key).and_then(VecDeque::pop_front) else {
             self.followers.remove(&key);
             return None;
         };
         self.rows -= 1;
         self.weight -= claim.weight();
-        self.lead(&claim, key);
+        self.make_head(&claim, key);
         Some(claim)
     }
 
     /// Releases the rest of the chain if `settlement` retries or blocks its head.
-    pub(super) fn ending(&mut self, settlement: &Settlement) -> Vec<Settlement> {
+    pub(super) fn release_if_blocked(&mut self, settlement: &Settlement) -> Vec<Settlement> {
         let (delay, why) = match (settlement.to(), self.order) {
             (Transition::Sent(_), _)
             | (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Skip })
             | (_, Order::Competing) => return Vec::new(),
             (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Block })
-                if !stands(Safeguard::ChainStopsAtDead) =>
+                if !is_enabled(Safeguard::ChainStopsAtDead) =>
             {
                 return Vec::new();
             }
             (Transition::Dead { .. }, Order::PerAggregate { dead: DeadHead::Block }) => {
                 (BLOCKED_DELAY, BEHIND_DEAD)
             }
-            _ if !stands(Safeguard::ChainGoesBack) => return Vec::new(),
+            _ if !is_enabled(Safeguard::ChainGoesBack) => return Vec::new(),
             (Transition::Retry { delay, .. } | Transition::Release { delay, .. }, _) => (*delay, BEHIND),
         };
-        self.cut(settlement, delay, why)
+        self.cut_chain(settlement, delay, why)
     }
 
-    fn cut(&mut self, settlement: &Settlement, delay: Duration, why: &str) -> Vec<Settlement> {
-        let key = self.leave(settlement);
+    fn cut_chain(&mut self, settlement: &Settlement, delay: Duration, why: &str) -> Vec<Settlement> {
+        let key = self.remove_head(settlement);
         let followers = key.and_then(|key| self.followers.remove(&key)).unwrap_or_default();
         self.rows -= followers.len();
         self.weight -= followers.iter().map(Claim::weight).sum::<usize>();
@@ -151,15 +151,15 @@ impl Chains {
 }
 
 impl<D: Draw> Relay<D> {
-    pub(super) fn follow(&mut self, now: Monotonic, finished: &Settlement) {
+    pub(super) fn start_next_in_chain(&mut self, now: Monotonic, finished: &Settlement) {
         if let Some(claim) = self.chains.next(finished) {
-            self.accept(now, claim);
+            self.route_claim(now, claim);
         }
     }
 
     /// Releases the rows behind an event that this relay lost, so that they cannot overtake it.
     pub(super) fn cut_chain(&mut self, now: Monotonic, lost: &Settlement) {
-        for settlement in self.chains.cut(lost, LOST_DELAY, BEHIND) {
+        for settlement in self.chains.cut_chain(lost, LOST_DELAY, BEHIND) {
             self.push_settlement(now, settlement);
         }
     }

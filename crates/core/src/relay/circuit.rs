@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::{Draw, Monotonic};
 
 const FAILURES_TO_OPEN: u32 = 5;
@@ -64,7 +64,7 @@ impl Circuit {
     }
 
     pub(super) fn admission(&self, now: Monotonic) -> Admission {
-        if let Some(since) = self.unavailable_since.filter(|_| stands(Safeguard::Unavailable)) {
+        if let Some(since) = self.unavailable_since.filter(|_| is_enabled(Safeguard::Unavailable)) {
             return Admission::Wait(now.since(since).clamp(PAUSE_BASE, ROW_WAIT_CAP));
         }
         match self.state {
@@ -72,7 +72,7 @@ impl Circuit {
             State::Open { until, .. } if now >= until => Admission::Probe,
             State::Open { until, asked: true } => Admission::Wait(until.since(now)),
             State::Open { until, asked: false } => Admission::Wait(until.since(now).min(ROW_WAIT_CAP)),
-            State::Probing if !stands(Safeguard::OneProbe) => Admission::Probe,
+            State::Probing if !is_enabled(Safeguard::OneProbe) => Admission::Probe,
             State::Probing => Admission::Wait(PAUSE_BASE),
         }
     }
@@ -85,7 +85,7 @@ impl Circuit {
         }
     }
 
-    pub(super) fn probing(&mut self) {
+    pub(super) fn start_probe(&mut self) {
         self.state = State::Probing;
     }
 
@@ -102,7 +102,7 @@ impl Circuit {
 
     /// Records a response, positive or negative, which shows that the destination is up. A `Retry-After`
     /// stays in force, because the response belongs to an earlier publish.
-    pub(super) fn answered(&mut self, now: Monotonic) {
+    pub(super) fn record_response(&mut self, now: Monotonic) {
         self.last_answer = Some(now);
         self.failures = 0;
         self.openings = 0;
@@ -112,7 +112,7 @@ impl Circuit {
     }
 
     /// Records a failure of the destination. Returns true if it opened the circuit.
-    pub(super) fn failed(
+    pub(super) fn record_failure(
         &mut self,
         now: Monotonic,
         retry_after: Option<Duration>,
@@ -141,12 +141,12 @@ impl Circuit {
         opens
     }
 
-    pub(super) fn unavailable(&mut self, now: Monotonic) {
+    pub(super) fn mark_unavailable(&mut self, now: Monotonic) {
         self.unavailable_since.get_or_insert(now);
     }
 
     /// Records that the adapter is ready, and allows a probe at once. A `Retry-After` stays in force.
-    pub(super) fn accepting(&mut self, now: Monotonic) {
+    pub(super) fn mark_available(&mut self, now: Monotonic) {
         self.unavailable_since = None;
         match self.state {
             State::Closed | State::Open { asked: true, .. } => {}
@@ -156,7 +156,7 @@ impl Circuit {
         }
     }
 
-    pub(super) fn healthy(&self) -> bool {
+    pub(super) fn is_healthy(&self) -> bool {
         self.unavailable_since.is_none() && self.state == State::Closed
     }
 
@@ -197,14 +197,14 @@ mod tests {
 
     fn closed() -> Circuit {
         let mut circuit = Circuit::new(NOW);
-        circuit.accepting(NOW);
+        circuit.mark_available(NOW);
         circuit
     }
 
     fn pause(circuit: &mut Circuit, retry_after: Option<Duration>, fraction: f64) -> Duration {
         let mut failures = 0..FAILURES_TO_OPEN;
         assert!(
-            failures.any(|_| circuit.failed(NOW, retry_after, &mut Fixed(fraction))),
+            failures.any(|_| circuit.record_failure(NOW, retry_after, &mut Fixed(fraction))),
             "the circuit opens"
         );
         circuit.probe_at().expect("the circuit is open").since(NOW)
@@ -223,11 +223,11 @@ mod tests {
         let pauses: Vec<Duration> = (0..8)
             .map(|_| {
                 let pause = pause(&mut circuit, None, 0.0);
-                circuit.probing();
+                circuit.start_probe();
                 pause
             })
             .collect();
-        circuit.answered(NOW);
+        circuit.record_response(NOW);
 
         assert_eq!(pauses, [500, 1_000, 2_000, 4_000, 8_000, 15_000, 15_000, 15_000].map(millis));
         assert_eq!(pause(&mut circuit, None, 0.0), millis(500));
@@ -248,8 +248,8 @@ mod tests {
             let mut circuit = closed();
             pause(&mut circuit, asked, 1.0);
 
-            circuit.unavailable(NOW);
-            circuit.accepting(NOW);
+            circuit.mark_unavailable(NOW);
+            circuit.mark_available(NOW);
 
             assert_eq!(circuit.probe_at(), Some(NOW.plus(millis(probe))), "{asked:?}");
         }
@@ -271,8 +271,8 @@ mod tests {
     #[test]
     fn the_row_delay_grows_with_the_outage_from_one_to_five_seconds() {
         let mut circuit = closed();
-        circuit.unavailable(NOW);
-        circuit.unavailable(NOW.plus(millis(2_000)));
+        circuit.mark_unavailable(NOW);
+        circuit.mark_unavailable(NOW.plus(millis(2_000)));
 
         for (after, wait) in [(0, 1_000), (3_000, 3_000), (60_000, 5_000)] {
             assert_eq!(circuit.admission(NOW.plus(millis(after))), Admission::Wait(millis(wait)));
@@ -290,7 +290,7 @@ mod tests {
         pause(&mut circuit, None, 0.0);
         circuit.probe_withdrawn(NOW);
         assert_eq!(circuit.admission(NOW), Admission::Wait(millis(500)), "no probe was in flight");
-        circuit.probing();
+        circuit.start_probe();
         assert_eq!(circuit.admission(NOW), Admission::Wait(millis(1_000)));
         circuit.probe_withdrawn(NOW);
         assert_eq!(circuit.admission(NOW), Admission::Probe);
@@ -301,11 +301,11 @@ mod tests {
         let mut open = closed();
         pause(&mut open, None, 0.0);
         let mut unavailable = closed();
-        unavailable.unavailable(NOW);
+        unavailable.mark_unavailable(NOW);
 
-        assert!(closed().healthy() && !closed().is_unavailable());
-        assert!(!open.healthy() && !open.is_unavailable());
-        assert!(!unavailable.healthy());
+        assert!(closed().is_healthy() && !closed().is_unavailable());
+        assert!(!open.is_healthy() && !open.is_unavailable());
+        assert!(!unavailable.is_healthy());
     }
 
     #[test]
@@ -315,7 +315,7 @@ mod tests {
         let idle = NOW.plus(pause(&mut circuit, None, 0.0) + UNPROBED_MAX);
 
         assert!(circuit.is_open(idle.minus(millis(1))) && !circuit.is_open(idle));
-        circuit.probing();
+        circuit.start_probe();
         assert!(circuit.is_open(idle));
     }
 
@@ -324,7 +324,7 @@ mod tests {
         let mut circuit = closed();
         assert!(!circuit.answered_since(NOW));
 
-        circuit.answered(NOW);
+        circuit.record_response(NOW);
 
         assert!(circuit.answered_since(NOW.minus(millis(1))));
         assert!(!circuit.answered_since(NOW), "a simultaneous response does not count");

@@ -6,7 +6,7 @@ use crate::failure::FailureReason;
 use crate::lease::{Claim, ClaimRequest};
 use crate::ports::{Claimed, StoreError};
 use crate::route::Route;
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{Settlement, Transition};
 use crate::time::{Draw, Monotonic};
 
@@ -24,16 +24,17 @@ impl<D: Draw> Relay<D> {
         let weight: usize = self.destinations.values().map(DestinationState::held_weight).sum::<usize>()
             + self.chains.weight();
         let batch_rows = self.settings.batch_rows as usize;
-        let draining = self.phase != Phase::Running && stands(Safeguard::NoClaimInDrain);
-        let claiming = self.claiming && stands(Safeguard::OneClaim);
+        let draining = self.phase != Phase::Running && is_enabled(Safeguard::NoClaimInDrain);
+        let claiming = self.claiming && is_enabled(Safeguard::OneClaim);
         // Do not claim more rows while results cannot be recorded.
-        let unsettled = self.settle_backoff.failing() && stands(Safeguard::NoClaimWhileUnsettled);
+        let unsettled = self.settle_backoff.is_failing() && is_enabled(Safeguard::NoClaimWhileUnsettled);
         !draining
             && !claiming
             && !unsettled
             && self.alone.is_none()
             && self.alone_publish.is_none()
-            && (self.held() + batch_rows <= self.settings.held_max() || !stands(Safeguard::RoomBeforeClaim))
+            && (self.held() + batch_rows <= self.settings.held_max()
+                || !is_enabled(Safeguard::RoomBeforeClaim))
             && weight + self.settings.batch_bytes <= self.settings.held_bytes.max(self.settings.batch_bytes)
     }
 
@@ -63,15 +64,15 @@ impl<D: Draw> Relay<D> {
             return;
         }
         let Some(limit) = self.claim_size(now) else { return };
-        let bits = if stands(Safeguard::FreshToken) { self.draw.bits() } else { [7; 16] };
+        let bits = if is_enabled(Safeguard::FreshToken) { self.draw.bits() } else { [7; 16] };
         let request = ClaimRequest::new(limit, self.settings.batch_bytes, self.settings.lease, bits, now);
         self.claiming = true;
         self.commands.push_back(Command::Claim(request));
     }
 
-    pub(super) fn claimed(&mut self, now: Monotonic, claimed: Claimed) {
+    pub(super) fn handle_claimed(&mut self, now: Monotonic, claimed: Claimed) {
         (self.claiming, self.backlog) = (false, claimed.more);
-        self.claim_backoff.succeeded();
+        self.claim_backoff.record_success();
         let rows = claimed.claims.len() + claimed.malformed.len();
         self.totals.claimed += rows as u64;
         // Postponed rows count as progress, because they uncover the rows behind them.
@@ -86,9 +87,9 @@ impl<D: Draw> Relay<D> {
         }
         // Build the chains before publishing, so that releasing a head also releases all of its followers.
         let free: Vec<Claim> =
-            claimed.claims.into_iter().filter_map(|claim| self.chains.enlist(claim)).collect();
+            claimed.claims.into_iter().filter_map(|claim| self.chains.add_claim(claim)).collect();
         for claim in free {
-            self.accept(now, claim);
+            self.route_claim(now, claim);
         }
     }
 
@@ -111,14 +112,14 @@ impl<D: Draw> Relay<D> {
             self.report(Report::Unreadable(settlement.id().clone(), why.clone()));
         }
         let delay = self.stagger(now, UNREADABLE_DELAY);
-        settlement.instead(Transition::Release { delay, why })
+        settlement.with_transition(Transition::Release { delay, why })
     }
 
     pub(super) fn stagger(&mut self, now: Monotonic, delay: Duration) -> Duration {
         self.postponed.entry(delay).or_default().next(now, delay)
     }
 
-    pub(super) fn accept(&mut self, now: Monotonic, claim: Claim) {
+    pub(super) fn route_claim(&mut self, now: Monotonic, claim: Claim) {
         if self.phase != Phase::Running {
             return self.push_settlement(now, claim.release(Duration::ZERO, ""));
         }
@@ -131,7 +132,9 @@ impl<D: Draw> Relay<D> {
                 let delay = self.stagger(now, unrouted_delay(claim.age));
                 self.push_settlement(now, claim.release(delay, error.to_string()));
             }
-            Ok(route) if !claim.suspect || !stands(Safeguard::SuspectAlone) => self.queue(now, claim, route),
+            Ok(route) if !claim.suspect || !is_enabled(Safeguard::SuspectAlone) => {
+                self.queue_claim(now, claim, route)
+            }
             Ok(route) if self.alone.is_none() => self.alone = Some((claim, route)),
             Ok(_) => {
                 self.push_settlement(now, claim.release(Duration::ZERO, FailureReason::AnotherSuspectFirst))
@@ -140,12 +143,12 @@ impl<D: Draw> Relay<D> {
     }
 
     /// Queues a row. With several destinations, a slow one's surplus is released to avoid starvation.
-    fn queue(&mut self, now: Monotonic, claim: Claim, route: Route) {
+    fn queue_claim(&mut self, now: Monotonic, claim: Claim, route: Route) {
         const SURPLUS_DELAY: Duration = Duration::from_secs(1);
         let shared = self.destinations.len() > 1;
         let (rows, bytes) = (self.settings.batch_rows as usize, self.settings.batch_bytes);
         let destination = self.destination(&route.destination);
-        if shared && destination.crowded(rows, bytes) {
+        if shared && destination.is_crowded(rows, bytes) {
             let delay = destination.return_delay(now, SURPLUS_DELAY);
             self.push_settlement(now, claim.release(delay, FailureReason::DestinationSlow));
         } else {
@@ -155,14 +158,14 @@ impl<D: Draw> Relay<D> {
 
     pub(super) fn claim_failed(&mut self, now: Monotonic, error: StoreError) {
         self.claiming = false;
-        self.claim_due = now.plus(self.claim_backoff.failed(&error, &mut self.draw));
+        self.claim_due = now.plus(self.claim_backoff.record_failure(&error, &mut self.draw));
         self.report(Report::Store("claim", error));
     }
 
     /// Claims at once, unless the database is failing. A missed wake-up only adds latency.
     pub(super) fn wake(&mut self, now: Monotonic) {
         self.poll = self.settings.poll_min;
-        if !self.claim_backoff.failing() {
+        if !self.claim_backoff.is_failing() {
             self.claim_due = now;
         }
     }

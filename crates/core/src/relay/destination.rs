@@ -66,7 +66,7 @@ impl DestinationState {
         }
     }
 
-    pub(super) fn held(&self) -> usize {
+    pub(super) fn held_rows(&self) -> usize {
         self.waiting.len() + self.suspects.len() + self.in_flight.len()
     }
 
@@ -76,7 +76,7 @@ impl DestinationState {
     }
 
     /// Returns true if a full batch is already queued.
-    pub(super) fn crowded(&self, rows: usize, bytes: usize) -> bool {
+    pub(super) fn is_crowded(&self, rows: usize, bytes: usize) -> bool {
         self.waiting.len() >= rows || self.waiting_weight >= bytes
     }
 
@@ -120,19 +120,19 @@ impl DestinationState {
     }
 
     /// Records that the destination is available again, and resets the staggering of released rows.
-    pub(super) fn accepting(&mut self, now: Monotonic) {
-        self.circuit.accepting(now);
+    pub(super) fn mark_available(&mut self, now: Monotonic) {
+        self.circuit.mark_available(now);
         self.stagger = Stagger::default();
     }
 
     /// Returns true while a suspected poison message is in flight on its own channel.
-    pub(super) fn quarantining(&self) -> bool {
+    pub(super) fn is_quarantining(&self) -> bool {
         self.quarantined > 0
     }
 
     /// Returns false if rows that are claimed now could not be published yet.
     pub(super) fn takes_rows(&self) -> bool {
-        !self.quarantining() && self.paused.is_none()
+        !self.is_quarantining() && self.paused.is_none()
     }
 
     pub(super) fn begin_publish(
@@ -152,13 +152,13 @@ impl DestinationState {
         }
         self.in_flight_weight += weight;
         self.quarantined += usize::from(mode == PublishMode::Quarantine);
-        let healthy_start = self.circuit.healthy();
+        let healthy_start = self.circuit.is_healthy();
         let publish =
             InFlight { pending, route, mode, weight, started: now, overlapped, healthy_start, call };
         self.in_flight.insert(id, publish);
     }
 
-    pub(super) fn complete(&mut self, id: PublishId) -> Option<InFlight> {
+    pub(super) fn finish_publish(&mut self, id: PublishId) -> Option<InFlight> {
         let publish = self.in_flight.remove(&id)?;
         self.in_flight_weight -= publish.weight;
         self.quarantined -= usize::from(publish.mode == PublishMode::Quarantine);
@@ -214,18 +214,18 @@ mod tests {
     fn rows_and_bytes_are_counted_from_queueing_to_completion() {
         let bare = claim(0).0.weight();
         let mut destination = queued(&[1_000, 20, 3]);
-        assert_eq!((destination.held(), destination.held_weight()), (3, 3 * bare + 1_023));
+        assert_eq!((destination.held_rows(), destination.held_weight()), (3, 3 * bare + 1_023));
 
         start(&mut destination, 1, PublishMode::Window);
         start(&mut destination, 2, PublishMode::Window);
         assert_eq!((destination.waiting.len(), destination.in_flight_weight), (1, 2 * bare + 1_020));
-        assert_eq!((destination.held(), destination.held_weight()), (3, 3 * bare + 1_023));
+        assert_eq!((destination.held_rows(), destination.held_weight()), (3, 3 * bare + 1_023));
 
-        let publish = destination.complete(PublishId(1)).unwrap();
-        assert_eq!((destination.held(), destination.held_weight()), (2, 2 * bare + 23));
+        let publish = destination.finish_publish(PublishId(1)).unwrap();
+        assert_eq!((destination.held_rows(), destination.held_weight()), (2, 2 * bare + 23));
         destination.suspects.push_back((publish.pending, publish.route));
-        assert_eq!((destination.held(), destination.held_weight()), (3, 3 * bare + 1_023));
-        assert!(destination.complete(PublishId(1)).is_none(), "the publish has already completed");
+        assert_eq!((destination.held_rows(), destination.held_weight()), (3, 3 * bare + 1_023));
+        assert!(destination.finish_publish(PublishId(1)).is_none(), "the publish has already completed");
     }
 
     #[test]
@@ -233,24 +233,24 @@ mod tests {
         let destination = queued(&[1_000, 1_000]);
         let weight = destination.held_weight();
 
-        assert!(destination.crowded(2, weight + 1), "by rows");
-        assert!(destination.crowded(3, weight), "by bytes");
-        assert!(!destination.crowded(3, weight + 1));
+        assert!(destination.is_crowded(2, weight + 1), "by rows");
+        assert!(destination.is_crowded(3, weight), "by bytes");
+        assert!(!destination.is_crowded(3, weight + 1));
     }
 
     #[test]
     fn a_quarantine_lasts_until_its_publish_completes() {
         let mut destination = queued(&[1, 1]);
         start(&mut destination, 1, PublishMode::Window);
-        assert!(!destination.quarantining());
+        assert!(!destination.is_quarantining());
 
         start(&mut destination, 2, PublishMode::Quarantine);
-        assert!(destination.quarantining());
-        destination.complete(PublishId(1)).unwrap();
-        assert!(destination.quarantining());
+        assert!(destination.is_quarantining());
+        destination.finish_publish(PublishId(1)).unwrap();
+        assert!(destination.is_quarantining());
 
-        destination.complete(PublishId(2)).unwrap();
-        assert!(!destination.quarantining());
+        destination.finish_publish(PublishId(2)).unwrap();
+        assert!(!destination.is_quarantining());
     }
 
     #[test]
@@ -259,15 +259,15 @@ mod tests {
         start(&mut destination, 1, PublishMode::Window);
         start(&mut destination, 2, PublishMode::Window);
         assert!(
-            destination.complete(PublishId(1)).unwrap().overlapped,
+            destination.finish_publish(PublishId(1)).unwrap().overlapped,
             "the second publish started during the first"
         );
         assert!(
-            destination.complete(PublishId(2)).unwrap().overlapped,
+            destination.finish_publish(PublishId(2)).unwrap().overlapped,
             "the first publish was still in flight"
         );
 
         start(&mut destination, 3, PublishMode::Window);
-        assert!(!destination.complete(PublishId(3)).unwrap().overlapped);
+        assert!(!destination.finish_publish(PublishId(3)).unwrap().overlapped);
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::lease::PublishId;
 use crate::outcome::{Outcome, UnknownReason};
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::Transition;
 use crate::time::{Draw, Monotonic};
 
@@ -16,7 +16,7 @@ impl<D: Draw> Relay<D> {
             return;
         }
         self.phase = Phase::Draining { until: now.plus(self.settings.drain) };
-        if !stands(Safeguard::DrainReleases) {
+        if !is_enabled(Safeguard::DrainReleases) {
             return;
         }
         let mut released = Vec::new();
@@ -50,7 +50,7 @@ impl<D: Draw> Relay<D> {
             .flat_map(|destination| destination.in_flight.keys().copied())
             .collect();
         for id in ids {
-            self.completed(now, id, Outcome::Unknown(UnknownReason::Abandoned));
+            self.handle_outcome(now, id, Outcome::Unknown(UnknownReason::Abandoned));
         }
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::event::EventId;
 use crate::failure::{History, Verdict};
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::Monotonic;
 
 /// Strikes that prove an event to be the cause. An outage adds at most one, so a healthy event would have to
@@ -81,12 +81,12 @@ impl Evidence {
     pub(super) fn provider_works_for_others(&self, event: &EventId, attempt: u32) -> bool {
         self.last_failure(event, attempt).is_some_and(|failed| {
             self.success_started >= Some(failed.at).max(self.first_failure_started)
-                || !stands(Safeguard::StrikeNeedsSuccess)
+                || !is_enabled(Safeguard::StrikeNeedsSuccess)
         })
     }
 
     /// Records a failure. The destination's circuits decide whether it is systemic.
-    pub(super) fn failed(&mut self, now: Monotonic, call: FailedCall<'_>) -> Verdict {
+    pub(super) fn record_failure(&mut self, now: Monotonic, call: FailedCall<'_>) -> Verdict {
         let before = self.last_failure(call.event, call.attempt);
         if before.is_none() && call.attempt <= 1 {
             self.first_failure_started = self.first_failure_started.max(Some(call.started));
@@ -100,11 +100,11 @@ impl Evidence {
         // A recovery shows that this provider also fails for healthy events, as under a rate limit or while
         // it flaps. The proof must then be much longer than any run of bad luck that was seen.
         let needed = STRIKES_TO_PROVE.saturating_mul(recovered.map_or(1, |most| most.saturating_add(2)));
-        let is_proven = strikes >= needed || (strikes > 0 && !stands(Safeguard::RepeatedStrikes));
+        let is_proven = strikes >= needed || (strikes > 0 && !is_enabled(Safeguard::RepeatedStrikes));
         if is_proven { Verdict::Poison } else { Verdict::Undecided }
     }
 
-    pub(super) fn succeeded(&mut self, now: Monotonic, event: &EventId, started: Monotonic) {
+    pub(super) fn record_success(&mut self, now: Monotonic, event: &EventId, started: Monotonic) {
         self.success_started = self.success_started.max(Some(started));
         if let Some(Failed { strikes, .. }) = self.failed.remove(event) {
             self.delays_single_events = false;
@@ -114,7 +114,7 @@ impl Evidence {
         }
     }
 
-    pub(super) fn forget(&mut self, event: &EventId) {
+    pub(super) fn forget_event(&mut self, event: &EventId) {
         self.failed.remove(event);
     }
 

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::route::{DestinationName, NoRoute, RouteTable};
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::systemic::{HANDOVER_MARK, SystemicFailure, SystemicFailureNote, scope};
 use crate::time::{Draw, Monotonic};
 
@@ -101,11 +101,11 @@ impl Handover {
         offers.sort_by_key(|(route, _)| *route);
         // The age of an entry comes from the database's clock, so all relays agree on whose turn it is.
         let turns = offers.first().map_or(0, |(_, offer)| offer.since.as_secs() / TURN.as_secs());
-        let turns = usize::try_from(turns).ok().filter(|_| stands(Safeguard::HandoverTurns));
+        let turns = usize::try_from(turns).ok().filter(|_| is_enabled(Safeguard::HandoverTurns));
         let current = turns.and_then(|turns| turns.checked_rem(offers.len())).unwrap_or_default();
         self.standby = offers
             .get(current)
-            .filter(|(route, _)| !has(routes, route) && stands(Safeguard::Handover))
+            .filter(|(route, _)| !has(routes, route) && is_enabled(Safeguard::Handover))
             .map(|(route, offer)| ((*route).to_owned(), now.plus(offer.paused.unwrap_or_default())));
     }
 }
@@ -158,8 +158,8 @@ impl<D: Draw> Relay<D> {
             .destinations
             .values()
             .all(|destination| destination.circuit.admission(now) == Admission::Full)
-            && !self.claim_backoff.failing()
-            && !self.settle_backoff.failing()
+            && !self.claim_backoff.is_failing()
+            && !self.settle_backoff.is_failing()
             && !self.route_circuits.any_open();
         self.handover.entries(&self.routes, healthy)
     }

@@ -13,7 +13,7 @@ use crate::outcome::{Outcome, UnknownReason};
 use crate::ports::PublishMode;
 use crate::retry::{RetryPolicy, UnroutablePolicy, exhausted_reason};
 use crate::route::DestinationName;
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::Transition;
 use crate::time::{Draw, Monotonic};
 
@@ -39,8 +39,8 @@ fn is_partition_failure(reason: &str) -> bool {
 }
 
 impl<D: Draw> Relay<D> {
-    pub(super) fn completed(&mut self, now: Monotonic, id: PublishId, outcome: Outcome) {
-        let publish = self.destinations.values_mut().find_map(|destination| destination.complete(id));
+    pub(super) fn handle_outcome(&mut self, now: Monotonic, id: PublishId, outcome: Outcome) {
+        let publish = self.destinations.values_mut().find_map(|destination| destination.finish_publish(id));
         let Some(publish) = publish else {
             self.totals.late_outcomes += 1;
             return;
@@ -49,7 +49,7 @@ impl<D: Draw> Relay<D> {
         let (name, call) = (publish.route.destination.clone(), publish.call);
         match self.is_provider(&name).then(|| Failure::of(&outcome)).flatten() {
             Some(failure) => self.call_failed(now, publish, failure),
-            None => self.judge(now, publish, &name, outcome),
+            None => self.judge_outcome(now, publish, &name, outcome),
         }
         // A probe that neither closed nor reopened its circuit was inconclusive, so allow another.
         if call.probe {
@@ -57,38 +57,38 @@ impl<D: Draw> Relay<D> {
         }
     }
 
-    fn judge(&mut self, now: Monotonic, publish: InFlight, name: &DestinationName, outcome: Outcome) {
+    fn judge_outcome(&mut self, now: Monotonic, publish: InFlight, name: &DestinationName, outcome: Outcome) {
         match outcome {
             Outcome::Confirmed(proof) => {
-                self.answered(now, name);
-                self.destination(name).provider.evidence.succeeded(
+                self.record_response(now, name);
+                self.destination(name).provider.evidence.record_success(
                     now,
                     &publish.pending.event.id,
                     publish.started,
                 );
-                if let Some(route) = self.route_circuits.succeeded(now, &self.routes, &publish) {
+                if let Some(route) = self.route_circuits.record_success(now, &self.routes, &publish) {
                     self.report(Report::Resumed(route));
                 }
                 self.push_settlement(now, publish.pending.settle(Transition::Sent(proof)));
             }
-            Outcome::Unroutable { code, text } => self.unroutable(now, publish, name, code, &text),
+            Outcome::Unroutable { code, text } => self.judge_unroutable(now, publish, name, code, &text),
             Outcome::Rejected { reason } => {
                 // An HTTP request is rejected locally, before it is sent, so the provider has not responded.
                 if !self.is_provider(name) {
-                    self.answered(now, name);
+                    self.record_response(now, name);
                 }
-                let to = self.attribute(now, &publish, reason, DeadLetterWhen::AtOnce);
+                let to = self.attribute_failure(now, &publish, reason, DeadLetterWhen::AtOnce);
                 self.push_settlement(now, publish.pending.settle(to));
             }
             Outcome::Declined { reason, ending, for_good } => {
-                self.answered(now, name);
+                self.record_response(now, name);
                 let to = if for_good || is_final(&ending, publish.pending.attempt) {
-                    self.destination(name).provider.evidence.forget(&publish.pending.event.id);
+                    self.destination(name).provider.evidence.forget_event(&publish.pending.event.id);
                     Transition::Dead { reason }
                 } else if is_explicit(&ending) {
                     Transition::Retry { delay: self.backoff(&publish.pending, name), why: reason }
                 } else {
-                    self.attribute(now, &publish, reason, DeadLetterWhen::AtOnce)
+                    self.attribute_failure(now, &publish, reason, DeadLetterWhen::AtOnce)
                 };
                 self.push_settlement(now, publish.pending.settle(to).declined(ending));
             }
@@ -112,9 +112,9 @@ impl<D: Draw> Relay<D> {
             }
             Outcome::Refused { reason, retry_after } => {
                 self.totals.refused += 1;
-                self.failed(now, name, retry_after, &reason);
+                self.record_destination_failure(now, name, retry_after, &reason);
                 let delay = retry_after.map_or_else(|| self.refused_delay(&publish.pending, name), granted);
-                let to = if stands(Safeguard::RefusalRefunds) {
+                let to = if is_enabled(Safeguard::RefusalRefunds) {
                     Transition::Release { delay, why: reason }
                 } else {
                     Transition::Retry { delay, why: reason }
@@ -122,12 +122,14 @@ impl<D: Draw> Relay<D> {
                 self.push_settlement(now, publish.pending.settle(to));
             }
             #[cfg(feature = "mutants")]
-            Outcome::Unknown(_) if !stands(Safeguard::UnknownIsNotSent) => self.take_for_sent(now, publish),
-            Outcome::Unknown(unknown) => self.unknown(now, publish, name, &unknown),
+            Outcome::Unknown(_) if !is_enabled(Safeguard::UnknownIsNotSent) => {
+                self.take_for_sent(now, publish)
+            }
+            Outcome::Unknown(unknown) => self.judge_unknown(now, publish, name, &unknown),
         }
     }
 
-    fn unroutable(
+    fn judge_unroutable(
         &mut self,
         now: Monotonic,
         publish: InFlight,
@@ -136,22 +138,22 @@ impl<D: Draw> Relay<D> {
         text: &str,
     ) {
         self.totals.unroutable += 1;
-        self.answered(now, name);
+        self.record_response(now, name);
         let why = FailureReason::Unroutable(&format!("{code} {text} (route key {:?})", publish.route.key))
             .to_string();
         let event = &publish.pending.event;
         if self.log_limiter.should_log(now, Some(name), &event.event_type) {
             self.report(Report::Unroutable(event.id.clone(), name.clone(), why.clone()));
         }
-        let when = match self.policy(&publish.pending.event, name).unroutable {
+        let when = match self.retry_policy(&publish.pending.event, name).unroutable {
             UnroutablePolicy::Dead => DeadLetterWhen::AtOnce,
             UnroutablePolicy::Retry => DeadLetterWhen::AfterLastAttempt,
         };
-        let to = self.attribute(now, &publish, why, when);
+        let to = self.attribute_failure(now, &publish, why, when);
         self.push_settlement(now, publish.pending.settle(to));
     }
 
-    fn unknown(
+    fn judge_unknown(
         &mut self,
         now: Monotonic,
         publish: InFlight,
@@ -171,18 +173,18 @@ impl<D: Draw> Relay<D> {
             UnknownReason::ChannelClosed(reason)
                 if publish.mode == PublishMode::Window
                     && self.phase == Phase::Running
-                    && stands(Safeguard::ChannelDeathBlamesNobody) =>
+                    && is_enabled(Safeguard::ChannelDeathBlamesNobody) =>
             {
                 return self.quarantine(now, publish, name, reason);
             }
             // On a dedicated channel, only this message can have caused the error.
             UnknownReason::ChannelClosed(_) => {
-                publish.mode == PublishMode::Quarantine || !stands(Safeguard::ChannelDeathBlamesNobody)
+                publish.mode == PublishMode::Quarantine || !is_enabled(Safeguard::ChannelDeathBlamesNobody)
             }
             // A broker that blocks publishers confirms nothing, and reports the block only after the first
             // publish. Reduced durability also affects every message.
             UnknownReason::ConfirmTimedOut | UnknownReason::Inconclusive(_) => {
-                ((answered || alone) && !unavailable) || !stands(Safeguard::OutageIsNoFault)
+                ((answered || alone) && !unavailable) || !is_enabled(Safeguard::OutageIsNoFault)
             }
             // A lost connection fails all publishes, so it counts only against a row that was alone.
             UnknownReason::ConnectionLost(_) => alone,
@@ -192,16 +194,18 @@ impl<D: Draw> Relay<D> {
             UnknownReason::ConfirmTimedOut
             | UnknownReason::Inconclusive(_)
             | UnknownReason::ConnectionLost(_) => {
-                self.failed(now, name, None, &why);
+                self.record_destination_failure(now, name, None, &why);
             }
-            UnknownReason::Answered { retry_after, .. } => self.failed(now, name, *retry_after, &why),
+            UnknownReason::Answered { retry_after, .. } => {
+                self.record_destination_failure(now, name, *retry_after, &why)
+            }
             // Neither outcome reveals the destination's health: a closed channel is caused by a message.
             UnknownReason::ChannelClosed(_) | UnknownReason::Abandoned => {
                 self.destination(name).circuit.probe_withdrawn(now);
             }
         }
         let to = if counts {
-            self.attribute(now, &publish, why, DeadLetterWhen::AfterLastAttempt)
+            self.attribute_failure(now, &publish, why, DeadLetterWhen::AfterLastAttempt)
         } else {
             let delay = match unknown {
                 UnknownReason::Abandoned => Duration::ZERO,
@@ -233,7 +237,7 @@ impl<D: Draw> Relay<D> {
     fn quarantine(&mut self, now: Monotonic, publish: InFlight, name: &DestinationName, reason: &str) {
         let destination = self.destination(name);
         destination.circuit.probe_withdrawn(now);
-        let first = destination.suspects.is_empty() && !destination.quarantining();
+        let first = destination.suspects.is_empty() && !destination.is_quarantining();
         destination.suspects.push_back((publish.pending, publish.route));
         if first {
             self.report(Report::Quarantined(name.clone(), reason.into()));
@@ -242,7 +246,7 @@ impl<D: Draw> Relay<D> {
 
     /// Records a failure that the event may have caused. Dead-letters the event only if `when` allows it
     /// and other events succeed on its route.
-    fn attribute(
+    fn attribute_failure(
         &mut self,
         now: Monotonic,
         publish: &InFlight,
@@ -250,11 +254,12 @@ impl<D: Draw> Relay<D> {
         when: DeadLetterWhen,
     ) -> Transition {
         let (pending, name) = (&publish.pending, &publish.route.destination);
-        let policy = self.policy(&pending.event, name);
+        let policy = self.retry_policy(&pending.event, name);
         let delay = policy.delay(pending.attempt, &mut self.draw);
         let at_once = when == DeadLetterWhen::AtOnce;
         let last = at_once || policy.exhausted(pending.attempt, pending.age);
-        let (cause, open_circuit) = self.route_circuits.failed(now, &self.routes, publish, &why, last);
+        let (cause, open_circuit) =
+            self.route_circuits.record_failure(now, &self.routes, publish, &why, last);
         if let Some((route, why)) = open_circuit {
             self.report(Report::Paused(route, why));
         }
@@ -274,7 +279,7 @@ impl<D: Draw> Relay<D> {
     }
 
     fn backoff(&mut self, pending: &Pending, name: &DestinationName) -> Duration {
-        self.policy(&pending.event, name).delay(pending.attempt, &mut self.draw)
+        self.retry_policy(&pending.event, name).delay(pending.attempt, &mut self.draw)
     }
 
     /// Returns the delay after the destination failed. It grows with the row's age, because a full queue can
@@ -283,26 +288,32 @@ impl<D: Draw> Relay<D> {
         if self.destination(name).circuit.is_unavailable() {
             return self.backoff(pending, name);
         }
-        self.policy(&pending.event, name).refused_delay(pending.attempt, pending.age, &mut self.draw)
+        self.retry_policy(&pending.event, name).refused_delay(pending.attempt, pending.age, &mut self.draw)
     }
 
     /// Returns the retry policy of the event's route, else of its destination, else of the relay.
-    pub(super) fn policy(&self, event: &Event, name: &DestinationName) -> RetryPolicy {
+    pub(super) fn retry_policy(&self, event: &Event, name: &DestinationName) -> RetryPolicy {
         *self.routes.retry(event, name).unwrap_or(&self.settings.retry)
     }
 
-    fn answered(&mut self, now: Monotonic, name: &DestinationName) {
+    fn record_response(&mut self, now: Monotonic, name: &DestinationName) {
         let destination = self.destination(name);
-        destination.circuit.answered(now);
-        destination.provider.answered(now);
+        destination.circuit.record_response(now);
+        destination.provider.record_response(now);
     }
 
-    fn failed(&mut self, now: Monotonic, name: &DestinationName, retry_after: Option<Duration>, why: &str) {
+    fn record_destination_failure(
+        &mut self,
+        now: Monotonic,
+        name: &DestinationName,
+        retry_after: Option<Duration>,
+        why: &str,
+    ) {
         let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
         if !destination.circuit.is_unavailable() {
             destination.note_cause(why);
         }
-        if destination.circuit.failed(now, retry_after, &mut self.draw) {
+        if destination.circuit.record_failure(now, retry_after, &mut self.draw) {
             self.report(Report::CircuitOpened(name.clone(), why.into()));
         }
     }

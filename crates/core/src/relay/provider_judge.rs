@@ -8,7 +8,7 @@ use crate::failure::{FailureReason, Verdict};
 use crate::outcome::{Outcome, UnknownReason};
 use crate::retry::{UnroutablePolicy, exhausted_reason};
 use crate::route::DestinationName;
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::Transition;
 use crate::time::{Draw, Monotonic};
 
@@ -52,7 +52,7 @@ enum Kind {
 pub(super) fn is_final(ending: &Ending, attempt: u32) -> bool {
     let repeated = attempt > 1;
     matches!((ending.answer.status, repeated), (Some(402), _) | (Some(400 | 409 | 413 | 422), true))
-        && stands(Safeguard::DeclineIsFinal)
+        && is_enabled(Safeguard::DeclineIsFinal)
 }
 
 /// Returns true if the rejection would be final on a retry.
@@ -102,19 +102,20 @@ impl<D: Draw> Relay<D> {
     pub(super) fn call_failed(&mut self, now: Monotonic, publish: InFlight, failure: Failure) {
         let (name, pending) = (&publish.route.destination, &publish.pending);
         let (event, attempt) = (&pending.event, pending.attempt);
-        let policy = self.policy(event, name);
+        let policy = self.retry_policy(event, name);
         let (sent, busy) = (!matches!(failure.kind, Kind::Unsent), matches!(failure.kind, Kind::Busy));
         let destination = self.destination(name);
         let strike = sent
             && publish.call.tests_event
-            && destination.circuit.healthy()
-            && stands(Safeguard::StrikeCounts);
+            && destination.circuit.is_healthy()
+            && is_enabled(Safeguard::StrikeCounts);
         let asks_to_wait = failure.retry_after.is_some() && !busy;
         let (started, in_doubt) = (publish.started, matches!(failure.kind, Kind::Unknown));
         let call = FailedCall { event: &event.id, attempt, started, strike, in_doubt, asks_to_wait };
-        let proven = destination.provider.evidence.failed(now, call) == Verdict::Poison && sent;
+        let proven = destination.provider.evidence.record_failure(now, call) == Verdict::Poison && sent;
         let tolerable = publish.call.group == Group::Backlog && sent && !asks_to_wait;
-        if !(strike || proven || busy || (tolerable && destination.provider.tolerates(now, in_doubt))) {
+        if !(strike || proven || busy || (tolerable && destination.provider.tolerate_failure(now, in_doubt)))
+        {
             self.count_against_provider(now, &publish, &failure);
         }
         self.note_failure(now, &publish, &failure, strike);
@@ -132,7 +133,7 @@ impl<D: Draw> Relay<D> {
         let wait = |delay: Duration| delay.max(asked.unwrap_or_default());
         let to = match (strike, at_once || policy.exhausted(attempt, pending.age)) {
             (true, true) if proven => {
-                self.destination(name).provider.evidence.forget(&event.id);
+                self.destination(name).provider.evidence.forget_event(&event.id);
                 let reason = if at_once { why } else { exhausted_reason(attempt, &why) };
                 Transition::Dead { reason }
             }
@@ -150,7 +151,7 @@ impl<D: Draw> Relay<D> {
     fn count_against_provider(&mut self, now: Monotonic, publish: &InFlight, failure: &Failure) {
         let name = &publish.route.destination;
         let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
-        let (state, was_closed) = (&mut destination.provider, destination.circuit.healthy());
+        let (state, was_closed) = (&mut destination.provider, destination.circuit.is_healthy());
         let pause = failure.retry_after.filter(|_| !(was_closed && state.evidence.delays_single_events()));
         // A rejected first attempt leaves nothing in doubt, so keep searching for a healthy event.
         let refused = matches!(failure.kind, Kind::Refused | Kind::Unroutable | Kind::Rejected(_));
@@ -158,14 +159,15 @@ impl<D: Draw> Relay<D> {
         if searching {
             state.backlog_circuit.restart_backoff();
         }
-        let backlog_opened = state.backlog_circuit.failed(now, pause, &mut self.draw) && !searching;
+        let backlog_opened = state.backlog_circuit.record_failure(now, pause, &mut self.draw) && !searching;
         // A call that started before the circuit opened does not count as its probe.
         let of_new = publish.call.group == Group::New && (was_closed || publish.call.probe);
-        let opened = (of_new || pause.is_some()) && destination.circuit.failed(now, pause, &mut self.draw);
+        let opened =
+            (of_new || pause.is_some()) && destination.circuit.record_failure(now, pause, &mut self.draw);
         if opened && was_closed {
             state.backlog_until = Some(now);
             // The first event that arrives from now on is the probe, unless the provider asked for a pause.
-            destination.circuit.accepting(now);
+            destination.circuit.mark_available(now);
         }
         let worked = state.evidence.has_success_since(now.minus(LOGGED_WITHOUT_SUCCESS));
         destination.note_cause(&failure.why);

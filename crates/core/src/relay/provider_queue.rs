@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::ports::PublishMode;
 use crate::route::DestinationName;
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::{Draw, Monotonic};
 
 use super::Relay;
@@ -34,7 +34,7 @@ impl DestinationState {
     }
 
     fn next_call(&self, now: Monotonic, window: usize, lease: Duration) -> Option<usize> {
-        if self.in_flight.len() >= window || self.quarantining() {
+        if self.in_flight.len() >= window || self.is_quarantining() {
             return None;
         }
         let state = &self.provider;
@@ -52,7 +52,7 @@ impl DestinationState {
         }
         let new = match self.admission(now, Group::New) {
             Admission::Full => of(Group::New).next(),
-            Admission::Probe if stands(Safeguard::UntriedProbe) => youngest(Group::New),
+            Admission::Probe if is_enabled(Safeguard::UntriedProbe) => youngest(Group::New),
             Admission::Probe => rows().next(),
             Admission::Wait(_) => None,
         };
@@ -113,7 +113,10 @@ impl<D: Draw> Relay<D> {
             destination.in_flight.values().filter(|publish| publish.call.group != Group::New);
         let stalled = older_calls.any(|publish| now.since(publish.started) >= STALLED_AFTER);
         let mut surplus = if stalled { destination.waiting.len().saturating_sub(kept) } else { 0 };
-        if surplus == 0 && destination.circuit.healthy() && destination.provider.backlog_circuit.healthy() {
+        if surplus == 0
+            && destination.circuit.is_healthy()
+            && destination.provider.backlog_circuit.is_healthy()
+        {
             return;
         }
         // The youngest row of the backlog gets the next free slot, so it is never surplus.

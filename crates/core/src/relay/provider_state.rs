@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::event::EventId;
 use crate::lease::Claim;
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::Monotonic;
 
 use super::circuit::Circuit;
@@ -67,7 +67,7 @@ pub(super) struct ProviderState {
 impl ProviderState {
     pub(super) fn new(now: Monotonic) -> Self {
         let mut backlog_circuit = Circuit::new(now);
-        backlog_circuit.accepting(now);
+        backlog_circuit.mark_available(now);
         Self {
             evidence: Evidence::default(),
             backlog_circuit,
@@ -78,23 +78,23 @@ impl ProviderState {
         }
     }
 
-    pub(super) fn answered(&mut self, now: Monotonic) {
-        self.backlog_circuit.answered(now);
+    pub(super) fn record_response(&mut self, now: Monotonic) {
+        self.backlog_circuit.record_response(now);
         (self.probes, self.tolerated, self.awaited) = (0, TOLERATED_FAILURES, None);
     }
 
     /// Returns true if a failed first attempt in the backlog should not count towards its circuit, so that
     /// healthy events are found quickly. Never after a recent recovery, which suggests rate limiting, and
     /// never for an in-doubt call that would dead-letter its event.
-    pub(super) fn tolerates(&mut self, now: Monotonic, in_doubt: bool) -> bool {
+    pub(super) fn tolerate_failure(&mut self, now: Monotonic, in_doubt: bool) -> bool {
         let harmless = (!in_doubt || self.evidence.retries_in_doubt_calls())
             && self.evidence.recovered_after(now).is_none();
-        let tolerates = harmless && self.tolerated > 0 && self.backlog_circuit.healthy();
+        let tolerates = harmless && self.tolerated > 0 && self.backlog_circuit.is_healthy();
         self.tolerated -= u32::from(tolerates);
         tolerates
     }
 
-    pub(super) fn probing(&mut self, now: Monotonic, group: Group) {
+    pub(super) fn start_probe(&mut self, now: Monotonic, group: Group) {
         match group {
             // The probe is the youngest new event. If it succeeds, that says little about the older ones.
             Group::New => self.backlog_until = Some(now),
@@ -105,7 +105,7 @@ impl ProviderState {
     }
 
     pub(super) fn group(&self, claim: &Claim, lease: Duration) -> Group {
-        if !stands(Safeguard::UntriedProbe) {
+        if !is_enabled(Safeguard::UntriedProbe) {
             Group::New
         } else if claim.attempt > 1 || self.evidence.last_failure(&claim.event.id, claim.attempt).is_some() {
             Group::Retry

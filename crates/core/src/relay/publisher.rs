@@ -6,7 +6,7 @@ use crate::failure::FailureReason;
 use crate::lease::{Claim, Pending, Publish, PublishId, PublishLimits};
 use crate::ports::{PublishMode, Readiness};
 use crate::route::{DestinationName, Route};
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{Settlement, Transition};
 use crate::time::{Draw, Monotonic};
 
@@ -16,7 +16,7 @@ use super::route_circuit::ROW_WAIT;
 use super::{Command, Relay, Report};
 
 impl<D: Draw> Relay<D> {
-    pub(super) fn pump(&mut self, now: Monotonic) {
+    pub(super) fn start_publishes(&mut self, now: Monotonic) {
         let names: Vec<DestinationName> = self.destinations.keys().cloned().collect();
         for name in &names {
             self.release_paused(now, name);
@@ -33,7 +33,7 @@ impl<D: Draw> Relay<D> {
     fn pump_suspects(&mut self, now: Monotonic, name: &DestinationName) {
         loop {
             let destination = self.destination(name);
-            if destination.quarantining() && stands(Safeguard::QuarantineOneByOne) {
+            if destination.is_quarantining() && is_enabled(Safeguard::QuarantineOneByOne) {
                 return;
             }
             let Some((pending, route)) = destination.suspects.pop_front() else { return };
@@ -44,7 +44,7 @@ impl<D: Draw> Relay<D> {
                     self.push_settlement(now, pending.settle(Transition::Release { delay, why }));
                     continue;
                 }
-                Admission::Probe => destination.circuit.probing(),
+                Admission::Probe => destination.circuit.start_probe(),
                 Admission::Full => {}
             }
             match pending.publish(now, self.publish_limits(name), route.clone()) {
@@ -57,7 +57,7 @@ impl<D: Draw> Relay<D> {
                         (PublishMode::Quarantine, Call::default()),
                     );
                 }
-                Err(settlement) => self.withdraw(now, name, settlement),
+                Err(settlement) => self.release_expiring(now, name, settlement),
             }
         }
     }
@@ -68,16 +68,16 @@ impl<D: Draw> Relay<D> {
             let window_bytes = self.settings.window_bytes;
             let destination = self.destination(name);
             let Some((claim, _)) = destination.waiting.front() else { return };
-            let crowded = destination.in_flight.len() >= window && stands(Safeguard::Window);
+            let crowded = destination.in_flight.len() >= window && is_enabled(Safeguard::Window);
             let heavy = !destination.in_flight.is_empty()
                 && destination.in_flight_weight + claim.weight() > window_bytes;
-            let full = crowded || (heavy && stands(Safeguard::WindowBytes));
+            let full = crowded || (heavy && is_enabled(Safeguard::WindowBytes));
             let admission = destination.circuit.admission(now);
-            if matches!(admission, Admission::Wait(_)) && !stands(Safeguard::AwayGoesBack) {
+            if matches!(admission, Admission::Wait(_)) && !is_enabled(Safeguard::AwayGoesBack) {
                 return;
             }
             // Hold back other publishes, or their failures could be attributed to the suspect.
-            let held_back = destination.quarantining() && !matches!(admission, Admission::Wait(_));
+            let held_back = destination.is_quarantining() && !matches!(admission, Admission::Wait(_));
             if held_back || (full && admission == Admission::Full) {
                 return;
             }
@@ -134,8 +134,8 @@ impl<D: Draw> Relay<D> {
             Ok((publish, pending)) => {
                 if admission == Admission::Probe {
                     let destination = self.destination(&route.destination);
-                    destination.circuit_of(group).probing();
-                    destination.provider.probing(now, group);
+                    destination.circuit_of(group).start_probe();
+                    destination.provider.start_probe(now, group);
                 }
                 Some(self.begin_publish(now, publish, pending, route, (mode, call)))
             }
@@ -178,7 +178,7 @@ impl<D: Draw> Relay<D> {
     }
 
     /// Releases a row whose lease is nearly over. If the row was the probe, another row may probe instead.
-    fn withdraw(&mut self, now: Monotonic, name: &DestinationName, settlement: Settlement) {
+    fn release_expiring(&mut self, now: Monotonic, name: &DestinationName, settlement: Settlement) {
         self.destination(name).circuit.probe_withdrawn(now);
         self.push_settlement(now, settlement);
     }
@@ -199,15 +199,15 @@ impl<D: Draw> Relay<D> {
         id
     }
 
-    pub(super) fn readiness(&mut self, now: Monotonic, name: DestinationName, readiness: Readiness) {
+    pub(super) fn update_readiness(&mut self, now: Monotonic, name: DestinationName, readiness: Readiness) {
         let Some(destination) = self.destinations.get_mut(&name) else { return };
         match readiness {
             Readiness::Accepting => {
-                destination.accepting(now);
+                destination.mark_available(now);
                 self.report(Report::Available(name));
             }
             Readiness::Unavailable(reason) => {
-                destination.circuit.unavailable(now);
+                destination.circuit.mark_unavailable(now);
                 destination.note_cause(&reason);
                 self.report(Report::Unavailable(name, reason));
             }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::event::{Event, EventId};
 use crate::failure::{History, ProbeTimer, Verdict};
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::systemic::SystemicFailure;
 use crate::time::Monotonic;
 
@@ -87,7 +87,7 @@ impl RouteCircuit {
     }
 
     /// Records a successful publish. Returns true if it closed the circuit.
-    pub(super) fn succeeded(&mut self, now: Monotonic, event: &Event) -> bool {
+    pub(super) fn record_success(&mut self, now: Monotonic, event: &Event) -> bool {
         self.succeeded_at = Some(now);
         self.failed_aggregates.clear();
         self.failed.remove(&event.id);
@@ -95,7 +95,7 @@ impl RouteCircuit {
     }
 
     /// Records a failed publish and decides whether the event or its route caused it.
-    pub(super) fn failed(&mut self, now: Monotonic, publish: &InFlight, why: &str) -> Verdict {
+    pub(super) fn record_failure(&mut self, now: Monotonic, publish: &InFlight, why: &str) -> Verdict {
         let event = &publish.pending.event;
         // A leader may hold a row twice. Ignore the older attempt, which would backdate the failure.
         if self.failed.get(&event.id).is_some_and(|failed| publish.started < failed.last) {
@@ -112,7 +112,7 @@ impl RouteCircuit {
             open.failed_again(now, why);
             return Verdict::Systemic;
         }
-        if event_at_fault || !stands(Safeguard::BlameNeedsSuccess) {
+        if event_at_fault || !is_enabled(Safeguard::BlameNeedsSuccess) {
             return Verdict::Poison;
         }
         // Another relay saw the earlier failure and has the evidence, so this one adds nothing.
@@ -143,7 +143,7 @@ impl RouteCircuit {
         self.failed.get(event).map(|failed| failed.first)
     }
 
-    pub(super) fn forget(&mut self, event: &EventId) {
+    pub(super) fn forget_event(&mut self, event: &EventId) {
         self.failed.remove(event);
     }
 
@@ -222,7 +222,7 @@ impl OpenCircuit {
         (self.asked, self.may_probe_since) = (false, None);
     }
 
-    pub(super) fn left(&self, now: Monotonic) -> Duration {
+    pub(super) fn time_to_probe(&self, now: Monotonic) -> Duration {
         self.timer.due_at.since(now)
     }
 }

@@ -59,7 +59,7 @@ impl RouteCircuits {
     }
 
     /// Resets all circuits after a route change, which may have fixed the failure.
-    pub(super) fn forget(&mut self) {
+    pub(super) fn reset_all(&mut self) {
         self.known.clear();
     }
 
@@ -93,14 +93,14 @@ impl RouteCircuits {
     }
 
     /// Records a successful publish. Returns the route's name if that closed its circuit.
-    pub(super) fn succeeded(
+    pub(super) fn record_success(
         &mut self,
         now: Monotonic,
         routes: &RouteTable,
         publish: &InFlight,
     ) -> Option<String> {
         let circuit = self.circuit(routes, &publish.route.destination, &publish.pending.event);
-        if !circuit.succeeded(now, &publish.pending.event) {
+        if !circuit.record_success(now, &publish.pending.event) {
             return None;
         }
         let scope = circuit.scope.clone();
@@ -111,7 +111,7 @@ impl RouteCircuits {
 
     /// Records a failed publish. `last` is true on the event's final attempt. Returns the cause, and the
     /// route's name and error if an open circuit is due to be logged.
-    pub(super) fn failed(
+    pub(super) fn record_failure(
         &mut self,
         now: Monotonic,
         routes: &RouteTable,
@@ -121,13 +121,13 @@ impl RouteCircuits {
     ) -> (Verdict, Option<(String, String)>) {
         let event = &publish.pending.event;
         let circuit = self.circuit(routes, &publish.route.destination, event);
-        let cause = circuit.failed(now, publish, why);
+        let cause = circuit.record_failure(now, publish, why);
         let failed_first = circuit.failed_first(&event.id).unwrap_or(publish.started);
         if last && cause == Verdict::Poison {
-            circuit.forget(&event.id);
+            circuit.forget_event(&event.id);
         }
         let due_report = circuit.due_report(now).map(|why| (circuit.scope.clone(), why));
-        let pause = circuit.open.as_ref().map(|open| open.left(now));
+        let pause = circuit.open.as_ref().map(|open| open.time_to_probe(now));
         let scope = circuit.scope.clone();
         // Any success after this time closes the circuit, or shows that the event is the cause.
         let ago = now.since(circuit.open.as_ref().map_or(failed_first, |open| open.timer.open_since));

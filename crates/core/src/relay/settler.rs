@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::event::EventId;
 use crate::ports::StoreError;
 use crate::retry::exhausted_reason;
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{SettleBatch, Settled, Settlement, Transition, Trial};
 use crate::time::{Draw, Monotonic};
 
@@ -31,7 +31,7 @@ impl<D: Draw> Relay<D> {
         let is_plain = matches!(settlement.to(), Transition::Sent(_)) && settlement.ending().is_none();
         let latest = if is_plain { settlement.lease_ends().minus(self.settings.publish.margin) } else { now };
         self.linger_until = self.linger_until.min(latest);
-        let behind = self.chains.ending(&settlement);
+        let behind = self.chains.release_if_blocked(&settlement);
         self.settlements.push(settlement);
         self.settlements.extend(behind);
         self.settle_due.get_or_insert(now.plus(self.settings.settle_linger.min(GATHER)));
@@ -44,14 +44,14 @@ impl<D: Draw> Relay<D> {
         let blocks = self.backlog
             || !has_room
             || self.alone.is_some()
-            || self.settle_backoff.failing()
+            || self.settle_backoff.is_failing()
             || self.settings.order != Order::Competing;
         let leaves = self.phase != Phase::Running || self.handover.standby().is_some();
         if blocks || leaves || !self.unsettled.is_empty() { Monotonic::default() } else { self.linger_until }
     }
 
     pub(super) fn settle(&mut self, now: Monotonic) {
-        if self.settling > 0 && stands(Safeguard::OneSettle) {
+        if self.settling > 0 && is_enabled(Safeguard::OneSettle) {
             return;
         }
         let due = self.settle_due.is_some_and(|due| now >= due);
@@ -72,7 +72,7 @@ impl<D: Draw> Relay<D> {
     fn fresh_batch(&mut self, now: Monotonic, due: bool) -> Option<SettleBatch> {
         let full = self.settlements.len() >= self.settings.batch_rows as usize;
         // Rows in chains are waiting for this settle, so do not wait for them.
-        let idle = self.publishing() == self.chains.rows();
+        let idle = self.publishes_in_flight() == self.chains.rows();
         if self.settlements.is_empty() || !(full || (idle || due) && now >= self.lingers_until()) {
             return None;
         }
@@ -85,46 +85,46 @@ impl<D: Draw> Relay<D> {
         !self.settlements.is_empty() || !self.unsettled.is_empty()
     }
 
-    pub(super) fn settled(&mut self, now: Monotonic, batch: &SettleBatch, answers: &[Settled]) {
+    pub(super) fn handle_settled(&mut self, now: Monotonic, batch: &SettleBatch, answers: &[Settled]) {
         assert_eq!(batch.settlements.len(), answers.len(), "the store must answer every settlement");
         self.settling = 0;
-        self.settle_backoff.succeeded();
+        self.settle_backoff.record_success();
         for (settlement, answer) in batch.settlements.iter().zip(answers) {
             match answer {
                 Settled::Applied | Settled::AlreadyApplied => match settlement.to() {
                     Transition::Sent(_) => {
                         self.totals.sent += 1;
                         (self.sent_at, self.refusing) = (Some(now), None);
-                        self.follow(now, settlement);
+                        self.start_next_in_chain(now, settlement);
                     }
                     Transition::Retry { .. } => self.totals.retried += 1,
                     Transition::Release { .. } => self.totals.released += 1,
                     Transition::Dead { reason } => {
                         self.totals.dead += 1;
                         self.report(Report::Dead(settlement.id().clone(), reason.clone()));
-                        self.follow(now, settlement);
+                        self.start_next_in_chain(now, settlement);
                     }
                 },
                 Settled::Fenced => {
                     self.totals.fenced += 1;
                     self.report(Report::Fenced(settlement.id().clone()));
-                    if stands(Safeguard::ChainStopsAtLoss) {
+                    if is_enabled(Safeguard::ChainStopsAtLoss) {
                         self.cut_chain(now, settlement);
                     } else {
-                        self.follow(now, settlement);
+                        self.start_next_in_chain(now, settlement);
                     }
                 }
             }
-            if !stands(Safeguard::ChainGoesBack) {
-                self.follow(now, settlement);
+            if !is_enabled(Safeguard::ChainGoesBack) {
+                self.start_next_in_chain(now, settlement);
             }
         }
     }
 
     pub(super) fn settle_failed(&mut self, now: Monotonic, mut batch: SettleBatch, error: StoreError) {
         self.settling = 0;
-        batch.repeat |= matches!(error, StoreError::CommitUnknown(_)) && stands(Safeguard::RepeatIsKnown);
-        let next_try = now.plus(self.settle_backoff.failed(&error, &mut self.draw));
+        batch.repeat |= matches!(error, StoreError::CommitUnknown(_)) && is_enabled(Safeguard::RepeatIsKnown);
+        let next_try = now.plus(self.settle_backoff.record_failure(&error, &mut self.draw));
         if self.phase == Phase::Abandoning {
             // Leave these rows to the sweep. Results that were not written yet still get one attempt.
             self.unsettled.clear();
@@ -134,10 +134,10 @@ impl<D: Draw> Relay<D> {
             self.settle_due = self.something_to_settle().then_some(now);
             if self.settle_due.is_none() {
                 // Nothing is left to settle, so reset the backoff, or claims would stay blocked.
-                self.settle_backoff.succeeded();
+                self.settle_backoff.record_success();
             }
             return;
-        } else if stands(Safeguard::SettleAgain) {
+        } else if is_enabled(Safeguard::SettleAgain) {
             self.unsettled.push_front(batch);
         }
         self.settle_due = self.something_to_settle().then_some(next_try);
@@ -193,7 +193,7 @@ impl<D: Draw> Relay<D> {
                 }
             }
         };
-        self.push_settlement(now, refused.instead(to));
+        self.push_settlement(now, refused.with_transition(to));
     }
 
     /// Records a rejection. Returns true if several events, and no success, were seen for a whole `round`.

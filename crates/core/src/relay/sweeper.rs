@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::ports::StoreError;
-use crate::safeguard::{Safeguard, stands};
+use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{SweepRequest, Swept};
 use crate::time::{Draw, Monotonic};
 
@@ -16,7 +16,7 @@ impl<D: Draw> Relay<D> {
         }
         self.sweeping = true;
         // A sweep does not know each row's route, so it uses the most lenient of all retry policies.
-        let (attempts_max, min_age_before_dead) = if stands(Safeguard::SweepCap) {
+        let (attempts_max, min_age_before_dead) = if is_enabled(Safeguard::SweepCap) {
             self.routes.least_before_dead(&self.settings.retry)
         } else {
             (1, Duration::ZERO)
@@ -29,9 +29,9 @@ impl<D: Draw> Relay<D> {
         }));
     }
 
-    pub(super) fn swept(&mut self, now: Monotonic, swept: Swept) {
+    pub(super) fn handle_swept(&mut self, now: Monotonic, swept: Swept) {
         self.sweeping = false;
-        self.sweep_backoff.succeeded();
+        self.sweep_backoff.record_success();
         let rows = swept.returned + swept.dead;
         self.totals.swept += u64::from(rows);
         let full = rows >= self.settings.sweep_rows;
@@ -44,7 +44,7 @@ impl<D: Draw> Relay<D> {
 
     pub(super) fn sweep_failed(&mut self, now: Monotonic, error: StoreError) {
         self.sweeping = false;
-        let pause = self.sweep_backoff.failed(&error, &mut self.draw);
+        let pause = self.sweep_backoff.record_failure(&error, &mut self.draw);
         self.sweep_due = now.plus(pause.max(self.settings.sweep_every));
         self.report(Report::Store("sweep", error));
     }

@@ -185,29 +185,30 @@ impl<'p, 'a> Tokens<'p, 'a> {
         Some(Self { pieces, at: 0, end })
     }
 
-    fn stretch(&self) -> &'p [Piece<'a>] {
+    fn remaining_pieces(&self) -> &'p [Piece<'a>] {
         &self.pieces[self.at..self.end]
     }
 
     /// Returns the pieces without white space and comments.
-    fn solid(&self) -> Vec<Piece<'a>> {
-        self.stretch().iter().copied().filter(|piece| !matches!(piece, Piece::Space(_))).collect()
+    fn significant_pieces(&self) -> Vec<Piece<'a>> {
+        self.remaining_pieces().iter().copied().filter(|piece| !matches!(piece, Piece::Space(_))).collect()
     }
 
-    fn only(&self) -> Option<Piece<'a>> {
-        match self.solid()[..] {
+    fn single_piece(&self) -> Option<Piece<'a>> {
+        match self.significant_pieces()[..] {
             [only] => Some(only),
             _ => None,
         }
     }
 
     fn peek(&self) -> Option<Piece<'a>> {
-        self.stretch().iter().copied().find(|piece| !matches!(piece, Piece::Space(_)))
+        self.remaining_pieces().iter().copied().find(|piece| !matches!(piece, Piece::Space(_)))
     }
 
     fn next(&mut self) -> Option<Piece<'a>> {
         let next = self.peek()?;
-        let skipped = self.stretch().iter().take_while(|piece| matches!(piece, Piece::Space(_))).count();
+        let skipped =
+            self.remaining_pieces().iter().take_while(|piece| matches!(piece, Piece::Space(_))).count();
         self.at += skipped + 1;
         Some(next)
     }
@@ -258,7 +259,7 @@ impl<'p, 'a> Tokens<'p, 'a> {
 
     /// Splits off the tokens before the first top-level piece that matches `ends`, and consumes that piece.
     /// The flag is true if one was found. Returns `None` for unbalanced parentheses.
-    fn until(&mut self, ends: impl Fn(Piece<'_>) -> bool) -> Option<(Self, bool)> {
+    fn take_until(&mut self, ends: impl Fn(Piece<'_>) -> bool) -> Option<(Self, bool)> {
         let mut depth = 0_u32;
         for at in self.at..self.end {
             match self.pieces[at] {
@@ -281,7 +282,7 @@ impl<'p, 'a> Tokens<'p, 'a> {
     fn text(&self) -> Vec<String> {
         let mut parts = Vec::new();
         let mut part = String::new();
-        for piece in self.stretch() {
+        for piece in self.remaining_pieces() {
             match piece {
                 Piece::Parameter(_) => parts.push(std::mem::take(&mut part)),
                 Piece::Space(_) => part.push(' '),
@@ -335,12 +336,12 @@ fn insert(mut tokens: Tokens<'_, '_>) -> Option<InsertShape> {
     tokens.expect_word("VALUES")?;
     tokens.expect("(")?;
     // Nothing may follow the row: the parenthesis that closes it is the last piece.
-    if tokens.stretch().last() != Some(&Piece::Other(")")) {
+    if tokens.remaining_pieces().last() != Some(&Piece::Other(")")) {
         return None;
     }
     let mut rest = Tokens { end: tokens.end - 1, ..tokens };
-    let (row, _) = rest.until(|_| false)?;
-    each_row(&row.solid())?;
+    let (row, _) = rest.take_until(|_| false)?;
+    each_row(&row.significant_pieces())?;
     Some(InsertShape {
         table,
         head: format!("INSERT INTO {written} ({}) VALUES", columns.join(", ")),
@@ -372,7 +373,7 @@ fn update(mut tokens: Tokens<'_, '_>) -> Option<UpdateShape> {
     tokens.expect_word("SET")?;
     let body = tokens;
     let start = body.at;
-    let (assignments, found) = tokens.until(|piece| is_word(piece, "WHERE"))?;
+    let (assignments, found) = tokens.take_until(|piece| is_word(piece, "WHERE"))?;
     if !found {
         return None;
     }
@@ -382,9 +383,9 @@ fn update(mut tokens: Tokens<'_, '_>) -> Option<UpdateShape> {
         key: String::new(),
         key_parameter: 0,
         assigned: Vec::new(),
-        roles: vec![Role::Operand; parameters(body.stretch())],
+        roles: vec![Role::Operand; parameters(body.remaining_pieces())],
         operands: Vec::new(),
-        multiplies: body.stretch().contains(&Piece::Other("*")),
+        multiplies: body.remaining_pieces().contains(&Piece::Other("*")),
         parts: body.text(),
     };
     shape.parts.first_mut()?.insert_str(0, "SET");
@@ -406,13 +407,13 @@ fn read_assignments<'p, 'a>(
 ) -> Option<Vec<Tokens<'p, 'a>>> {
     let mut values = Vec::new();
     loop {
-        let (mut value, more) = tokens.until(|piece| piece == Piece::Other(","))?;
+        let (mut value, more) = tokens.take_until(|piece| piece == Piece::Other(","))?;
         let column = value.column(&shape.table)?.to_owned();
         value.expect("=")?;
         if shape.assigned.iter().any(|known| known.eq_ignore_ascii_case(&column)) {
             return None;
         }
-        if let Some(Piece::Parameter(_)) = value.only() {
+        if let Some(Piece::Parameter(_)) = value.single_piece() {
             shape.roles[value.parameters_since(start)] = Role::Assigned(column.clone());
         } else {
             expression(value, &mut shape.operands)?;
@@ -428,13 +429,13 @@ fn read_assignments<'p, 'a>(
 /// Reads the conditions, which are joined by AND. One of them must be `key = :parameter`.
 fn read_conditions(mut tokens: Tokens<'_, '_>, shape: &mut UpdateShape, start: usize) -> Option<()> {
     loop {
-        let (condition, more) = tokens.until(|piece| is_word(piece, "AND"))?;
+        let (condition, more) = tokens.take_until(|piece| is_word(piece, "AND"))?;
         expression(condition, &mut shape.operands)?;
         let mut sides = condition;
         if shape.key.is_empty()
             && let Some(column) = sides.column(&shape.table)
             && sides.expect("=").is_some()
-            && let Some(Piece::Parameter(_)) = sides.only()
+            && let Some(Piece::Parameter(_)) = sides.single_piece()
             && !shape.assigned.iter().any(|known| known.eq_ignore_ascii_case(column))
         {
             column.clone_into(&mut shape.key);
@@ -449,7 +450,7 @@ fn read_conditions(mut tokens: Tokens<'_, '_>, shape: &mut UpdateShape, start: u
 /// Checks that an expression has only allowed elements, and that each parameter has an operand of a known
 /// type. Adds the columns of an expression with parameters to `operands`.
 fn expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Option<()> {
-    let solid = tokens.solid();
+    let solid = tokens.significant_pieces();
     ends_operand(*solid.last()?).then_some(())?;
     for (at, piece) in solid.iter().enumerate() {
         let before = at.checked_sub(1).map(|at| solid[at]);
@@ -530,7 +531,7 @@ fn is_word(piece: Piece<'_>, wanted: &str) -> bool {
 }
 
 fn mentions(tokens: Tokens<'_, '_>, column: &str) -> bool {
-    tokens.stretch().iter().any(|piece| match piece {
+    tokens.remaining_pieces().iter().any(|piece| match piece {
         Piece::Word(word) => word.eq_ignore_ascii_case(column),
         Piece::Quoted(text) => text.trim_matches('`').eq_ignore_ascii_case(column),
         Piece::Space(_) | Piece::Parameter(_) | Piece::Semicolon | Piece::Other(_) => false,

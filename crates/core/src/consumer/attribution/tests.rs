@@ -17,12 +17,12 @@ fn id(key: &str) -> DeliveryId<'static> {
 }
 
 fn fail(attribution: &mut Attribution, key: &str, second: u64) -> Verdict {
-    let begun = attribution.applied();
-    attribution.failed(id(key), begun, "0 rows", at(second))
+    let begun = attribution.applied_count();
+    attribution.record_failure(id(key), begun, "0 rows", at(second))
 }
 
 fn apply(attribution: &mut Attribution, key: &str, second: u64) -> Option<Monotonic> {
-    attribution.concluded(id(key), Processed::Applied, at(second)).map(|circuit| circuit.since)
+    attribution.record_result(id(key), Processed::Applied, at(second)).map(|circuit| circuit.since)
 }
 
 fn fail_many(attribution: &mut Attribution, second: u64) -> Vec<Verdict> {
@@ -53,10 +53,10 @@ fn a_failed_delivery_is_at_fault_once_another_was_applied() {
 #[test]
 fn a_concurrent_success_counts_against_a_failed_delivery() {
     let mut attribution = Attribution::new(START);
-    let begun = attribution.applied();
+    let begun = attribution.applied_count();
     apply(&mut attribution, "neighbour", 0);
 
-    let first = attribution.failed(id("bad"), begun, "0 rows", at(0));
+    let first = attribution.record_failure(id("bad"), begun, "0 rows", at(0));
 
     assert_eq!((first, fail(&mut attribution, "bad", 1)), (Verdict::Undecided, Verdict::Poison));
 }
@@ -67,7 +67,7 @@ fn a_duplicate_does_not_prove_that_the_handler_works() {
     fail(&mut attribution, "bad", 0);
 
     for processed in [Processed::Duplicate, Processed::Stale, Processed::Conflict] {
-        attribution.concluded(id("repeat"), processed, at(1));
+        attribution.record_result(id("repeat"), processed, at(1));
     }
 
     assert_eq!(fail(&mut attribution, "bad", 2), Verdict::Undecided);
@@ -89,7 +89,7 @@ fn no_delivery_is_at_fault_while_others_start_failing() {
 #[test]
 fn an_open_circuit_admits_one_probe_at_a_time() {
     let mut attribution = open_circuit();
-    let mut admits = |second| attribution.admits("OrderPaid", at(second));
+    let mut admits = |second| attribution.admit_delivery("OrderPaid", at(second));
     let waits = |seconds| Admission::Waits(Duration::from_secs(seconds), "0 rows".into());
 
     assert_eq!([admits(0), admits(1), admits(1)], [waits(1), Admission::Tried, waits(1)]);
@@ -102,19 +102,19 @@ fn an_open_circuit_admits_one_probe_at_a_time() {
         (Some(at(501)), Verdict::Systemic)
     );
     apply(&mut attribution, "good", 502);
-    assert_eq!(attribution.admits("OrderPaid", at(502)), Admission::Tried);
+    assert_eq!(attribution.admit_delivery("OrderPaid", at(502)), Admission::Tried);
     assert_eq!(attribution.probe_at(), None);
 }
 
 #[test]
 fn each_event_type_has_its_own_circuit() {
     let mut attribution = Attribution::new(START);
-    attribution.concluded(of_type("OrderShipped", "1"), Processed::Applied, at(0));
+    attribution.record_result(of_type("OrderShipped", "1"), Processed::Applied, at(0));
     fail_many(&mut attribution, 1);
-    attribution.concluded(of_type("OrderShipped", "2"), Processed::Applied, at(2));
+    attribution.record_result(of_type("OrderShipped", "2"), Processed::Applied, at(2));
 
     assert_eq!(fail(&mut attribution, "0", 3), Verdict::Systemic);
-    assert_eq!(attribution.admits("OrderShipped", at(1)), Admission::Tried);
+    assert_eq!(attribution.admit_delivery("OrderShipped", at(1)), Admission::Tried);
     assert_eq!(attribution.probe_at(), None, "another event type still works");
 }
 
@@ -163,11 +163,11 @@ fn the_gap_wait_runs_only_while_the_circuit_is_closed() {
 fn the_failure_table_is_bounded_and_cleared_when_old() {
     let mut attribution = Attribution::new(START);
     for name in 0..=REMEMBERED_MAX {
-        attribution.remember(name as u64, 0, at(0));
+        attribution.remember_first_failure(name as u64, 0, at(0));
     }
     assert_eq!([0, REMEMBERED_MAX as u64].map(|name| attribution.failed.get(&name)), [Some(&0), None]);
 
-    attribution.remember(u64::MAX, 0, START.plus(STALE_AFTER));
+    attribution.remember_first_failure(u64::MAX, 0, START.plus(STALE_AFTER));
 
     assert_eq!([0, u64::MAX].map(|name| attribution.failed.get(&name)), [None, Some(&0)]);
 }
@@ -176,7 +176,7 @@ fn the_failure_table_is_bounded_and_cleared_when_old() {
 fn event_types_beyond_the_limit_share_one_record() {
     let mut attribution = Attribution::new(START);
     for number in 0..2 * TYPES_MAX {
-        attribution.concluded(of_type(&number.to_string(), "k"), Processed::Applied, at(0));
+        attribution.record_result(of_type(&number.to_string(), "k"), Processed::Applied, at(0));
     }
 
     assert_eq!(attribution.types.len(), TYPES_MAX + 1);
