@@ -17,7 +17,6 @@ mod help;
 mod logging;
 mod pace;
 mod reload;
-mod retention;
 mod signals;
 mod supervisor;
 

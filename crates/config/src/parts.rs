@@ -17,6 +17,7 @@ mod filter;
 mod providers;
 mod released;
 pub mod running;
+mod service;
 mod store;
 
 pub use crate::broker::embedded::open::{QUEUE_FILE, open_file, open_queues};
@@ -27,6 +28,8 @@ pub use filter::AnyFilter;
 pub use providers::Providers;
 #[doc(hidden)]
 pub use released::{AnyQueueCounter, QueueNumbers};
+#[doc(hidden)]
+pub use service::{consumer_settings, relay_options};
 pub use store::{
     Reach, Store, inbox_to_look, missing_schema, of_half, open_store, open_store_to, open_to_look,
     outbox_as_relayed, outbox_to_look,

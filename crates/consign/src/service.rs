@@ -1,46 +1,43 @@
 //! Runs an outbox, its relay and your consumers inside your service, on the service's own database.
 //!
-//! [`Consign`] needs only a database, a broker and your handlers. For more control, use [`RelayRuntime`] and
-//! [`ConsumerRuntime`] directly.
+//! [`Consign`] needs only a database, a broker and your handlers. For more control, use
+//! [`RelayRuntime`](crate::relay::RelayRuntime) and [`ConsumerRuntime`](crate::consumer::ConsumerRuntime) directly.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use consign_core::filter::NoFilter;
 use consign_core::inbox::{HandlerError, Inbox};
 use consign_core::ports::StoreError;
 use consign_core::relay::{Order, RelaySettings};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_store::AppendOnlyTable;
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
-use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use sqlx::{Pool, Transaction};
-use tokio::task::JoinSet;
 
-use crate::adapters::{self, AnyDestination, AnySource, OpenError, consume};
+use crate::adapters::OpenError;
 use crate::clock::ProcessClock;
-use crate::consumer::{ConsumerEnd, ConsumerRuntime, DeadLetters, Interpret, NoObserver, UnhandledPolicy};
+use crate::consumer::Interpret;
 use crate::dialect::{Change, Supported};
 use crate::inbox::consumer;
+use crate::metrics::Registry;
 use crate::opening::{is_away, patiently};
-use crate::partitions;
 use crate::pause::Pauses;
-use crate::relay::RelayRuntime;
-use crate::reload::Reload;
-use crate::retention::{RetentionPeriods, purge};
-use crate::shutdown::{Shutdown, shutdown};
+use crate::retention::RetentionPeriods;
+use crate::shutdown::shutdown;
 use crate::testing::Deliver;
-use crate::wakeup::Wakeup;
 
+#[doc(hidden)]
+pub mod assembly;
 mod broker;
 mod running;
 mod subscription;
 mod tables;
 
+use assembly::{
+    AnyConsumer, ConsumerSpec, InboxSpec, RelayMode, RelayOptions, RelaySpec, Service, ServiceSpec,
+};
 use broker::{Broker, Needs};
-use running::Ended;
 pub use running::{Drained, Halted, Running};
 pub use subscription::Subscription;
 use subscription::{Subscriptions, check, readers};
@@ -55,22 +52,17 @@ pub struct Consign<DB: Supported> {
     broker: Option<Broker>,
     declares: bool,
     relay: RelaySettings,
+    exclusive: bool,
+    append_only: Option<AppendOnlyTable>,
     periods: RetentionPeriods,
-    consumers: Vec<((String, Subscription), Start<DB>)>,
+    subscriptions: Subscriptions,
+    /// The consumer of each subscription, in the same order.
+    consumers: Vec<AnyConsumer<DB::Backend>>,
     /// The same consumers in the same order, for [`testing`](crate::testing).
     handlers: Vec<Arc<dyn Deliver<DB::Backend>>>,
 }
 
 type Tx<DB> = consign_store::Transaction<<DB as Supported>::Backend>;
-
-/// Starts a consumer once its source is open.
-type Start<DB> = Box<dyn Fn(ConsumerContext<DB>, AnySource) -> BoxFuture<'static, ConsumerEnd> + Send + Sync>;
-
-struct ConsumerContext<DB: Supported> {
-    inbox: Arc<Inbox<consign_store::Inbox<DB::Backend>>>,
-    clock: ProcessClock,
-    shutdown: Shutdown,
-}
 
 /// Why a service cannot start.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -120,6 +112,9 @@ pub enum StartError {
     #[cfg(feature = "embedded")]
     #[error(transparent)]
     QueueFile(#[from] consign_broker::embedded::QueueError),
+    /// The address for wake-ups from other processes cannot be used.
+    #[error("{0}")]
+    Wakeup(String),
 }
 
 impl<DB: Supported> Consign<DB> {
@@ -134,13 +129,14 @@ impl<DB: Supported> Consign<DB> {
                 outbox: OutboxMapping::new(named(OutboxMapping::TABLE)),
                 markers: MarkerMapping::new(named(MarkerMapping::TABLE)),
                 creates: false,
-                exclusive: false,
-                append_only: None,
             },
             broker: None,
             declares: false,
             relay: RelaySettings::default(),
+            exclusive: false,
+            append_only: None,
             periods: RetentionPeriods::default(),
+            subscriptions: Vec::new(),
             consumers: Vec::new(),
             handlers: Vec::new(),
         }
@@ -223,7 +219,7 @@ impl<DB: Supported> Consign<DB> {
     /// database write per event. Only failed attempts are logged. [`start`](Self::start) fails on SQLite, and
     /// with [`RelaySettings::ordered`].
     pub fn exclusive(mut self) -> Self {
-        self.tables.exclusive = true;
+        self.exclusive = true;
         self
     }
 
@@ -232,7 +228,7 @@ impl<DB: Supported> Consign<DB> {
     /// first start, it is left alone until `consign adopt` or [`Intake::adopt`](crate::outbox::Intake::adopt)
     /// decides about them.
     pub fn append_only(mut self, table: AppendOnlyTable) -> Self {
-        self.tables.append_only = Some(table);
+        self.append_only = Some(table);
         self.exclusive()
     }
 
@@ -265,22 +261,10 @@ impl<DB: Supported> Consign<DB> {
     where
         C: Interpret<Tx<DB>> + 'static,
     {
-        let (name, settings) = (consumer.name().to_owned(), subscription.settings.clone());
+        self.subscriptions.push((consumer.name().to_owned(), subscription));
         let consumer = Arc::new(consumer);
         self.handlers.push(consumer.clone());
-        let start = move |context: ConsumerContext<DB>, source: AnySource| {
-            let runtime = ConsumerRuntime {
-                inbox: context.inbox,
-                consumer: Arc::clone(&consumer),
-                dead_letters: Arc::new(DeadLetters::<AnyDestination>::Table),
-                filter: Arc::new(NoFilter),
-                observer: Arc::new(NoObserver),
-                settings: settings.clone(),
-                clock: context.clock,
-            };
-            runtime.run(source, context.shutdown).boxed()
-        };
-        self.consumers.push(((name, subscription), Box::new(start)));
+        self.consumers.push(AnyConsumer::new(consumer));
         self
     }
 
@@ -291,84 +275,71 @@ impl<DB: Supported> Consign<DB> {
     /// Fails on errors that a retry cannot fix, such as a missing table, an invalid URL or a conflicting
     /// queue.
     pub async fn start(self) -> Result<Running<DB>, StartError> {
-        let Self { pool, name, tables, broker, declares, relay, periods, consumers, .. } = self;
+        let options = self.relay_options();
+        let Self { pool, name, tables, broker, declares, exclusive, subscriptions, consumers, .. } = self;
         let broker = broker.ok_or(StartError::NoBroker)?;
-        let (subscriptions, starts): (Subscriptions, Vec<Start<DB>>) = consumers.into_iter().unzip();
         check(&subscriptions)?;
-        if tables.exclusive && (relay.order != Order::Competing || DB::URL_SCHEMES.contains(&"sqlite")) {
+        if exclusive && (options.settings.order != Order::Competing || DB::URL_SCHEMES.contains(&"sqlite")) {
             return Err(StartError::Exclusive);
         }
         let clock = ProcessClock::start();
         let (trigger, shutdown) = shutdown();
-        let consumes = !subscriptions.is_empty();
         let is_away = |error: &StartError| matches!(error, StartError::Store(error) if is_away(error));
-        let open = || tables.open(&pool, &name, &relay, consumes);
+        let open = || tables.open(&pool, &options, !subscriptions.is_empty());
         let (outbox, inbox) =
             patiently("store", shutdown.clone(), is_away, open).await?.expect(NO_SHUTDOWN_YET);
-        let needs = Needs { subscriptions: &subscriptions, declares, relay: &relay, stop: shutdown.clone() };
-        let (opened, (broker_name, key)) = (broker.open(needs).await?, broker.route());
-        let destination = Arc::new(opened.destination(&name, clock).await?);
-        let readers = readers(&subscriptions, broker_name, &opened);
-        let pauses = Pauses::watch(outbox.table().database().clone().into());
-        let mut parts = JoinSet::new();
-        if let Some(store) = inbox {
-            let inbox = Arc::new(Inbox::new(store.clone()));
-            let starts = starts.into_iter().map(|start| -> adapters::Start {
-                let inbox = Arc::clone(&inbox);
-                Box::new(move |source, shutdown| {
-                    start(ConsumerContext { inbox: Arc::clone(&inbox), clock, shutdown }, source)
-                })
-            });
-            let (consumers, parking) =
-                (readers.into_iter().zip(starts).collect(), (&store, UnhandledPolicy::PATIENCE));
-            let queues = consume(consumers, parking, clock, &pauses, &shutdown).await?;
-            parts.extend(queues.into_iter().map(|queue| queue.map(Ended::Consumers)));
-        }
-        let (wakeup, table) = (Wakeup::default(), outbox.table().clone());
-        let keeping = partitions::keep(
-            name.clone(),
-            Arc::new(outbox.clone()),
-            vec![Arc::clone(&destination)],
-            partitions::LEASE,
-            shutdown.clone(),
-        );
-        parts.spawn(keeping.map(|()| Ended::Support));
-        let (purged_table, stop, outbox_name) = (table.clone(), shutdown.clone(), name.clone());
-        parts.spawn(async move {
-            purge(&outbox_name, &purged_table, periods, stop).await;
-            Ended::Support
-        });
-        let (watched, stop, outbox_name) = (outbox.clone(), shutdown.clone(), name.clone());
-        parts.spawn(async move {
-            let home = watched.table().database().clone().into();
-            tokio::join!(
-                watched.report_faults(&outbox_name, stop.clone()),
-                watched.report_problems(home, stop)
-            );
-            Ended::Support
-        });
-        let destination_name = DestinationName::new(broker_name);
-        let runtime = RelayRuntime {
-            name,
-            store: Arc::new(outbox),
-            destinations: BTreeMap::from([(destination_name.clone(), destination)]),
-            routes: to_one(destination_name, key),
-            settings: relay,
-            clock,
-            wakeup: wakeup.clone(),
-            reload: Reload::default(),
+        let needs = Needs {
+            subscriptions: &subscriptions,
+            declares,
+            relay: &options.settings,
+            stop: shutdown.clone(),
         };
-        parts.spawn(runtime.run_with_pauses(shutdown, pauses, table.clone()).map(Ended::Relay));
-        Ok(Running::new(table, wakeup, trigger, parts))
+        let opened = broker.open(needs).await?;
+        let (broker_name, key) = broker.route();
+        let destination = Arc::new(opened.destination(&name, clock).await?);
+        let destinations = BTreeMap::from([(DestinationName::new(broker_name), destination)]);
+        let routes = to_one(DestinationName::new(broker_name), key);
+        let readers = readers(&subscriptions, broker_name, &opened);
+
+        let table = outbox.table().clone();
+        let pauses = Pauses::watch(table.database().clone().into());
+        let relay = RelaySpec::new(options, outbox, destinations, routes, pauses.clone());
+        let wakeup = relay.wakeup.clone();
+        let mut spec = ServiceSpec::new(clock, Arc::new(Registry::default()));
+        spec.relays.push(relay);
+        spec.opens_queues_first = true;
+        if let Some(store) = inbox {
+            let mut described = Vec::new();
+            for ((reader, consumer), (_, subscription)) in
+                readers.into_iter().zip(consumers).zip(subscriptions)
+            {
+                described.push(ConsumerSpec::new(reader, consumer, subscription.settings));
+            }
+            spec.inbox = Some(InboxSpec::new(store, described, pauses));
+        }
+        let service = Service::start(spec, shutdown).await?;
+        Ok(Running::new(table, wakeup, trigger, service))
+    }
+
+    /// Returns the resolved settings of the relay. Public only so that a test can compare them with a config's.
+    #[doc(hidden)]
+    pub fn relay_options(&self) -> RelayOptions {
+        let settings = self.relay.clone();
+        let mode = RelayMode::select(settings.order, self.exclusive, self.append_only.as_ref());
+        let mut options = RelayOptions::new(&self.name, &self.name, mode, settings);
+        options.retention = self.periods;
+        options
     }
 
     /// Checks the consumers and tables as `start` does. Returns the inbox and the service's name.
     pub(crate) async fn open_inbox(
         &self,
     ) -> Result<(Inbox<consign_store::Inbox<DB::Backend>>, &str), StartError> {
-        check(&self.consumers.iter().map(|(subscription, _)| subscription.clone()).collect())?;
-        let tables = Tables { exclusive: false, append_only: None, ..self.tables.clone() };
-        let (_, inbox) = tables.open(&self.pool, &self.name, &self.relay, true).await?;
+        check(&self.subscriptions)?;
+        // No relay runs, so the test needs neither a leader nor an append-only table.
+        let mut options = self.relay_options();
+        options.mode = RelayMode::select(options.settings.order, false, None);
+        let (_, inbox) = self.tables.open(&self.pool, &options, true).await?;
         Ok((Inbox::new(inbox.expect("a service that consumes has an inbox")), &self.name))
     }
 
@@ -381,7 +352,7 @@ impl<DB: Supported> Consign<DB> {
             bound == event_type
                 || bound.strip_suffix(['*', '#']).is_some_and(|start| event_type.starts_with(start))
         };
-        self.consumers.iter().zip(&self.handlers).filter_map(move |(((name, subscription), _), handler)| {
+        self.subscriptions.iter().zip(&self.handlers).filter_map(move |((name, subscription), handler)| {
             subscription.event_types.iter().any(matches).then_some((name.as_str(), &**handler))
         })
     }

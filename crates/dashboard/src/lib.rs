@@ -2,6 +2,7 @@
 //!
 //! - State: [`health`] tracks liveness and readiness, [`sampler`] polls databases and brokers so that scrapes
 //!   are served from memory, `board` combines the metrics of all processes, and `history` stores them for charts.
+//!   `monitor` feeds the metrics and the health checks from the process's relays and consumers.
 //! - HTTP: `server` accepts requests, `access` authenticates them, `pages` renders HTML, and `otlp` exports
 //!   telemetry.
 //! - Background work: `schedule` runs reconciliation, and `bulk` requeues dead letters in steps.
@@ -24,6 +25,7 @@ mod board;
 mod bulk;
 pub mod health;
 mod history;
+mod monitor;
 mod otlp;
 mod pages;
 mod pauses;

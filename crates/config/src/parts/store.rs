@@ -13,12 +13,13 @@ use consign_core::relay::Order;
 use consign_core::transaction::marker::MarkerStore;
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
 use consign_store::order::{OrderSettings, OrderStatus};
-use consign_store::retention::{AttemptLog, Keeping};
+use consign_store::retention::Keeping;
 use consign_store::status::OutboxStatus;
 use consign_store::transaction::MarkerKeeping;
 use consign_store::{Database, Inbox, Outbox, TransactionMarkers};
 
-use crate::{Config, InboxConfig, OutboxConfig, RelayConfig, TransactionConfig};
+use super::relay_options;
+use crate::{Config, InboxConfig, OutboxConfig, TransactionConfig};
 
 mod connect;
 mod debezium;
@@ -61,7 +62,8 @@ pub async fn outbox_as_relayed(
     outbox: &OutboxConfig,
 ) -> anyhow::Result<(Outbox, MarkerMapping)> {
     let database = open_to_look(&config.store, Some(outbox)).await?;
-    let outbox = Outbox::with_keeping(database, outbox_mapping(outbox)?, OPERATOR, keeping(config, outbox));
+    let keeping = relay_options(config, outbox).keeping();
+    let outbox = Outbox::with_keeping(database, outbox_mapping(outbox)?, OPERATOR, keeping);
     Ok((outbox, marker_mapping(&config.inbox)?))
 }
 
@@ -115,17 +117,8 @@ impl Store {
         let mut outboxes = Vec::new();
         let mut unavailable = Vec::new();
         for outbox in &config.outboxes {
-            let (mapping, keeping) = (outbox_mapping(outbox)?, keeping(config, outbox));
-            let store = Outbox::with_keeping(self.holding(outbox), mapping, &config.relay.name, keeping);
-            let store = store.with_payload_max(outbox.payload_bytes_max.unwrap_or(u64::MAX));
-            let RelayConfig { settings, partitions, name, exclusive, partition_lease, .. } = &config.relay;
-            let opened = if let Some(table) = &outbox.append_only {
-                RelayOutbox::append_only(store, table.clone(), settings, *partition_lease, name)
-            } else if *exclusive {
-                RelayOutbox::exclusive(store, settings, *partition_lease, name)
-            } else {
-                RelayOutbox::new(store, settings.order, *partitions, name)
-            };
+            let opened =
+                relay_options(config, outbox).open_outbox(self.holding(outbox), outbox_mapping(outbox)?);
             let checking = async {
                 effects::open(config, opened.table()).await?;
                 if let Some(table) = &outbox.append_only {
@@ -319,17 +312,6 @@ fn order_settings(config: &Config) -> Option<OrderSettings> {
         Order::Competing => None,
         Order::PerAggregate { dead } => Some(OrderSettings { partitions: config.relay.partitions, dead }),
     }
-}
-
-fn keeping(config: &Config, outbox: &OutboxConfig) -> Keeping {
-    // A success logged inline would be purged early with its row, so log it in the attempt table instead.
-    let is_brief = outbox.retention.is_some_and(|rows| rows < config.attempts.retention);
-    let attempts = if is_brief && config.attempts.log == AttemptLog::Inline {
-        AttemptLog::All
-    } else {
-        config.attempts.log
-    };
-    Keeping { on_sent: outbox.on_sent, attempts, lease: config.relay.settings.lease }
 }
 
 fn outbox_mapping(outbox: &OutboxConfig) -> anyhow::Result<OutboxMapping> {

@@ -6,8 +6,8 @@ use std::panic::resume_unwind;
 
 use consign_core::relay::Totals;
 use consign_store::Outbox;
-use tokio::task::{JoinError, JoinSet};
 
+use super::assembly::{Ended, Service, TaskFailed};
 use crate::consumer::ConsumerEnd;
 use crate::dialect::Supported;
 use crate::metrics::counters;
@@ -21,7 +21,7 @@ pub struct Running<DB: Supported> {
     outbox: Outbox<DB::Backend>,
     wakeup: Wakeup,
     trigger: ShutdownTrigger,
-    parts: JoinSet<Ended>,
+    service: Service,
     drained: Drained,
 }
 
@@ -45,23 +45,14 @@ pub struct Halted {
     pub reason: String,
 }
 
-#[derive(Debug)]
-pub(super) enum Ended {
-    Relay(Totals),
-    /// The consumers of one queue, which end together.
-    Consumers(Vec<(String, ConsumerEnd)>),
-    /// A supporting task, such as retention or partition renewal.
-    Support,
-}
-
 impl<DB: Supported> Running<DB> {
     pub(super) fn new(
         outbox: Outbox<DB::Backend>,
         wakeup: Wakeup,
         trigger: ShutdownTrigger,
-        parts: JoinSet<Ended>,
+        service: Service,
     ) -> Self {
-        Self { outbox, wakeup, trigger, parts, drained: Drained::default() }
+        Self { outbox, wakeup, trigger, service, drained: Drained::default() }
     }
 
     /// Returns the outbox, for appending events. It is cheap to clone.
@@ -81,7 +72,7 @@ impl<DB: Supported> Running<DB> {
     /// Panics if a background task panicked. Exit the process then: its work is recovered when the leases
     /// expire.
     pub async fn halted(&mut self) -> Halted {
-        while let Some(ended) = self.parts.join_next().await {
+        while let Some(ended) = self.service.join_next().await {
             if let Some(halted) = self.drained.note(ended) {
                 return halted;
             }
@@ -93,24 +84,17 @@ impl<DB: Supported> Running<DB> {
     /// rest for the next start. Panics if a background task panicked.
     pub async fn drain(mut self) -> Drained {
         self.trigger.request();
-        while let Some(ended) = self.parts.join_next().await {
+        while let Some(ended) = self.service.join_next().await {
             self.drained.note(ended);
         }
-        std::mem::take(&mut self.drained)
-    }
-}
-
-impl<DB: Supported> Drop for Running<DB> {
-    fn drop(&mut self) {
-        // Aborting the tasks would leave claimed rows and deliveries blocked until their leases expire.
-        self.parts.detach_all();
+        self.drained
     }
 }
 
 impl Drained {
-    fn note(&mut self, ended: Result<Ended, JoinError>) -> Option<Halted> {
+    fn note(&mut self, ended: Result<Ended, TaskFailed>) -> Option<Halted> {
         match ended {
-            Ok(Ended::Relay(totals)) => {
+            Ok(Ended::Relay(_, totals)) => {
                 tracing::info!(totals = counters(&totals), "relay drained");
                 self.relay = totals;
                 None
@@ -132,7 +116,7 @@ impl Drained {
                 first.or(halted)
             }),
             Ok(Ended::Support) => None,
-            Err(error) => match error.try_into_panic() {
+            Err(error) => match error.source.try_into_panic() {
                 Ok(panic) => resume_unwind(panic),
                 // The task was cancelled because the tokio runtime is shutting down.
                 Err(_) => None,

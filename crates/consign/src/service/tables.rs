@@ -1,24 +1,20 @@
 //! Creates and checks the tables of a service.
 
 use consign_core::ports::{InboxStore, InboxTransaction, StoreError};
-use consign_core::relay::{Order, RelaySettings};
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
-use consign_store::retention::AttemptLog;
-use consign_store::{AppendOnlyTable, Database, Inbox, Outbox, PayloadColumn, Schema};
+use consign_store::{Database, Inbox, PayloadColumn, Schema};
 use sqlx::Pool;
 
 use super::StartError;
+use super::assembly::{RelayMode, RelayOptions};
 use crate::dialect::{Dialect, Supported};
-use crate::partitions::{LEASE, PARTITIONS, RelayOutbox};
-use crate::retention::Keeping;
+use crate::partitions::RelayOutbox;
 
 #[derive(Clone, Debug)]
 pub(super) struct Tables {
     pub(super) outbox: OutboxMapping,
     pub(super) markers: MarkerMapping,
     pub(super) creates: bool,
-    pub(super) exclusive: bool,
-    pub(super) append_only: Option<AppendOnlyTable>,
 }
 
 impl Tables {
@@ -26,16 +22,18 @@ impl Tables {
     pub(super) async fn open<DB: Supported>(
         &self,
         pool: &Pool<DB>,
-        name: &str,
-        relay: &RelaySettings,
+        relay: &RelayOptions,
         consumes: bool,
     ) -> Result<Opened<DB>, StartError> {
         let store = DB::Backend::beside(pool).await.map_err(StartError::Store)?;
         if self.creates {
             let schema = Schema::<Database>::new(store.clone().into());
             let schema = schema.with_outbox(self.outbox.clone(), PayloadColumn::default());
-            let schema = if relay.order == Order::Competing { schema } else { schema.with_order() };
-            let schema = if self.append_only.is_some() { schema.with_append_only() } else { schema };
+            let schema = match relay.mode {
+                RelayMode::Competing | RelayMode::Exclusive => schema,
+                RelayMode::Ordered => schema.with_order(),
+                RelayMode::AppendOnly(_) => schema.with_append_only(),
+            };
             let schema = if consumes { schema.with_markers(self.markers.clone()) } else { schema };
             schema.apply().await.map_err(StartError::Store)?;
         }
@@ -43,16 +41,7 @@ impl Tables {
             StoreError::Schema(_) if !self.creates => StartError::Tables(error),
             _ => StartError::Store(error),
         };
-        let attempts = if self.exclusive { AttemptLog::Failures } else { AttemptLog::default() };
-        let keeping = Keeping { lease: relay.lease, attempts, ..Keeping::default() };
-        let outbox = Outbox::with_keeping(store.clone(), self.outbox.clone(), name, keeping);
-        let outbox = if let Some(table) = &self.append_only {
-            RelayOutbox::append_only(outbox, table.clone(), relay, LEASE, name)
-        } else if self.exclusive {
-            RelayOutbox::exclusive(outbox, relay, LEASE, name)
-        } else {
-            RelayOutbox::new(outbox, relay.order, PARTITIONS, name)
-        };
+        let outbox = relay.open_outbox(store.clone(), self.outbox.clone());
         let outbox = outbox.looked_at().await.map_err(lacking)?;
         let database: Database = store.clone().into();
         database.warn_of_exposure();

@@ -1,0 +1,109 @@
+//! Describes the relays and consumers of a config, for [`running::start_service`](super::running::start_service).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use consign::adapters::AnyDestination;
+use consign::consumer::{ConflictPolicy, ConsumerSettings, DeadLetters};
+use consign::partitions::RelayOutbox;
+use consign::retention::RetentionPeriods;
+use consign::service::assembly::{
+    AnyConsumer, ConsumerSpec, InboxSpec, Monitor, RelayMode, RelayOptions, RelaySpec, ServiceSpec,
+    SharedFilter,
+};
+use consign_store::Inbox;
+
+use super::{AnyFilter, Broker, Store};
+use crate::{Config, ConsumerConfig, OnConflict, OutboxConfig, RelayConfig};
+
+impl Broker {
+    /// Describes a service that relays `outboxes`, which are all of [`Store::outboxes`] or none. With an
+    /// `inbox`, the service also runs [`Config::own_consumers`].
+    #[doc(hidden)]
+    pub fn describe_service(
+        &self,
+        config: &Config,
+        store: &Store,
+        outboxes: Vec<(String, RelayOutbox)>,
+        inbox: Option<Inbox>,
+        filter: Arc<AnyFilter>,
+        monitor: Arc<dyn Monitor>,
+    ) -> anyhow::Result<ServiceSpec> {
+        let mut spec = ServiceSpec::new(self.clock, monitor);
+        spec.wakeup_address.clone_from(&config.relay.wakeup);
+        for (outbox_config, (name, outbox)) in config.outboxes.iter().zip(outboxes) {
+            let options = relay_options(config, outbox_config);
+            let destinations = self.destinations_of(outbox.table());
+            let pauses = store.pauses(Some(&name));
+            let mut relay = RelaySpec::new(options, outbox, destinations, config.routes.clone(), pauses);
+            relay.home = store.home.clone();
+            relay.listen_channel = config.listen_channel();
+            spec.relays.push(relay);
+        }
+        if let Some(inbox) = inbox {
+            let consumers = config.own_consumers().map(|consumer| self.describe_consumer(config, consumer));
+            let mut inbox =
+                InboxSpec::new(inbox, consumers.collect::<anyhow::Result<_>>()?, store.pauses(None));
+            inbox.filter = SharedFilter::new(filter);
+            inbox.unhandled_patience = config.inbox.stray_patience;
+            spec.inbox = Some(inbox);
+        }
+        Ok(spec)
+    }
+
+    fn describe_consumer(&self, config: &Config, consumer: &ConsumerConfig) -> anyhow::Result<ConsumerSpec> {
+        let handler = AnyConsumer::new(Arc::new(consumer.interpreter()));
+        let mut spec =
+            ConsumerSpec::new(self.reader(consumer)?, handler, consumer_settings(config, consumer));
+        spec.dead_letters = self.dead_letters(consumer)?;
+        Ok(spec)
+    }
+
+    fn dead_letters(&self, consumer: &ConsumerConfig) -> anyhow::Result<DeadLetters<AnyDestination>> {
+        let Some(route) = &consumer.dead_letter else { return Ok(DeadLetters::Table) };
+        let destination = self
+            .destinations
+            .get(&route.destination)
+            .with_context(|| format!("dead_letter names unknown destination {:?}", route.destination))?;
+        Ok(DeadLetters::Destination(Arc::clone(destination), route.clone()))
+    }
+}
+
+/// Returns the resolved settings of the relay of `outbox`.
+#[doc(hidden)]
+pub fn relay_options(config: &Config, outbox: &OutboxConfig) -> RelayOptions {
+    let RelayConfig { name, settings, exclusive, partitions, partition_lease, .. } = &config.relay;
+    let mode = RelayMode::select(settings.order, *exclusive, outbox.append_only.as_ref());
+    let first_in_database = config.outboxes.iter().find(|other| other.database == outbox.database);
+    let mut options = RelayOptions::new(&outbox.name, name, mode, settings.clone());
+    options.partitions = *partitions;
+    options.partition_lease = *partition_lease;
+    options.on_sent = outbox.on_sent;
+    options.attempt_log = config.attempts.log;
+    options.retention =
+        RetentionPeriods { sent: outbox.retention, attempts: Some(config.attempts.retention) };
+    options.purges_attempts = first_in_database.is_some_and(|first| first.name == outbox.name);
+    options.payload_bytes_max = outbox.payload_bytes_max;
+    options
+}
+
+/// Returns the resolved settings of `consumer`.
+#[doc(hidden)]
+pub fn consumer_settings(config: &Config, consumer: &ConsumerConfig) -> ConsumerSettings {
+    ConsumerSettings {
+        workers: consumer.workers,
+        batch: consumer.batch,
+        batch_bytes: ConsumerSettings::default().batch_bytes,
+        linger: consumer.batch_linger,
+        gap_wait: consumer.gap_wait.unwrap_or_default(),
+        on_conflict: match consumer.on_conflict {
+            OnConflict::RecordAndAck => ConflictPolicy::RecordAndAck,
+            OnConflict::DeadLetter => ConflictPolicy::DeadLetter,
+            OnConflict::Stop => ConflictPolicy::Stop,
+        },
+        attempts_max: consumer.attempts_max,
+        retry_delay: consumer.retry_delay,
+        publish_deadline: config.relay.settings.publish.deadline.max(Duration::from_secs(1)),
+    }
+}

@@ -1,0 +1,110 @@
+//! Selects the mode of a relay, and holds the defaults that the builder and the config share.
+
+use std::time::Duration;
+
+use consign_core::relay::{Order, RelaySettings};
+use consign_store::mapping::OutboxMapping;
+use consign_store::{AppendOnlyTable, Backend, Outbox};
+
+use crate::partitions::{LEASE, PARTITIONS, RelayOutbox};
+use crate::retention::{AttemptLog, Keeping, OnSent, RetentionPeriods};
+
+/// How the relays of one outbox share its events.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum RelayMode {
+    /// Any number of relays publish, in no particular order.
+    Competing,
+    /// The events of each aggregate are published in order.
+    Ordered,
+    /// One leader publishes while the other relays stand by.
+    Exclusive,
+    /// The leader also publishes and deletes the rows of this table.
+    AppendOnly(Box<AppendOnlyTable>),
+}
+
+impl RelayMode {
+    /// Selects the mode. An append-only table needs a leader, even if `exclusive` is false.
+    pub fn select(order: Order, exclusive: bool, append_only: Option<&AppendOnlyTable>) -> Self {
+        match (append_only, order) {
+            (Some(table), _) => Self::AppendOnly(Box::new(table.clone())),
+            (None, Order::PerAggregate { .. }) => Self::Ordered,
+            (None, Order::Competing) if exclusive => Self::Exclusive,
+            (None, Order::Competing) => Self::Competing,
+        }
+    }
+
+    pub const fn has_leader(&self) -> bool {
+        matches!(self, Self::Exclusive | Self::AppendOnly(_))
+    }
+}
+
+/// The resolved settings of the relay of one outbox. They refer to no connection.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct RelayOptions {
+    /// The outbox's name in logs and metrics.
+    pub outbox_name: String,
+    /// The relay's name in the attempt log and in leases.
+    pub relay_name: String,
+    pub mode: RelayMode,
+    pub settings: RelaySettings,
+    /// Number of partitions across which ordered relays distribute aggregates.
+    pub partitions: u16,
+    /// How long a relay keeps its partitions or its leadership without renewing the lease.
+    pub partition_lease: Duration,
+    pub on_sent: OnSent,
+    pub attempt_log: AttemptLog,
+    pub retention: RetentionPeriods,
+    /// Outboxes in one database share its attempt log, so only one of them purges the log.
+    pub purges_attempts: bool,
+    /// An event with a larger payload is marked DEAD without reading the payload.
+    pub payload_bytes_max: Option<u64>,
+}
+
+impl RelayOptions {
+    /// Returns the defaults for `mode`.
+    pub fn new(outbox_name: &str, relay_name: &str, mode: RelayMode, settings: RelaySettings) -> Self {
+        // A leader exists to save database writes, so it logs no successes.
+        let attempt_log = if mode.has_leader() { AttemptLog::Failures } else { AttemptLog::default() };
+        Self {
+            outbox_name: outbox_name.into(),
+            relay_name: relay_name.into(),
+            mode,
+            settings,
+            partitions: PARTITIONS,
+            partition_lease: LEASE,
+            on_sent: Keeping::default().on_sent,
+            attempt_log,
+            retention: RetentionPeriods::default(),
+            purges_attempts: true,
+            payload_bytes_max: None,
+        }
+    }
+
+    /// Returns what the outbox retains about finished publishes.
+    pub fn keeping(&self) -> Keeping {
+        let periods = self.retention.sent.zip(self.retention.attempts);
+        let rows_expire_first = periods.is_some_and(|(rows, attempts)| rows < attempts);
+        // A success logged inline would be purged early with its row, so log it in the attempt table instead.
+        let needs_table = rows_expire_first && self.attempt_log == AttemptLog::Inline;
+        let attempts = if needs_table { AttemptLog::All } else { self.attempt_log };
+        Keeping { on_sent: self.on_sent, attempts, lease: self.settings.lease }
+    }
+
+    /// Returns the outbox in this mode, without querying the database.
+    pub fn open_outbox<B: Backend>(&self, database: B, mapping: OutboxMapping) -> RelayOutbox<B> {
+        let Self { relay_name, settings, partitions, partition_lease, .. } = self;
+        let outbox = Outbox::with_keeping(database, mapping, relay_name, self.keeping());
+        let outbox = outbox.with_payload_max(self.payload_bytes_max.unwrap_or(u64::MAX));
+        match &self.mode {
+            RelayMode::Competing | RelayMode::Ordered => {
+                RelayOutbox::new(outbox, settings.order, *partitions, relay_name)
+            }
+            RelayMode::Exclusive => RelayOutbox::exclusive(outbox, settings, *partition_lease, relay_name),
+            RelayMode::AppendOnly(table) => {
+                RelayOutbox::append_only(outbox, *table.clone(), settings, *partition_lease, relay_name)
+            }
+        }
+    }
+}

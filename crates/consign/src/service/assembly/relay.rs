@@ -1,0 +1,134 @@
+//! Describes and starts the relay of one outbox, with its background tasks.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use consign_core::route::{DestinationName, RouteTable};
+use consign_store::{Backend, Database};
+use futures_util::FutureExt;
+
+use super::tasks::{Ended, Service, TaskKind};
+use super::{Monitor, RelayOptions};
+use crate::adapters::AnyDestination;
+use crate::clock::ProcessClock;
+use crate::metrics::measured::measured;
+use crate::partitions::{self, RelayOutbox};
+use crate::pause::Pauses;
+use crate::relay::RelayRuntime;
+use crate::reload::Reload;
+use crate::retention::{RetentionPeriods, purge};
+use crate::shutdown::Shutdown;
+use crate::wakeup::Wakeup;
+
+/// The relay of one outbox.
+#[non_exhaustive]
+pub struct RelaySpec<B = Database> {
+    pub options: RelayOptions,
+    /// The result of [`RelayOptions::open_outbox`].
+    pub outbox: RelayOutbox<B>,
+    pub destinations: BTreeMap<DestinationName, Arc<AnyDestination>>,
+    pub routes: RouteTable,
+    /// The pauses of the outbox's database.
+    pub pauses: Pauses,
+    /// The database in which `status` and `doctor` look for the relay's problems. By default, the outbox's.
+    pub home: Database,
+    pub wakeup: Wakeup,
+    /// A PostgreSQL channel whose notifications wake the relay.
+    pub listen_channel: Option<String>,
+    pub reload: Reload,
+}
+
+impl<B: Backend> RelaySpec<B> {
+    pub fn new(
+        options: RelayOptions,
+        outbox: RelayOutbox<B>,
+        destinations: BTreeMap<DestinationName, Arc<AnyDestination>>,
+        routes: RouteTable,
+        pauses: Pauses,
+    ) -> Self {
+        Self {
+            home: outbox.table().database().clone().into(),
+            options,
+            outbox,
+            destinations,
+            routes,
+            pauses,
+            wakeup: Wakeup::default(),
+            listen_channel: None,
+            reload: Reload::default(),
+        }
+    }
+
+    pub(super) fn start(
+        self,
+        service: &mut Service,
+        clock: ProcessClock,
+        monitor: &Arc<dyn Monitor>,
+        shutdown: &Shutdown,
+    ) {
+        self.start_purge(service, shutdown.clone());
+        #[cfg(feature = "postgres")]
+        self.start_listening(service, shutdown.clone());
+        self.start_lease_renewal(service, shutdown.clone());
+        self.start_reporting(service, shutdown.clone());
+        let name = self.options.outbox_name;
+        let table = self.outbox.table().clone();
+        let (store, destinations) =
+            measured(monitor.registry(), &name, Arc::new(self.outbox), &self.destinations);
+        let runtime = RelayRuntime {
+            name: name.clone(),
+            store: Arc::new(store),
+            destinations,
+            routes: self.routes,
+            settings: self.options.settings,
+            clock,
+            wakeup: self.wakeup,
+            reload: self.reload,
+        };
+        let relay = runtime.run_with_pauses(shutdown.clone(), self.pauses, table).boxed();
+        let relay = Arc::clone(monitor).watch_relay(&name, relay);
+        service.spawn(TaskKind::Relay, relay.map(|totals| Ended::Relay(name, totals)).boxed());
+    }
+
+    fn start_purge(&self, service: &mut Service, shutdown: Shutdown) {
+        let name = self.options.outbox_name.clone();
+        let table = self.outbox.table().clone();
+        let attempts = self.options.retention.attempts.filter(|_| self.options.purges_attempts);
+        let periods = RetentionPeriods { attempts, ..self.options.retention };
+        let purging = async move { purge(&name, &table, periods, shutdown).await };
+        service.spawn_support(TaskKind::Purge, purging.boxed());
+    }
+
+    #[cfg(feature = "postgres")]
+    fn start_listening(&self, service: &mut Service, shutdown: Shutdown) {
+        let database: Database = self.outbox.table().database().clone().into();
+        if let (Some(channel), Database::Postgres(database)) = (self.listen_channel.clone(), database) {
+            let listening = crate::wakeup::listen_postgres(database, channel, self.wakeup.clone(), shutdown);
+            service.spawn_support(TaskKind::RelaySupport, listening.boxed());
+        }
+    }
+
+    fn start_lease_renewal(&self, service: &mut Service, shutdown: Shutdown) {
+        let renewing = partitions::keep(
+            self.options.outbox_name.clone(),
+            Arc::new(self.outbox.clone()),
+            self.destinations.values().cloned().collect(),
+            self.options.partition_lease,
+            shutdown,
+        );
+        service.spawn_support(TaskKind::RelaySupport, renewing.boxed());
+    }
+
+    fn start_reporting(&self, service: &mut Service, shutdown: Shutdown) {
+        let name = self.options.outbox_name.clone();
+        let outbox = self.outbox.clone();
+        let home = self.home.clone();
+        let reporting = async move {
+            tokio::join!(
+                outbox.report_faults(&name, shutdown.clone()),
+                outbox.report_problems(home, shutdown)
+            );
+        };
+        service.spawn_support(TaskKind::RelaySupport, reporting.boxed());
+    }
+}
