@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use consign::service::assembly::RelayOptions;
 use consign_store::AppendOnlyTable;
 use consign_store::ids::{IdSettings, UuidBytes};
 use consign_store::mapping::{Identifier, InvalidStatuses, Statuses};
@@ -38,9 +39,6 @@ pub const OUTBOX_COLUMNS: [&str; 20] = [
     "last_outcome",
     "sent_at",
 ];
-
-/// Minimum `payload_bytes_max`. Payloads up to this size are always fetched together with their rows.
-const PAYLOAD_LIMIT_MIN: u64 = 4096;
 
 /// One outbox table.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -122,9 +120,9 @@ fn outbox(checker: &mut Checker<'_>, key: &str, raw: RawOutbox, store: Option<&S
     checker.choice(&format!("{key}.payload_type"), &raw.payload_type, &[("json", ()), ("text", ())]);
     let retention_days =
         raw.retention_days.map(|days| checker.within(&format!("{key}.retention_days"), days, 0..=DAYS_MAX));
-    let payload_bytes_max = raw
-        .payload_bytes_max
-        .map(|bytes| checker.within(&format!("{key}.payload_bytes_max"), bytes, PAYLOAD_LIMIT_MIN..=1 << 30));
+    let payload_bytes_max = raw.payload_bytes_max.map(|bytes| {
+        checker.within(&format!("{key}.payload_bytes_max"), bytes, RelayOptions::PAYLOAD_LIMIT_MIN..=1 << 30)
+    });
     let append_only =
         raw.append_only.and_then(|raw| append_only::table(checker, &format!("{key}.append_only"), raw, &ids));
     OutboxConfig {

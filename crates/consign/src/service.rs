@@ -17,7 +17,7 @@ use sqlx::{Pool, Transaction};
 
 use crate::adapters::OpenError;
 use crate::clock::ProcessClock;
-use crate::consumer::Interpret;
+use crate::consumer::{DuplicateFilter, Interpret};
 use crate::dialect::{Change, Supported};
 use crate::inbox::consumer;
 use crate::metrics::Registry;
@@ -30,12 +30,15 @@ use crate::testing::Deliver;
 #[doc(hidden)]
 pub mod assembly;
 mod broker;
+#[cfg(feature = "http")]
+mod providers;
 mod running;
 mod subscription;
 mod tables;
 
 use assembly::{
     AnyConsumer, ConsumerSpec, InboxSpec, RelayMode, RelayOptions, RelaySpec, Service, ServiceSpec,
+    SharedFilter,
 };
 use broker::{Broker, Needs};
 pub use running::{Drained, Halted, Running};
@@ -50,8 +53,13 @@ pub struct Consign<DB: Supported> {
     name: String,
     tables: Tables,
     broker: Option<Broker>,
+    #[cfg(feature = "http")]
+    providers: Vec<providers::HttpDestination>,
     declares: bool,
-    relay: RelaySettings,
+    /// `None` selects the defaults for the broker.
+    relay: Option<RelaySettings>,
+    payload_bytes_max: Option<u64>,
+    filter: SharedFilter,
     exclusive: bool,
     append_only: Option<AppendOnlyTable>,
     periods: RetentionPeriods,
@@ -115,6 +123,18 @@ pub enum StartError {
     /// The address for wake-ups from other processes cannot be used.
     #[error("{0}")]
     Wakeup(String),
+    /// An HTTP destination cannot be used with its settings.
+    #[error("HTTP destination {name:?}: {reason}")]
+    #[non_exhaustive]
+    HttpDestination {
+        /// The destination's name.
+        name: String,
+        /// What is wrong, and how to correct it.
+        reason: String,
+    },
+    /// The payload limit is below its minimum.
+    #[error("a payload limit of {0} bytes is too low: pass at least {min} to `Consign::payload_bytes_max`", min = RelayOptions::PAYLOAD_LIMIT_MIN)]
+    PayloadLimit(u64),
 }
 
 impl<DB: Supported> Consign<DB> {
@@ -129,10 +149,15 @@ impl<DB: Supported> Consign<DB> {
                 outbox: OutboxMapping::new(named(OutboxMapping::TABLE)),
                 markers: MarkerMapping::new(named(MarkerMapping::TABLE)),
                 creates: false,
+                records_calls: false,
             },
             broker: None,
+            #[cfg(feature = "http")]
+            providers: Vec::new(),
             declares: false,
-            relay: RelaySettings::default(),
+            relay: None,
+            payload_bytes_max: None,
+            filter: SharedFilter::default(),
             exclusive: false,
             append_only: None,
             periods: RetentionPeriods::default(),
@@ -210,9 +235,22 @@ impl<DB: Supported> Consign<DB> {
         Self { declares: true, ..self }
     }
 
-    /// Replaces the default relay settings, for example with [`RelaySettings::ordered`].
+    /// Replaces the default relay settings, for example with [`RelaySettings::ordered`]. They are used as
+    /// given, so set `window` to 1000 for Kafka to keep its default.
     pub fn relay_settings(self, settings: RelaySettings) -> Self {
-        Self { relay: settings, ..self }
+        Self { relay: Some(settings), ..self }
+    }
+
+    /// Marks an event DEAD if its payload is larger than `bytes`, without reading the payload. The minimum is
+    /// 4096. By default there is no limit.
+    pub fn payload_bytes_max(self, bytes: u64) -> Self {
+        Self { payload_bytes_max: Some(bytes), ..self }
+    }
+
+    /// Gives all consumers a cache that detects duplicates without a write transaction, such as `RedisFilter` of
+    /// the crate `consign-filter`. The database confirms each of the filter's answers.
+    pub fn duplicate_filter(self, filter: Arc<impl DuplicateFilter + 'static>) -> Self {
+        Self { filter: SharedFilter::new(filter), ..self }
     }
 
     /// Selects exclusive mode: one instance of the service publishes while the others stand by, which saves a
@@ -276,58 +314,90 @@ impl<DB: Supported> Consign<DB> {
     /// queue.
     pub async fn start(self) -> Result<Running<DB>, StartError> {
         let options = self.relay_options();
-        let Self { pool, name, tables, broker, declares, exclusive, subscriptions, consumers, .. } = self;
-        let broker = broker.ok_or(StartError::NoBroker)?;
-        check(&subscriptions)?;
-        if exclusive && (options.settings.order != Order::Competing || DB::URL_SCHEMES.contains(&"sqlite")) {
-            return Err(StartError::Exclusive);
-        }
+        self.check_settings(&options)?;
+        let Self { pool, name, tables, broker, declares, subscriptions, consumers, filter, .. } = self;
         let clock = ProcessClock::start();
         let (trigger, shutdown) = shutdown();
         let is_away = |error: &StartError| matches!(error, StartError::Store(error) if is_away(error));
         let open = || tables.open(&pool, &options, !subscriptions.is_empty());
         let (outbox, inbox) =
             patiently("store", shutdown.clone(), is_away, open).await?.expect(NO_SHUTDOWN_YET);
-        let needs = Needs {
-            subscriptions: &subscriptions,
-            declares,
-            relay: &options.settings,
-            stop: shutdown.clone(),
-        };
-        let opened = broker.open(needs).await?;
-        let (broker_name, key) = broker.route();
-        let destination = Arc::new(opened.destination(&name, clock).await?);
-        let destinations = BTreeMap::from([(DestinationName::new(broker_name), destination)]);
-        let routes = to_one(DestinationName::new(broker_name), key);
-        let readers = readers(&subscriptions, broker_name, &opened);
+        let mut destinations = BTreeMap::new();
+        let mut routes = RouteTable::default();
+        let mut queues = Vec::new();
+        if let Some(broker) = &broker {
+            let stop = shutdown.clone();
+            let needs = Needs { subscriptions: &subscriptions, declares, relay: &options.settings, stop };
+            let opened = broker.open(needs).await?;
+            let (broker_name, key) = broker.route();
+            let destination = opened.destination(&name, clock).await?;
+            destinations.insert(DestinationName::new(broker_name), Arc::new(destination));
+            routes = to_one(DestinationName::new(broker_name), key);
+            queues = readers(&subscriptions, broker_name, &opened);
+        }
 
         let table = outbox.table().clone();
         let pauses = Pauses::watch(table.database().clone().into());
         let relay = RelaySpec::new(options, outbox, destinations, routes, pauses.clone());
+        #[cfg(feature = "http")]
+        let relay = providers::add_to_relay(&self.providers, relay, clock).await?;
         let wakeup = relay.wakeup.clone();
-        let mut spec = ServiceSpec::new(clock, Arc::new(Registry::default()));
+        let metrics = Arc::new(Registry::default());
+        let mut spec = ServiceSpec::new(clock, metrics.clone());
         spec.relays.push(relay);
         spec.opens_queues_first = true;
         if let Some(store) = inbox {
             let mut described = Vec::new();
             for ((reader, consumer), (_, subscription)) in
-                readers.into_iter().zip(consumers).zip(subscriptions)
+                queues.into_iter().zip(consumers).zip(subscriptions)
             {
                 described.push(ConsumerSpec::new(reader, consumer, subscription.settings));
             }
-            spec.inbox = Some(InboxSpec::new(store, described, pauses));
+            spec.inbox = Some(InboxSpec { filter, ..InboxSpec::new(store, described, pauses) });
         }
         let service = Service::start(spec, shutdown).await?;
-        Ok(Running::new(table, wakeup, trigger, service))
+        Ok(Running::new(table, wakeup, metrics, trigger, service))
+    }
+
+    /// Rejects the settings that are invalid whatever the database and the broker contain.
+    fn check_settings(&self, options: &RelayOptions) -> Result<(), StartError> {
+        let only_calls_http = self.tables.records_calls && self.subscriptions.is_empty();
+        if self.broker.is_none() && !only_calls_http {
+            return Err(StartError::NoBroker);
+        }
+        check(&self.subscriptions)?;
+        if self.exclusive
+            && (options.settings.order != Order::Competing || DB::URL_SCHEMES.contains(&"sqlite"))
+        {
+            return Err(StartError::Exclusive);
+        }
+        if let Some(bytes) = self.payload_bytes_max.filter(|bytes| *bytes < RelayOptions::PAYLOAD_LIMIT_MIN) {
+            return Err(StartError::PayloadLimit(bytes));
+        }
+        #[cfg(feature = "http")]
+        providers::check(
+            &self.providers,
+            self.broker.as_ref().map(|broker| broker.route().0),
+            &options.settings,
+        )?;
+        Ok(())
     }
 
     /// Returns the resolved settings of the relay. Public only so that a test can compare them with a config's.
     #[doc(hidden)]
     pub fn relay_options(&self) -> RelayOptions {
-        let settings = self.relay.clone();
+        let settings = match (&self.relay, &self.broker) {
+            (Some(settings), _) => settings.clone(),
+            #[cfg(feature = "kafka")]
+            (None, Some(Broker::Kafka { .. })) => {
+                RelaySettings { window: KAFKA_WINDOW, ..RelaySettings::default() }
+            }
+            (None, _) => RelaySettings::default(),
+        };
         let mode = RelayMode::select(settings.order, self.exclusive, self.append_only.as_ref());
         let mut options = RelayOptions::new(&self.name, &self.name, mode, settings);
         options.retention = self.periods;
+        options.payload_bytes_max = self.payload_bytes_max;
         options
     }
 
@@ -357,6 +427,10 @@ impl<DB: Supported> Consign<DB> {
         })
     }
 }
+
+/// Kafka needs more publishes in flight than the relay's default to fill its batches.
+#[cfg(feature = "kafka")]
+const KAFKA_WINDOW: usize = 1000;
 
 const NO_SHUTDOWN_YET: &str = "shutdown cannot be requested before `start` returns";
 

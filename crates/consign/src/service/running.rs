@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::future::pending;
 use std::panic::resume_unwind;
+use std::sync::Arc;
 
 use consign_core::relay::Totals;
 use consign_store::Outbox;
@@ -10,7 +11,7 @@ use consign_store::Outbox;
 use super::assembly::{Ended, Service, TaskFailed};
 use crate::consumer::ConsumerEnd;
 use crate::dialect::Supported;
-use crate::metrics::counters;
+use crate::metrics::{Registry, counters};
 use crate::shutdown::ShutdownTrigger;
 use crate::wakeup::Wakeup;
 
@@ -20,6 +21,7 @@ use crate::wakeup::Wakeup;
 pub struct Running<DB: Supported> {
     outbox: Outbox<DB::Backend>,
     wakeup: Wakeup,
+    metrics: Arc<Registry>,
     trigger: ShutdownTrigger,
     service: Service,
     drained: Drained,
@@ -49,10 +51,11 @@ impl<DB: Supported> Running<DB> {
     pub(super) fn new(
         outbox: Outbox<DB::Backend>,
         wakeup: Wakeup,
+        metrics: Arc<Registry>,
         trigger: ShutdownTrigger,
         service: Service,
     ) -> Self {
-        Self { outbox, wakeup, trigger, service, drained: Drained::default() }
+        Self { outbox, wakeup, metrics, trigger, service, drained: Drained::default() }
     }
 
     /// Returns the outbox, for appending events. It is cheap to clone.
@@ -64,6 +67,14 @@ impl<DB: Supported> Running<DB> {
     /// at its next poll. The handle is cheap to clone.
     pub const fn wakeup(&self) -> &Wakeup {
         &self.wakeup
+    }
+
+    /// Returns the metrics of the relay and the consumers. `metrics().snapshot().to_string()` is the Prometheus
+    /// text format, and queries no database. Clone the `Arc` for the handler of your `/metrics` route.
+    ///
+    /// Metrics that need a query, such as the backlog, come from `consign dashboard`.
+    pub const fn metrics(&self) -> &Arc<Registry> {
+        &self.metrics
     }
 
     /// Waits until a consumer stops because of its conflict policy. The default policy never stops. Cancel

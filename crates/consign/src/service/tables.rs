@@ -1,5 +1,7 @@
 //! Creates and checks the tables of a service.
 
+use std::time::Duration;
+
 use consign_core::ports::{InboxStore, InboxTransaction, StoreError};
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::{Database, Inbox, PayloadColumn, Schema};
@@ -15,6 +17,8 @@ pub(super) struct Tables {
     pub(super) outbox: OutboxMapping,
     pub(super) markers: MarkerMapping,
     pub(super) creates: bool,
+    /// Whether the service needs the tables that record HTTP calls.
+    pub(super) records_calls: bool,
 }
 
 impl Tables {
@@ -34,6 +38,7 @@ impl Tables {
                 RelayMode::Ordered => schema.with_order(),
                 RelayMode::AppendOnly(_) => schema.with_append_only(),
             };
+            let schema = if self.records_calls { schema.with_effects() } else { schema };
             let schema = if consumes { schema.with_markers(self.markers.clone()) } else { schema };
             schema.apply().await.map_err(StartError::Store)?;
         }
@@ -43,6 +48,10 @@ impl Tables {
         };
         let outbox = relay.open_outbox(store.clone(), self.outbox.clone());
         let outbox = outbox.looked_at().await.map_err(lacking)?;
+        if self.records_calls {
+            // The query fails if a table is missing, whichever destination it names.
+            outbox.table().open_effects("", Duration::ZERO, 0).await.map_err(lacking)?;
+        }
         let database: Database = store.clone().into();
         database.warn_of_exposure();
         if !consumes {

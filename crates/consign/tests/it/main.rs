@@ -5,6 +5,7 @@
 //! - `transaction`: a local transaction and its message in one call
 //! - `publish_timeout`: a destination that never responds
 //! - `service`: the builder; `shop`, `order_api`: the examples; `first_release_api`: source compatibility
+//! - `service_options`: the builder's metrics, HTTP destinations, duplicate filter and payload limit
 //! - `testing`: scenarios for an application's own tests
 //! - `relay`: when a relay polls; `wakeup`: how producers wake it
 
@@ -17,6 +18,7 @@ mod outages;
 mod publish_timeout;
 mod relay;
 mod service;
+mod service_options;
 mod shop;
 mod testing;
 mod transaction;

@@ -19,31 +19,31 @@ use crate::world::PATIENCE;
 use crate::world::{pool, within};
 
 #[derive(Deserialize)]
-struct Paid {
+pub struct Paid {
     order: i64,
     amount: i64,
 }
 
 impl Paid {
-    fn key(&self) -> String {
+    pub fn key(&self) -> String {
         format!("order:{}:paid", self.order)
     }
 }
 
-async fn files() -> (tempfile::TempDir, SqlitePool) {
+pub async fn files() -> (tempfile::TempDir, SqlitePool) {
     let folder = tempfile::tempdir().unwrap();
     let pool = pool(&folder.path().join("shop.db")).await;
     pool.execute("CREATE TABLE award (\"order\" INTEGER, amount INTEGER)").await.unwrap();
     (folder, pool)
 }
 
-async fn award(tx: &mut Transaction<'_, Sqlite>, paid: &Paid) -> Result<(), HandlerError> {
+pub async fn award(tx: &mut Transaction<'_, Sqlite>, paid: &Paid) -> Result<(), HandlerError> {
     let award = sqlx::query("INSERT INTO award VALUES (?, ?)");
     award.bind(paid.order).bind(paid.amount).execute(&mut **tx).await?;
     Ok(())
 }
 
-async fn pay(pool: &SqlitePool, service: &Running<Sqlite>, order: i64, amount: i64) {
+pub async fn pay(pool: &SqlitePool, service: &Running<Sqlite>, order: i64, amount: i64) {
     let mut tx = pool.begin().await.unwrap();
     let payload = format!(r#"{{"order":{order},"amount":{amount}}}"#);
     service.outbox().append(&mut tx, NewEvent::new("OrderPaid", order, payload)).await.unwrap();
@@ -51,7 +51,7 @@ async fn pay(pool: &SqlitePool, service: &Running<Sqlite>, order: i64, amount: i
     service.wakeup().wake();
 }
 
-async fn until(pool: &SqlitePool, sql: &'static str, wanted: i64) {
+pub async fn until(pool: &SqlitePool, sql: &'static str, wanted: i64) {
     Sql::Sqlite(pool.clone()).until(PATIENCE, sql, wanted).await;
 }
 

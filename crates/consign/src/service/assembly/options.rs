@@ -63,6 +63,9 @@ pub struct RelayOptions {
 }
 
 impl RelayOptions {
+    /// Minimum `payload_bytes_max`. Payloads up to this size are always fetched together with their rows.
+    pub const PAYLOAD_LIMIT_MIN: u64 = 4096;
+
     /// Returns the defaults for `mode`.
     pub fn new(outbox_name: &str, relay_name: &str, mode: RelayMode, settings: RelaySettings) -> Self {
         // A leader exists to save database writes, so it logs no successes.

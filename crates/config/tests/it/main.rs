@@ -1,0 +1,3 @@
+//! - `service`: the settings that a config resolves to, compared with those of the library's builder
+
+mod service;
