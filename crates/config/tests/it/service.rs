@@ -50,10 +50,11 @@ async fn each_mode_has_the_same_defaults() {
 
 #[tokio::test]
 async fn the_payload_limit_and_a_short_retention_have_the_same_effect() {
-    let periods = RetentionPeriods { sent: Some(Duration::from_hours(24)), ..RetentionPeriods::default() };
+    let days = |days: u64| Some(Duration::from_hours(24 * days));
+    let periods = RetentionPeriods { sent: days(10), attempts: days(30) };
     let builder = builder().payload_bytes_max(8192).keep(periods);
 
-    assert_same_relay(&builder, "payload_bytes_max = 8192\nretention_days = 1");
+    assert_same_relay(&builder, "payload_bytes_max = 8192\nretention_days = 10\n[relay]\nattempt_days = 30");
     assert_eq!(builder.relay_options().keeping().attempts, AttemptLog::All);
 }
 
