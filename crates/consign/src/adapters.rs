@@ -1,9 +1,11 @@
-//! Enums over the supported brokers, for choosing one at run time. Each variant requires its cargo feature.
+//! Enums over the supported brokers, for choosing one at run time. Each variant requires its cargo feature,
+//! except `Custom`, which holds any other broker.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
+use consign_broker::custom::{CustomDestination, CustomReceipt, CustomSource};
 #[cfg(feature = "embedded")]
 use consign_broker::embedded::{EmbeddedDestination, EmbeddedReceipt, EmbeddedSource};
 #[cfg(feature = "kafka")]
@@ -41,6 +43,7 @@ macro_rules! on_each {
             Self::Kafka($adapter) => $call,
             #[cfg(feature = "embedded")]
             Self::Embedded($adapter) => $call,
+            Self::Custom($adapter) => $call,
             $($(#[$only])? $arm => $other,)*
         }
     };
@@ -65,6 +68,8 @@ pub enum AnyDestination {
     /// An HTTP endpoint that receives the events of one outbox.
     #[cfg(feature = "http")]
     Http(crate::effects::Effects),
+    /// Any other destination.
+    Custom(CustomDestination),
 }
 
 impl Destination for AnyDestination {
@@ -79,6 +84,12 @@ impl Destination for AnyDestination {
         on_each!(self, destination => destination.readiness_after(known).await,
             #[cfg(feature = "http")]
             [Self::Http(effects)] => effects.readiness_after(known).await)
+    }
+
+    fn circuit_changed(&self, open: bool) {
+        on_each!(self, destination => destination.circuit_changed(open),
+            #[cfg(feature = "http")]
+            [Self::Http(effects)] => effects.circuit_changed(open));
     }
 }
 
@@ -100,6 +111,8 @@ pub enum AnySource {
     Embedded(Box<EmbeddedSource>),
     /// One consumer's share of a queue that several consumers read.
     Shared(SharedSource<AnyReceipt>),
+    /// Any other source.
+    Custom(CustomSource),
 }
 
 /// The handle for acknowledging a delivery from an [`AnySource`].
@@ -118,6 +131,8 @@ pub enum AnyReceipt {
     /// A leased row of the embedded queue.
     #[cfg(feature = "embedded")]
     Embedded(EmbeddedReceipt),
+    /// The receipt of any other source.
+    Custom(CustomReceipt),
 }
 
 fn any<R: Into<AnyReceipt>>(Delivery { message, receipt }: Delivery<R>) -> Delivery<AnyReceipt> {
@@ -171,6 +186,12 @@ impl Receipt for AnyReceipt {
 
     fn is_stale(&self) -> bool {
         on_each!(self, receipt => receipt.is_stale())
+    }
+}
+
+impl From<CustomReceipt> for AnyReceipt {
+    fn from(receipt: CustomReceipt) -> Self {
+        Self::Custom(receipt)
     }
 }
 

@@ -127,6 +127,7 @@
 //! | Make your HTTP API idempotent | [`idempotency`] |
 //! | Call webhooks and payment APIs | [`effects`] |
 //! | Send RocketMQ transactional messages, without an outbox | [`transaction`] |
+//! | Publish to a destination or broker of your own | [`custom`] |
 //! | Export metrics and traces | [`metrics`] |
 //! | Assemble a relay or consumer yourself | [`relay`], [`consumer`], [`adapters`], [`clock`], [`draw`] |
 //! | Run the background tasks of such a relay | [`partitions`], [`retention`], [`faults`] |
@@ -141,6 +142,7 @@
 pub mod adapters;
 pub mod clock;
 pub mod consumer;
+pub mod custom;
 mod dialect;
 pub mod draw;
 #[cfg(feature = "http")]

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::num::NonZeroU16;
 
+use consign_broker::custom::CustomBroker;
 #[cfg(feature = "embedded")]
 use consign_broker::embedded;
 #[cfg(feature = "kafka")]
@@ -31,6 +32,8 @@ pub enum AnyBroker {
     /// An open queue file.
     #[cfg(feature = "embedded")]
     Embedded(embedded::Queue),
+    /// Any other broker.
+    Custom(CustomBroker),
 }
 
 /// Why a broker cannot be used with the given settings.
@@ -44,7 +47,6 @@ impl OpenError {
     }
 }
 
-#[cfg_attr(not(feature = "rocketmq"), allow(clippy::unused_async))]
 impl AnyBroker {
     /// Starts a destination, which connects in the background. `sender` is the source of each message.
     pub async fn destination(&self, sender: &str, clock: ProcessClock) -> Result<AnyDestination, OpenError> {
@@ -73,6 +75,10 @@ impl AnyBroker {
             }
             #[cfg(feature = "embedded")]
             Self::Embedded(file) => AnyDestination::Embedded(file.destination(origin, source)),
+            Self::Custom(broker) => {
+                let opening = broker.connector().open_destination(sender, origin);
+                AnyDestination::Custom(opening.await.map_err(OpenError::new)?)
+            }
         })
     }
 
@@ -118,6 +124,10 @@ impl AnyBroker {
                 let (queue, prefetch, lease) = (queue.into(), prefetch.get(), super::EMBEDDED_LEASE);
                 let options = embedded::SourceOptions { queue, prefetch, lease };
                 AnySource::Embedded(Box::new(file.source(options).holding(held_bytes)))
+            }
+            Self::Custom(broker) => {
+                let opening = broker.connector().open_source(queue, prefetch, held_bytes);
+                AnySource::Custom(opening.await.map_err(OpenError::new)?)
             }
         })
     }

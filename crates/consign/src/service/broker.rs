@@ -1,16 +1,19 @@
 //! Derives the broker's settings and topology from a service's subscriptions.
 
+use consign_broker::custom::{Connector, CustomBroker};
 #[cfg(feature = "embedded")]
 use consign_broker::embedded;
 #[cfg(feature = "kafka")]
 use consign_broker::kafka::{DestinationOptions, KafkaError};
 #[cfg(feature = "rabbitmq")]
 use consign_broker::rabbitmq::{self, Exchange, ExchangeKind, Queue, QueueKind, Topology, TopologyError};
+use consign_core::ports::Destination;
 use consign_core::relay::RelaySettings;
 
-use super::StartError;
 use super::subscription::Subscriptions;
+use super::{Consign, StartError};
 use crate::adapters::AnyBroker;
+use crate::dialect::Supported;
 use crate::shutdown::Shutdown;
 
 #[cfg(feature = "kafka")]
@@ -21,13 +24,39 @@ mod rocketmq;
 /// The broker that the builder was given.
 pub(super) enum Broker {
     #[cfg(feature = "rabbitmq")]
-    RabbitMq { url: String, exchange: String },
+    RabbitMq {
+        url: String,
+        exchange: String,
+    },
     #[cfg(feature = "rocketmq")]
-    RocketMq { url: String, name_servers: Option<String>, topic: String },
+    RocketMq {
+        url: String,
+        name_servers: Option<String>,
+        topic: String,
+    },
     #[cfg(feature = "kafka")]
-    Kafka { options: Result<Box<DestinationOptions>, KafkaError>, topic: String },
+    Kafka {
+        options: Result<Box<DestinationOptions>, KafkaError>,
+        topic: String,
+    },
     #[cfg(feature = "embedded")]
     Embedded(std::path::PathBuf),
+    Custom(CustomBroker),
+}
+
+impl<DB: Supported> Consign<DB> {
+    /// Publishes to a destination of your own instead of a broker, with the event type as the route key. A
+    /// publish that has not returned by its deadline is dropped and retried. Such a service cannot have
+    /// consumers; for those, use [`custom_broker`](Self::custom_broker).
+    pub fn custom_destination(self, destination: impl Destination + 'static) -> Self {
+        Self { broker: Some(Broker::Custom(CustomBroker::from_destination(destination))), ..self }
+    }
+
+    /// Uses a broker of your own, with the event type as the route key. Create its queues yourself, because
+    /// [`declare_queues`](Self::declare_queues) has no effect on it.
+    pub fn custom_broker(self, connector: impl Connector) -> Self {
+        Self { broker: Some(Broker::Custom(CustomBroker::new(connector))), ..self }
+    }
 }
 
 /// What a service needs from its broker.
@@ -52,6 +81,7 @@ impl Broker {
             Self::Kafka { topic, .. } => ("kafka", topic),
             #[cfg(feature = "embedded")]
             Self::Embedded(_) => ("embedded", "{event_type}"),
+            Self::Custom(_) => ("custom", "{event_type}"),
         }
     }
 
@@ -87,6 +117,7 @@ impl Broker {
                 }
                 Ok(AnyBroker::Embedded(file))
             }
+            Self::Custom(broker) => Ok(AnyBroker::Custom(broker.clone())),
         }
     }
 }

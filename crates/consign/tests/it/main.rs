@@ -5,11 +5,13 @@
 //! - `transaction`: a local transaction and its message in one call
 //! - `publish_timeout`: a destination that never responds
 //! - `service`: the builder; `shop`, `order_api`: the examples; `first_release_api`: source compatibility
+//! - `custom_broker`: a user's own destination and source
 //! - `testing`: scenarios for an application's own tests
 //! - `relay`: when a relay polls; `wakeup`: how producers wake it
 
 mod broker_retries;
 mod consumer;
+mod custom_broker;
 mod database_errors;
 mod first_release_api;
 mod order_api;
