@@ -8,6 +8,7 @@
 //! Every call sends a command to the writer task and waits for the result. Dropping the call's future does
 //! not interrupt the transaction. Commands that arrive during a commit share the next transaction.
 
+mod administration;
 mod destination;
 mod file;
 mod search;
@@ -23,6 +24,7 @@ use consign_core::event::NAME_BYTES_MAX;
 use consign_core::ports::Readiness;
 use tokio::sync::{mpsc, oneshot, watch};
 
+pub use administration::{Administration, QUEUE_FILE_FIX};
 pub use destination::EmbeddedDestination;
 pub use search::{Look, look_for};
 pub use source::{EmbeddedReceipt, EmbeddedSource, SourceOptions};

@@ -5,8 +5,9 @@
 //! manages its own connections, tracks whether any byte was written, and never retries a request by itself.
 //!
 //! `url`, `request` and `signing` build requests, `guard`, `proxy` and `connection` send them, and `body` and
-//! `rules` interpret the responses.
+//! `rules` interpret the responses. `administration` tests the connection for `doctor`.
 
+mod administration;
 mod body;
 mod connection;
 mod guard;

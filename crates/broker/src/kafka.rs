@@ -4,8 +4,10 @@
 //! - [`KafkaDestination`] publishes events. The route key is the topic, and the aggregate id is the record key.
 //! - [`KafkaSource`] consumes a topic as a member of a consumer group.
 //! - [`Admin`] reads lag and finds records, and [`Topology`] creates and checks topics with it.
+//! - [`Administration`] serves the operator's commands.
 
 mod admin;
+mod administration;
 mod connection;
 mod destination;
 mod inspect;
@@ -13,6 +15,7 @@ mod source;
 mod topology;
 
 pub use admin::Admin;
+pub use administration::Administration;
 pub use connection::{ConnectOptions, Sasl, SaslMechanism, Tls};
 pub use destination::{
     ColumnKind, ColumnType, Compression, Converter, DebeziumFormat, DestinationOptions, KafkaDestination,

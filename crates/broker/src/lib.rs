@@ -1,6 +1,7 @@
 //! Broker adapters that implement the `Destination`, `Source` and `Receipt` traits of `consign-core`.
 //!
 //! - [`envelope`]: the headers that every broker sends with an event's payload.
+//! - [`admin`]: the traits for topology and inspection, which the adapters also implement.
 //! - [`custom`]: boxed destinations and sources, for brokers without an enum variant.
 //! - [`embedded`] (feature `embedded`): a queue in a SQLite file, shared by any number of processes.
 //! - [`http`] (feature `http`): HTTP providers, which receive each event as a POST.
@@ -8,6 +9,7 @@
 //! - [`rabbitmq`] (feature `rabbitmq`): RabbitMQ over AMQP 0-9-1, with publisher confirms and returns.
 //! - [`rocketmq`] (feature `rocketmq`): RocketMQ 5.
 
+pub mod admin;
 pub mod custom;
 #[cfg(feature = "embedded")]
 pub mod embedded;

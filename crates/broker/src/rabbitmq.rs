@@ -9,9 +9,11 @@
 //! - [`RabbitMqSource`] consumes on its own connection, because a connection that the broker has blocked for
 //!   publishing would also delay acknowledgements.
 //! - [`Topology`] declares and checks exchanges and queues, using only AMQP.
+//! - [`Administration`] serves the operator's commands.
 //!
 //! Connections reconnect automatically, with jitter. Each new connection has a new incarnation number.
 
+mod administration;
 mod connection;
 mod consumer;
 mod denied_keys;
@@ -23,6 +25,7 @@ mod publisher;
 mod server;
 mod topology;
 
+pub use administration::Administration;
 pub use consumer::{RabbitMqReceipt, RabbitMqSource, SourceOptions};
 pub use publisher::{CHANNELS_MAX, DestinationOptions, RabbitMqDestination};
 pub use topology::{

@@ -7,9 +7,11 @@
 //! - [`RocketMqDestination`] sends messages of one type. The route key is the topic.
 //! - [`RocketMqSource`] consumes as a member of a consumer group.
 //! - [`Topology`] creates and checks topics and consumer groups, and checks the brokers' settings.
+//! - [`Administration`] serves the operator's commands.
 //! - [`RocketMqHalves`] sends transactional messages, and [`RocketMqLedger`] verifies that the brokers stored
 //!   them.
 
+mod administration;
 mod consumer;
 mod destination;
 mod message_index;
@@ -17,6 +19,7 @@ mod property;
 mod topology;
 mod transaction;
 
+pub use administration::Administration;
 pub use consumer::{RocketMqReceipt, RocketMqSource, SourceOptions};
 pub use destination::{DestinationOptions, EmptyBody, MessageType, RocketMqDestination, StoredStatus};
 pub use topology::{Applied, Group, Topic, Topology, TopologyError, Transactions, without_name_server};

@@ -4,14 +4,15 @@
 //!
 //! - `<name>/keys.rs`: `Keys`, the unvalidated keys of its section.
 //! - `<name>.rs`: its validated config, and `read`, which builds that config from the keys.
-//! - `<name>/open.rs`: its implementation of [`BrokerConfig`].
+//! - `<name>/open.rs`: its implementation of [`BrokerConfig`], which converts the config to the adapter's
+//!   options. Every request to a broker is made by the adapter, in `consign_broker`.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::time::{Duration, SystemTime};
 
 use consign::adapters::AnyBroker;
-use consign_broker::embedded::Look;
+use consign_broker::admin::{BrokerAdmin, Inspector};
 use consign_core::delivery::Position;
 use consign_core::finding::Finding;
 use consign_core::relay::{Order, RelaySettings};
@@ -29,6 +30,7 @@ use crate::{Config, Problem};
 
 pub mod embedded;
 pub mod http;
+mod inspection;
 #[cfg(feature = "kafka")]
 pub mod kafka;
 #[cfg(not(feature = "kafka"))]
@@ -37,6 +39,9 @@ pub mod kafka {
 }
 pub mod rabbitmq;
 pub mod rocketmq;
+
+use inspection::{AdapterCounter, NOT_SEARCHABLE};
+pub use inspection::{Counter, QueueDepth, QueueInfo};
 
 /// Declares the destination types. A type with `if "feature"` has its keys in every build, but can be used
 /// only in a build with that cargo feature. `window` raises the default of `relay.window`.
@@ -215,8 +220,15 @@ pub trait BrokerConfig: Send + Sync + 'static {
     /// Returns the settings for publishing and consuming, or `None` if this is not a broker. Does not connect.
     fn open<'a>(&'a self, at: At<'a>) -> Work<'a, Option<AnyBroker>>;
 
-    /// Compares the broker with the config.
-    fn check<'a>(&'a self, at: At<'a>) -> Work<'a, Vec<Finding>>;
+    /// Returns the adapter's client for the configured topology. Does not connect.
+    fn create_admin(&self, _at: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {
+        Ok(None)
+    }
+
+    /// Returns the adapter's client for the state of queues, if the type has queues. Does not connect.
+    fn create_inspector(&self) -> anyhow::Result<Option<Box<dyn Inspector>>> {
+        Ok(None)
+    }
 
     /// Returns whether the destination writes the records of Debezium's outbox router.
     fn imitates_debezium(&self) -> bool {
@@ -228,61 +240,96 @@ pub trait BrokerConfig: Send + Sync + 'static {
         Vec::new()
     }
 
+    /// Returns the client with which `consign skip` moves a group, if the broker has offsets.
+    #[cfg(feature = "kafka")]
+    fn offsets(&self) -> Option<anyhow::Result<consign_broker::kafka::Admin>> {
+        None
+    }
+
+    // The remaining methods forward to the adapter's clients, so a new type does not implement them.
+
+    /// Compares the broker with the config. A type overrides this to add findings that need only the config.
+    fn check<'a>(&'a self, at: At<'a>) -> Work<'a, Vec<Finding>> {
+        Box::pin(async move {
+            let Some(admin) = self.create_admin(at)? else { return Ok(Vec::new()) };
+            admin.check_topology(at.name).await
+        })
+    }
+
     /// Returns the reason why the broker is unreachable, or `None` if it is reachable or local.
-    fn unreachable<'a>(&'a self, _at: At<'a>) -> Work<'a, Option<String>> {
-        Box::pin(async { Ok(None) })
+    fn unreachable<'a>(&'a self, at: At<'a>) -> Work<'a, Option<String>> {
+        Box::pin(async move {
+            let Some(admin) = self.create_admin(at)? else { return Ok(None) };
+            admin.probe_connection(at.name).await
+        })
     }
 
     /// Returns the errors that `check` would report after `apply`, without changing anything.
-    fn errors_if_applied<'a>(&'a self, _at: At<'a>) -> Work<'a, Vec<Finding>> {
-        Box::pin(async { Ok(Vec::new()) })
+    fn errors_if_applied<'a>(&'a self, at: At<'a>) -> Work<'a, Vec<Finding>> {
+        Box::pin(async move {
+            let Some(admin) = self.create_admin(at)? else { return Ok(Vec::new()) };
+            admin.preview_errors().await
+        })
     }
 
     /// Creates the configured topology, and returns a summary if the type has a topology.
-    fn apply<'a>(&'a self, _at: At<'a>) -> Work<'a, Option<String>> {
-        Box::pin(async { Ok(None) })
+    fn apply<'a>(&'a self, at: At<'a>) -> Work<'a, Option<String>> {
+        Box::pin(async move {
+            let Some(admin) = self.create_admin(at)? else { return Ok(None) };
+            admin.apply_topology(at.name).await
+        })
     }
 
     /// Returns a client that polls the depth of queues, if the broker reports it. `opened` comes from `open`.
     fn counter(&self, _opened: &AnyBroker) -> anyhow::Result<Option<Box<dyn Counter>>> {
-        Ok(None)
+        let Some(inspector) = self.create_inspector()? else { return Ok(None) };
+        Ok(inspector.create_counter().map(|counter| Box::new(AdapterCounter(counter)) as Box<dyn Counter>))
     }
 
     /// Returns this destination's entries for `queues` in `consign status`.
-    fn status<'a>(&'a self, _at: At<'a>) -> Work<'a, Vec<serde_json::Value>> {
-        Box::pin(async { Ok(Vec::new()) })
+    fn status<'a>(&'a self, at: At<'a>) -> Work<'a, Vec<serde_json::Value>> {
+        Box::pin(async move {
+            let Some(inspector) = self.create_inspector()? else { return Ok(Vec::new()) };
+            inspector.describe_queues(at.name).await
+        })
     }
 
     /// Looks for an event in a queue, without consuming it.
-    fn find<'a>(&'a self, _queue: &'a str, _event_id: &'a str) -> Work<'a, QueueInfo> {
-        Box::pin(async { Ok(QueueInfo::Unknown("this type of destination cannot be searched")) })
+    fn find<'a>(&'a self, queue: &'a str, event_id: &'a str) -> Work<'a, QueueInfo> {
+        Box::pin(async move {
+            let Some(inspector) = self.create_inspector()? else { return Ok(NOT_SEARCHABLE) };
+            Ok(inspector.find_event(queue, event_id).await?.into())
+        })
     }
 
     /// Returns this destination's entries for `groups` in `consign status`.
     fn lag(&self) -> Work<'_, Vec<serde_json::Value>> {
-        Box::pin(async { Ok(Vec::new()) })
+        Box::pin(async move {
+            let Some(inspector) = self.create_inspector()? else { return Ok(Vec::new()) };
+            inspector.describe_groups().await
+        })
     }
 
     /// Searches a topic near the time of sending, if the broker's records have positions. The inner error says
     /// how far an unsuccessful search went.
     fn locate<'a>(
         &'a self,
-        _topic: &'a str,
-        _event_id: &'a str,
-        _sent: SystemTime,
+        topic: &'a str,
+        event_id: &'a str,
+        sent: SystemTime,
     ) -> Work<'a, Option<Result<Position, String>>> {
-        Box::pin(async { Ok(None) })
+        Box::pin(async move {
+            let Some(inspector) = self.create_inspector()? else { return Ok(None) };
+            inspector.locate_event(topic, event_id, sent).await
+        })
     }
 
     /// Returns whether a group has committed an offset beyond a position from `locate`.
-    fn has_passed<'a>(&'a self, _group: &'a str, _position: Position) -> Work<'a, bool> {
-        Box::pin(async { Ok(false) })
-    }
-
-    /// Returns the client with which `consign skip` moves a group, if the broker has offsets.
-    #[cfg(feature = "kafka")]
-    fn offsets(&self) -> Option<anyhow::Result<consign_broker::kafka::Admin>> {
-        None
+    fn has_passed<'a>(&'a self, group: &'a str, position: Position) -> Work<'a, bool> {
+        Box::pin(async move {
+            let Some(inspector) = self.create_inspector()? else { return Ok(false) };
+            inspector.has_passed(group, position).await
+        })
     }
 }
 
@@ -360,40 +407,4 @@ impl Reach {
     const fn gets(gets: bool) -> Self {
         if gets { Self::Gets } else { Self::Misses }
     }
-}
-
-/// A client that polls a broker for the depth of queues.
-pub trait Counter: Send + Sync {
-    /// Returns the queue's statistics, or `None` if the queue does not exist.
-    fn count<'a>(&'a mut self, queue: &'a str) -> Work<'a, Option<QueueDepth>>;
-}
-
-/// Statistics for one queue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct QueueDepth {
-    /// Number of messages waiting for delivery.
-    pub messages: u64,
-    /// Number of consumers, if the broker reports it.
-    pub consumers: Option<u64>,
-    /// The numbers of partitions that are late and that have lost records, if the broker has partitions.
-    pub partitions: Option<[u64; 2]>,
-}
-
-/// The information that a queue can give about a message.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum QueueInfo {
-    /// Only the numbers of waiting messages and connected consumers.
-    Depth { messages: u32, consumers: u32 },
-    /// Only the number of offsets that the consumer group has not read.
-    Lag(u64),
-    /// The queue does not exist, or this user cannot see it.
-    Hidden,
-    /// The result of searching the queue for the message.
-    Searched(Look),
-    /// The message's position in its topic, and whether the consumer group has passed it. `unit` is the
-    /// broker's word for the part of a topic that `queue` numbers.
-    Stored { unit: &'static str, queue: u32, offset: u64, is_passed: bool },
-    /// No information, with the reason.
-    Unknown(&'static str),
 }

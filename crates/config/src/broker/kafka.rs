@@ -12,7 +12,6 @@ use crate::destination::{TlsFiles, check_content_type, check_tls, tls_files};
 use crate::url::is_kafka;
 
 mod debezium;
-mod inspect;
 pub mod keys;
 mod open;
 mod routes;

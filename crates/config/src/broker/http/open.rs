@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use consign::adapters::AnyBroker;
-use consign::effects::{Options, Provider};
+use consign::effects::Options;
+use consign_broker::admin::BrokerAdmin;
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
 use consign_core::route::DestinationName;
@@ -41,29 +42,17 @@ impl BrokerConfig for Options {
         Box::pin(async { Ok(None) })
     }
 
+    fn create_admin(&self, _: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {
+        Ok(Some(Box::new(self.clone())))
+    }
+
     fn check<'a>(&'a self, At { config, name }: At<'a>) -> Work<'a, Vec<Finding>> {
         Box::pin(async move {
-            let fix = "check the destination's url, allow_networks, proxy and TLS files, or wait until the \
-                 provider is available";
-            let finding = match probe(name, self).await {
-                Ok(reached) => Finding::fine("provider", name.as_str(), reached),
-                Err(why) => Finding::error("provider-unavailable", name.as_str(), why, fix),
-            };
-            Ok([finding].into_iter().chain(outlasts_drain(name, self, config.relay.settings.drain)).collect())
+            let mut findings = self.check_topology(name).await?;
+            findings.extend(outlasts_drain(name, self, config.relay.settings.drain));
+            Ok(findings)
         })
     }
-
-    fn unreachable<'a>(&'a self, at: At<'a>) -> Work<'a, Option<String>> {
-        Box::pin(async move { Ok(probe(at.name, self).await.err()) })
-    }
-}
-
-/// Checks that the provider accepts connections. Sends no request, because any request could have side
-/// effects.
-async fn probe(name: &DestinationName, options: &Options) -> Result<String, String> {
-    const PATIENCE: Duration = Duration::from_secs(5);
-    let provider = Provider::new(name.clone(), options.clone()).await.map_err(|error| error.to_string())?;
-    provider.probe(PATIENCE).await
 }
 
 /// Warns when a shutdown may abandon a request that is still within its deadline.

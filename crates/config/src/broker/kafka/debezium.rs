@@ -1,18 +1,14 @@
 //! `debezium` of a Kafka destination: its keys, and the checks that records will equal Debezium's.
 
-use consign_broker::kafka::{Admin, ColumnKind as Kind, ColumnType, Converter, DebeziumFormat, Part};
+use consign_broker::kafka::{ColumnKind as Kind, ColumnType, Converter, DebeziumFormat, Part};
 use consign_core::finding::Finding;
 use consign_store::AppendOnlyTable;
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
 
-use super::KafkaConfig;
 use super::keys::RawDebezium;
 use crate::broker::{At, NeededSetting};
 use crate::checker::Checker;
-
-/// Maximum number of topics whose last record `doctor` reads.
-const TOPICS_MAX: usize = 20;
 
 pub fn read(checker: &mut Checker<'_>, key: &str, raw: RawDebezium) -> DebeziumFormat {
     let converters = [
@@ -158,13 +154,8 @@ fn type_of(column: &Column) -> Option<ColumnType> {
     Some(ColumnType::new(kind, column.nullable))
 }
 
-/// Checks that ids and records will look like Debezium's.
-pub async fn check(
-    format: &DebeziumFormat,
-    cluster: &KafkaConfig,
-    admin: &Admin,
-    at: At<'_>,
-) -> Vec<Finding> {
+/// Checks that event ids will look like Debezium's.
+pub fn check_id_prefixes(at: At<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for outbox in at.config.outboxes.iter().filter(|outbox| outbox.append_only.is_some()) {
         if let Some(prefix) = outbox.ids.prefix.as_ref().filter(|prefix| !prefix.is_empty()) {
@@ -176,35 +167,11 @@ pub async fn check(
             ));
         }
     }
-    let topics = admin.topic_names().await.unwrap_or_default();
-    let prefixes = route_prefixes(at);
-    let is_used = |topic: &&String| {
-        cluster.topic(topic).is_some() || prefixes.iter().any(|prefix| topic.starts_with(prefix))
-    };
-    for topic in topics.iter().filter(is_used).take(TOPICS_MAX) {
-        // A relay's account may lack Read. Records without the header `id` are not from an outbox router.
-        let Some(record) =
-            admin.last_record(topic).await.ok().flatten().filter(|it| it.last_header("id").is_some())
-        else {
-            continue;
-        };
-        findings.extend(format.differences(&record).into_iter().map(|(difference, fix)| {
-            Finding::error(
-                "debezium-format",
-                format!("topic {topic:?}"),
-                format!("the last record has another format: {difference}"),
-                format!(
-                    "{fix} in debezium of [destination.{}]; this error ends with consign's first record",
-                    at.name
-                ),
-            )
-        }));
-    }
     findings
 }
 
 /// Returns the fixed start of each route key of this destination that has a placeholder.
-fn route_prefixes(At { config, name }: At<'_>) -> Vec<String> {
+pub fn route_prefixes(At { config, name }: At<'_>) -> Vec<String> {
     let text = |index: usize, key: &str| config.written.text(&format!("route[{index}].{key}"));
     let destinations = (0..).map_while(|index| Some((index, text(index, "destination")?)));
     let keys = destinations.filter(|(_, to)| to == name.as_str()).filter_map(|(index, _)| text(index, "key"));

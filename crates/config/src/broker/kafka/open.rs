@@ -1,20 +1,16 @@
 //! Kafka behind [`BrokerConfig`].
 
-use std::time::SystemTime;
-
 use consign::adapters::AnyBroker;
-use consign_broker::kafka::{Admin, Group, Topology};
-use consign_core::delivery::Position;
+use consign_broker::admin::{BrokerAdmin, Inspector};
+use consign_broker::kafka::{Admin, Administration, Group, Topology};
 use consign_core::finding::{Finding, Severity};
 use consign_core::relay::Order;
 use consign_core::route::{DestinationName, Route};
 use consign_store::AppendOnlyTable;
-use consign_store::diagnostic::counted;
 use consign_store::introspection::Column;
 
-use super::inspect::Groups;
 use super::{KafkaConfig, debezium, routes};
-use crate::broker::{At, BrokerConfig, Counter, Destinations, NeededSetting, QueueInfo, Target, Work};
+use crate::broker::{At, BrokerConfig, Destinations, NeededSetting, Target, Work};
 use crate::checker::Checker;
 
 impl KafkaConfig {
@@ -89,14 +85,25 @@ impl BrokerConfig for KafkaConfig {
         Box::pin(async { Ok(Some(AnyBroker::Kafka(Box::new(options), groups))) })
     }
 
+    fn create_admin(&self, at: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {
+        Ok(Some(Box::new(Administration::new(self.admin()?, self.topology(at)))))
+    }
+
+    fn create_inspector(&self) -> anyhow::Result<Option<Box<dyn Inspector>>> {
+        let groups = self.groups.iter().map(|options| Group::new(&options.group, &options.topic)).collect();
+        Ok(Some(Box::new(Administration::new(self.admin()?, Topology { topics: Vec::new(), groups }))))
+    }
+
     fn check<'a>(&'a self, at: At<'a>) -> Work<'a, Vec<Finding>> {
         Box::pin(async move {
-            let admin = self.admin()?;
-            let mut findings = self.topology(at).check(&admin).await;
+            let administration = Administration::new(self.admin()?, self.topology(at));
+            let mut findings = administration.check_topology(at.name).await?;
             let is_reachable =
                 findings.iter().all(|it| it.code != "broker-unreachable" || it.severity == Severity::Fine);
             if let Some(format) = self.options.debezium.as_ref().filter(|_| is_reachable) {
-                findings.extend(debezium::check(format, self, &admin, at).await);
+                findings.extend(debezium::check_id_prefixes(at));
+                let prefixes = debezium::route_prefixes(at);
+                findings.extend(administration.check_debezium_records(at.name, format, &prefixes).await);
             }
             Ok(findings)
         })
@@ -114,57 +121,7 @@ impl BrokerConfig for KafkaConfig {
             .collect()
     }
 
-    fn unreachable<'a>(&'a self, _: At<'a>) -> Work<'a, Option<String>> {
-        Box::pin(async {
-            let findings = Topology::default().check(&self.admin()?).await;
-            Ok(findings
-                .into_iter()
-                .find(|finding| finding.severity == Severity::Error)
-                .map(|finding| finding.text))
-        })
-    }
-
-    fn counter(&self, _: &AnyBroker) -> anyhow::Result<Option<Box<dyn Counter>>> {
-        Ok(Some(Box::new(Groups(self.clone(), self.admin()?))))
-    }
-
-    fn lag(&self) -> Work<'_, Vec<serde_json::Value>> {
-        Box::pin(self.group_documents())
-    }
-
-    fn find<'a>(&'a self, group: &'a str, _: &'a str) -> Work<'a, QueueInfo> {
-        Box::pin(async {
-            let lag = self.lag_of(group).await?;
-            Ok(if lag.partitions.is_empty() { QueueInfo::Hidden } else { QueueInfo::Lag(lag.total) })
-        })
-    }
-
-    fn locate<'a>(
-        &'a self,
-        topic: &'a str,
-        event_id: &'a str,
-        sent: SystemTime,
-    ) -> Work<'a, Option<Result<Position, String>>> {
-        Box::pin(async move { self.search(topic, event_id, sent).await.map(Some) })
-    }
-
-    fn has_passed<'a>(&'a self, group: &'a str, position: Position) -> Work<'a, bool> {
-        Box::pin(async move {
-            let partitions = self.lag_of(group).await?.partitions;
-            Ok(partitions
-                .iter()
-                .any(|lag| lag.partition == position.partition && lag.committed > Some(position.offset)))
-        })
-    }
-
     fn offsets(&self) -> Option<anyhow::Result<Admin>> {
         Some(self.admin())
-    }
-
-    fn apply<'a>(&'a self, at: At<'a>) -> Work<'a, Option<String>> {
-        Box::pin(async move {
-            let created = self.topology(at).apply(&self.admin()?).await?;
-            Ok(Some(format!("{} created, {} in all", counted(created, "topic"), self.topics.len())))
-        })
     }
 }

@@ -1,7 +1,8 @@
 //! A temporary topic and group on a configured cluster.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use consign_broker::kafka::{Administration, Topology};
 use consign_socket::url::encode;
 
 use super::KafkaConfig;
@@ -40,13 +41,6 @@ pub fn describe(
 }
 
 pub async fn delete(cluster: &KafkaConfig, name: &str) -> anyhow::Result<()> {
-    let (admin, deadline) = (cluster.admin()?, Instant::now() + Duration::from_secs(3 * SESSION_SECONDS));
-    admin.delete_topic(name).await?;
-    // The group keeps a killed member until its session has expired.
-    loop {
-        match admin.delete_group(name).await {
-            Err(_) if Instant::now() < deadline => tokio::time::sleep(Duration::from_millis(500)).await,
-            result => return Ok(result?),
-        }
-    }
+    let administration = Administration::new(cluster.admin()?, Topology::default());
+    Ok(administration.delete_topic_and_group(name, Duration::from_secs(3 * SESSION_SECONDS)).await?)
 }

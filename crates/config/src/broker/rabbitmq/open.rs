@@ -1,12 +1,12 @@
 //! RabbitMQ behind [`BrokerConfig`].
 
 use consign::adapters::AnyBroker;
-use consign_broker::rabbitmq::{ConnectOptions, DestinationOptions, QueueCounter, QueueKind, Topology};
-use consign_core::finding::{Finding, Severity};
-use consign_store::diagnostic::counted;
+use consign_broker::admin::{BrokerAdmin, Inspector};
+use consign_broker::rabbitmq::{Administration, ConnectOptions, DestinationOptions, QueueKind, Topology};
+use consign_core::finding::Finding;
 
 use super::{RabbitMqConfig, connect_options, errors, order, reach, timeout_in_milliseconds, topology};
-use crate::broker::{At, BrokerConfig, Counter, QueueDepth, QueueInfo, Reach, Reader, Work};
+use crate::broker::{At, BrokerConfig, Reach, Reader, Work};
 use crate::checker::Checker;
 use crate::scratch::Scratch;
 
@@ -32,12 +32,7 @@ impl BrokerConfig for RabbitMqConfig {
 
     fn delete_scratch<'a>(&'a self, name: &'a str) -> Work<'a, ()> {
         Box::pin(async {
-            let connection = consign_amqp::Connection::open(&self.connect()?).await?;
-            let channel = connection.open_channel().await?;
-            channel.queue_delete(name, false, false).await?;
-            channel.exchange_delete(name, false).await?;
-            connection.close(std::time::Duration::from_secs(5)).await;
-            Ok(())
+            Administration::new(self.connect()?, Topology::default()).delete_queue_and_exchange(name).await
         })
     }
 
@@ -96,76 +91,21 @@ impl BrokerConfig for RabbitMqConfig {
         })
     }
 
-    fn check<'a>(&'a self, At { config, name }: At<'a>) -> Work<'a, Vec<Finding>> {
+    fn create_admin(&self, at: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {
+        Ok(Some(Box::new(topology::to_administration(self, at)?)))
+    }
+
+    fn create_inspector(&self) -> anyhow::Result<Option<Box<dyn Inspector>>> {
+        Ok(Some(Box::new(Administration::new(self.connect()?, Topology::default()))))
+    }
+
+    fn check<'a>(&'a self, at: At<'a>) -> Work<'a, Vec<Finding>> {
         Box::pin(async move {
-            let connect = self.connect()?;
-            let consumers = config.own_consumers().filter(|consumer| consumer.source == *name);
-            let wanted = consumers.fold(self.topology.clone(), |topology, consumer| {
-                topology.consumed(&consumer.queue, consumer.attempts_max)
-            });
-            let mut findings = Vec::from_iter(timeout_in_milliseconds(name, &connect));
-            findings.extend(order::findings(config, name, self));
-            findings.extend(wanted.check_for(&connect, self.message_bytes_max).await);
-            for finding in topology::external_queues(config, name, &wanted) {
-                // Both findings ask for a dead-letter exchange.
-                findings
-                    .retain(|other| other.code != "delivery-limit-loses" || other.subject != finding.subject);
-                findings.push(finding);
-            }
+            let administration = topology::to_administration(self, at)?;
+            let mut findings = Vec::from_iter(timeout_in_milliseconds(at.name, &administration.connect));
+            findings.extend(order::findings(at.config, at.name, self));
+            findings.extend(administration.check_topology(at.name).await?);
             Ok(findings)
-        })
-    }
-
-    fn unreachable<'a>(&'a self, _: At<'a>) -> Work<'a, Option<String>> {
-        Box::pin(async {
-            let connect = self.connect()?;
-            let findings = Topology::default().check(&connect).await;
-            Ok(findings.into_iter().find(|it| it.severity == Severity::Error).map(|finding| finding.text))
-        })
-    }
-
-    fn errors_if_applied<'a>(&'a self, at: At<'a>) -> Work<'a, Vec<Finding>> {
-        Box::pin(async move {
-            let connect = self.connect()?;
-            let planned = topology::planned_exchanges(at.config, &connect);
-            Ok(self.topology.errors_if_applied(&connect, &planned).await?)
-        })
-    }
-
-    fn apply<'a>(&'a self, _: At<'a>) -> Work<'a, Option<String>> {
-        Box::pin(async {
-            self.topology.apply(&self.connect()?).await?;
-            let Topology { exchanges, queues } = &self.topology;
-            let (exchanges, queues) = (counted(exchanges.len(), "exchange"), counted(queues.len(), "queue"));
-            Ok(Some(format!("{exchanges} and {queues} are as configured")))
-        })
-    }
-
-    fn counter(&self, _: &AnyBroker) -> anyhow::Result<Option<Box<dyn Counter>>> {
-        Ok(Some(Box::new(QueueCounter::new(self.connect()?, "consign metrics"))))
-    }
-
-    fn find<'a>(&'a self, queue: &'a str, _: &'a str) -> Work<'a, QueueInfo> {
-        Box::pin(async {
-            let status =
-                QueueCounter::count(&mut QueueCounter::new(self.connect()?, "consign trace"), queue).await?;
-            Ok(status.map_or(QueueInfo::Hidden, |it| QueueInfo::Depth {
-                messages: it.messages,
-                consumers: it.consumers,
-            }))
-        })
-    }
-}
-
-impl Counter for QueueCounter {
-    fn count<'a>(&'a mut self, queue: &'a str) -> Work<'a, Option<QueueDepth>> {
-        Box::pin(async {
-            let status = Self::count(self, queue).await?;
-            Ok(status.map(|it| QueueDepth {
-                messages: it.messages.into(),
-                consumers: Some(it.consumers.into()),
-                partitions: None,
-            }))
         })
     }
 }

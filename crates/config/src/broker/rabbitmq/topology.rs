@@ -1,46 +1,30 @@
-//! Checks of a RabbitMQ destination that need no connection to the broker.
+//! Collects what the config says about the exchanges and queues of a RabbitMQ destination.
 
-use consign_broker::rabbitmq::{ConnectOptions, QueueKind, Topology};
-use consign_core::finding::Finding;
-use consign_core::route::DestinationName;
+use consign_broker::rabbitmq::{Administration, ConnectOptions};
 
-use super::connect_options;
-use crate::{Config, DestinationConfig};
+use super::{RabbitMqConfig, connect_options};
+use crate::{At, Config, DestinationConfig};
 
-/// Warns about the queues of external consumers in which a poison message is dropped or redelivered forever.
-pub(super) fn external_queues(
-    config: &Config,
-    source: &DestinationName,
-    topology: &Topology,
-) -> Vec<Finding> {
-    let declared = topology.queues.iter().filter(|queue| !queue.external && queue.kind != QueueKind::Stream);
-    let findings = declared.filter_map(|queue| {
-        config.consumers.iter().find(|it| it.is_external() && it.source == *source && it.queue == queue.name)?;
-        let is_unlimited = queue.kind == QueueKind::Quorum && queue.delivery_limit.is_none_or(|limit| limit < 0);
-        let lacks = [
-            (queue.dead_letter_exchange.is_none(), "dead_letter_exchange (with a queue for the dead letters)"),
-            (is_unlimited, "delivery_limit = 20"),
-        ];
-        let keys: Vec<&str> = lacks.into_iter().filter_map(|(is_missing, key)| is_missing.then_some(key)).collect();
-        (!keys.is_empty()).then(|| {
-            Finding::warning(
-                "external-queue-unprotected",
-                format!("queue {:?}", queue.name),
-                "an external consumer reads it, so consign cannot dead-letter a message that keeps failing: the \
-                 broker may drop that message or redeliver it forever",
-                format!(
-                    "set {}; if the queue exists, delete it when it is empty and run consign topology apply, or \
-                     configure that in a policy and set external = true on the queue",
-                    keys.join(" and ")
-                ),
-            )
-        })
-    });
-    findings.collect()
+pub(super) fn to_administration(
+    broker: &RabbitMqConfig,
+    At { config, name }: At<'_>,
+) -> anyhow::Result<Administration> {
+    let connect = connect_options(&broker.url, &broker.tls)?;
+    let mut administration = Administration::new(connect, broker.topology.clone());
+    administration.message_bytes_max = broker.message_bytes_max;
+    administration.planned_exchanges = planned_exchanges(config, &administration.connect);
+    for consumer in config.consumers.iter().filter(|consumer| consumer.source == *name) {
+        if consumer.is_external() {
+            administration.externally_consumed_queues.push(consumer.queue.clone());
+        } else {
+            administration.consumed_queues.push((consumer.queue.clone(), consumer.attempts_max));
+        }
+    }
+    Ok(administration)
 }
 
 /// Returns the exchanges that the config's destinations create in the virtual host of `connect`.
-pub(super) fn planned_exchanges<'c>(config: &'c Config, connect: &ConnectOptions) -> Vec<&'c str> {
+fn planned_exchanges(config: &Config, connect: &ConnectOptions) -> Vec<String> {
     let place = |options: &ConnectOptions| (options.host.clone(), options.port, options.virtual_host.clone());
     let mut names = Vec::new();
     for destination in config.destinations.values() {
@@ -48,7 +32,7 @@ pub(super) fn planned_exchanges<'c>(config: &'c Config, connect: &ConnectOptions
             && connect_options(&broker.url, &broker.tls).is_ok_and(|own| place(&own) == place(connect))
         {
             let created = broker.topology.exchanges.iter().filter(|exchange| !exchange.external);
-            names.extend(created.map(|exchange| exchange.name.as_str()));
+            names.extend(created.map(|exchange| exchange.name.clone()));
         }
     }
     names

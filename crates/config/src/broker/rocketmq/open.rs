@@ -1,16 +1,15 @@
-//! RocketMQ behind [`BrokerConfig`]. There is no counter, because topics keep consumed messages.
+//! RocketMQ behind [`BrokerConfig`].
 
-use anyhow::Context;
 use consign::adapters::AnyBroker;
-use consign_broker::rocketmq::{Filter, without_name_server};
+use consign_broker::admin::{BrokerAdmin, Inspector};
+use consign_broker::rocketmq::{Administration, Filter, Topology};
 use consign_core::finding::Finding;
 use consign_core::relay::Order;
 use consign_core::route::{DestinationName, Route};
-use consign_store::diagnostic::counted;
 
 use super::connect::{admin, destination_options, order_lost, source_options, topology};
-use super::{RocketMqConfig, cluster, consumer};
-use crate::broker::{At, BrokerConfig, Destinations, QueueInfo, Reach, Reader, Target, Work};
+use super::{GroupConfig, RocketMqConfig, cluster, consumer};
+use crate::broker::{At, BrokerConfig, Destinations, Reach, Reader, Target, Work};
 use crate::checker::Checker;
 
 impl BrokerConfig for RocketMqConfig {
@@ -67,68 +66,21 @@ impl BrokerConfig for RocketMqConfig {
         })
     }
 
+    fn create_admin(&self, At { config, name }: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {
+        Ok(Some(Box::new(Administration::new(admin(self)?, topology(config, name, self)))))
+    }
+
+    fn create_inspector(&self) -> anyhow::Result<Option<Box<dyn Inspector>>> {
+        let groups = self.groups.iter().map(GroupConfig::group).collect();
+        Ok(Some(Box::new(Administration::new(admin(self)?, Topology { groups, ..Topology::default() }))))
+    }
+
     fn check<'a>(&'a self, At { config, name }: At<'a>) -> Work<'a, Vec<Finding>> {
         Box::pin(async move {
+            let administration = Administration::new(admin(self)?, topology(config, name, self));
             let mut findings = Vec::from_iter(order_lost(config, name, self));
-            match admin(self)? {
-                Some(admin) => findings.extend(topology(config, name, self).check(&admin).await),
-                None => findings.push(without_name_server(name.as_str())),
-            }
+            findings.extend(administration.check_topology(name).await?);
             Ok(findings)
-        })
-    }
-
-    fn unreachable<'a>(&'a self, _: At<'a>) -> Work<'a, Option<String>> {
-        Box::pin(async {
-            let Some(admin) = admin(self)? else { return Ok(None) };
-            Ok(admin.masters().await.err().map(|error| error.to_string()))
-        })
-    }
-
-    fn errors_if_applied<'a>(&'a self, at: At<'a>) -> Work<'a, Vec<Finding>> {
-        Box::pin(async move {
-            let Some(admin) = admin(self)? else { return Ok(Vec::new()) };
-            Ok(topology(at.config, at.name, self).errors_if_applied(&admin).await?)
-        })
-    }
-
-    fn apply<'a>(&'a self, at: At<'a>) -> Work<'a, Option<String>> {
-        Box::pin(async move {
-            let admin = admin(self)?.with_context(|| {
-                format!(
-                    "destination {} has no name_servers: add them, or create its topics and groups manually",
-                    at.name
-                )
-            })?;
-            let applied = topology(at.config, at.name, self).apply(&admin).await?;
-            Ok(Some(format!(
-                "{} and {} are as configured (newly created: {} and {})",
-                counted(self.topics.len(), "topic"),
-                counted(self.groups.len(), "group"),
-                counted(applied.topics, "topic"),
-                counted(applied.groups, "group")
-            )))
-        })
-    }
-
-    fn find<'a>(&'a self, group: &'a str, event_id: &'a str) -> Work<'a, QueueInfo> {
-        Box::pin(async move {
-            let (Some(admin), Some(topic)) = (admin(self)?, self.topic_of(group)) else {
-                return Ok(QueueInfo::Unknown(
-                    "the cluster cannot be queried, because the config has no name_servers",
-                ));
-            };
-            for broker in admin.masters().await? {
-                if let Some(copy) = admin.copies(&broker.address, topic, event_id).await?.last() {
-                    let (queue, offset) = (copy.queue_id, copy.queue_offset);
-                    let next = admin.group_offset(&broker.address, group, topic, queue).await?;
-                    let is_passed = next.is_some_and(|next| next > offset);
-                    return Ok(QueueInfo::Stored { unit: "queue", queue, offset, is_passed });
-                }
-            }
-            Ok(QueueInfo::Unknown(
-                "the cluster finds no message with this id: the message was deleted, or ids are not indexed",
-            ))
         })
     }
 }

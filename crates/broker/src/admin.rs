@@ -1,0 +1,131 @@
+//! What the operator's commands need from a broker, besides publishing and consuming.
+//!
+//! - [`BrokerAdmin`] checks and creates the topology, for `doctor` and `topology`.
+//! - [`Inspector`] reads the state of queues and finds events, for `status` and `trace`.
+//! - [`DepthCounter`] polls the depth of queues, for the metrics.
+//!
+//! Each adapter implements them in its `administration.rs`, and leaves out the methods that its broker cannot
+//! answer. "Queue" also means a consumer group. Errors are untyped, because they are only shown to an operator.
+
+use std::pin::Pin;
+use std::time::SystemTime;
+
+use consign_core::delivery::Position;
+use consign_core::finding::Finding;
+use consign_core::route::DestinationName;
+use serde_json::Value;
+
+/// A request to a broker.
+pub type Request<'a, T> = Pin<Box<dyn Future<Output = anyhow::Result<T>> + Send + 'a>>;
+
+/// Compares a broker with the topology that a destination needs, and creates that topology. The destination's
+/// `name` appears in findings and errors.
+pub trait BrokerAdmin: Send + Sync {
+    /// Compares the broker with the topology. An unreachable broker is a finding, not an error.
+    fn check_topology<'a>(&'a self, name: &'a DestinationName) -> Request<'a, Vec<Finding>>;
+
+    /// Returns the errors that a check would report after [`Self::apply_topology`], without changing anything.
+    fn preview_errors(&self) -> Request<'_, Vec<Finding>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Creates what is missing, and returns a summary if the broker has a topology.
+    fn apply_topology<'a>(&'a self, _name: &'a DestinationName) -> Request<'a, Option<String>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Returns the reason why the broker is unreachable, or `None` if it is reachable or local.
+    fn probe_connection<'a>(&'a self, _name: &'a DestinationName) -> Request<'a, Option<String>> {
+        Box::pin(async { Ok(None) })
+    }
+}
+
+/// Reads the state of a broker's queues, without consuming a message.
+pub trait Inspector: Send + Sync {
+    /// Returns a client that polls the depth of queues, if the broker reports it. Does not connect.
+    fn create_counter(&self) -> Option<Box<dyn DepthCounter>> {
+        None
+    }
+
+    /// Returns the destination's entries for `queues` in `consign status`.
+    fn describe_queues<'a>(&'a self, _name: &'a DestinationName) -> Request<'a, Vec<Value>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Returns the destination's entries for `groups` in `consign status`.
+    fn describe_groups(&self) -> Request<'_, Vec<Value>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
+    /// Looks for an event in a queue.
+    fn find_event<'a>(&'a self, queue: &'a str, event_id: &'a str) -> Request<'a, Lookup>;
+
+    /// Searches a topic near the time of sending, if the broker's records have positions. The inner error says
+    /// how far an unsuccessful search went.
+    fn locate_event<'a>(
+        &'a self,
+        _topic: &'a str,
+        _event_id: &'a str,
+        _sent: SystemTime,
+    ) -> Request<'a, Option<Result<Position, String>>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Returns whether a group has committed an offset beyond a position from [`Self::locate_event`].
+    fn has_passed<'a>(&'a self, _group: &'a str, _position: Position) -> Request<'a, bool> {
+        Box::pin(async { Ok(false) })
+    }
+}
+
+/// Polls a broker for the depth of queues, and keeps its connections between calls.
+pub trait DepthCounter: Send + Sync {
+    /// Returns the queue's depth, or `None` if the queue does not exist.
+    fn read_depth<'a>(&'a mut self, queue: &'a str) -> Request<'a, Option<Depth>>;
+}
+
+/// The backlog of one queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Depth {
+    /// Number of messages waiting for delivery.
+    pub messages: u64,
+    /// Number of consumers, if the broker reports it.
+    pub consumers: Option<u64>,
+    /// The numbers of partitions that are late and that have lost records, if the broker has partitions.
+    pub partitions: Option<[u64; 2]>,
+}
+
+impl Depth {
+    /// Returns the depth of a queue for which only the number of messages is known.
+    pub const fn new(messages: u64) -> Self {
+        Self { messages, consumers: None, partitions: None }
+    }
+}
+
+/// The result of looking for an event in a queue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Lookup {
+    /// Only the numbers of waiting messages and connected consumers.
+    Depth { messages: u32, consumers: u32 },
+    /// Only the number of offsets that the consumer group has not read.
+    Lag(u64),
+    /// The queue does not exist, or this user cannot see it.
+    Hidden,
+    /// The result of searching the embedded queue for the message.
+    #[cfg(feature = "embedded")]
+    Searched(crate::embedded::Look),
+    /// The message's position in its topic, and whether the consumer group has passed it. `unit` is the
+    /// broker's word for the part of a topic that `queue` numbers.
+    Stored { unit: &'static str, queue: u32, offset: u64, is_passed: bool },
+    /// No information, with the reason.
+    Unknown(&'static str),
+}
+
+/// Formats a number with its noun in the singular or the regular plural: `1 queue`, `2 queues`.
+#[allow(dead_code, reason = "a build without a broker has no summaries")]
+pub(crate) fn format_count(number: impl std::fmt::Display, noun: &str) -> String {
+    let number = number.to_string();
+    let ending = if number == "1" { "" } else { "s" };
+    format!("{number} {noun}{ending}")
+}

@@ -1,0 +1,213 @@
+//! Checks, creates and inspects the topics and groups of one destination.
+
+use std::time::{Duration, Instant, SystemTime};
+
+use consign_core::delivery::Position;
+use consign_core::finding::{Finding, Severity};
+use consign_core::route::DestinationName;
+use serde_json::{Value, json};
+
+use super::{Admin, DebeziumFormat, KafkaError, LATE, Lag, PartitionLag, Search, Topology};
+use crate::admin::{BrokerAdmin, Depth, DepthCounter, Inspector, Lookup, Request, format_count};
+
+/// The time that an interactive command gives the cluster for each question.
+const TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum number of topics whose last record `doctor` reads.
+const TOPICS_MAX: usize = 20;
+const DELETE_RETRY_DELAY: Duration = Duration::from_millis(500);
+
+/// A cluster, and the topics and groups that it must have.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Administration {
+    pub admin: Admin,
+    pub topology: Topology,
+}
+
+impl Administration {
+    /// Describes a cluster. Does not connect.
+    pub const fn new(admin: Admin, topology: Topology) -> Self {
+        Self { admin, topology }
+    }
+
+    /// Compares `format` with the last record of each topic that is in the topology or starts with a prefix.
+    pub async fn check_debezium_records(
+        &self,
+        name: &DestinationName,
+        format: &DebeziumFormat,
+        prefixes: &[String],
+    ) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        let topics = self.admin.topic_names().await.unwrap_or_default();
+        let is_used = |topic: &&String| {
+            self.topology.topics.iter().any(|declared| declared.name == **topic)
+                || prefixes.iter().any(|prefix| topic.starts_with(prefix))
+        };
+        for topic in topics.iter().filter(is_used).take(TOPICS_MAX) {
+            // A relay's account may lack Read. Records without the header `id` are not from an outbox router.
+            let last = self.admin.last_record(topic).await.ok().flatten();
+            let Some(record) = last.filter(|it| it.last_header("id").is_some()) else { continue };
+            findings.extend(format.differences(&record).into_iter().map(|(difference, fix)| {
+                Finding::error(
+                    "debezium-format",
+                    format!("topic {topic:?}"),
+                    format!("the last record has another format: {difference}"),
+                    format!(
+                        "{fix} in debezium of [destination.{name}]; this error ends with consign's first record"
+                    ),
+                )
+            }));
+        }
+        findings
+    }
+
+    /// Deletes the topic and the group that are both called `name`. A group keeps a killed member until its
+    /// session has expired, so its deletion is retried until `timeout`.
+    pub async fn delete_topic_and_group(&self, name: &str, timeout: Duration) -> Result<(), KafkaError> {
+        let deadline = Instant::now() + timeout;
+        self.admin.delete_topic(name).await?;
+        loop {
+            match self.admin.delete_group(name).await {
+                Err(_) if Instant::now() < deadline => tokio::time::sleep(DELETE_RETRY_DELAY).await,
+                result => return result,
+            }
+        }
+    }
+
+    /// Returns a client for a command that an operator waits for.
+    fn interactive_admin(&self) -> Admin {
+        self.admin.clone().within(TIMEOUT)
+    }
+
+    async fn read_lag(&self, admin: &Admin, group: &str) -> Result<Lag, KafkaError> {
+        match self.topology.groups.iter().find(|it| it.name == group) {
+            Some(known) => admin.lag(group, &known.topic).await,
+            None => Ok(Lag::default()),
+        }
+    }
+}
+
+impl BrokerAdmin for Administration {
+    fn check_topology<'a>(&'a self, _: &'a DestinationName) -> Request<'a, Vec<Finding>> {
+        Box::pin(async { Ok(self.topology.check(&self.admin).await) })
+    }
+
+    fn apply_topology<'a>(&'a self, _: &'a DestinationName) -> Request<'a, Option<String>> {
+        Box::pin(async {
+            let created = format_count(self.topology.apply(&self.admin).await?, "topic");
+            Ok(Some(format!("{created} created, {} in all", self.topology.topics.len())))
+        })
+    }
+
+    fn probe_connection<'a>(&'a self, _: &'a DestinationName) -> Request<'a, Option<String>> {
+        Box::pin(async {
+            let findings = Topology::default().check(&self.admin).await;
+            Ok(findings.into_iter().find(|it| it.severity == Severity::Error).map(|finding| finding.text))
+        })
+    }
+}
+
+impl Inspector for Administration {
+    fn create_counter(&self) -> Option<Box<dyn DepthCounter>> {
+        Some(Box::new(self.clone()))
+    }
+
+    /// A group that cannot be read has a note instead of numbers.
+    fn describe_groups(&self) -> Request<'_, Vec<Value>> {
+        Box::pin(async {
+            // Ask for all groups at once, so that a silent cluster costs only one timeout.
+            let tasks = self.topology.groups.iter().cloned().map(|group| {
+                let admin = self.admin.clone().within(2 * TIMEOUT);
+                tokio::spawn(async move {
+                    let mut document = match admin.lag(&group.name, &group.topic).await {
+                        Ok(lag) if lag.partitions.is_empty() => {
+                            json!({ "notes": ["its topic does not exist; run `consign topology apply`"] })
+                        }
+                        Ok(lag) => lag_document(&lag),
+                        Err(error) => json!({ "notes": [format!("its lag cannot be read: {error}")] }),
+                    };
+                    document["group"] = group.name.into();
+                    document["topic"] = group.topic.into();
+                    document
+                })
+            });
+            let tasks: Vec<_> = tasks.collect();
+            let mut documents = Vec::new();
+            for task in tasks {
+                documents.push(task.await?);
+            }
+            Ok(documents)
+        })
+    }
+
+    fn find_event<'a>(&'a self, group: &'a str, _: &'a str) -> Request<'a, Lookup> {
+        Box::pin(async {
+            let lag = self.read_lag(&self.interactive_admin(), group).await?;
+            Ok(if lag.partitions.is_empty() { Lookup::Hidden } else { Lookup::Lag(lag.total) })
+        })
+    }
+
+    fn locate_event<'a>(
+        &'a self,
+        topic: &'a str,
+        event_id: &'a str,
+        sent: SystemTime,
+    ) -> Request<'a, Option<Result<Position, String>>> {
+        Box::pin(async move {
+            Ok(Some(match self.interactive_admin().find(topic, event_id, sent).await? {
+                Search::Found { partition, offset } => Ok(Position::new(partition, offset)),
+                Search::Absent { within } => Err(format!(
+                    "topic {topic} has no record with this id within {} minutes of the time of sending",
+                    within.as_secs() / 60
+                )),
+                Search::GaveUp { records } => Err(format!(
+                    "the search of topic {topic} gave up after {}",
+                    format_count(records, "record")
+                )),
+            }))
+        })
+    }
+
+    fn has_passed<'a>(&'a self, group: &'a str, position: Position) -> Request<'a, bool> {
+        Box::pin(async move {
+            let partitions = self.read_lag(&self.interactive_admin(), group).await?.partitions;
+            Ok(partitions
+                .iter()
+                .any(|lag| lag.partition == position.partition && lag.committed > Some(position.offset)))
+        })
+    }
+}
+
+impl DepthCounter for Administration {
+    fn read_depth<'a>(&'a mut self, group: &'a str) -> Request<'a, Option<Depth>> {
+        Box::pin(async {
+            let Lag { partitions, total, .. } = self.read_lag(&self.admin, group).await?;
+            let late = partitions.iter().filter(|lag| lag.is_late).count();
+            let lost = partitions.iter().filter_map(PartitionLag::loss).count();
+            let depth = Depth { partitions: Some([late as u64, lost as u64]), ..Depth::new(total) };
+            Ok((!partitions.is_empty()).then_some(depth))
+        })
+    }
+}
+
+fn lag_document(Lag { partitions, total, .. }: &Lag) -> Value {
+    let losses = partitions.iter().filter_map(PartitionLag::loss);
+    let mut notes: Vec<String> =
+        losses.map(|loss| format!("{loss}; `consign skip --lost` accepts the loss")).collect();
+    if let late @ 1.. = partitions.iter().filter(|lag| lag.is_late).count() {
+        notes.push(format!(
+            "in {}, the next record is more than {} s old; if the committed offset does not move, start a consumer, \
+             or use `consign skip` if that record kills it",
+            format_count(late, "partition"),
+            LATE.as_secs()
+        ));
+    }
+    let documents = partitions.iter().map(|lag| {
+        json!({
+            "partition": lag.partition, "committed": lag.committed, "first": lag.first, "end": lag.end,
+            "lag": lag.lag(), "lost": lag.lost(), "late": lag.is_late, "outside": lag.loss().is_some(),
+        })
+    });
+    let lost: u64 = partitions.iter().map(PartitionLag::lost).sum();
+    json!({ "lag": total, "lost": lost, "partitions": documents.collect::<Vec<_>>(), "notes": notes })
+}

@@ -1,0 +1,149 @@
+//! Checks, declares and inspects the exchanges and queues of one destination.
+
+use std::time::Duration;
+
+use consign_amqp::{ConnectOptions, Connection};
+use consign_core::finding::{Finding, Severity};
+use consign_core::route::DestinationName;
+
+use super::{Queue, QueueCounter, QueueKind, Topology};
+use crate::admin::{BrokerAdmin, Depth, DepthCounter, Inspector, Lookup, Request, format_count};
+
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A broker, the topology that it must have, and how that topology is used.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Administration {
+    pub connect: ConnectOptions,
+    pub topology: Topology,
+    /// The configured limit on payload bytes, which a check compares with the broker's.
+    pub message_bytes_max: Option<usize>,
+    /// The queue of each consumer that consign runs, with that consumer's limit on attempts.
+    pub consumed_queues: Vec<(String, u32)>,
+    /// The queues that other programs consume from.
+    pub externally_consumed_queues: Vec<String>,
+    /// The exchanges that will be created in this virtual host, including those of other destinations.
+    pub planned_exchanges: Vec<String>,
+}
+
+impl Administration {
+    /// Describes a topology without consumers. Does not connect.
+    pub const fn new(connect: ConnectOptions, topology: Topology) -> Self {
+        Self {
+            connect,
+            topology,
+            message_bytes_max: None,
+            consumed_queues: Vec::new(),
+            externally_consumed_queues: Vec::new(),
+            planned_exchanges: Vec::new(),
+        }
+    }
+
+    /// Deletes the queue and the exchange that are both called `name`, with their messages.
+    pub async fn delete_queue_and_exchange(&self, name: &str) -> anyhow::Result<()> {
+        let connection = Connection::open(&self.connect).await?;
+        let channel = connection.open_channel().await?;
+        channel.queue_delete(name, false, false).await?;
+        channel.exchange_delete(name, false).await?;
+        connection.close(CLOSE_TIMEOUT).await;
+        Ok(())
+    }
+}
+
+impl BrokerAdmin for Administration {
+    fn check_topology<'a>(&'a self, _: &'a DestinationName) -> Request<'a, Vec<Finding>> {
+        Box::pin(async {
+            let mut wanted = self.topology.clone();
+            for (queue, attempts_max) in &self.consumed_queues {
+                wanted = wanted.consumed(queue, *attempts_max);
+            }
+            let mut findings = wanted.check_for(&self.connect, self.message_bytes_max).await;
+            let queues =
+                wanted.queues.iter().filter(|queue| self.externally_consumed_queues.contains(&queue.name));
+            for finding in queues.filter_map(check_poison_protection) {
+                // Both findings ask for a dead-letter exchange.
+                findings
+                    .retain(|other| other.code != "delivery-limit-loses" || other.subject != finding.subject);
+                findings.push(finding);
+            }
+            Ok(findings)
+        })
+    }
+
+    fn preview_errors(&self) -> Request<'_, Vec<Finding>> {
+        Box::pin(async {
+            let planned: Vec<&str> = self.planned_exchanges.iter().map(String::as_str).collect();
+            Ok(self.topology.errors_if_applied(&self.connect, &planned).await?)
+        })
+    }
+
+    fn apply_topology<'a>(&'a self, _: &'a DestinationName) -> Request<'a, Option<String>> {
+        Box::pin(async {
+            self.topology.apply(&self.connect).await?;
+            let exchanges = format_count(self.topology.exchanges.len(), "exchange");
+            let queues = format_count(self.topology.queues.len(), "queue");
+            Ok(Some(format!("{exchanges} and {queues} are as configured")))
+        })
+    }
+
+    fn probe_connection<'a>(&'a self, _: &'a DestinationName) -> Request<'a, Option<String>> {
+        Box::pin(async {
+            let findings = Topology::default().check(&self.connect).await;
+            Ok(findings.into_iter().find(|it| it.severity == Severity::Error).map(|finding| finding.text))
+        })
+    }
+}
+
+/// Warns if the queue of an external consumer drops a poison message or redelivers it forever.
+fn check_poison_protection(queue: &Queue) -> Option<Finding> {
+    if queue.external || queue.kind == QueueKind::Stream {
+        return None;
+    }
+    let is_unlimited = queue.kind == QueueKind::Quorum && queue.delivery_limit.is_none_or(|limit| limit < 0);
+    let lacks = [
+        (queue.dead_letter_exchange.is_none(), "dead_letter_exchange (with a queue for the dead letters)"),
+        (is_unlimited, "delivery_limit = 20"),
+    ];
+    let keys: Vec<&str> =
+        lacks.into_iter().filter_map(|(is_missing, key)| is_missing.then_some(key)).collect();
+    (!keys.is_empty()).then(|| {
+        Finding::warning(
+            "external-queue-unprotected",
+            format!("queue {:?}", queue.name),
+            "an external consumer reads it, so consign cannot dead-letter a message that keeps failing: the \
+             broker may drop that message or redeliver it forever",
+            format!(
+                "set {}; if the queue exists, delete it when it is empty and run consign topology apply, or \
+                 configure that in a policy and set external = true on the queue",
+                keys.join(" and ")
+            ),
+        )
+    })
+}
+
+impl Inspector for Administration {
+    fn create_counter(&self) -> Option<Box<dyn DepthCounter>> {
+        Some(Box::new(QueueCounter::new(self.connect.clone(), "consign metrics")))
+    }
+
+    fn find_event<'a>(&'a self, queue: &'a str, _: &'a str) -> Request<'a, Lookup> {
+        Box::pin(async {
+            let status = QueueCounter::new(self.connect.clone(), "consign trace").count(queue).await?;
+            Ok(status.map_or(Lookup::Hidden, |it| Lookup::Depth {
+                messages: it.messages,
+                consumers: it.consumers,
+            }))
+        })
+    }
+}
+
+impl DepthCounter for QueueCounter {
+    fn read_depth<'a>(&'a mut self, queue: &'a str) -> Request<'a, Option<Depth>> {
+        Box::pin(async {
+            let status = self.count(queue).await?;
+            Ok(status
+                .map(|it| Depth { consumers: Some(it.consumers.into()), ..Depth::new(it.messages.into()) }))
+        })
+    }
+}
