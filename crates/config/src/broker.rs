@@ -23,7 +23,7 @@ use toml::Spanned;
 use toml::de::DeValue;
 
 use crate::checker::Checker;
-use crate::scratch::Scratch;
+use crate::scratch::description::Scratch;
 use crate::shape::{Shape, Shaped};
 use crate::source::Source;
 use crate::{Config, Problem};

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::shape::Shape;
+use super::raw::Raw;
+use super::shape::{Shape, Shaped};
 
 /// A link to `docs/reference/config.md`, so that `cargo package` includes the page.
 const REFERENCE: &str = include_str!("../reference.txt");
@@ -15,7 +16,7 @@ type Section = BTreeMap<&'static str, (&'static str, &'static str)>;
 
 /// Returns the JSON Schema of the config file. It requires no key, because variables can supply any of them.
 pub fn json_schema() -> Value {
-    let mut root = schema(&Shape::of_config(), &reference());
+    let mut root = schema(&Raw::shape(), &reference());
     root["$schema"] = "http://json-schema.org/draft-07/schema#".into();
     root["title"] = "consign.toml".into();
     root

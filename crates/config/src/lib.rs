@@ -6,6 +6,7 @@
 //!
 //! - `source`, `overlay`, `shape`, `unknown`, `raw`: the first pass, including environment overrides.
 //! - `checker` and one module per section (`store`, `relay`, `destination`, `consumer` ...): the second pass.
+//! - `database`, `tls`, `envelope`: the values and keys that several sections share.
 //! - `broker`: the destination types, each behind [`BrokerConfig`].
 //! - `editor`: the JSON Schema of the file. `url`: connection URLs, also as JDBC and SQLAlchemy write them.
 //! - [`parts`]: opens the configured stores, destinations, sources and duplicate filter.
@@ -31,8 +32,10 @@ mod broker;
 mod checker;
 mod consumer;
 mod dashboard;
+mod database;
 mod destination;
 mod editor;
+mod envelope;
 mod file_permissions;
 mod filter;
 #[cfg(test)]
@@ -56,6 +59,7 @@ mod shape;
 mod source;
 mod store;
 mod text;
+mod tls;
 pub mod topology;
 mod transaction;
 mod unknown;
@@ -75,7 +79,7 @@ pub use broker::{At, BrokerConfig, DestinationConfig, NeededSetting, QueueInfo, 
 #[doc(hidden)]
 pub use consumer::unhandled_name as strays;
 pub use dashboard::{DashboardConfig, Permission, ProxyConfig, PublicUrl, Token};
-pub use destination::TlsFiles;
+pub use database::Database;
 pub use editor::json_schema;
 pub use filter::FilterConfig;
 pub use horizon::Horizon;
@@ -86,7 +90,8 @@ pub use raw::LISTEN;
 pub use relay::RelayConfig;
 pub use secret::Secret;
 pub use server::Tls;
-pub use store::{Database, InboxConfig, StoreConfig};
+pub use store::{InboxConfig, StoreConfig};
+pub use tls::TlsFiles;
 pub use transaction::TransactionConfig;
 pub use url::{ConnectionUrl, writes_password};
 pub use written::{Difference, Written};
@@ -264,7 +269,7 @@ impl Config {
         directory: &Path,
         environment: &Environment,
     ) -> Result<Self, ConfigError> {
-        let (raw, source) = Source::read(file, text, overrides)?;
+        let (raw, source) = Source::read(file, text, overrides, raw::deserialize)?;
         let mut checker = Checker::new(&source, environment, directory, owner);
         let config = Self::check(&mut checker, raw);
         checker.check_readers(Path::new(file));

@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use anyhow::anyhow;
 
 use super::checker::{Checker, Environment, Owner};
+use super::database::Database;
 use super::overlay::Override;
 use super::raw::RawDatabase;
 use super::server::{Tls, add_postgres_keys};
-use super::store::{self, Database, StoreConfig};
+use super::store::{self, StoreConfig};
 use super::{Config, text};
 
 /// Another service, given by its config file, its database URL or both.

@@ -9,9 +9,10 @@ use consign_store::mapping::{Identifier, InvalidStatuses, Statuses};
 use consign_store::retention::OnSent;
 
 use super::checker::{Checker, Named};
+use super::database::Database;
 use super::raw::{RawOutbox, Word};
 use super::server::{inherit, server_url};
-use super::store::{DAYS_MAX, Database, StoreConfig, columns, days, sqlite_file};
+use super::store::{DAYS_MAX, StoreConfig, columns, days, sqlite_file};
 
 pub mod append_only;
 

@@ -14,8 +14,12 @@ use consign::transaction::service::ServiceSettings;
 use consign_core::relay::RelaySettings;
 use consign_core::retry::RetryPolicy;
 use consign_core::transaction::Spans;
+use toml::Spanned;
+use toml::de::DeValue;
 
 use crate::broker::RawBroker;
+use crate::problem::Problem;
+use crate::source::Source;
 
 /// Declares config tables in which every key is optional. A key's default follows its `=`. A key without `=`
 /// defaults to `None`, `false` or an empty collection.
@@ -55,11 +59,10 @@ mod consumer;
 mod dashboard;
 mod fraction;
 mod reconcile;
-mod word;
+pub mod word;
 
 pub use consumer::{
-    RawBinding, RawCompare, RawConsumer, RawDeadLetter, RawGuard, RawHistory, RawRows, RawStatement,
-    RawTombstone,
+    RawBinding, RawCompare, RawConsumer, RawDeadLetter, RawGuard, RawHistory, RawStatement, RawTombstone,
 };
 pub use dashboard::{LISTEN, RawDashboard, RawProxy, RawToken};
 pub use fraction::Fraction;
@@ -250,4 +253,16 @@ fn whole(number: usize) -> u64 {
 
 pub fn milliseconds(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).expect("default durations are far below 2^64 milliseconds")
+}
+
+/// Deserializes the whole tree, then each destination according to its type.
+pub fn deserialize(source: &Source<'_>, root: &Spanned<DeValue<'_>>, problems: &mut Vec<Problem>) -> Raw {
+    let mut raw: Raw = source.deserialize(root.clone(), problems);
+    for (name, destination) in &mut raw.destination {
+        let table = root.get_ref().get("destination").and_then(|tables| tables.get_ref().get(name.as_str()));
+        let table = table.expect("the destination was just read from it").clone();
+        let kind = destination.kind.as_deref().unwrap_or_default();
+        destination.broker = RawBroker::parse(kind, source, table, problems);
+    }
+    raw
 }

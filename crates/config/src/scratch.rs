@@ -1,49 +1,21 @@
 //! Temporary queues and topics, which `consign bench` and `consign lab` create and delete.
 
-use std::fmt::Write;
 use std::path::Path;
 
 use anyhow::{Context, anyhow};
 use consign::adapters::AnyBroker;
-use serde::{Deserialize, Serialize};
 
 use crate::{At, Config, DestinationConfig, Environment, TlsFiles};
 
-/// A destination with one queue, or one topic and group, all called `name`. Contains secrets: never print it.
-#[derive(Clone, Serialize, Deserialize)]
-pub struct Scratch {
-    pub name: String,
-    /// The URL, including its password.
-    pub url: String,
-    /// The other keys of the destination, as lines of TOML.
-    keys: String,
-}
+pub(crate) mod description;
+
+pub use description::Scratch;
 
 impl Scratch {
-    /// The environment variable from which [`Self::section`] reads the URL.
-    pub const URL: &str = "CONSIGN_SCRATCH_URL";
-
-    pub fn new(name: &str, url: String, tls: &TlsFiles, mut keys: String) -> Self {
-        for (key, file) in
-            [("ca", &tls.ca), ("client_cert", &tls.client_cert), ("client_key", &tls.client_key)]
-        {
-            if let Some(file) = file {
-                let _ =
-                    write!(keys, "\ntls_{key}_file = {}", toml::Value::String(file.display().to_string()));
-            }
-        }
-        Self { name: name.into(), url, keys }
-    }
-
     /// Validates the URL from a command line, and returns a destination of this type that declares nothing.
     pub fn server(kind: &str, url: String) -> anyhow::Result<DestinationConfig> {
         let config = Self::new(kind, url, &TlsFiles::default(), format!("type = {kind:?}")).config()?;
         config.destinations.into_values().next().context("the config has no destination")
-    }
-
-    /// Returns the destination's section of a config file.
-    pub fn section(&self) -> String {
-        format!("[destination.{}]\nurl = \"${{{}}}\"\n{}\n", self.name, Self::URL, self.keys)
     }
 
     fn config(&self) -> anyhow::Result<Config> {

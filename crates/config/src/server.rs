@@ -6,31 +6,12 @@ use consign_core::ports::StoreError;
 use consign_store::postgres;
 
 use super::checker::Checker;
-use super::destination::{TlsFiles, check_client, tls_files};
+use super::database::Database;
 use super::raw::RawStore;
-use super::store::Database;
 use super::text::Limit;
+use super::tls::{TlsFiles, check_client, tls_files};
 use super::url::ConnectionUrl;
-
-/// The query parameters that the MySQL driver supports. The last five are alternative spellings without a hyphen.
-pub const MYSQL_KEYS: [&str; 14] = [
-    "ssl-mode",
-    "ssl-ca",
-    "ssl-cert",
-    "ssl-key",
-    "charset",
-    "collation",
-    "socket",
-    "time-zone",
-    "statement-cache-capacity",
-    "sslmode",
-    "sslca",
-    "sslcert",
-    "sslkey",
-    "timezone",
-];
-/// From the weakest to the strictest.
-pub const SSL_MODES: [&str; 5] = ["disabled", "preferred", "required", "verify_ca", "verify_identity"];
+use super::url::dialect::{MYSQL_KEYS, SSL_MODES};
 
 /// How the URLs of one kind of server are written.
 struct Syntax {

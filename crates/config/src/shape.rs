@@ -2,8 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::raw::{Fraction, Raw, RawCompare, RawRows, Word};
-
 #[derive(Clone)]
 pub enum Shape {
     /// A value, with the text of its JSON Schema.
@@ -44,21 +42,11 @@ shapes! {
     [] u64 => Shape::Value(r#"{"type": "integer", "minimum": 0}"#),
     [] i64 => Shape::Value(r#"{"type": "integer"}"#),
     [] f64 => Shape::Value(r#"{"type": "number"}"#),
-    [] Fraction => Shape::Value(r#"{"type": ["number", "string"]}"#),
-    [] Word => Shape::Value(r#"{"type": ["integer", "string"]}"#),
-    [] RawRows => Word::shape(),
     [] serde_json::Value => Shape::Value("{}"),
     [] toml::Value => Shape::Value("{}"),
-    [] RawCompare => Shape::Value(
-        r#"{"type": ["array", "object"], "items": {"type": "string"}, "additionalProperties": {"type": "string"}}"#
-    ),
 }
 
 impl Shape {
-    pub fn of_config() -> Self {
-        Raw::shape()
-    }
-
     /// Returns the shape of a struct. If its last field depends on `type`, each type gets the other fields too.
     pub fn table(fields: Vec<(&'static str, Self)>) -> Self {
         let [common @ .., (_, Self::Typed(types))] = &fields[..] else { return Self::Table(fields) };

@@ -7,11 +7,9 @@ use serde::de::DeserializeOwned;
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue, ValueDeserializer};
 
-use super::broker::RawBroker;
 use super::overlay::{self, Override};
 use super::problem::{ConfigError, Place, Problem, SHOWN_MAX};
-use super::raw::Raw;
-use super::shape::Shape;
+use super::shape::Shaped;
 use super::unknown::{self, Unknown};
 
 /// The locations of all config values. Offsets at or beyond the text's length refer to environment variables.
@@ -30,7 +28,13 @@ pub struct Source<'a> {
 
 impl<'a> Source<'a> {
     /// Parses the text and applies the overrides. Fails on syntax errors, unknown keys and wrong types.
-    pub fn read(file: &'a str, text: &'a str, overrides: &'a [Override]) -> Result<(Raw, Self), ConfigError> {
+    /// `deserialize` turns the whole tree into a `T`, and reports its problems.
+    pub fn read<T: Shaped>(
+        file: &'a str,
+        text: &'a str,
+        overrides: &'a [Override],
+        deserialize: impl FnOnce(&Self, &Spanned<DeValue<'_>>, &mut Vec<Problem>) -> T,
+    ) -> Result<(T, Self), ConfigError> {
         // In an empty text, the root table would have the same span as the first override.
         let text = if text.is_empty() { "\n" } else { text };
         let line_ends = text.match_indices('\n').map(|(at, _)| at).collect();
@@ -48,14 +52,14 @@ impl<'a> Source<'a> {
         }
         let span = root.span();
         let mut root = Spanned::new(span, DeValue::Table(root.into_inner()));
-        let shape = Shape::of_config();
+        let shape = T::shape();
         let mut problems = overlay::apply(&mut root, &shape, overrides, text.len());
         index(&root, String::new(), &mut source.places);
         for Unknown { at, key, text, is_foreign } in unknown::take(&mut root, &shape) {
             let problem = Problem { place: source.place_at(at), key, text };
             if is_foreign { source.foreign.push(problem) } else { problems.push(problem) }
         }
-        let raw = source.raw(&root, &mut problems);
+        let raw = deserialize(&source, &root, &mut problems);
         if problems.is_empty() {
             return Ok((raw, source));
         }
@@ -98,19 +102,6 @@ impl<'a> Source<'a> {
     fn line_at(&self, at: usize) -> Place {
         let line = 1 + self.line_ends.partition_point(|end| *end < at);
         Place::File { file: self.file.to_owned(), line }
-    }
-
-    /// Deserializes the whole tree, then each destination according to its type.
-    fn raw(&self, root: &Spanned<DeValue<'_>>, problems: &mut Vec<Problem>) -> Raw {
-        let mut raw: Raw = self.deserialize(root.clone(), problems);
-        for (name, destination) in &mut raw.destination {
-            let table =
-                root.get_ref().get("destination").and_then(|tables| tables.get_ref().get(name.as_str()));
-            let table = table.expect("the destination was just read from it").clone();
-            let kind = destination.kind.as_deref().unwrap_or_default();
-            destination.broker = RawBroker::parse(kind, self, table, problems);
-        }
-        raw
     }
 
     /// Deserializes a table. Serde stops at the first wrong type, so this reports and removes that value and

@@ -1,15 +1,14 @@
 //! `[store]` and `[inbox]`: the database and the table of deduplication records.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use consign_core::finding::Finding;
 
 use super::checker::{Checker, Named};
+use super::database::Database;
 use super::raw::{RawInbox, RawStore};
 use super::server::{self, Tls, add_postgres_keys, server_url};
-use super::url::ConnectionUrl;
 
 /// The standard column names of the inbox table, with the optional columns last.
 pub const INBOX_COLUMNS: [&str; 7] = [
@@ -44,32 +43,6 @@ pub struct StoreConfig {
     pub tls: Tls,
     /// Maximum size of the connection pool.
     pub connections: u32,
-}
-
-/// The location of a database.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Database {
-    /// A server: MySQL, MariaDB or PostgreSQL, as the URL's scheme says. PostgreSQL shares this variant
-    /// because a new one would break the matches of existing programs.
-    MySql {
-        /// The server URL. Its path is the database name, and its query includes the TLS settings,
-        /// `schema` and `pooled`.
-        url: ConnectionUrl,
-        /// The session time zone. `None` is the server's global setting on MySQL, and UTC on PostgreSQL.
-        time_zone: Option<String>,
-    },
-    /// A SQLite file.
-    Sqlite { path: PathBuf },
-}
-
-impl Database {
-    /// Returns the URL if this is a PostgreSQL database.
-    pub fn postgres_url(&self) -> Option<&ConnectionUrl> {
-        match self {
-            Self::MySql { url, .. } if url.is_postgres() => Some(url),
-            Self::MySql { .. } | Self::Sqlite { .. } => None,
-        }
-    }
 }
 
 /// The table of deduplication records.

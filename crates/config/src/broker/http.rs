@@ -12,8 +12,8 @@ use consign::effects::{
 use consign_core::relay::RelaySettings;
 
 use crate::checker::Checker;
-use crate::destination::{TlsFiles, check_client, tls_files};
 use crate::secret::Secret;
+use crate::tls::{TlsFiles, check_client, tls_files};
 
 pub use answers::check_follow_ups;
 use keys::Keys;

@@ -8,7 +8,8 @@ use consign_core::relay::RelaySettings;
 
 use self::keys::{Keys, RawGroup, RawTopic};
 use crate::checker::Checker;
-use crate::destination::{TlsFiles, check_content_type, check_tls, tls_files};
+use crate::envelope::check_content_type;
+use crate::tls::{TlsFiles, check_tls, tls_files};
 use crate::url::is_kafka;
 
 mod debezium;

@@ -10,7 +10,8 @@ use consign_core::relay::RelaySettings;
 use toml::Value;
 
 use crate::checker::Checker;
-use crate::destination::{TlsFiles, check_content_type, check_short_string, check_tls, tls_files};
+use crate::envelope::{check_content_type, check_short_string};
+use crate::tls::{TlsFiles, check_tls, tls_files};
 use crate::url::ConnectionUrl;
 
 mod binding;

@@ -10,7 +10,7 @@ use consign_core::declared::{
 use consign_core::value::ValueType;
 
 use crate::checker::{Checker, Named};
-use crate::destination::check_short_string;
+use crate::envelope::check_short_string;
 use crate::raw::{RawBinding, RawCompare, RawConsumer, RawHistory, RawStatement, RawTombstone};
 use crate::store::{INBOX_COLUMNS, InboxConfig};
 

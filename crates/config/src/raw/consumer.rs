@@ -8,7 +8,9 @@ use consign::service::Subscription;
 use serde::de::{Deserializer, Error, MapAccess, SeqAccess, Visitor, value};
 use serde::{Deserialize, Serialize};
 
+use super::word::Word;
 use super::{milliseconds, whole};
+use crate::shape::{Shape, Shaped};
 
 sections! {
     pub struct RawConsumer {
@@ -98,6 +100,20 @@ pub enum RawCompare {
 /// `expect_rows`: a number, `">=n"` or `"any"`.
 #[derive(Serialize)]
 pub struct RawRows(pub String);
+
+impl Shaped for RawCompare {
+    fn shape() -> Shape {
+        Shape::Value(
+            r#"{"type": ["array", "object"], "items": {"type": "string"}, "additionalProperties": {"type": "string"}}"#,
+        )
+    }
+}
+
+impl Shaped for RawRows {
+    fn shape() -> Shape {
+        Word::shape()
+    }
+}
 
 impl<'de> Deserialize<'de> for RawCompare {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

@@ -5,9 +5,17 @@ use std::fmt;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use serde::{Serialize, Serializer};
 
+use crate::shape::{Shape, Shaped};
+
 /// A number that validation later requires to be between 0 and 1.
 #[derive(Clone, Copy)]
 pub struct Fraction(pub f64);
+
+impl Shaped for Fraction {
+    fn shape() -> Shape {
+        Shape::Value(r#"{"type": ["number", "string"]}"#)
+    }
+}
 
 impl Serialize for Fraction {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -5,7 +5,15 @@ use std::fmt;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use serde::{Serialize, Serializer};
 
+use crate::shape::{Shape, Shaped};
+
 pub struct Word(pub String);
+
+impl Shaped for Word {
+    fn shape() -> Shape {
+        Shape::Value(r#"{"type": ["integer", "string"]}"#)
+    }
+}
 
 impl Serialize for Word {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -1,7 +1,8 @@
 //! A value of the wrong type is reported in TOML's terms, at every key.
 
 use super::*;
-use crate::shape::Shape;
+use crate::raw::Raw;
+use crate::shape::{Shape, Shaped};
 
 /// Returns one document per key in `shape`, each setting that key to `value`.
 fn documents(shape: &Shape, value: &str) -> Vec<String> {
@@ -35,7 +36,7 @@ fn no_error_names_a_rust_type() {
         ["Raw", "struct", "enum", ": sequence,", "a sequence", "a map", "u16", "u32", "u64", "i64", "f64"];
     let (mut wrong, mut leaks) = (0, Vec::new());
     for value in ["\"shop\"", "-1.5", "[true]"] {
-        for table in documents(&Shape::of_config(), value) {
+        for table in documents(&Raw::shape(), value) {
             let Some(text) = table.strip_prefix('{').and_then(|table| table.strip_suffix('}')) else {
                 continue;
             };

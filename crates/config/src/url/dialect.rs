@@ -3,7 +3,26 @@
 use consign_store::postgres;
 
 use super::{ConnectionUrl, Secret};
-use crate::server::{MYSQL_KEYS, SSL_MODES};
+
+/// The query parameters that the MySQL driver supports. The last five are alternative spellings without a hyphen.
+pub const MYSQL_KEYS: [&str; 14] = [
+    "ssl-mode",
+    "ssl-ca",
+    "ssl-cert",
+    "ssl-key",
+    "charset",
+    "collation",
+    "socket",
+    "time-zone",
+    "statement-cache-capacity",
+    "sslmode",
+    "sslca",
+    "sslcert",
+    "sslkey",
+    "timezone",
+];
+/// From the weakest to the strictest.
+pub const SSL_MODES: [&str; 5] = ["disabled", "preferred", "required", "verify_ca", "verify_identity"];
 
 /// Parameters that configure only the application's own driver, in lower case. `serverTimezone` is among them
 /// because it describes the server's zone, which consign reads from the server.

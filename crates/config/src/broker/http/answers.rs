@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::keys::{RawAnswer, RawLookup};
 use crate::broker::DestinationConfig;
 use crate::checker::Checker;
-use crate::raw::Word;
+use crate::raw::word::Word;
 
 /// The width of the outbox's `event_type` column.
 const TYPE_CHARACTERS_MAX: usize = 64;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::raw::Word;
+use crate::raw::word::Word;
 
 sections! {
     pub struct Keys {

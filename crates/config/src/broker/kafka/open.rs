@@ -44,7 +44,7 @@ impl BrokerConfig for KafkaConfig {
         Some(&self.group(group)?.topic)
     }
 
-    fn scratch(&self, name: &str, partitions: Option<u32>) -> Option<crate::scratch::Scratch> {
+    fn scratch(&self, name: &str, partitions: Option<u32>) -> Option<crate::scratch::description::Scratch> {
         Some(super::scratch::describe(self, name, partitions))
     }
 

@@ -7,7 +7,7 @@ use consign_socket::url::encode;
 
 use super::KafkaConfig;
 use crate::TlsFiles;
-use crate::scratch::Scratch;
+use crate::scratch::description::Scratch;
 
 /// Short, because the lab waits this long after each crash, but long enough for a stall on a busy machine.
 const SESSION_SECONDS: u64 = 15;

@@ -8,7 +8,7 @@ use consign_core::finding::Finding;
 use super::{RabbitMqConfig, connect_options, errors, order, reach, timeout_in_milliseconds, topology};
 use crate::broker::{At, BrokerConfig, Reach, Reader, Work};
 use crate::checker::Checker;
-use crate::scratch::Scratch;
+use crate::scratch::description::Scratch;
 
 impl RabbitMqConfig {
     fn connect(&self) -> anyhow::Result<ConnectOptions> {
