@@ -1,5 +1,6 @@
 //! The embedded queue: one handle, several handles, and processes that are killed.
 
+mod administration;
 mod compatibility;
 mod limits;
 
