@@ -6,11 +6,13 @@
 //! - `publish_timeout`: a destination that never responds
 //! - `service`: the builder; `shop`, `order_api`: the examples; `first_release_api`: source compatibility
 //! - `service_options`: the builder's metrics, HTTP destinations, duplicate filter and payload limit
+//! - `custom_broker`: a user's own destination and source
 //! - `testing`: scenarios for an application's own tests
 //! - `relay`: when a relay polls; `wakeup`: how producers wake it
 
 mod broker_retries;
 mod consumer;
+mod custom_broker;
 mod database_errors;
 mod first_release_api;
 mod order_api;
