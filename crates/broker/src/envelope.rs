@@ -47,14 +47,14 @@ pub fn is_content_type(text: &str) -> bool {
 /// A producer's header with one of consign's names is dropped, because consumers rely on consign's value.
 /// CloudEvents requires a non-empty type, so an event without a type has no CloudEvents attributes.
 pub fn headers(event: &Event, source: &str) -> Headers {
-    let computed = computed(event, source);
+    let computed = computed_headers(event, source);
     let free = |name: &str| computed.iter().all(|(taken, _)| *taken != name);
     let mut headers: Headers = event.headers.iter().filter(|(name, _)| free(name)).cloned().collect();
     headers.extend(computed.into_iter().map(|(name, value)| (name.to_owned(), value)));
     headers
 }
 
-fn computed(event: &Event, source: &str) -> Vec<(&'static str, String)> {
+fn computed_headers(event: &Event, source: &str) -> Vec<(&'static str, String)> {
     let mut computed = Vec::with_capacity(11);
     let mut put = |name, value: Option<String>| {
         if let Some(value) = value {

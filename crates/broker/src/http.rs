@@ -237,7 +237,13 @@ impl Conversation for HttpConversation<'_> {
     async fn send(&mut self, key: &str) -> Reply {
         let Provider { name, options, host, .. } = self.provider;
         let (request, mut connection) = self.ready.take().expect("`connect` is called before `send`");
-        let request = match request::seal(request, options, &self.provider.credentials(), self.event, key) {
+        let request = match request::authorize_and_sign(
+            request,
+            options,
+            &self.provider.credentials(),
+            self.event,
+            key,
+        ) {
             Ok(request) => request,
             Err(reason) => return Reply::Undone(Outcome::Rejected { reason }),
         };

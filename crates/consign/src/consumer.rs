@@ -257,7 +257,7 @@ where
             let full = self.lanes.full() || *self.rest.borrow_and_update();
             let linger_until = self.linger_until();
             // A paused consumer takes only an occasional delivery, as a probe.
-            let probe_at = self.worker.wants_one_at().filter(|_| !stopping);
+            let probe_at = self.worker.next_probe_at().filter(|_| !stopping);
             let probe_at = probe_at.map(|moment| self.worker.surroundings.clock.instant(moment));
             let idle = self.working.is_empty() && self.lanes.idle();
             let wanted = !full && probe_at.is_none_or(|moment| idle && moment <= Instant::now());
@@ -305,7 +305,7 @@ where
         for unit in unstarted {
             self.worker.return_unprocessed(unit.delivery).await;
         }
-        for (delivery, until) in parked.unwanted().await {
+        for (delivery, until) in parked.into_unprocessed().await {
             let (delivery, _) =
                 AnyReceipt::<Q::Receipt, S>::from_parked(Arc::clone(&self.store), delivery, until);
             self.worker.return_unprocessed(delivery).await;
@@ -313,7 +313,7 @@ where
         // The process may exit next, so wait until the broker has the last acknowledgements.
         source.close().await;
         // A consumer that has stopped is not stalled.
-        self.worker.surroundings.progress.ended(true, false);
+        self.worker.surroundings.progress.record_end(true, false);
         let halted = halted.borrow().clone();
         ConsumerEnd { totals: self.totals, halted }
     }
@@ -336,7 +336,7 @@ where
     }
 
     fn start(&mut self, batch: Batch<AnyReceipt<Q::Receipt, S>, C::Handler>) {
-        self.worker.surroundings.progress.began();
+        self.worker.surroundings.progress.record_start();
         let worker = Arc::clone(&self.worker);
         self.working.push(tokio::spawn(async move {
             let (lane, begun) = (batch.lane, Instant::now());
@@ -370,7 +370,7 @@ where
                 self.lanes.accept(Unit { delivery, operation, handler }, wait);
             }
             Err(reason) => {
-                self.worker.surroundings.progress.began();
+                self.worker.surroundings.progress.record_start();
                 let worker = Arc::clone(&self.worker);
                 self.working.push(tokio::spawn(async move {
                     let begun = Instant::now();
@@ -386,7 +386,7 @@ where
         self.totals += report.totals;
         let ConsumerTotals { applied, duplicates, conflicts, stale, dead, .. } = report.totals;
         let completed = applied + duplicates + conflicts + stale + dead > 0;
-        self.worker.surroundings.progress.ended(completed, !self.working.is_empty());
+        self.worker.surroundings.progress.record_end(completed, !self.working.is_empty());
         self.worker.surroundings.observer.finished(&self.totals, took);
         if let Some(lane) = lane {
             self.lanes.finished(lane, report.course);

@@ -12,7 +12,7 @@ use consign_core::failure::FailureReason;
 use consign_core::lease::Publish;
 use consign_core::outcome::{Outcome, Proof, UnknownReason};
 use consign_core::ports::{Destination, PublishMode, Readiness};
-use consign_core::time::Draw;
+use consign_core::time::RandomSource;
 use consign_store::effect::InDoubtTable;
 use consign_store::{Backend, Outbox};
 use tokio::sync::oneshot;

@@ -10,6 +10,10 @@ use tokio::time::{Instant, sleep};
 
 use crate::shutdown::Shutdown;
 
+// The earlier name, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::{is_unavailable as is_away, retry_while_unavailable as patiently};
+
 /// Initial retry delay. It doubles after each failure.
 const PAUSE: Duration = Duration::from_millis(250);
 /// Maximum retry delay, and so the longest idle time after the database recovers.
@@ -19,11 +23,11 @@ const LOG_EVERY: Duration = Duration::from_mins(1);
 /// Retries `open` with backoff until it succeeds, since a database or broker often starts later than its
 /// clients. `what` names it in the log. An attempt is never cancelled, because it may be changing the schema.
 ///
-/// Returns `None` if `stop` is requested first, or the first error for which `is_away` returns false.
-pub async fn patiently<T, E, F>(
+/// Returns `None` if `stop` is requested first, or the first error for which `is_unavailable` returns false.
+pub async fn retry_while_unavailable<T, E, F>(
     what: &str,
     mut stop: Shutdown,
-    is_away: impl Fn(&E) -> bool,
+    is_unavailable: impl Fn(&E) -> bool,
     mut open: impl FnMut() -> F,
 ) -> Result<Option<T>, E>
 where
@@ -40,7 +44,7 @@ where
                 }
                 return Ok(Some(opened));
             }
-            Err(error) if is_away(&error) => error,
+            Err(error) if is_unavailable(&error) => error,
             Err(error) => return Err(error),
         };
         if last_logged.is_none_or(|last_logged| last_logged.elapsed() >= LOG_EVERY) {
@@ -59,7 +63,7 @@ where
 }
 
 /// Returns true if the error or one of its sources is transient: the database is unavailable or locked.
-pub fn is_away(error: &(dyn Error + 'static)) -> bool {
+pub fn is_unavailable(error: &(dyn Error + 'static)) -> bool {
     let mut causes = successors(Some(error), |&error| error.source());
     let cause = causes.find_map(|cause| cause.downcast_ref());
     matches!(cause, Some(StoreError::Unavailable(_) | StoreError::Contended(_)))
@@ -84,16 +88,20 @@ mod tests {
     }
 
     fn is_transient(error: &StoreError) -> bool {
-        is_away(error)
+        is_unavailable(error)
     }
 
     #[tokio::test(start_paused = true)]
     async fn an_unavailable_store_is_retried_until_it_opens() {
         let (_trigger, stop) = shutdown();
 
-        let opened =
-            patiently("store", stop, is_transient, failing(30, StoreError::Unavailable("refused".into())))
-                .await;
+        let opened = retry_while_unavailable(
+            "store",
+            stop,
+            is_transient,
+            failing(30, StoreError::Unavailable("refused".into())),
+        )
+        .await;
 
         assert_eq!(opened, Ok(Some(30)));
     }
@@ -103,7 +111,7 @@ mod tests {
         let (_trigger, stop) = shutdown();
         let error = StoreError::Schema("there is no table outbox_event".into());
 
-        let opened = patiently("store", stop, is_transient, failing(30, error.clone())).await;
+        let opened = retry_while_unavailable("store", stop, is_transient, failing(30, error.clone())).await;
 
         assert_eq!(opened, Err(error));
     }
@@ -111,7 +119,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_drain_ends_the_waiting() {
         let (trigger, stop) = shutdown();
-        let waiting = tokio::spawn(patiently(
+        let waiting = tokio::spawn(retry_while_unavailable(
             "store",
             stop,
             is_transient,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use consign_core::ports::StoreError;
 use consign_core::problem::Problem;
-use consign_core::time::Draw;
+use consign_core::time::RandomSource;
 use tokio::time::timeout;
 
 use crate::draw::SystemDraw;

@@ -21,7 +21,7 @@ use crate::consumer::{DuplicateFilter, Interpret};
 use crate::dialect::{Change, Supported};
 use crate::inbox::consumer;
 use crate::metrics::Registry;
-use crate::opening::{is_away, patiently};
+use crate::opening::{is_unavailable, retry_while_unavailable};
 use crate::pause::Pauses;
 use crate::retention::RetentionPeriods;
 use crate::shutdown::shutdown;
@@ -318,10 +318,12 @@ impl<DB: Supported> Consign<DB> {
         let Self { pool, name, tables, broker, declares, subscriptions, consumers, filter, .. } = self;
         let clock = ProcessClock::start();
         let (trigger, shutdown) = shutdown();
-        let is_away = |error: &StartError| matches!(error, StartError::Store(error) if is_away(error));
+        let is_unavailable =
+            |error: &StartError| matches!(error, StartError::Store(error) if is_unavailable(error));
         let open = || tables.open(&pool, &options, !subscriptions.is_empty());
-        let (outbox, inbox) =
-            patiently("store", shutdown.clone(), is_away, open).await?.expect(NO_SHUTDOWN_YET);
+        let (outbox, inbox) = retry_while_unavailable("store", shutdown.clone(), is_unavailable, open)
+            .await?
+            .expect(NO_SHUTDOWN_YET);
         let mut destinations = BTreeMap::new();
         let mut routes = RouteTable::default();
         let mut queues = Vec::new();

@@ -13,7 +13,7 @@
 //! ```
 //!
 //! To *park* is to store a message in the database for a later retry. The engine has no async runtime: the
-//! caller drives its futures and supplies timers and logging through [`Surroundings`].
+//! caller drives its futures and supplies timers and logging through [`WorkerContext`].
 
 use std::future::Future;
 use std::sync::Arc;
@@ -43,6 +43,10 @@ pub use parked::{AnyReceipt, ParkedReceipt, Wait};
 #[doc(hidden)]
 pub use queues::WorkerQueues as Lanes;
 pub use worker::{Report, Worker};
+
+// The earlier name, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::WorkerContext as Surroundings;
 
 /// The action to take after a conflict (same business key, different content) was recorded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -142,7 +146,7 @@ impl std::ops::AddAssign for ConsumerTotals {
 }
 
 /// The clock, timers and notifications that the host process provides to a [`Worker`].
-pub trait Surroundings: Send + Sync {
+pub trait WorkerContext: Send + Sync {
     /// Sleeps for `span`. Returns `false` if shutdown begins first.
     fn pause(&self, span: Duration) -> impl Future<Output = bool> + Send;
 
@@ -164,7 +168,7 @@ pub trait Surroundings: Send + Sync {
     /// Stops the consumer with the given reason.
     fn halt(&self, reason: String);
 
-    /// Stops fetching until [`Surroundings::resume`], during a long database outage. This keeps the source
+    /// Stops fetching until [`WorkerContext::resume`], during a long database outage. This keeps the source
     /// from reopening channels that the broker closed, which would raise each message's delivery count.
     fn rest(&self) {}
 
@@ -174,7 +178,7 @@ pub trait Surroundings: Send + Sync {
     /// Reports progress for logs and metrics. Must not block: it runs between a commit and its ack.
     fn tell(&self, news: &News<'_>);
 
-    /// Like [`Surroundings::tell`], with a message id for deliveries that may have no business key.
+    /// Like [`WorkerContext::tell`], with a message id for deliveries that may have no business key.
     fn tell_about(&self, message_id: Option<&str>, news: &News<'_>) {
         let _ = message_id;
         self.tell(news);

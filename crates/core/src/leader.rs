@@ -9,9 +9,9 @@ use crate::ports::Claimed;
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::Monotonic;
 
-// Earlier name, kept so that existing programs compile.
+// Earlier names, kept so that existing programs compile.
 #[doc(hidden)]
-pub use self::Leader as Owner;
+pub use self::{FetchMode as Taking, Leader as Owner};
 
 /// How long the leader claims rows after it has detected another writer.
 const CLAIM_FALLBACK: Duration = Duration::from_mins(1);
@@ -49,7 +49,7 @@ pub type Taken = (Claimed, Vec<(String, Held)>);
 
 /// How the leader fetches the next rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Taking {
+pub enum FetchMode {
     /// Read them without writing.
     Read,
     /// Claim them, because other relays are claiming too.
@@ -85,8 +85,14 @@ impl Leader {
     }
 
     /// Records that another writer is using the rows. Returns true if this was not already known.
-    pub fn beware(&mut self, now: Monotonic) -> bool {
+    pub fn record_foreign_writer(&mut self, now: Monotonic) -> bool {
         std::mem::replace(&mut self.fallback_until, now.plus(CLAIM_FALLBACK)) <= now
+    }
+
+    /// The earlier name of [`Self::record_foreign_writer`].
+    #[doc(hidden)]
+    pub fn beware(&mut self, now: Monotonic) -> bool {
+        self.record_foreign_writer(now)
     }
 
     /// Drops expired entries. Returns the number of due rows that the next query may have to skip.
@@ -102,12 +108,18 @@ impl Leader {
     }
 
     /// Returns how to fetch the next rows.
-    pub fn taking(&self, now: Monotonic) -> Taking {
+    pub fn fetch_mode(&self, now: Monotonic) -> FetchMode {
         match (self.inherited, now < self.fallback_until) {
-            (1.., _) if is_enabled(Safeguard::FirstClaims) => Taking::Inherit,
-            (_, true) => Taking::Claim,
-            (_, false) => Taking::Read,
+            (1.., _) if is_enabled(Safeguard::FirstClaims) => FetchMode::Inherit,
+            (_, true) => FetchMode::Claim,
+            (_, false) => FetchMode::Read,
         }
+    }
+
+    /// The earlier name of [`Self::fetch_mode`].
+    #[doc(hidden)]
+    pub fn taking(&self, now: Monotonic) -> FetchMode {
+        self.fetch_mode(now)
     }
 
     /// Returns true if a due row may be fetched. Check before reading: its settle may commit at any time.
@@ -243,28 +255,28 @@ mod tests {
     fn takeover_claims_end_with_the_inherited_rows_but_wait_for_locked_ones() {
         let mut counted = leader(true);
         counted.track_rows(rows(&["a", "b"], None), true);
-        assert_eq!(counted.taking(at(0)), Taking::Inherit);
+        assert_eq!(counted.fetch_mode(at(0)), FetchMode::Inherit);
         counted.track_rows(rows(&["c"], None), true);
-        assert_eq!(counted.taking(at(0)), Taking::Read);
+        assert_eq!(counted.fetch_mode(at(0)), FetchMode::Read);
 
         let mut short = leader(true);
         short.pass_by("locked".into(), at(0));
         short.track_rows(rows(&["a"], None), false);
-        assert_eq!((short.sweep(at(0)), short.taking(at(0))), (2, Taking::Inherit));
+        assert_eq!((short.sweep(at(0)), short.fetch_mode(at(0))), (2, FetchMode::Inherit));
         assert!(!short.is_free("locked"));
         assert_eq!(short.sweep(at(1)), 1);
         short.track_rows(rows(&["locked"], None), false);
-        assert_eq!(short.taking(at(1)), Taking::Read);
+        assert_eq!(short.fetch_mode(at(1)), FetchMode::Read);
     }
 
     #[test]
     fn a_row_that_was_read_and_never_settled_is_inherited() {
-        for (checksum, taking) in [(Some(5), Taking::Inherit), (None, Taking::Read)] {
+        for (checksum, taking) in [(Some(5), FetchMode::Inherit), (None, FetchMode::Read)] {
             let mut leader = leader(false);
             leader.track_rows(rows(&["a"], checksum), false);
 
             assert_eq!((leader.sweep(at(29)), leader.sweep(at(30))), (1, 0));
-            assert_eq!(leader.taking(at(30)), taking);
+            assert_eq!(leader.fetch_mode(at(30)), taking);
         }
     }
 
@@ -272,7 +284,10 @@ mod tests {
     fn rows_are_claimed_for_a_minute_after_another_writer_is_seen() {
         let mut leader = leader(false);
 
-        assert_eq!([leader.beware(at(1)), leader.beware(at(5))], [true, false]);
-        assert_eq!([leader.taking(at(64)), leader.taking(at(65))], [Taking::Claim, Taking::Read]);
+        assert_eq!([leader.record_foreign_writer(at(1)), leader.record_foreign_writer(at(5))], [true, false]);
+        assert_eq!(
+            [leader.fetch_mode(at(64)), leader.fetch_mode(at(65))],
+            [FetchMode::Claim, FetchMode::Read]
+        );
     }
 }

@@ -40,7 +40,7 @@ use crate::ports::{Claimed, PublishMode, Readiness, StoreError};
 use crate::route::{DestinationName, Route, RouteTable};
 use crate::settle::{SettleBatch, Settled, Settlement, SweepRequest, Swept};
 use crate::systemic::{SystemicFailure, SystemicFailureNote};
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 pub use chains::BEHIND;
 pub use pause::{PAUSE_PREFIX, pause_reason};
@@ -169,7 +169,7 @@ pub struct Relay<D> {
     totals: Totals,
 }
 
-impl<D: Draw> Relay<D> {
+impl<D: RandomSource> Relay<D> {
     /// Creates an engine that starts with a sweep and a claim.
     pub fn new(settings: RelaySettings, routes: RouteTable, draw: D, now: Monotonic) -> Self {
         let destinations =

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::failure::FailureReason;
 use crate::safeguard::{Safeguard, is_enabled};
-use crate::time::Draw;
+use crate::time::RandomSource;
 
 /// How failed publishes are retried.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -51,13 +51,13 @@ impl Default for RetryPolicy {
 
 impl RetryPolicy {
     /// Returns the delay before attempt `attempt + 1`: exponential with jitter, and at least 100 ms.
-    pub fn delay(&self, attempt: u32, draw: &mut impl Draw) -> Duration {
+    pub fn delay(&self, attempt: u32, draw: &mut impl RandomSource) -> Duration {
         self.refused_delay(attempt, Duration::ZERO, draw)
     }
 
     /// Returns the delay after a failure of the destination. Such failures do not count as attempts, so the
     /// delay grows with the row's `age` instead, up to the cap.
-    pub fn refused_delay(&self, attempt: u32, age: Duration, draw: &mut impl Draw) -> Duration {
+    pub fn refused_delay(&self, attempt: u32, age: Duration, draw: &mut impl RandomSource) -> Duration {
         const FLOOR: Duration = Duration::from_millis(100);
         if !is_enabled(Safeguard::RetryPause) {
             return Duration::ZERO;

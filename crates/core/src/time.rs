@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+// The earlier name, kept so that existing programs compile.
+#[doc(hidden)]
+pub use self::RandomSource as Draw;
+
 /// A point on the process's monotonic clock. It is never stored, sent or compared with a wall-clock time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Monotonic(Duration);
@@ -36,7 +40,7 @@ impl Monotonic {
 }
 
 /// Where the engines' randomness comes from: the operating system in production, a seed in simulation.
-pub trait Draw {
+pub trait RandomSource {
     /// Returns 128 random bits. Lease tokens rely on these values being unique in practice.
     fn bits(&mut self) -> [u8; 16];
 
@@ -51,7 +55,7 @@ pub trait Draw {
 pub(crate) struct Fixed(pub f64);
 
 #[cfg(test)]
-impl Draw for Fixed {
+impl RandomSource for Fixed {
     fn bits(&mut self) -> [u8; 16] {
         [0; 16]
     }

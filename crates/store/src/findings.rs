@@ -99,7 +99,7 @@ async fn outbox_findings(
     mapping: &OutboxMapping,
 ) -> Result<Vec<Finding>, UnitError> {
     let table = mapping.table();
-    let dotted = names::dotted(session, table).await?;
+    let dotted = names::dotted_name_findings(session, table).await?;
     let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
         let missing =
             || Finding::error("outbox-table-missing", table.as_str(), "the table does not exist", MIGRATE);
@@ -112,12 +112,12 @@ async fn outbox_findings(
             "outbox-column-missing",
             table.as_str(),
             format!("the table lacks required columns: {}", lacking.join(", ")),
-            remedy(&lacking, is_view),
+            missing_columns_fix(&lacking, is_view),
         )]);
     }
     let indexed = catalog::has_pending_index(session, mapping).await?;
     let own = session.outbox(mapping, &shape, indexed).await?;
-    let portable = match portable(session, mapping, &shape, is_view, indexed).await {
+    let portable = match portable_findings(session, mapping, &shape, is_view, indexed).await {
         Err(error) if is_explained(&error, &own) => Vec::new(),
         result => result?,
     };
@@ -133,7 +133,7 @@ pub(crate) fn has_error(findings: &[Finding]) -> bool {
     findings.iter().any(|finding| finding.severity == Severity::Error)
 }
 
-async fn portable(
+async fn portable_findings(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
@@ -145,7 +145,7 @@ async fn portable(
         Ok((_, finding)) => finding,
         Err(finding) => Some(finding),
     });
-    findings.extend(ids::misread(session, mapping, shape).await?);
+    findings.extend(ids::byte_order_finding(session, mapping, shape).await?);
     // Only ordered mode needs `sequence`, and a migration does not add it to an existing table.
     let optional: Vec<&str> =
         shape.missing(&OUTBOX_OPTIONAL).into_iter().filter(|column| *column != "sequence").collect();
@@ -171,7 +171,7 @@ async fn portable(
         });
     }
     findings.extend(mutable_columns::columns(session, mapping, shape).await?);
-    findings.extend(headers::unreadable(session, mapping, shape).await?);
+    findings.extend(headers::unreadable_header_findings(session, mapping, shape).await?);
     findings.extend(systemic_failures::findings(session, mapping, shape).await?);
     findings.extend(rows(session, mapping, shape).await?);
     Ok(findings)
@@ -204,7 +204,7 @@ async fn rows(
 }
 
 /// Runs a query that samples the outbox. Returns no rows on a timeout, which `outbox-rows` reports.
-async fn sampled(session: &mut Session<'_>, select: Query) -> Result<Vec<Row>, UnitError> {
+async fn run_sample(session: &mut Session<'_>, select: Query) -> Result<Vec<Row>, UnitError> {
     match select.once().fetch_all(session).await.map_err(UnitError::from) {
         Err(error) if matches!(error.meaning(), StoreError::Contended(_)) => Ok(Vec::new()),
         rows => rows,
@@ -212,7 +212,7 @@ async fn sampled(session: &mut Session<'_>, select: Query) -> Result<Vec<Row>, U
 }
 
 /// Returns the fix for missing required columns. A migration cannot add the application's data columns.
-pub(crate) fn remedy(lacking: &[&str], is_view: bool) -> String {
+pub(crate) fn missing_columns_fix(lacking: &[&str], is_view: bool) -> String {
     let content: Vec<&str> =
         lacking.iter().copied().filter(|column| OUTBOX_CONTENT.contains(column)).collect();
     if !content.is_empty() {
@@ -229,14 +229,14 @@ async fn inbox_findings(
     mapping: &MarkerMapping,
 ) -> Result<Vec<Finding>, UnitError> {
     let table = mapping.table();
-    let mut findings = Vec::from_iter(names::dotted(session, table).await?);
+    let mut findings = Vec::from_iter(names::dotted_name_findings(session, table).await?);
     if let Some(shape) = catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await? {
         let optional = shape.missing(&MARKER_OPTIONAL);
         if !optional.is_empty() {
             findings.push(Finding::warning(
                 "marker-column-optional",
                 table.as_str(),
-                format!("the table lacks {}: {}", optional.join(", "), without(&optional)),
+                format!("the table lacks {}: {}", optional.join(", "), describe_missing_columns(&optional)),
                 MIGRATE,
             ));
         }
@@ -261,7 +261,7 @@ async fn inbox_findings(
     }
     let parked = Identifier::table("consign_parked_delivery").expect("the constant is a valid table name");
     if catalog::exists(session, &parked).await? {
-        match held::held(session).await {
+        match held::read_held_deliveries(session).await {
             Err(error) if is_explained(&error, &findings) => {}
             held => findings.extend(held?.iter().map(held::finding)),
         }
@@ -270,7 +270,7 @@ async fn inbox_findings(
 }
 
 /// Describes the consequences of missing optional columns in the marker table.
-fn without(columns: &[&str]) -> String {
+fn describe_missing_columns(columns: &[&str]) -> String {
     let effect = |column: &&str| match *column {
         "fingerprint" => "consumers cannot compare by fingerprint",
         "applied_at" => "markers have no timestamp, so none can be purged",

@@ -153,7 +153,7 @@ impl<D: Backend> InboxStore for Inbox<D> {
 
     async fn markers(&self, operations: &[&Operation]) -> Result<Vec<Option<StoredMarker>>, StoreError> {
         let prepared = self.prepared().await?;
-        let reading = self.shared.prepared.reset_if_stale(prepared.reading(operations))?;
+        let reading = self.shared.prepared.reset_if_stale(prepared.prepare_read(operations))?;
         let read = self.store().read(move |session| async move { reading.run(session).await }.boxed());
         self.shared.prepared.reset_if_stale(read.await)
     }
@@ -175,7 +175,7 @@ impl<D: Backend> InboxStore for Inbox<D> {
     async fn record_dead(&self, dead: &DeadDelivery<'_>) -> Result<(), StoreError> {
         let draft = DeadDraft::new(dead)?;
         let unit = self.store().transact(Purpose::General, move |session| {
-            async move { record::dead(session, &draft).await }.boxed()
+            async move { record::record_dead_letter(session, &draft).await }.boxed()
         });
         unit.await
     }

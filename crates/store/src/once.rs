@@ -16,9 +16,9 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::driver::SqlxBackend;
 use crate::driver::database::{Backend, Database, Live, Purpose};
-use crate::driver::failure::{migrated, store_error};
+use crate::driver::failure::{store_error, with_migration_advice};
 use crate::driver::session::{Bind, Insertion, Query, Row, Session, query};
-use crate::driver::unit::{UnitError, shielded};
+use crate::driver::unit::{UnitError, run_uncancelled};
 use crate::outbox::settling::{count, micros};
 use crate::sql::{
     REQUEST_ANSWER, REQUEST_COUNT, REQUEST_EXPIRE, REQUEST_FORGET, REQUEST_INSERT, REQUEST_SELECT,
@@ -121,7 +121,7 @@ impl<D: Backend> Once<D> {
     pub async fn begin(&self, call: Call) -> Result<Begun<D>, StoreError> {
         let until = Instant::now() + self.requests.settings.wait;
         loop {
-            let begun = shielded(self.clone().try_begin(call.clone())).await;
+            let begun = run_uncancelled(self.clone().try_begin(call.clone())).await;
             match begun
                 .unwrap_or_else(|| Err(StoreError::Unavailable("the async runtime shut down".into())))?
             {
@@ -135,7 +135,7 @@ impl<D: Backend> Once<D> {
         let database = &self.requests.database;
         let (mut live, _) = database.clone().begin().await?;
         let marked = timeout(database.unit_timeout(), self.requests.mark(&mut live.session(), &call)).await;
-        match marked.map_err(|_| silent())?.map_err(|error| database.classify(&error)) {
+        match marked.map_err(|_| timeout_error())?.map_err(|error| database.classify(&error)) {
             Ok(None) => {
                 failpoint::pass("once.after_marker");
                 Ok(Begun::Run(Run { once: self, call, live }))
@@ -169,7 +169,7 @@ impl<D: Backend> Once<D> {
             );
         let unit = database.transact(Purpose::General, |session| {
             async {
-                let answers = answers.execute(session).await.map_err(migrated)?;
+                let answers = answers.execute(session).await.map_err(with_migration_advice)?;
                 Ok(Forgotten { answers, markers: markers.execute(session).await? })
             }
             .boxed()
@@ -185,12 +185,14 @@ impl Requests {
         session: &mut Session<'_>,
         call: &Call,
     ) -> Result<Option<Result<Answer, Refusal>>, UnitError> {
-        let insert = keyed(&self.insert, call).set("fingerprint", &call.fingerprint().0[..]);
-        if let Insertion::Taken { .. } = insert.insert_new(session).await.map_err(migrated)? {
+        let insert = bind_key(&self.insert, call).set("fingerprint", &call.fingerprint().0[..]);
+        if let Insertion::Taken { .. } = insert.insert_new(session).await.map_err(with_migration_advice)? {
             // Without a visible marker, the request is running, or its marker was purged just now and the next
             // try succeeds.
-            let marker = keyed(&self.select, call).fetch_optional(session).await?;
-            return Ok(Some(marker.map_or(Ok(Err(Refusal::Running)), |marker| earlier(&marker, call))?));
+            let marker = bind_key(&self.select, call).fetch_optional(session).await?;
+            return Ok(Some(
+                marker.map_or(Ok(Err(Refusal::Running)), |marker| earlier_answer(&marker, call))?,
+            ));
         }
         if !self.settings.dated_tokens {
             return Ok(None);
@@ -201,12 +203,12 @@ impl Requests {
 }
 
 /// Binds the request's key. A short caller name is bound as text, because in SQLite a blob never equals text.
-fn keyed(text: &Text, call: &Call) -> Query {
+fn bind_key(text: &Text, call: &Call) -> Query {
     let caller: Bind<'_> = call.hashed_caller().map_or_else(|| call.caller().into(), Into::into);
     query(text).set("caller", caller).set("token", call.token())
 }
 
-fn earlier(marker: &Row, call: &Call) -> Result<Result<Answer, Refusal>, sqlx::Error> {
+fn earlier_answer(marker: &Row, call: &Call) -> Result<Result<Answer, Refusal>, sqlx::Error> {
     let bytes = |column| marker.get::<Option<Vec<u8>>>(column).map(Option::unwrap_or_default);
     if bytes("fingerprint")? != call.fingerprint().0 {
         return Ok(Err(Refusal::OtherRequest));
@@ -225,7 +227,7 @@ pub fn meaning(error: &(dyn std::error::Error + 'static)) -> Option<StoreError> 
     })
 }
 
-fn silent() -> StoreError {
+fn timeout_error() -> StoreError {
     StoreError::Unavailable("the database did not respond in time".into())
 }
 
@@ -254,7 +256,7 @@ impl<D: Backend> Run<D> {
             )));
         }
         let limit = self.once.requests.database.unit_timeout();
-        let committed = shielded(timeout(limit, self.commit(answer))).await.and_then(Result::ok);
+        let committed = run_uncancelled(timeout(limit, self.commit(answer))).await.and_then(Result::ok);
         committed
             .unwrap_or_else(|| Err(StoreError::CommitUnknown("the database did not respond in time".into())))
     }
@@ -262,7 +264,7 @@ impl<D: Backend> Run<D> {
     async fn commit(self, answer: Answer) -> Result<Answer, StoreError> {
         let Self { once, call, mut live } = self;
         let database = &once.requests.database;
-        let update = keyed(&once.requests.answer, &call).set("status", answer.status);
+        let update = bind_key(&once.requests.answer, &call).set("status", answer.status);
         let update = update.set("headers", &*answer.headers).set("body", &*answer.body);
         // This also fails if the handler ignored an error that aborted the transaction.
         let changed = update.execute(&mut live.session()).await;

@@ -179,7 +179,7 @@ impl<D: Backend> Outbox<D> {
         self.shared.prepared.clear();
     }
 
-    pub(crate) fn erased(&self) -> Outbox {
+    pub(crate) fn without_backend_type(&self) -> Outbox {
         Outbox { backend: self.store().clone(), shared: Arc::clone(&self.shared) }
     }
 
@@ -235,7 +235,7 @@ impl<D: Backend> Outbox<D> {
         if self.dialect().locks_all || empty >= EMPTY_CLAIMS_UNTIL_IDLE && bookmark.may_scan(began) {
             if !self.poll(poll).await? {
                 if began.elapsed() > SLOW_POLL {
-                    bookmark.scanned(began, Instant::now());
+                    bookmark.record_scan(began, Instant::now());
                 }
                 empty_claims.store(IDLE, Ordering::Relaxed);
                 return Ok(Claimed::default());

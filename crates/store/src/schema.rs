@@ -9,8 +9,8 @@ use futures_util::future::BoxFuture;
 use crate::driver::database::{Backend, Database};
 use crate::driver::dialect::Dialect;
 use crate::driver::session::Session;
-use crate::driver::unit::{UnitError, shielded};
-use crate::findings::remedy;
+use crate::driver::unit::{UnitError, run_uncancelled};
+use crate::findings::missing_columns_fix;
 use crate::outbox::attempts::INLINE_COLUMNS;
 use crate::outbox::order::{index_holds_type, index_word};
 use crate::outbox::ordered::aggregate_index;
@@ -24,7 +24,7 @@ use crate::sql::{
     CREATE_OUTBOX_EVENT, EXTEND_CONSIGN_ATTEMPT, EXTEND_CONSIGN_CONFLICT, EXTEND_CONSIGN_DEAD_DELIVERY,
     EXTEND_CONSUMED_OPERATION, EXTEND_OUTBOX_EVENT, File,
 };
-use crate::statement::text::taken;
+use crate::statement::text::enabled_flags;
 use crate::table::introspection::DELAY_COLUMN;
 use crate::table::introspection::catalog::{self, own_columns};
 use crate::table::mapping::{
@@ -195,8 +195,8 @@ impl<D: Backend> Schema<D> {
     /// Like [`Schema::apply`], but `rebuilds` decides whether a step may rebuild a table or block writes.
     pub async fn apply_with(&self, rebuilds: Rebuilds) -> Result<Vec<String>, StoreError> {
         let (database, tables): (Database, _) = (self.database.clone().into(), self.tables.clone());
-        shielded(async move {
-            let mut connection = database.dedicated().await?;
+        run_uncancelled(async move {
+            let mut connection = database.open_dedicated().await?;
             let result = tables.migrate(&database, &mut connection.session(), rebuilds).await;
             // Closing also releases the lock, and rolls back what a failed migration left open.
             connection.close().await;
@@ -224,7 +224,7 @@ impl Tables {
             session.lock_schema().await?;
             let statements = if session.features().await?.separate_lock {
                 let steps = self.plan(database).await?.steps;
-                let mut connection = database.dedicated().await?;
+                let mut connection = database.open_dedicated().await?;
                 let result = steps::run(&mut connection.session(), steps, rebuilds).await;
                 connection.close().await;
                 result?
@@ -239,26 +239,26 @@ impl Tables {
 
     fn migration<'a>(&'a self, session: &'a mut Session<'_>) -> BoxFuture<'a, Result<Migration, UnitError>> {
         Box::pin(async move {
-            let statements = self.missing(session).await?;
+            let statements = self.missing_statements(session).await?;
             let (mut migration, server) = (Migration::default(), session.features().await?);
             if let Some(mapping) = &self.outbox {
                 let mapped = *mapping != OutboxMapping::default();
                 migration
                     .notes
-                    .extend(notes::about(session, server, mapping.table(), mapped, &statements).await?);
+                    .extend(notes::table_notes(session, server, mapping.table(), mapped, &statements).await?);
             }
             if let Some(mapping) = &self.markers {
                 let mapped = *mapping != MarkerMapping::default();
                 migration
                     .notes
-                    .extend(notes::about(session, server, mapping.table(), mapped, &statements).await?);
+                    .extend(notes::table_notes(session, server, mapping.table(), mapped, &statements).await?);
             }
             migration.steps = session.steps(statements).await?;
             Ok(migration)
         })
     }
 
-    async fn missing(&self, session: &mut Session<'_>) -> Result<Vec<String>, UnitError> {
+    async fn missing_statements(&self, session: &mut Session<'_>) -> Result<Vec<String>, UnitError> {
         let mut statements = Vec::new();
         if let Some(mapping) = &self.outbox {
             statements.extend(self.missing_outbox(session, mapping).await?);
@@ -332,7 +332,7 @@ impl Tables {
                 ("long_words", mapping.statuses().longest() > STATUS_LENGTH),
                 ("all_visible", !server.invisible_columns),
             ];
-            return Ok(vec![render(dialect, CREATE_OUTBOX_EVENT, &names, &taken(words).collect())]);
+            return Ok(vec![render(dialect, CREATE_OUTBOX_EVENT, &names, &enabled_flags(words).collect())]);
         };
         let (table, lacking) = (mapping.table(), shape.missing(&OUTBOX_REQUIRED));
         let is_view = catalog::is_view(session, table).await?;
@@ -340,7 +340,7 @@ impl Tables {
             return Ok(Vec::new());
         }
         if is_view || lacking.iter().any(|column| OUTBOX_CONTENT.contains(column)) {
-            let (columns, remedy) = (lacking.join(", "), remedy(&lacking, is_view));
+            let (columns, remedy) = (lacking.join(", "), missing_columns_fix(&lacking, is_view));
             return Err(StoreError::Schema(format!("{table} exists and lacks {columns}: {remedy}")).into());
         }
         let mut present = shape.present();
@@ -356,7 +356,7 @@ impl Tables {
         present.extend(index.map(str::to_owned));
         let visible =
             server.skips_invisible_clocks && !shape.missing(&["available_at", "created_at"]).is_empty();
-        present.extend(taken([("untyped", !index_holds_type(&shape)), ("visible", visible)]));
+        present.extend(enabled_flags([("untyped", !index_holds_type(&shape)), ("visible", visible)]));
         // `sequence` is never added to an existing table; see `extend_outbox_event.sql`.
         present.insert("sequence".into());
         // A new visible column breaks statements without a column list. So if the server lacks invisible

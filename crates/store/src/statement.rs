@@ -83,9 +83,9 @@ impl Draft {
         let part = |part: &Part| match part {
             Part::Sql(sql) => sql.clone(),
             Part::Value(name) => format!(":{name}"),
-            Part::List(name) if name.is_empty() => format!("IN ({})", joined("?", ", ", placeholders)),
+            Part::List(name) if name.is_empty() => format!("IN ({})", repeat_joined("?", ", ", placeholders)),
             Part::List(name) => format!("IN (:{name})"),
-            Part::Row { section, joiner } => joined(&section.sized(rows, placeholders), joiner, rows),
+            Part::Row { section, joiner } => repeat_joined(&section.sized(rows, placeholders), joiner, rows),
         };
         self.0.iter().map(part).collect()
     }
@@ -105,7 +105,7 @@ fn split_name(text: &str) -> (&str, &str) {
     text.split_at(text.find(|next| !matches!(next, 'a'..='z' | '0'..='9' | '_')).unwrap_or(text.len()))
 }
 
-fn joined(item: &str, joiner: &str, times: usize) -> String {
+fn repeat_joined(item: &str, joiner: &str, times: usize) -> String {
     let mut all = [item, joiner].concat().repeat(times);
     all.truncate(all.len().saturating_sub(joiner.len()));
     all
@@ -204,7 +204,7 @@ impl<'a> Rendering<'a> {
     fn line(&self, line: &str, item: Option<(&str, &Identifier)>, out: &mut Draft) {
         let trimmed = line.trim_start();
         if let Some((condition, rest)) = directive(trimmed, "-- ?") {
-            if self.holds(condition) {
+            if self.condition_holds(condition) {
                 self.tokens(rest, item, out);
             }
         } else if let Some((list, rest)) = directive(trimmed, "-- *") {
@@ -214,7 +214,7 @@ impl<'a> Rendering<'a> {
         } else if trimmed.starts_with("--") || trimmed.is_empty() {
             // An ordinary comment or an empty line.
         } else if let Some((line, condition)) = line.rsplit_once("-- ? ") {
-            if self.holds(condition.trim()) {
+            if self.condition_holds(condition.trim()) {
                 self.tokens(line, item, out);
             }
         } else {
@@ -223,7 +223,7 @@ impl<'a> Rendering<'a> {
     }
 
     /// Returns whether every term of the condition holds.
-    fn holds(&self, condition: &str) -> bool {
+    fn condition_holds(&self, condition: &str) -> bool {
         let has = |column: &str| self.present.is_some_and(|present| present.contains(column));
         condition
             .split_whitespace()

@@ -8,7 +8,7 @@ use consign::draw::SystemDraw;
 use consign_config::{Config, parts};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::OutboxStore;
-use consign_core::time::Draw;
+use consign_core::time::RandomSource;
 use consign_store::mapping::{Identifier, OutboxMapping};
 use consign_store::{Outbox, PayloadColumn, Schema, mysql, postgres};
 use sqlx::mysql::MySqlRow;

@@ -13,7 +13,7 @@ use consign_broker::embedded;
 use consign_broker::rabbitmq::{Binding, Exchange, ExchangeKind, Queue, QueueKind, Topology};
 use consign_config::ConnectionUrl;
 use consign_config::scratch::Scratch;
-use consign_core::time::Draw;
+use consign_core::time::RandomSource;
 use consign_core::value::ValueType;
 use consign_store::mapping::{ComparisonColumn, Identifier, MarkerMapping, OutboxMapping};
 use consign_store::{PayloadColumn, Schema};

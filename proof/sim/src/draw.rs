@@ -1,6 +1,6 @@
 //! Seeded randomness for engines and schedules.
 
-use consign_core::time::Draw;
+use consign_core::time::RandomSource;
 
 /// A splitmix64 random number generator, which is small and good enough to choose schedules.
 #[derive(Clone, Debug)]
@@ -43,7 +43,7 @@ impl Seeded {
     }
 }
 
-impl Draw for Seeded {
+impl RandomSource for Seeded {
     fn bits(&mut self) -> [u8; 16] {
         let mut bits = [0; 16];
         bits[..8].copy_from_slice(&self.number().to_le_bytes());

@@ -67,13 +67,13 @@ impl Destination for EmbeddedDestination {
         let changed = readiness.wait_for(|now| now != known).await.map(|now| now.clone());
         match changed {
             Ok(now) => now,
-            Err(_) => closed(known).await,
+            Err(_) => wait_until_closed(known).await,
         }
     }
 }
 
 /// Reports once that the writer has stopped. Later calls never return.
-async fn closed(known: &Readiness) -> Readiness {
+async fn wait_until_closed(known: &Readiness) -> Readiness {
     let closed = Readiness::Unavailable("the embedded queue is closed".to_owned());
     if *known == closed {
         std::future::pending::<()>().await;

@@ -28,7 +28,9 @@ pub(super) async fn connect(path: &Path) -> Result<SqliteConnection, sqlx::Error
     let deadline = Instant::now() + BUSY_TIMEOUT;
     loop {
         match connect_once(&options).await {
-            Err(error) if busy(&error) && Instant::now() < deadline => sleep(Duration::from_millis(20)).await,
+            Err(error) if is_busy(&error) && Instant::now() < deadline => {
+                sleep(Duration::from_millis(20)).await
+            }
             opened => return opened,
         }
     }
@@ -71,7 +73,7 @@ pub(super) fn primary_code(error: &sqlx::Error) -> Option<i32> {
     Some(code & 0xff)
 }
 
-fn busy(error: &sqlx::Error) -> bool {
+fn is_busy(error: &sqlx::Error) -> bool {
     const BUSY: i32 = 5;
     const LOCKED: i32 = 6;
     matches!(primary_code(error), Some(BUSY | LOCKED))

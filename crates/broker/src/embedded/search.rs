@@ -5,7 +5,7 @@ use std::path::Path;
 use sqlx::sqlite::SqliteConnectOptions;
 use sqlx::{ConnectOptions, Connection, Row};
 
-use super::writer::unavailable;
+use super::writer::unavailable_error;
 use super::{QueueError, statement};
 
 /// Maximum number of messages that a search examines, newest first.
@@ -41,5 +41,5 @@ pub async fn look_for(path: &Path, queue: &str, message_id: &str) -> Result<Look
         connection.close().await?;
         Ok(search)
     };
-    search.await.map_err(|error| unavailable(path, &error))
+    search.await.map_err(|error| unavailable_error(path, &error))
 }

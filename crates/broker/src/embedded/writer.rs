@@ -108,7 +108,7 @@ impl Writer {
         readiness: watch::Sender<Readiness>,
         arrivals: watch::Sender<u64>,
     ) -> Result<Self, QueueError> {
-        let connection = connect(path).await.map_err(|error| unavailable(path, &error))?;
+        let connection = connect(path).await.map_err(|error| unavailable_error(path, &error))?;
         Ok(Self { path: path.to_owned(), commands, readiness, arrivals, connection: Some(connection) })
     }
 
@@ -155,12 +155,12 @@ impl Writer {
                         Ok(connection) => count(connection).await,
                         Err(error) => Err(error),
                     };
-                    let _ = answer.send(counted.map_err(|error| unavailable(&self.path, &error)));
+                    let _ = answer.send(counted.map_err(|error| unavailable_error(&self.path, &error)));
                 }
-                Command::Claim(claim) => match self.claimable(&claim.queue).await {
+                Command::Claim(claim) => match self.has_claimable(&claim.queue).await {
                     Ok(true) => writes.push(Command::Claim(claim)),
                     Ok(false) => drop(claim.answer.send(Ok(Vec::new()))),
-                    Err(error) => drop(claim.answer.send(Err(unavailable(&self.path, &error)))),
+                    Err(error) => drop(claim.answer.send(Err(unavailable_error(&self.path, &error)))),
                 },
                 other => writes.push(other),
             }
@@ -168,7 +168,7 @@ impl Writer {
         writes
     }
 
-    async fn claimable(&mut self, queue: &str) -> Result<bool, sqlx::Error> {
+    async fn has_claimable(&mut self, queue: &str) -> Result<bool, sqlx::Error> {
         let connection = self.connection().await?;
         sqlx::query_scalar(statement::CLAIMABLE).bind(queue).fetch_one(connection).await
     }
@@ -397,7 +397,7 @@ fn message_at_fault(error: &sqlx::Error) -> bool {
     matches!(primary_code(error), Some(TOO_BIG | CONSTRAINT))
 }
 
-pub(super) fn unavailable(path: &Path, error: &sqlx::Error) -> QueueError {
+pub(super) fn unavailable_error(path: &Path, error: &sqlx::Error) -> QueueError {
     QueueError::Unavailable { path: path.to_owned(), reason: error.to_string() }
 }
 

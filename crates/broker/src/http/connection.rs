@@ -112,28 +112,28 @@ impl Host {
             let (mut addresses, proxy) = self.route(self.resolve().await?)?;
             if let Some(proxy) = proxy {
                 route = format!("{} through {proxy}", self.url);
-                addresses = lookup_host(&proxy.address).await.map_err(unsent)?.collect();
+                addresses = lookup_host(&proxy.address).await.map_err(unsent_failure)?.collect();
                 // Without TLS, the proxy receives the request in the clear, so it must be allowed too.
                 if !self.url.encrypted {
-                    addresses = self.usable(addresses).map_err(|why| {
+                    addresses = self.allowed_addresses(addresses).map_err(|why| {
                         Failure::Forbidden(format!("cannot use {proxy}: {why}, or list the host in NO_PROXY"))
                     })?;
                 }
             }
-            let mut stream = consign_socket::connect(addresses.into_iter()).await.map_err(unsent)?;
+            let mut stream = consign_socket::connect(addresses.into_iter()).await.map_err(unsent_failure)?;
             let (stream, forward): (Box<dyn Stream>, _) = match &self.tls {
                 Some(tls) => {
                     if let Some(proxy) = proxy {
-                        proxy.tunnel(&mut stream, &self.url).await.map_err(unsent)?;
+                        proxy.tunnel(&mut stream, &self.url).await.map_err(unsent_failure)?;
                     }
-                    (Box::new(tls.secure(self.url.address().0, stream).await.map_err(unsent)?), None)
+                    (Box::new(tls.secure(self.url.address().0, stream).await.map_err(unsent_failure)?), None)
                 }
                 None => (Box::new(stream), proxy.map(|proxy| (proxy.clone(), self.url.clone()))),
             };
-            Connection::over(stream, route.clone(), forward).await.map_err(unsent)
+            Connection::start_on_stream(stream, route.clone(), forward).await.map_err(unsent_failure)
         };
         let connected = timeout_at(until, connecting).await;
-        connected.unwrap_or_else(|_| Err(unsent("timed out while connecting"))).map_err(|failure| {
+        connected.unwrap_or_else(|_| Err(unsent_failure("timed out while connecting"))).map_err(|failure| {
             match failure {
                 Failure::Unsent(why) => Failure::Unsent(format!("{route}: {why}")),
                 other => other,
@@ -151,11 +151,11 @@ impl Host {
         }
         match lookup_host(self.url.address()).await {
             Ok(addresses) => Ok(addresses.collect()),
-            Err(error) if is_for_proxy => Err(unsent(format!(
+            Err(error) if is_for_proxy => Err(unsent_failure(format!(
                 "{error}; the addresses are needed to check allow_networks: if only the proxy can resolve the \
                  name, set proxy = \"trusted\""
             ))),
-            Err(error) => Err(unsent(error)),
+            Err(error) => Err(unsent_failure(error)),
         }
     }
 
@@ -165,15 +165,15 @@ impl Host {
         let is_local = |address: IpAddr| address.is_loopback() || address.is_unspecified();
         let is_remote = addresses.is_empty() || !addresses.iter().all(|it| is_local(it.ip().to_canonical()));
         let Some(proxy) = self.proxy.as_ref().filter(|_| is_remote) else {
-            return Ok((self.usable(addresses).map_err(Failure::Forbidden)?, None));
+            return Ok((self.allowed_addresses(addresses).map_err(Failure::Forbidden)?, None));
         };
         // The proxy may choose any of the addresses.
         addresses.iter().try_for_each(|address| self.check(address)).map_err(Failure::Forbidden)?;
-        Ok((addresses, Some(proxy.as_ref().map_err(unsent)?)))
+        Ok((addresses, Some(proxy.as_ref().map_err(unsent_failure)?)))
     }
 
     /// Removes the forbidden addresses. Fails if that leaves none.
-    fn usable(&self, mut addresses: Vec<SocketAddr>) -> Result<Vec<SocketAddr>, String> {
+    fn allowed_addresses(&self, mut addresses: Vec<SocketAddr>) -> Result<Vec<SocketAddr>, String> {
         let mut forbidden = None;
         addresses.retain(|address| self.check(address).map_err(|why| forbidden = Some(why)).is_ok());
         forbidden.filter(|_| addresses.is_empty()).map_or(Ok(addresses), Err)
@@ -184,7 +184,7 @@ impl Host {
     }
 }
 
-fn unsent(why: impl Display) -> Failure {
+fn unsent_failure(why: impl Display) -> Failure {
     Failure::Unsent(why.to_string())
 }
 
@@ -208,7 +208,7 @@ struct Gate {
 }
 
 impl Connection {
-    async fn over(
+    async fn start_on_stream(
         stream: Box<dyn Stream>,
         route: String,
         forward: Option<(Proxy, Url)>,
@@ -240,7 +240,7 @@ impl Connection {
         grace: Duration,
     ) -> Result<Response, Failure> {
         if let Some((proxy, url)) = &self.forward {
-            *request.uri_mut() = url.absolute(request.uri());
+            *request.uri_mut() = url.absolute_target(request.uri());
             request
                 .headers_mut()
                 .extend(proxy.authorization.clone().map(|value| (PROXY_AUTHORIZATION, value)));
@@ -274,7 +274,7 @@ impl Connection {
         response.complete = timeout_at(until, reading).await.unwrap_or(false);
         response.decompress();
         match &self.forward {
-            Some((proxy, _)) if response.status == 407 => Err(unsent(proxy.refusal(407))),
+            Some((proxy, _)) if response.status == 407 => Err(unsent_failure(proxy.refusal(407))),
             Some((proxy, _)) if proxy.is_quoted_in(&response.body) => {
                 Ok(Response { body: Vec::new(), complete: false, ..response })
             }

@@ -84,7 +84,7 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
 }
 
 /// Adds the URL, credentials, idempotency key and signatures.
-pub(super) fn seal(
+pub(super) fn authorize_and_sign(
     mut request: Request,
     options: &Options,
     credentials: &Credentials,

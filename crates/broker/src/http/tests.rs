@@ -29,7 +29,7 @@ pub(super) fn event(aggregate: &str, payload: &str) -> Event {
 }
 
 pub(super) fn sealed(options: &Options, event: &Event) -> Result<Request, String> {
-    request::seal(
+    request::authorize_and_sign(
         request::post(options, &DestinationName::new("pay"), event)?,
         options,
         &options.credentials,

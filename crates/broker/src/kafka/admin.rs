@@ -161,7 +161,7 @@ impl Admin {
             lock(&admin.idle.0).insert(group, session.consumer);
             Ok(answer)
         });
-        task.await.unwrap_or_else(|error| Err(unreachable(&self.connect, error.to_string())))
+        task.await.unwrap_or_else(|error| Err(unreachable_finding(&self.connect, error.to_string())))
     }
 }
 
@@ -190,7 +190,7 @@ pub(super) fn client(
     // Creating a client does not connect. It fails if OpenSSL cannot load a file.
     created.map_err(|error| Finding {
         fix: TLS_FILES_FIX.into(),
-        ..unreachable(connect, KafkaError::failed("create the client", &error).to_string())
+        ..unreachable_finding(connect, KafkaError::failed("create the client", &error).to_string())
     })
 }
 
@@ -220,11 +220,11 @@ impl Session {
             let find = |wanted: &dyn Fn(Code) -> bool| failures.iter().rfind(|(code, _)| wanted(*code));
             let mut codes = failures.iter().map(|(code, _)| *code).chain(error.rdkafka_error_code());
             if let Some(code) = codes.find(|code| is_denial(*code)) {
-                return Err(denied(&cluster(&self.connect), code));
+                return Err(denial_finding(&cluster(&self.connect), code));
             }
             if let Some((_, reason)) = failures.iter().rfind(|(_, reason)| is_certificate_alert(reason)) {
                 let fix = CLIENT_CERTIFICATE_FIX.into();
-                return Err(Finding { fix, ..unreachable(&self.connect, reason.clone()) });
+                return Err(Finding { fix, ..unreachable_finding(&self.connect, reason.clone()) });
             }
             if let Some((code, reason)) = find(&|code| matches!(code, Code::Authentication | Code::SSL)) {
                 let fix = if *code == Code::SSL {
@@ -235,14 +235,20 @@ impl Session {
                 } else {
                     "correct the user and the password in url or password_file, or sasl_mechanism"
                 };
-                return Err(Finding { fix: fix.into(), ..unreachable(&self.connect, reason.clone()) });
+                return Err(Finding {
+                    fix: fix.into(),
+                    ..unreachable_finding(&self.connect, reason.clone())
+                });
             }
             let refusals = failures.iter().filter(|(code, _)| *code == Code::AllBrokersDown).count();
             if refusals >= REFUSALS_MAX || self.remaining().is_zero() {
                 let cause = find(&|code| code != Code::AllBrokersDown).map(|(_, reason)| reason.clone());
                 let sign =
                     if refusals > 0 { "the server closed the connection" } else { "no answer in time" };
-                return Err(unreachable(&self.connect, cause.unwrap_or_else(|| format!("{sign} ({error})"))));
+                return Err(unreachable_finding(
+                    &self.connect,
+                    cause.unwrap_or_else(|| format!("{sign} ({error})")),
+                ));
             }
             timeout = (timeout * 2).min(TIMEOUT);
         }
@@ -269,7 +275,10 @@ impl Session {
         let client = quiet_config(&self.connect).create();
         let answer = client.and_then(|client| Handle::current().block_on(request(&client, &options)));
         answer.map_err(|error| {
-            unreachable(&self.connect, KafkaError::failed("administer the cluster", &error).to_string())
+            unreachable_finding(
+                &self.connect,
+                KafkaError::failed("administer the cluster", &error).to_string(),
+            )
         })
     }
 }
@@ -286,7 +295,7 @@ pub(super) fn all_done(
     };
     let subject = format!("{kind} {name:?}");
     let fix = match code {
-        code if is_denial(code) => return Err(denied(&subject, code)),
+        code if is_denial(code) => return Err(denial_finding(&subject, code)),
         Code::InvalidReplicationFactor => "lower replicas to the number of brokers, or start more brokers",
         Code::NonEmptyGroup => "stop the group's consumers first",
         _ => "see the broker's log for the details",
@@ -314,7 +323,7 @@ pub(super) const fn is_denial(code: Code) -> bool {
     )
 }
 
-pub(super) fn denied(subject: &str, code: Code) -> Finding {
+pub(super) fn denial_finding(subject: &str, code: Code) -> Finding {
     let fix = "with kafka-acls.sh, allow this user Write on the topics that it publishes to, Read on the topics and \
                groups that it consumes, and Create on the topics that `consign topology apply` creates";
     Finding::error("broker-rights", subject, format!("the user lacks a permission: {code}"), fix)
@@ -324,6 +333,6 @@ pub(super) fn cluster(connect: &ConnectOptions) -> String {
     format!("Kafka at {}", connect.servers.join(","))
 }
 
-fn unreachable(connect: &ConnectOptions, text: String) -> Finding {
+fn unreachable_finding(connect: &ConnectOptions, text: String) -> Finding {
     Finding::error("broker-unreachable", cluster(connect), text, UNREACHABLE_FIX)
 }

@@ -209,7 +209,7 @@ impl KafkaDestination {
             match self.shared.enqueue(mode, publish, partition) {
                 Ok(report) => break report,
                 Err(RDKafkaErrorCode::QueueFull) => sleep(QUEUE_WAIT).await,
-                Err(code) => return Some(outcome::failed(code, topic, Stage::Unsent)),
+                Err(code) => return Some(outcome::outcome_of_failure(code, topic, Stage::Unsent)),
             }
         };
         // The failpoint simulates a crash between sending and the broker's response.
@@ -217,7 +217,9 @@ impl KafkaDestination {
         loop {
             let check = deadline.min(Instant::now() + LEADER_CHECK_INTERVAL);
             let code = match timeout_at(check, &mut report).await {
-                Ok(Ok(Ok((partition, offset)))) => return Some(outcome::stored(topic, partition, offset)),
+                Ok(Ok(Ok((partition, offset)))) => {
+                    return Some(outcome::outcome_of_delivery(topic, partition, offset));
+                }
                 Ok(Ok(Err(code))) if mode == PublishMode::Window && outcome::is_batch_error(code) => {
                     return None;
                 }
@@ -225,12 +227,12 @@ impl KafkaDestination {
                 Ok(Err(_)) => RDKafkaErrorCode::PurgeInflight,
                 Err(_) if check == deadline => RDKafkaErrorCode::MessageTimedOut,
                 // Give up early, or records without a leader would fill the relay's window.
-                Err(_) => match self.shared.topics.stranded(publish, named) {
+                Err(_) => match self.shared.topics.undeliverable_reason(publish, named) {
                     Some(code) => code,
                     None => continue,
                 },
             };
-            return Some(outcome::failed(code, topic, Stage::Sent));
+            return Some(outcome::outcome_of_failure(code, topic, Stage::Sent));
         }
     }
 }

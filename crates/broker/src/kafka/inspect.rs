@@ -13,7 +13,7 @@ use rdkafka::metadata::Metadata;
 use rdkafka::{Message as _, Offset, TopicPartitionList};
 
 use super::KafkaError;
-use super::admin::{Admin, NO_GROUP, Session, client, denied, is_denial};
+use super::admin::{Admin, NO_GROUP, Session, client, denial_finding, is_denial};
 use super::source::record::message;
 
 /// A partition is late if its next record has waited for this long.
@@ -180,7 +180,7 @@ impl Admin {
 pub(super) fn partitions(metadata: &Metadata) -> Result<Vec<i32>, Finding> {
     let Some(topic) = metadata.topics().first() else { return Ok(Vec::new()) };
     if let Some(code) = topic.error().map(Code::from).filter(|code| is_denial(*code)) {
-        return Err(denied(&format!("topic {:?}", topic.name()), code));
+        return Err(denial_finding(&format!("topic {:?}", topic.name()), code));
     }
     let mut ids: Vec<i32> = topic.partitions().iter().map(rdkafka::metadata::MetadataPartition::id).collect();
     ids.sort_unstable();
@@ -323,7 +323,7 @@ impl Session {
                 }
                 Some(Err(Error::PartitionEOF(partition))) => drop(ranges.remove(&partition)),
                 Some(Err(Error::MessageConsumption(code @ Code::TopicAuthorizationFailed))) => {
-                    return Err(denied(&format!("topic {topic:?}"), code));
+                    return Err(denial_finding(&format!("topic {topic:?}"), code));
                 }
                 // librdkafka retries after the other errors.
                 Some(Err(_)) | None => {}

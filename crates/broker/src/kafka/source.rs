@@ -131,7 +131,7 @@ impl Shared {
         drop(self.changed.wait_timeout_while(self.state(), limit, |state| condition(state)));
     }
 
-    fn reach(&self, stage: Stage) {
+    fn advance_to(&self, stage: Stage) {
         let mut state = self.state();
         state.stage = state.stage.max(stage);
         self.changed.notify_one();
@@ -212,12 +212,12 @@ impl Source for KafkaSource {
 
     /// The member keeps its partitions until it is closed, so that the last acknowledgements can be committed.
     async fn stop(&mut self) {
-        self.shared.reach(Stage::Stopped);
+        self.shared.advance_to(Stage::Stopped);
     }
 
     /// Commits the finished records and leaves the group.
     async fn close(mut self) {
-        self.shared.reach(Stage::Closed);
+        self.shared.advance_to(Stage::Closed);
         if timeout(CLOSE_WAIT, self.running.changed()).await.is_err() {
             tracing::warn!(
                 group = self.shared.options.group,
@@ -230,7 +230,7 @@ impl Source for KafkaSource {
 impl Drop for KafkaSource {
     /// The thread commits and leaves the group in the background.
     fn drop(&mut self) {
-        self.shared.reach(Stage::Closed);
+        self.shared.advance_to(Stage::Closed);
     }
 }
 

@@ -166,8 +166,10 @@ impl Topology {
         for name in names {
             let metadata = session.metadata(Some(name))?;
             match partitions(&metadata) {
-                Ok(ids) if ids.is_empty() => findings.push(rules::missing(name, self.topic(name).is_some())),
-                Ok(_) => drop(topics.insert(name.to_owned(), found(&metadata))),
+                Ok(ids) if ids.is_empty() => {
+                    findings.push(rules::missing_topic_finding(name, self.topic(name).is_some()))
+                }
+                Ok(_) => drop(topics.insert(name.to_owned(), read_metadata(&metadata))),
                 Err(denied) => findings.push(denied),
             }
         }
@@ -204,7 +206,7 @@ impl Topology {
     }
 }
 
-fn found(metadata: &Metadata) -> Found {
+fn read_metadata(metadata: &Metadata) -> Found {
     let partitions =
         metadata.topics().iter().flat_map(rdkafka::metadata::MetadataTopic::partitions).map(|partition| {
             Partition {

@@ -138,7 +138,7 @@ impl Reconnector {
         loop {
             match Connection::open(&self.options).await {
                 Ok(connection) => self.monitor(connection).await,
-                Err(error) => self.failed(&error),
+                Err(error) => self.record_failure(&error),
             }
             sleep(self.backoff.pause()).await;
         }
@@ -163,7 +163,7 @@ impl Reconnector {
                 None => Readiness::Accepting,
                 Some(reason) => Readiness::Unavailable(format!("blocked by the broker: {reason}")),
             };
-            self.announce(now);
+            self.set_readiness(now);
             tokio::select! {
                 reason = connection.closed() => break reason,
                 Ok(()) = blocked.changed() => {}
@@ -173,14 +173,14 @@ impl Reconnector {
             broker = %self.options, incarnation = connection.incarnation(), %reason,
             "connection ended"
         );
-        self.announce(Readiness::Unavailable(format!("the connection ended: {reason}")));
+        self.set_readiness(Readiness::Unavailable(format!("the connection ended: {reason}")));
         self.connections.send_replace(None);
         if opened_at.elapsed() > HEALTHY_AFTER {
             self.backoff.reset();
         }
     }
 
-    fn failed(&mut self, error: &ConnectError) {
+    fn record_failure(&mut self, error: &ConnectError) {
         let reason = with_causes(error);
         let fix = connect_advice(error);
         self.failure.set(Some(format!("{reason}; {fix}")));
@@ -201,10 +201,10 @@ impl Reconnector {
             }
             self.last_logged.clone_from(&reason);
         }
-        self.announce(Readiness::Unavailable(reason));
+        self.set_readiness(Readiness::Unavailable(reason));
     }
 
-    fn announce(&self, now: Readiness) {
+    fn set_readiness(&self, now: Readiness) {
         self.readiness.send_if_modified(|known| {
             let differs = *known != now;
             if differs {

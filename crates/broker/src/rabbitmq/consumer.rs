@@ -133,7 +133,7 @@ impl RabbitMqSource {
     }
 
     /// Returns the held delivery if the probe showed that the queue is not a stream.
-    fn probed(&mut self, queue_type: QueueType) -> Option<Delivery<RabbitMqReceipt>> {
+    fn finish_probe(&mut self, queue_type: QueueType) -> Option<Delivery<RabbitMqReceipt>> {
         let State::Probing { consumer, since, held, .. } = self.take_state() else { return None };
         self.state = match queue_type {
             QueueType::Other => {
@@ -155,7 +155,7 @@ impl RabbitMqSource {
         std::mem::replace(&mut self.state, State::Closed { until: Instant::now() })
     }
 
-    fn opened(&mut self, opened: Result<Consumer, ChannelError>) -> State {
+    fn handle_opened(&mut self, opened: Result<Consumer, ChannelError>) -> State {
         match opened {
             Ok(consumer) => {
                 tracing::info!(queue = %self.options.queue, channel = %consumer.id(), "consuming");
@@ -177,7 +177,7 @@ impl RabbitMqSource {
         }
     }
 
-    fn ended(&mut self, end: Option<&ConsumerEnd>, since: Instant) -> State {
+    fn handle_end(&mut self, end: Option<&ConsumerEnd>, since: Instant) -> State {
         const HEALTHY_AFTER: Duration = Duration::from_secs(10);
         if since.elapsed() > HEALTHY_AFTER {
             self.backoff.reset();
@@ -241,7 +241,7 @@ impl Source for RabbitMqSource {
                     self.start_opening()
                 }
                 State::Opening(opening) => match opening.await {
-                    Ok(opened) => self.opened(opened),
+                    Ok(opened) => self.handle_opened(opened),
                     Err(error) => self.back_off(&format!("opening the consumer failed: {error}")),
                 },
                 State::Open { consumer, since } => {
@@ -265,13 +265,13 @@ impl Source for RabbitMqSource {
                         }
                         None => {
                             let end = consumer.ended();
-                            self.ended(end.as_ref(), since)
+                            self.handle_end(end.as_ref(), since)
                         }
                     }
                 }
                 State::Probing { probe, .. } => {
                     let queue_type = probe.await.unwrap_or(QueueType::Unknown);
-                    if let Some(delivery) = self.probed(queue_type) {
+                    if let Some(delivery) = self.finish_probe(queue_type) {
                         return Some(delivery);
                     }
                     continue;
@@ -354,7 +354,7 @@ pub struct RabbitMqReceipt {
 }
 
 impl RabbitMqReceipt {
-    fn valid(self) -> Result<DeliveryHandle, ReceiptLost> {
+    fn into_valid_handle(self) -> Result<DeliveryHandle, ReceiptLost> {
         if self.handle.is_valid() {
             return Ok(self.handle);
         }
@@ -371,7 +371,7 @@ impl Receipt for RabbitMqReceipt {
     /// source, process or channel ends earlier, the broker redelivers the message immediately.
     async fn retry(self, delay: Duration) -> Result<(), ReceiptLost> {
         let stopped = Arc::clone(&self.stopped);
-        let handle = self.valid()?;
+        let handle = self.into_valid_handle()?;
         let requeue = move || if stopped.load(Ordering::Acquire) { Ok(()) } else { handle.nack(true) };
         if delay.is_zero() {
             return requeue().map_err(|lost| ReceiptLost(lost.to_string()));

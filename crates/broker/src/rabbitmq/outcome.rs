@@ -36,10 +36,12 @@ pub(super) fn outcome(
         Verdict::NotSent { reason: NotSent::Invalid(reason) } => Outcome::Rejected { reason },
         Verdict::NotSent { reason: NotSent::Unavailable(reason) } => refused(reason),
         Verdict::TimedOut { .. } => Outcome::Unknown(UnknownReason::ConfirmTimedOut),
-        Verdict::ChannelClosed { code, text, in_flight } => closed(code, text, on_channel(in_flight)),
+        Verdict::ChannelClosed { code, text, in_flight } => {
+            outcome_of_close(code, text, on_channel(in_flight))
+        }
         Verdict::ConnectionLost { reason, in_flight } => match ended {
             Some(ChannelError::ConnectionLost(end)) if caused_by_request(&end) => {
-                closed(end.code, end.text, on_connection(in_flight))
+                outcome_of_close(end.code, end.text, on_connection(in_flight))
             }
             _ => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
         },
@@ -52,7 +54,7 @@ pub(super) fn caused_by_request(end: &CloseReason) -> bool {
     end.by == ClosedBy::Server && matches!(end.code, 501 | 502 | 503 | 505 | 540 | 541)
 }
 
-fn closed(code: u16, text: String, sharing: InFlight) -> Outcome {
+fn outcome_of_close(code: u16, text: String, sharing: InFlight) -> Outcome {
     let reason = format!("{code} {text}");
     match (sharing, code) {
         // The message may not be the cause of an internal error, so count the attempt but allow a retry.

@@ -125,7 +125,7 @@ impl RocketMqDestination {
 
     /// Returns the reason if the producer is disconnected. Sending anyway could use a connection that only
     /// appears open, which would leave the outcome unknown.
-    fn disconnected(&self) -> Option<String> {
+    fn disconnection_reason(&self) -> Option<String> {
         match &*self.producer.readiness().borrow() {
             consign_rocketmq::Readiness::Connected | consign_rocketmq::Readiness::Starting => None,
             consign_rocketmq::Readiness::NotConnected(reason) => Some(reason.clone()),
@@ -175,7 +175,7 @@ impl Destination for RocketMqDestination {
         if deadline <= Instant::now() {
             return refused("the publish deadline has already passed");
         }
-        if let Some(reason) = self.disconnected() {
+        if let Some(reason) = self.disconnection_reason() {
             return refused(reason);
         }
         match (&message.kind, lane) {

@@ -128,7 +128,7 @@ impl Store {
                         tracing::warn!(outbox = outbox.name, subject, fix, "{text}");
                     }
                 }
-                opened.clone().looked_at().await
+                opened.clone().check_schema().await
             };
             let opened = match checking.await {
                 Ok(opened) => opened,

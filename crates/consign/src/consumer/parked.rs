@@ -80,7 +80,7 @@ impl<S: Parking + 'static> ParkedSource<S> {
     }
 
     /// Returns the leased deliveries that the consumer never took, so that they can be released.
-    pub(super) async fn unwanted(mut self) -> VecDeque<(ParkedDelivery, Monotonic)> {
+    pub(super) async fn into_unprocessed(mut self) -> VecDeque<(ParkedDelivery, Monotonic)> {
         if let Some((poll, until)) = self.query.take()
             && let Ok(Ok(due)) = poll.await
         {
@@ -108,7 +108,7 @@ impl<S: Parking + 'static> ParkedSource<S> {
             let (polled, until) = (query.await, *until);
             self.query = None;
             let polled = polled.unwrap_or_else(|error| Err(StoreError::Unavailable(error.to_string())));
-            self.polled(polled, until);
+            self.handle_poll(polled, until);
         }
     }
 
@@ -124,7 +124,7 @@ impl<S: Parking + 'static> ParkedSource<S> {
         })
     }
 
-    fn polled(&mut self, polled: Result<Vec<ParkedDelivery>, StoreError>, until: Monotonic) {
+    fn handle_poll(&mut self, polled: Result<Vec<ParkedDelivery>, StoreError>, until: Monotonic) {
         let pause = match polled {
             Ok(due) if due.is_empty() => {
                 self.idle = (self.idle * 2).min(IDLE_MAX);

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::consumer::{News, Surroundings};
+use consign_core::consumer::{News, WorkerContext};
 use consign_core::inbox::{ProcessError, Processed};
 use consign_core::ports::ParkReason;
-use consign_core::time::{Draw, Monotonic};
+use consign_core::time::{Monotonic, RandomSource};
 use consign_failpoint as failpoint;
 use tokio::sync::watch;
 
@@ -44,9 +44,11 @@ impl Process {
             | News::NotParked { .. }
             | News::Dead { .. } => {}
             News::Refused { error, .. } | News::InHand { error, .. } => {
-                self.progress.failed(&error.to_string());
+                self.progress.record_failure(&error.to_string());
             }
-            News::Unread { reason, .. } | News::NotDead { why: reason, .. } => self.progress.failed(reason),
+            News::Unread { reason, .. } | News::NotDead { why: reason, .. } => {
+                self.progress.record_failure(reason)
+            }
         }
     }
 
@@ -56,7 +58,7 @@ impl Process {
     }
 }
 
-impl Surroundings for Process {
+impl WorkerContext for Process {
     async fn pause(&self, span: Duration) -> bool {
         let mut shutdown = self.shutdown.clone();
         tokio::select! {

@@ -94,12 +94,12 @@ impl Progress {
         }
     }
 
-    pub(super) fn began(&self) {
+    pub(super) fn record_start(&self) {
         self.state().busy_since.get_or_insert_with(Instant::now);
     }
 
     /// Records the end of a batch: whether it `completed` a delivery, and whether others are still `running`.
-    pub(super) fn ended(&self, completed: bool, running: bool) {
+    pub(super) fn record_end(&self, completed: bool, running: bool) {
         let mut state = self.state();
         if completed {
             state.failing = None;
@@ -109,7 +109,7 @@ impl Progress {
         }
     }
 
-    pub(super) fn failed(&self, error: &str) {
+    pub(super) fn record_failure(&self, error: &str) {
         let (mut state, last) = (self.state(), Instant::now());
         // During an outage one batch keeps running, and its retries may be minutes apart.
         let busy = state.busy_since.is_some_and(|since| since.elapsed() >= BUSY_FOR);
@@ -136,9 +136,9 @@ mod tests {
 
     /// Simulates a batch in which a delivery fails and is parked.
     fn fail(progress: &Progress) {
-        progress.began();
-        progress.failed("no such\ntable");
-        progress.ended(false, false);
+        progress.record_start();
+        progress.record_failure("no such\ntable");
+        progress.record_end(false, false);
     }
 
     #[tokio::test(start_paused = true)]
@@ -151,7 +151,7 @@ mod tests {
         fail(&progress);
         assert_eq!(progress.stall().unwrap(), "no progress for 20 s while messages wait: no such table");
 
-        progress.ended(true, false);
+        progress.record_end(true, false);
         assert_eq!(progress.stall(), None);
     }
 
@@ -172,15 +172,15 @@ mod tests {
     async fn a_batch_that_never_ends_stalls_a_consumer_unless_others_complete() {
         let progress = Progress::default();
         advance(BUSY_FOR).await;
-        progress.began();
+        progress.record_start();
         assert_eq!(progress.stall(), None, "idle time does not count");
 
         advance(BUSY_FOR).await;
         assert!(progress.stall().unwrap().contains("does not return"));
-        progress.failed("the store is unavailable");
+        progress.record_failure("the store is unavailable");
         assert!(progress.stall().unwrap().ends_with("40 s while messages wait: the store is unavailable"));
 
-        progress.ended(true, true);
+        progress.record_end(true, true);
         assert_eq!(progress.stall(), None);
     }
 }

@@ -15,7 +15,7 @@ use tower_layer::Layer;
 use tower_service::Service;
 use tracing::Instrument;
 
-use super::respond::{broken, problem, refused};
+use super::respond::{internal_error, problem, refused};
 
 /// Maximum size of a request body. The whole body is buffered to compute its fingerprint.
 const BODY_BYTES_MAX: usize = 1 << 20;
@@ -65,7 +65,7 @@ impl<F: Fn(&Parts) -> Option<String>> IdempotencyLayer<F> {
         let key = String::from_utf8_lossy(value.as_bytes());
         // The IETF Idempotency-Key draft requires quotes, but most clients omit them.
         match key.strip_prefix('"').and_then(|key| key.strip_suffix('"')) {
-            Some(quoted) => unescaped(quoted).ok_or_else(|| {
+            Some(quoted) => unescape_string(quoted).ok_or_else(|| {
                 Refusal::Invalid(
                     r#"the quoted key is malformed: inside the quotes, write " as \" and \ as \\"#.into(),
                 )
@@ -76,7 +76,7 @@ impl<F: Fn(&Parts) -> Option<String>> IdempotencyLayer<F> {
 }
 
 /// The value of a structured-field string, given without its quotes; `None` if it is malformed (RFC 8941, 4.2.5).
-fn unescaped(quoted: &str) -> Option<String> {
+fn unescape_string(quoted: &str) -> Option<String> {
     let (mut key, mut characters) = (String::new(), quoted.chars());
     while let Some(character) = characters.next() {
         key.push(match character {
@@ -162,7 +162,7 @@ where
                 Err(refusal) => return Ok(refused(&refusal)),
             };
             let handling = tokio::spawn(inner.call(Request::from_parts(head, body.into())).in_current_span());
-            handling.await.unwrap_or_else(|_| Ok(broken()))
+            handling.await.unwrap_or_else(|_| Ok(internal_error()))
         })
     }
 }

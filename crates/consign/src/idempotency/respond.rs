@@ -69,11 +69,13 @@ pub fn failed<B: From<Bytes>>(error: &(dyn std::error::Error + 'static)) -> Resp
                 "the database is unavailable or busy: retry the request with the same key",
             )
         }
-        Some(StoreError::Schema(_) | StoreError::Data(_) | StoreError::Mismatch(_)) | None => broken(),
+        Some(StoreError::Schema(_) | StoreError::Data(_) | StoreError::Mismatch(_)) | None => {
+            internal_error()
+        }
     }
 }
 
-pub(super) fn broken<B: From<Bytes>>() -> Response<B> {
+pub(super) fn internal_error<B: From<Bytes>>() -> Response<B> {
     problem(StatusCode::INTERNAL_SERVER_ERROR, "the request failed: it is safe to retry with the same key")
 }
 

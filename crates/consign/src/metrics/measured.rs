@@ -75,7 +75,7 @@ struct DatabaseClock {
 
 impl DatabaseClock {
     /// Updates the estimate from the age of an event whose claim started at `started`.
-    fn learn(&self, started: Instant, claim: &Claim) {
+    fn update_estimate(&self, started: Instant, claim: &Claim) {
         if let Some(created) = claim.event().created_at_micros {
             let now = created.saturating_add(micros(claim.age()));
             self.ahead.store(now.saturating_sub(micros(started - self.origin)), Ordering::Relaxed);
@@ -111,7 +111,7 @@ impl<S: OutboxStore> OutboxStore for MeasuredStore<S> {
         self.claims.add(1);
         self.claim_duration.observe(started.elapsed());
         if let Some(claim) = claimed.claims.first() {
-            self.database_clock.learn(started, claim);
+            self.database_clock.update_estimate(started, claim);
         }
         Ok(claimed)
     }

@@ -9,7 +9,7 @@ use consign_core::problem::{Problem, ProblemKind};
 use consign_core::relay::{Order, RelaySettings};
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
-use consign_core::time::Draw;
+use consign_core::time::RandomSource;
 use consign_store::order::OrderSettings;
 use consign_store::{
     AppendOnlyOutbox, AppendOnlyTable, Backend, Database, DeleteWatch, ExclusiveOutbox, OrderedOutbox, Outbox,
@@ -83,7 +83,7 @@ impl<D: Backend> RelayOutbox<D> {
     }
 
     /// Inspects the tables now, so that an unreachable database or a wrong schema is reported at startup.
-    pub async fn looked_at(self) -> Result<Self, StoreError> {
+    pub async fn check_schema(self) -> Result<Self, StoreError> {
         self.table().shape().await?;
         if let Self::Exclusive(exclusive) = &self {
             of_leader!(exclusive.check().await)?;
@@ -99,6 +99,12 @@ impl<D: Backend> RelayOutbox<D> {
             );
         }
         Ok(Self::Ordered(ordered, relay))
+    }
+
+    /// The earlier name of [`Self::check_schema`].
+    #[doc(hidden)]
+    pub async fn looked_at(self) -> Result<Self, StoreError> {
+        self.check_schema().await
     }
 
     /// Returns the table problems that block or slow down publishing in this mode.

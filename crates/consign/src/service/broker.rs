@@ -93,9 +93,12 @@ impl Broker {
                 let connect = url.parse().map_err(StartError::BrokerUrl)?;
                 if needs.declares {
                     let topology = topology(exchange, needs.subscriptions);
-                    let is_away = |error: &TopologyError| matches!(error, TopologyError::Unavailable(_));
+                    let is_unavailable =
+                        |error: &TopologyError| matches!(error, TopologyError::Unavailable(_));
                     let declaring =
-                        crate::opening::patiently("broker", needs.stop, is_away, || topology.apply(&connect));
+                        crate::opening::retry_while_unavailable("broker", needs.stop, is_unavailable, || {
+                            topology.apply(&connect)
+                        });
                     declaring.await.map_err(StartError::Topology)?;
                 }
                 Ok(AnyBroker::RabbitMq(Box::new(rabbitmq::DestinationOptions::new(connect, exchange))))

@@ -47,7 +47,7 @@ impl Tables {
             _ => StartError::Store(error),
         };
         let outbox = relay.open_outbox(store.clone(), self.outbox.clone());
-        let outbox = outbox.looked_at().await.map_err(lacking)?;
+        let outbox = outbox.check_schema().await.map_err(lacking)?;
         if self.records_calls {
             // The query fails if a table is missing, whichever destination it names.
             outbox.table().open_effects("", Duration::ZERO, 0).await.map_err(lacking)?;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use consign_core::ports::{CommitError, StoreError};
-use consign_core::time::Draw;
+use consign_core::time::RandomSource;
 use consign_core::transaction::Spans;
 use consign_core::transaction::half::{EndLost, HalfError, HalfMessage, HalfMessages};
 use consign_core::transaction::local::{self, Ended, MarkError};

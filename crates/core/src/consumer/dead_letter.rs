@@ -8,7 +8,7 @@ use super::failure::HELD_FOR;
 #[cfg(feature = "mutants")]
 use super::mutants;
 use super::worker::{Report, RetryPlan, TRIES_IN_MEMORY, Worker};
-use super::{DeadLetters, News, Surroundings};
+use super::{DeadLetters, News, WorkerContext};
 use crate::delivery::{Delivery, Message, Receipt, is_record_header};
 use crate::event::{Aggregate, Event, EventId};
 use crate::failure::Verdict;
@@ -26,7 +26,7 @@ where
     S: InboxStore + Parking,
     D: Destination,
     F: DuplicateFilter,
-    E: Surroundings,
+    E: WorkerContext,
 {
     /// Dead-letters an invalid message once another has succeeded; until then all messages may be invalid. It
     /// stays unacknowledged until stored, because brokers drop a message that is returned too often.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::attribution::{Admission, CircuitReport, DeliveryId, Round, type_of};
 use super::worker::{Report, RetryPlan, Worker};
-use super::{AnyReceipt, News, Surroundings};
+use super::{AnyReceipt, News, WorkerContext};
 use crate::delivery::{Message, Receipt};
 use crate::failure::Verdict;
 use crate::filter::DuplicateFilter;
@@ -22,7 +22,7 @@ where
     S: InboxStore + Parking,
     D: Destination,
     F: DuplicateFilter,
-    E: Surroundings,
+    E: WorkerContext,
 {
     /// Returns the deliveries that the circuit breaker admits, and parks the others.
     pub(super) async fn filter_admitted<R: Receipt, H>(

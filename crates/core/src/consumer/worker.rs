@@ -9,7 +9,7 @@ use super::attribution::{Attribution, CircuitReport, Round};
 use super::mutants;
 use super::{
     AnyReceipt, Batch, ConflictPolicy, ConsumerSettings, ConsumerTotals, Course, DeadLetters, News,
-    Surroundings,
+    WorkerContext,
 };
 use crate::delivery::{Delivery, Receipt};
 use crate::filter::{DuplicateFilter, Hint};
@@ -71,7 +71,7 @@ where
     S: InboxStore + Parking,
     D: Destination,
     F: DuplicateFilter,
-    E: Surroundings,
+    E: WorkerContext,
 {
     /// Creates a worker with no failure history.
     pub fn new(
@@ -88,8 +88,14 @@ where
     }
 
     /// Returns when to fetch the next probe, if the circuit breaker is open.
-    pub fn wants_one_at(&self) -> Option<Monotonic> {
+    pub fn next_probe_at(&self) -> Option<Monotonic> {
         self.attribution().probe_at()
+    }
+
+    /// The earlier name of [`Self::next_probe_at`].
+    #[doc(hidden)]
+    pub fn wants_one_at(&self) -> Option<Monotonic> {
+        self.next_probe_at()
     }
 
     /// Processes a batch until every delivery is acknowledged, parked, dead-lettered or returned to the

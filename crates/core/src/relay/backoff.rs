@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::ports::StoreError;
-use crate::time::Draw;
+use crate::time::RandomSource;
 
 #[derive(Debug, Default)]
 pub(super) struct Backoff {
@@ -12,7 +12,7 @@ pub(super) struct Backoff {
 
 impl Backoff {
     /// Records a failure and returns the delay: exponential, with jitter so that relays do not retry in step.
-    pub(super) fn record_failure(&mut self, error: &StoreError, draw: &mut impl Draw) -> Duration {
+    pub(super) fn record_failure(&mut self, error: &StoreError, draw: &mut impl RandomSource) -> Duration {
         const DOUBLINGS_MAX: u32 = 10;
         let (base, cap) = match error {
             // Lock contention is brief, so retry almost at once.

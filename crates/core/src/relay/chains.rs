@@ -17,7 +17,7 @@ use crate::event::EventId;
 use crate::lease::Claim;
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{Settlement, Transition};
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 use super::Relay;
 use super::settings::{DeadHead, Order};
@@ -150,7 +150,7 @@ impl Chains {
     }
 }
 
-impl<D: Draw> Relay<D> {
+impl<D: RandomSource> Relay<D> {
     pub(super) fn start_next_in_chain(&mut self, now: Monotonic, finished: &Settlement) {
         if let Some(claim) = self.chains.next(finished) {
             self.route_claim(now, claim);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::safeguard::{Safeguard, is_enabled};
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 const FAILURES_TO_OPEN: u32 = 5;
 /// How long the circuit first stays open.
@@ -116,7 +116,7 @@ impl Circuit {
         &mut self,
         now: Monotonic,
         retry_after: Option<Duration>,
-        draw: &mut impl Draw,
+        draw: &mut impl RandomSource,
     ) -> bool {
         self.failures = self.failures.saturating_add(1);
         let opens = match self.state {

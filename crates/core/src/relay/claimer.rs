@@ -8,7 +8,7 @@ use crate::ports::{Claimed, StoreError};
 use crate::route::Route;
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{Settlement, Transition};
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::Admission;
 use super::destination::DestinationState;
@@ -19,7 +19,7 @@ const NO_ROUTE_DELAY: Duration = Duration::from_secs(30);
 /// Delay of an unreadable row when the table or its mapping may be the cause.
 const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
 
-impl<D: Draw> Relay<D> {
+impl<D: RandomSource> Relay<D> {
     pub(super) fn has_capacity(&self) -> bool {
         let weight: usize = self.destinations.values().map(DestinationState::held_weight).sum::<usize>()
             + self.chains.weight();
@@ -133,11 +133,11 @@ impl<D: Draw> Relay<D> {
                 self.push_settlement(now, claim.release(delay, error.to_string()));
             }
             Ok(route) if !claim.suspect || !is_enabled(Safeguard::SuspectAlone) => {
-                self.queue_claim(now, claim, route)
+                self.queue_claim(now, claim, route);
             }
             Ok(route) if self.alone.is_none() => self.alone = Some((claim, route)),
             Ok(_) => {
-                self.push_settlement(now, claim.release(Duration::ZERO, FailureReason::AnotherSuspectFirst))
+                self.push_settlement(now, claim.release(Duration::ZERO, FailureReason::AnotherSuspectFirst));
             }
         }
     }

@@ -6,11 +6,11 @@ use crate::lease::PublishId;
 use crate::outcome::{Outcome, UnknownReason};
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::Transition;
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 use super::{Phase, Relay};
 
-impl<D: Draw> Relay<D> {
+impl<D: RandomSource> Relay<D> {
     pub(super) fn drain(&mut self, now: Monotonic) {
         if self.phase != Phase::Running {
             return;

@@ -17,7 +17,7 @@ use std::time::Duration;
 use crate::route::{DestinationName, NoRoute, RouteTable};
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::systemic::{HANDOVER_MARK, SystemicFailure, SystemicFailureNote, scope};
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 use super::Relay;
 use super::circuit::Admission;
@@ -144,7 +144,7 @@ fn has(routes: &RouteTable, route: &str) -> bool {
     }
 }
 
-impl<D: Draw> Relay<D> {
+impl<D: RandomSource> Relay<D> {
     /// Returns the route (`event type T` or `destination D`) for which this relay yields to another relay.
     /// The engine then claims nothing, and the caller must call [`crate::ports::OutboxStore::stand_by`].
     pub fn standing_by_for(&self) -> Option<&str> {

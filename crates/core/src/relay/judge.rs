@@ -15,7 +15,7 @@ use crate::retry::{RetryPolicy, UnroutablePolicy, exhausted_reason};
 use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::Transition;
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::granted;
 use super::destination::InFlight;
@@ -38,7 +38,7 @@ fn is_partition_failure(reason: &str) -> bool {
     matches!(FailureReason::parse(reason), FailureReason::PartitionUnavailable(_))
 }
 
-impl<D: Draw> Relay<D> {
+impl<D: RandomSource> Relay<D> {
     pub(super) fn handle_outcome(&mut self, now: Monotonic, id: PublishId, outcome: Outcome) {
         let publish = self.destinations.values_mut().find_map(|destination| destination.finish_publish(id));
         let Some(publish) = publish else {
@@ -197,7 +197,7 @@ impl<D: Draw> Relay<D> {
                 self.record_destination_failure(now, name, None, &why);
             }
             UnknownReason::Answered { retry_after, .. } => {
-                self.record_destination_failure(now, name, *retry_after, &why)
+                self.record_destination_failure(now, name, *retry_after, &why);
             }
             // Neither outcome reveals the destination's health: a closed channel is caused by a message.
             UnknownReason::ChannelClosed(_) | UnknownReason::Abandoned => {

@@ -2,12 +2,12 @@
 
 use crate::safeguard::made_up_proof;
 use crate::settle::Transition;
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 use super::Relay;
 use super::destination::InFlight;
 
-impl<D: Draw> Relay<D> {
+impl<D: RandomSource> Relay<D> {
     /// Without `unknown-is-not-sent`: marks a row SENT although its outcome is unknown.
     pub(super) fn take_for_sent(&mut self, now: Monotonic, publish: InFlight) {
         self.push_settlement(now, publish.pending.settle(Transition::Sent(made_up_proof())));

@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::failure::FailureReason;
 use crate::route::DestinationName;
 use crate::settle::Transition;
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 use super::Relay;
 
@@ -21,7 +21,7 @@ pub fn pause_reason(destination: &DestinationName) -> String {
     FailureReason::Paused(&format!("destination {destination}")).into()
 }
 
-impl<D: Draw> Relay<D> {
+impl<D: RandomSource> Relay<D> {
     /// Pauses these destinations and resumes all others. Publishes in flight still complete. If some other
     /// destination is not paused, rows are released with a [`pause_reason`] for at least `delay`.
     pub fn set_paused(&mut self, now: Monotonic, paused: &[DestinationName], delay: Duration) {

@@ -10,7 +10,7 @@ use crate::retry::{UnroutablePolicy, exhausted_reason};
 use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::Transition;
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::granted;
 use super::destination::InFlight;
@@ -98,7 +98,7 @@ impl Failure {
     }
 }
 
-impl<D: Draw> Relay<D> {
+impl<D: RandomSource> Relay<D> {
     pub(super) fn call_failed(&mut self, now: Monotonic, publish: InFlight, failure: Failure) {
         let (name, pending) = (&publish.route.destination, &publish.pending);
         let (event, attempt) = (&pending.event, pending.attempt);

@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::ports::PublishMode;
 use crate::route::DestinationName;
 use crate::safeguard::{Safeguard, is_enabled};
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 use super::Relay;
 use super::circuit::Admission;
@@ -76,7 +76,7 @@ impl DestinationState {
     }
 }
 
-impl<D: Draw> Relay<D> {
+impl<D: RandomSource> Relay<D> {
     /// Starts the calls that the window and the circuits allow, and releases the rows that would have to wait long.
     pub(super) fn pump_calls(&mut self, now: Monotonic, name: &DestinationName, window: usize) {
         let (lease, window_bytes) = (self.settings.lease, self.settings.window_bytes);

@@ -8,14 +8,14 @@ use crate::ports::{PublishMode, Readiness};
 use crate::route::{DestinationName, Route};
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{Settlement, Transition};
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::Admission;
 use super::provider_state::{Call, Group};
 use super::route_circuit::ROW_WAIT;
 use super::{Command, Relay, Report};
 
-impl<D: Draw> Relay<D> {
+impl<D: RandomSource> Relay<D> {
     pub(super) fn start_publishes(&mut self, now: Monotonic) {
         let names: Vec<DestinationName> = self.destinations.keys().cloned().collect();
         for name in &names {

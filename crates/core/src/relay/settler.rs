@@ -7,7 +7,7 @@ use crate::ports::StoreError;
 use crate::retry::exhausted_reason;
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{SettleBatch, Settled, Settlement, Transition, Trial};
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 use super::{Command, Order, Phase, Relay, Report};
 
@@ -25,7 +25,7 @@ pub(super) struct Refusing {
     several: bool,
 }
 
-impl<D: Draw> Relay<D> {
+impl<D: RandomSource> Relay<D> {
     pub(super) fn push_settlement(&mut self, now: Monotonic, settlement: Settlement) {
         // Any other settlement makes an event due: its own row, or the follow-up of an HTTP call.
         let is_plain = matches!(settlement.to(), Transition::Sent(_)) && settlement.ending().is_none();

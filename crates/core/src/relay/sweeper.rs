@@ -5,11 +5,11 @@ use std::time::Duration;
 use crate::ports::StoreError;
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{SweepRequest, Swept};
-use crate::time::{Draw, Monotonic};
+use crate::time::{Monotonic, RandomSource};
 
 use super::{Command, Phase, Relay, Report};
 
-impl<D: Draw> Relay<D> {
+impl<D: RandomSource> Relay<D> {
     pub(super) fn sweep(&mut self, now: Monotonic) {
         if self.phase != Phase::Running || self.sweeping || now < self.sweep_due {
             return;

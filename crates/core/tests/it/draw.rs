@@ -1,6 +1,6 @@
 //! Seeded randomness for engines and schedules.
 
-use consign_core::time::Draw;
+use consign_core::time::RandomSource;
 
 /// A splitmix64 generator: small, seeded, and good enough to pick schedules.
 #[derive(Clone, Debug)]
@@ -20,7 +20,7 @@ impl Seeded {
     }
 }
 
-impl Draw for Seeded {
+impl RandomSource for Seeded {
     fn bits(&mut self) -> [u8; 16] {
         let mut bits = [0; 16];
         bits[..8].copy_from_slice(&self.next().to_le_bytes());

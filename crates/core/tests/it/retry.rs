@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use consign_core::retry::RetryPolicy;
-use consign_core::time::Draw;
+use consign_core::time::RandomSource;
 
 use crate::draw::Seeded;
 use crate::harness::{millis, seconds};
 
 struct Fixed(f64);
 
-impl Draw for Fixed {
+impl RandomSource for Fixed {
     fn bits(&mut self) -> [u8; 16] {
         [0; 16]
     }
@@ -78,7 +78,7 @@ fn a_row_is_exhausted_by_attempts_and_age_together() {
 #[test]
 fn fractions_are_drawn_from_zero_to_below_one() {
     struct Extreme(u8);
-    impl Draw for Extreme {
+    impl RandomSource for Extreme {
         fn bits(&mut self) -> [u8; 16] {
             [self.0; 16]
         }

@@ -8,10 +8,10 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use crate::driver::dialect::Dialect;
-use crate::driver::failure::{migrated, store_error};
+use crate::driver::failure::{store_error, with_migration_advice};
 pub(crate) use crate::driver::session::{Dedicated, Live};
 use crate::driver::session::{Query, Row, Session};
-use crate::driver::unit::{self, UnitError, Work, shielded};
+use crate::driver::unit::{self, UnitError, Work, run_uncancelled};
 pub(crate) use crate::driver::{Backend, Database};
 
 /// Selects a connection pool on a server. Each purpose has its own pool, so that none can starve another.
@@ -85,7 +85,7 @@ impl Database {
     fn transact_erased(&self, purpose: Purpose, work: Work) -> BoxFuture<'static, Result<(), StoreError>> {
         let ended = || Err(StoreError::CommitUnknown("the async runtime shut down".into()));
         let database = self.clone();
-        let task = shielded(async move { database.driver().transact(purpose, work).await });
+        let task = run_uncancelled(async move { database.driver().transact(purpose, work).await });
         Box::pin(async move { task.await.unwrap_or_else(ended) })
     }
 
@@ -103,7 +103,7 @@ impl Database {
     fn read_erased(&self, work: Work) -> BoxFuture<'static, Result<(), StoreError>> {
         let ended = || Err(StoreError::Unavailable("the async runtime shut down".into()));
         let database = self.clone();
-        let task = shielded(async move { database.driver().read(work).await });
+        let task = run_uncancelled(async move { database.driver().read(work).await });
         Box::pin(async move { task.await.unwrap_or_else(ended) })
     }
 
@@ -117,10 +117,14 @@ impl Database {
     }
 
     fn read_rows(&self, select: Query) -> BoxFuture<'_, Result<Vec<Row>, StoreError>> {
-        Box::pin(self.read(|session| async { select.fetch_all(session).await.map_err(migrated) }.boxed()))
+        Box::pin(
+            self.read(|session| {
+                async { select.fetch_all(session).await.map_err(with_migration_advice) }.boxed()
+            }),
+        )
     }
 
-    pub(crate) async fn dedicated(&self) -> Result<Dedicated, StoreError> {
+    pub(crate) async fn open_dedicated(&self) -> Result<Dedicated, StoreError> {
         self.driver().dedicated().await
     }
 

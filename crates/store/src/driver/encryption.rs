@@ -40,11 +40,11 @@ impl Transport<'_> {
     /// Builds the `doctor` finding about TLS. `encrypted` is the state observed on a live session.
     pub(super) fn finding(&self, encrypted: bool) -> Finding {
         let fine = || Finding::fine(CODE, "session", "the connection is local or uses verified TLS");
-        self.exposure(Some(encrypted)).unwrap_or_else(fine)
+        self.exposure_finding(Some(encrypted)).unwrap_or_else(fine)
     }
 
     /// Reports a remote connection that could be read or intercepted.
-    pub(super) fn exposure(&self, encrypted: Option<bool>) -> Option<Finding> {
+    pub(super) fn exposure_finding(&self, encrypted: Option<bool>) -> Option<Finding> {
         let subject = format!("connection to {}", self.host.filter(|host| !is_this_machine(host))?);
         let text = match (self.mode, encrypted) {
             (Encryption::VerifyIdentity, _) => return None,
@@ -72,7 +72,7 @@ impl Transport<'_> {
 }
 
 /// Appends advice to a TLS error.
-pub(super) fn explained(error: StoreError) -> StoreError {
+pub(super) fn with_tls_advice(error: StoreError) -> StoreError {
     let StoreError::Unavailable(text) = error else { return error };
     // rustls cannot parse such a certificate, so it fails even where nothing is verified (launchbadge/sqlx#3091).
     let advice = if text.contains("UnsupportedCertVersion") {
@@ -109,7 +109,7 @@ mod tests {
     fn severity(url: &str, accepted: bool) -> Option<Severity> {
         let options = Options::new(url).connect_options().expect("a url");
         crate::driver::mysql::connection::transport(&options, accepted)
-            .exposure(None)
+            .exposure_finding(None)
             .map(|finding| finding.severity)
     }
 
@@ -117,7 +117,7 @@ mod tests {
     fn a_version_1_certificate_error_names_both_fixes() {
         let error = "invalid peer certificate: Other(OtherError(UnsupportedCertVersion))";
 
-        let text = explained(StoreError::Unavailable(error.into())).to_string();
+        let text = with_tls_advice(StoreError::Unavailable(error.into())).to_string();
 
         for words in ["X.509 version 1", "ssl_cert", "version 3", "tls = \"off\""] {
             assert!(text.contains(words), "{text}");

@@ -31,7 +31,7 @@ pub(crate) fn answer(answer: &dyn DatabaseError) -> StoreError {
 }
 
 /// Adds the advice to migrate to a schema error, for tables that an older release did not create.
-pub(crate) fn migrated(error: impl Into<UnitError>) -> UnitError {
+pub(crate) fn with_migration_advice(error: impl Into<UnitError>) -> UnitError {
     let error = error.into();
     match error.meaning() {
         StoreError::Schema(text) => StoreError::Schema(format!("{text}: run `consign migrate`")).into(),

@@ -79,7 +79,7 @@ impl<S: Server> FastPool<S> {
     async fn check(&self, idle: Idle<S>) -> Option<Link<S>> {
         let Idle { mut connection, opened, since } = idle;
         let age = opened.elapsed();
-        if age > AGE_MAX || !self.connector.admits(age) {
+        if age > AGE_MAX || !self.connector.is_current(age) {
             close(connection).await;
             return None;
         }

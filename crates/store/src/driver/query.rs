@@ -59,7 +59,7 @@ pub(crate) fn query(text: &Text) -> Query {
     }
 }
 
-fn owned<'v>(values: impl IntoIterator<Item: Into<Bind<'v>>>) -> Vec<Bind<'static>> {
+fn into_owned_binds<'v>(values: impl IntoIterator<Item: Into<Bind<'v>>>) -> Vec<Bind<'static>> {
     values.into_iter().map(|value| value.into().into_owned()).collect()
 }
 
@@ -80,7 +80,7 @@ impl Query {
         name: impl Into<Cow<'static, str>>,
         values: impl IntoIterator<Item: Into<Bind<'v>>>,
     ) -> Self {
-        self.named.push((name.into(), Parameter::List(owned(values))));
+        self.named.push((name.into(), Parameter::List(into_owned_binds(values))));
         self
     }
 
@@ -90,7 +90,7 @@ impl Query {
         name: &'static str,
         values: impl IntoIterator<Item: Into<Bind<'v>>>,
     ) -> Self {
-        self.named.push((name.into(), Parameter::Cases(owned(values))));
+        self.named.push((name.into(), Parameter::Cases(into_owned_binds(values))));
         self
     }
 
@@ -128,14 +128,14 @@ impl Query {
     pub(crate) async fn execute(self, session: &mut Session<'_>) -> Result<u64, sqlx::Error> {
         let mut changed = 0;
         for piece in self.pieces() {
-            changed += session.execute(self.bound(&piece)?).await?.rows;
+            changed += session.execute(self.bound_value(&piece)?).await?.rows;
         }
         Ok(changed)
     }
 
     /// Runs a single-row INSERT, and returns its auto-increment value, if the driver reports one.
     pub(crate) async fn insert(self, session: &mut Session<'_>) -> Result<i128, sqlx::Error> {
-        Ok(session.execute(self.bound(&Piece { items: 0..1, padded: 1 })?).await?.inserted_id)
+        Ok(session.execute(self.bound_value(&Piece { items: 0..1, padded: 1 })?).await?.inserted_id)
     }
 
     /// Runs an INSERT that ends with `@unless_taken`. A taken key leaves the transaction usable.
@@ -143,7 +143,7 @@ impl Query {
         // Where errors abort the transaction, the statement skips taken keys, and an error concerns another key.
         let taken_is_error = !self.text.dialect().errors_abort;
         for piece in self.pieces() {
-            let error = match session.execute(self.bound(&piece)?).await {
+            let error = match session.execute(self.bound_value(&piece)?).await {
                 Ok(done) if done.rows >= piece.items.len() as u64 => continue,
                 Ok(_) => StoreError::Data("a row with the same key already exists".into()),
                 Err(error) if taken_is_error && is_duplicate(&error) => store_error(&error),
@@ -157,7 +157,7 @@ impl Query {
     /// Streams the rows to `take`, so that large rows are not all in memory at once.
     pub(crate) async fn each(self, session: &mut Session<'_>, take: Take<'_>) -> Result<(), sqlx::Error> {
         for piece in self.pieces() {
-            match session.fetch(self.bound(&piece)?, take).await {
+            match session.fetch(self.bound_value(&piece)?, take).await {
                 Err(sqlx::Error::Database(error))
                     if self.searching && (self.text.dialect().is_unfit_value)(&*error) => {}
                 fetched => fetched?,
@@ -226,7 +226,7 @@ impl Query {
         packet::pieces(&weights, |rest| next(rest, usize::clone)).map(piece).collect()
     }
 
-    fn bound(&self, piece: &Piece) -> Result<Bound<'_>, sqlx::Error> {
+    fn bound_value(&self, piece: &Piece) -> Result<Bound<'_>, sqlx::Error> {
         let arguments = self.positional.iter().map(Argument::Value).collect();
         let mut bound = Bound { sql: String::new(), arguments, persistent: self.persistent };
         self.fill(self.text.draft(), piece, (!self.has_columns).then_some(0), &mut bound)?;

@@ -96,7 +96,7 @@ impl<S: Server> Connector<S> {
     }
 
     /// Returns whether a connection of this age was opened after the connections were last retired.
-    pub(super) fn admits(&self, age: Duration) -> bool {
+    pub(super) fn is_current(&self, age: Duration) -> bool {
         self.retired_at.lock().unwrap_or_else(PoisonError::into_inner).is_none_or(|at| age < at.elapsed())
     }
 
@@ -121,13 +121,13 @@ impl<S: Server> Connector<S> {
                 async move { connector.server.prepare(connection, false).await }.boxed()
             })
             .before_acquire(move |connection, metadata| {
-                let admitted = on_acquire.admits(metadata.age);
+                let admitted = on_acquire.is_current(metadata.age);
                 async move { Ok(admitted && Self::is_alive(connection, metadata.idle_for).await) }.boxed()
             })
             .after_release(move |connection, metadata| {
                 let connector = Arc::clone(&on_release);
                 async move {
-                    let admitted = connector.admits(metadata.age);
+                    let admitted = connector.is_current(metadata.age);
                     let Some(reset) = connector.server.reset().filter(|_| admitted) else {
                         return Ok(admitted && Self::is_alive(connection, Duration::MAX).await);
                     };
@@ -200,7 +200,7 @@ impl<S: Server> Pools<S> {
         self.general.close().await;
     }
 
-    pub(super) async fn dedicated(&self) -> Result<Link<S>, StoreError> {
+    pub(super) async fn open_dedicated(&self) -> Result<Link<S>, StoreError> {
         let limit = self.connector.connect_timeout;
         match timeout(limit, self.connector.connect(false)).await {
             Ok(result) => result.map_err(|error| self.connect_error(&error)),
@@ -217,7 +217,7 @@ impl<S: Server> Pools<S> {
     /// Classifies an error from connecting or from BEGIN. No row was sent yet, so it cannot be a data error.
     fn connect_error(&self, error: &sqlx::Error) -> StoreError {
         self.note(error);
-        encryption::explained(match store_error(error) {
+        encryption::with_tls_advice(match store_error(error) {
             StoreError::Data(text) => StoreError::Unavailable(text),
             other => other,
         })

@@ -80,7 +80,9 @@ where
 }
 
 /// Runs `unit` in a task that is never aborted. Returns `None` if the runtime shuts down first.
-pub(crate) async fn shielded<T: Send + 'static>(unit: impl Future<Output = T> + Send + 'static) -> Option<T> {
+pub(crate) async fn run_uncancelled<T: Send + 'static>(
+    unit: impl Future<Output = T> + Send + 'static,
+) -> Option<T> {
     let (sender, found) = oneshot::channel();
     let task = spawn(async move { drop(sender.send(unit.await)) }.boxed());
     match task.await {

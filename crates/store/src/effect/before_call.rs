@@ -43,7 +43,7 @@ pub(super) async fn depart(
             if is_shared || call.conflict(&known, tables).is_some() || call.was_corrected(&known) {
                 depart_reused(session, tables, call).await?
             } else {
-                Ok(past(&known.records, &call.copy)?)
+                Ok(read_call_history(&known.records, &call.copy)?)
             },
         );
     }
@@ -101,7 +101,7 @@ async fn depart_reused(
     if needs_new_key {
         tables.renew(session, id).await?;
     }
-    Ok(Ok(past(&record(session, tables, call).await?.records, &call.copy)?))
+    Ok(Ok(read_call_history(&record(session, tables, call).await?.records, &call.copy)?))
 }
 
 /// Takes over the records that this outbox wrote under a former name, so that they keep protecting their
@@ -181,7 +181,7 @@ impl Call {
     }
 }
 
-fn past(records: &EffectRecords, copy: &Departure) -> Result<(String, Past), StoreError> {
+fn read_call_history(records: &EffectRecords, copy: &Departure) -> Result<(String, Past), StoreError> {
     let (id, here) = (copy.id.as_str(), copy.destination.as_str());
     let past = match (records.done(id), records.doubt(id)) {
         (Some(result), _) if result.destination == here => Past::Done(result.answer.clone(), result.since),

@@ -25,7 +25,7 @@ impl Detail {
     pub(crate) const REDUCED: [Self; 3] = [Self::NoBody, Self::NoReference, Self::StatusOnly];
 
     /// Describes what this level omits, for the log.
-    pub(crate) const fn omitted(self) -> &'static str {
+    pub(crate) const fn describe_omitted(self) -> &'static str {
         match self {
             Self::Full => "nothing",
             Self::NoBody => "the body, in the follow-up event",
@@ -35,8 +35,8 @@ impl Detail {
     }
 
     /// Returns the response as the result table stores it at this level.
-    pub(super) fn recorded(self, ending: &Arc<Ending>) -> Arc<Ending> {
-        if self == Self::StatusOnly { Arc::new(self.reduced(ending)) } else { Arc::clone(ending) }
+    pub(super) fn response_to_store(self, ending: &Arc<Ending>) -> Arc<Ending> {
+        if self == Self::StatusOnly { Arc::new(self.reduce_response(ending)) } else { Arc::clone(ending) }
     }
 
     /// Builds the follow-up event at this level of detail, or lower if the payload column is too short.
@@ -45,12 +45,12 @@ impl Detail {
             column.character_set.as_deref().is_some_and(|set| !matches!(set, "utf8mb4" | "binary"));
         let mut level = self;
         loop {
-            let mut event = level.reduced(ending).follow_up()?;
+            let mut event = level.reduce_response(ending).follow_up()?;
             let json = String::from_utf8_lossy(event.payload.as_deref()?);
             let json = if is_narrow { escaped(&json) } else { json.into_owned() };
             if column.excess(&json).is_none() || level >= Self::NoReference {
                 if level != self {
-                    let (event_id, omitted) = (ending.event.id.as_str(), level.omitted());
+                    let (event_id, omitted) = (ending.event.id.as_str(), level.describe_omitted());
                     tracing::warn!(
                         event_id,
                         omitted,
@@ -65,7 +65,7 @@ impl Detail {
         }
     }
 
-    fn reduced(self, ending: &Ending) -> Ending {
+    fn reduce_response(self, ending: &Ending) -> Ending {
         let full = ending.answer.clone();
         let without_body =
             Answer { body: Bytes::new(), body_cut: full.body_cut || !full.body.is_empty(), ..full.clone() };

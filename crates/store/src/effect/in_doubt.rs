@@ -12,7 +12,7 @@ use super::before_call::{Call, Departed, depart};
 use super::results;
 use super::tables::Tables;
 use crate::driver::database::{Backend, Purpose};
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Query, query};
 use crate::outbox::Outbox;
 use crate::outbox::settling::micros;
@@ -35,8 +35,8 @@ impl<D: Backend> Outbox<D> {
     /// Returns the log of in-doubt HTTP calls for this outbox. Requires a tokio runtime.
     pub fn doubts(&self) -> InDoubtTable {
         let (departures, waiting) = mpsc::channel(BATCH_MAX);
-        tokio::spawn(write(self.erased(), waiting));
-        InDoubtTable { outbox: self.erased(), departures }
+        tokio::spawn(write(self.without_backend_type(), waiting));
+        InDoubtTable { outbox: self.without_backend_type(), departures }
     }
 }
 
@@ -63,7 +63,7 @@ async fn write(outbox: Outbox, mut waiting: mpsc::Receiver<Waiting>) {
 async fn commit(outbox: &Outbox, calls: Arc<[Call]>) -> Result<Vec<Departed>, StoreError> {
     let prepared = outbox.prepared().await?;
     let unit = outbox.store().transact(Purpose::Claim, move |session| {
-        async move { depart(session, &prepared, &calls).await.map_err(migrated) }.boxed()
+        async move { depart(session, &prepared, &calls).await.map_err(with_migration_advice) }.boxed()
     });
     outbox.reset_if_stale(unit.await)
 }

@@ -12,7 +12,7 @@ use super::follow_up::Detail;
 use super::tables::{Known, Table, Tables};
 use super::{EffectRecords, InDoubtRecord, ResultRecord, results};
 use crate::driver::database::{Backend, Purpose};
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::audit;
@@ -67,7 +67,7 @@ impl<D: Backend> Outbox<D> {
         let reading = self.store().read(move |session| {
             async move {
                 let tables = Tables::of(session, &prepared).await?;
-                tables.read(session, &texts(&ids), false).await.map_err(migrated)
+                tables.read(session, &texts(&ids), false).await.map_err(with_migration_advice)
             }
             .boxed()
         });
@@ -115,7 +115,7 @@ impl<D: Backend> Outbox<D> {
         let line = AuditDraft::new(audit, "event_double_resolve", id.as_str());
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
-                let changed = update.execute(session).await.map_err(migrated)? == 1;
+                let changed = update.execute(session).await.map_err(with_migration_advice)? == 1;
                 if changed {
                     audit::insert(session, &line).await?;
                 }
@@ -200,14 +200,16 @@ impl CallUpdate {
         let tables = Tables::of(session, prepared).await?;
         match self {
             Self::Resolved(ending) if !ids.is_empty() => {
-                results::record(session, tables, &[ending], Detail::Full).await.map_err(migrated)?;
+                results::record(session, tables, &[ending], Detail::Full)
+                    .await
+                    .map_err(with_migration_advice)?;
             }
             Self::Discarded if result_table_exists(session).await? => {
                 tables.delete(session, Table::InDoubt, &ids).await?;
             }
             Self::Resolved(_) | Self::Discarded => {}
             Self::Renewed => {
-                if !tables.read(session, &ids, true).await.map_err(migrated)?.others.is_empty() {
+                if !tables.read(session, &ids, true).await.map_err(with_migration_advice)?.others.is_empty() {
                     tables.allow_shared_ids(session).await?;
                 }
                 for id in ids {

@@ -32,14 +32,14 @@ impl Endings {
                 (settlement.to(), ending.answer.verdict),
                 (Transition::Sent(_), Verdict::Confirmed) | (Transition::Dead { .. }, Verdict::Rejected)
             );
-            Some((place, detail.recorded(ending), ends))
+            Some((place, detail.response_to_store(ending), ends))
         });
         Self(answered.collect(), detail)
     }
 
     /// Records the responses after the outbox rows were updated. A fenced relay writes no result and no
     /// follow-up event; it only saves the response in the in-doubt record.
-    pub(crate) async fn settled(
+    pub(crate) async fn record_responses(
         &self,
         session: &mut Session<'_>,
         prepared: &Prepared,

@@ -6,7 +6,7 @@ use consign_core::finding::Finding;
 
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::findings::{fix_sql, ids, sampled, subject};
+use crate::findings::{fix_sql, ids, run_sample, subject};
 use crate::operators::status::{UNTAKEN_MAX, UntakenRows};
 use crate::outbox::duplicate_ids::NAMED_MAX;
 use crate::sql::SAMPLE_DUPLICATE_IDS;
@@ -25,7 +25,7 @@ pub(super) async fn key(
     if catalog::has_unique_id(session, mapping, shape).await? {
         return Ok(None);
     }
-    let repeated = repeated(session, mapping, shape, true).await?;
+    let repeated = find_repeated_ids(session, mapping, shape, true).await?;
     let (dialect, table) = (session.dialect(), mapping.table());
     let add = fix_sql(dialect, mapping, &[], &format!("@add_id_key({}_outbox-key)", table.local()));
     let mut text =
@@ -33,7 +33,7 @@ pub(super) async fn key(
          unsent rows that share an id"
             .to_owned();
     if !repeated.is_empty() {
-        text = format!("{text}; duplicate ids found: {}", listed(&repeated));
+        text = format!("{text}; duplicate ids found: {}", format_ids(&repeated));
     }
     let subject = subject(table, &shape.columns["event_id"]);
     Ok(Some(if dialect.partitioned_tables {
@@ -49,7 +49,7 @@ pub(super) async fn key(
 }
 
 /// Reports the unsent rows that share an id.
-pub(super) async fn waiting(
+pub(super) async fn unsent_duplicates_finding(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
@@ -57,7 +57,7 @@ pub(super) async fn waiting(
     if catalog::has_unique_id(session, mapping, shape).await? {
         return Ok(None);
     }
-    let repeated = repeated(session, mapping, shape, false).await?;
+    let repeated = find_repeated_ids(session, mapping, shape, false).await?;
     let Some(example) = repeated.iter().min().cloned() else { return Ok(None) };
     let finding = Finding::error(
         "outbox-key-repeated",
@@ -65,7 +65,7 @@ pub(super) async fn waiting(
         format!(
             "event_id has no unique key, and relays do not publish {} unsent rows with duplicate ids: {}",
             repeated.len(),
-            listed(&repeated)
+            format_ids(&repeated)
         ),
         "give each of these rows its own id, or map event_id to a unique column in `columns` of this outbox",
     );
@@ -74,21 +74,21 @@ pub(super) async fn waiting(
 }
 
 /// Returns the id of each sampled row that shares its id with another row.
-async fn repeated(
+async fn find_repeated_ids(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
     any_status: bool,
 ) -> Result<Vec<String>, UnitError> {
-    let Some(ids) = ids::readable(mapping, shape) else { return Ok(Vec::new()) };
+    let Some(ids) = ids::usable_id_format(mapping, shape) else { return Ok(Vec::new()) };
     let words = [("any_status", any_status)];
     let select =
         query(&Text::with_words(session.dialect(), SAMPLE_DUPLICATE_IDS, mapping.names(), shape, words));
-    let rows = sampled(session, select.set("limit", SAMPLE)).await?;
+    let rows = run_sample(session, select.set("limit", SAMPLE)).await?;
     Ok(rows.iter().filter_map(|row| ids.find(row, "event_id").transpose()).collect::<Result<_, _>>()?)
 }
 
-fn listed(ids: &[String]) -> String {
+fn format_ids(ids: &[String]) -> String {
     let distinct: BTreeSet<&String> = ids.iter().collect();
     let named = distinct.iter().take(NAMED_MAX).map(|id| format!("{id:?}")).collect::<Vec<_>>().join(", ");
     match distinct.len().saturating_sub(NAMED_MAX) {

@@ -4,7 +4,7 @@ use consign_core::finding::Finding;
 
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
-use crate::findings::{ids, sampled, subject};
+use crate::findings::{ids, run_sample, subject};
 use crate::operators::status::UNTAKEN_MAX;
 use crate::sql::WAITING_HEADERS;
 use crate::statement::text::Text;
@@ -13,16 +13,16 @@ use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
 
 /// Checks the headers of the next [`UNTAKEN_MAX`] waiting rows.
-pub(super) async fn unreadable(
+pub(super) async fn unreadable_header_findings(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<Option<Finding>, UnitError> {
-    let (Some(column), Some(ids)) = (shape.column("headers"), ids::readable(mapping, shape)) else {
+    let (Some(column), Some(ids)) = (shape.column("headers"), ids::usable_id_format(mapping, shape)) else {
         return Ok(None);
     };
     let select = query(&Text::new(session.dialect(), WAITING_HEADERS, mapping.names(), shape));
-    let rows = sampled(session, select.set("limit", UNTAKEN_MAX)).await?;
+    let rows = run_sample(session, select.set("limit", UNTAKEN_MAX)).await?;
     let mut unreadable = Vec::new();
     for row in &rows {
         if let Some(Err(reason)) = row.get::<Option<Vec<u8>>>("headers")?.map(|text| headers::read(&text)) {

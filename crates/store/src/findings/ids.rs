@@ -49,7 +49,7 @@ pub(crate) fn read(
 }
 
 /// Returns the id format for findings that quote ids; `None` if the column is unusable as an id.
-pub(super) fn readable(mapping: &OutboxMapping, shape: &TableShape) -> Option<Ids> {
+pub(super) fn usable_id_format(mapping: &OutboxMapping, shape: &TableShape) -> Option<Ids> {
     IdKind::of(&shape.columns["event_id"], mapping.ids().bytes).map(|kind| Ids::new(kind, mapping.ids()))
 }
 
@@ -68,11 +68,11 @@ pub(crate) async fn other_order(
     let rows = query(&sample).set("limit", SAMPLE).once().fetch_all(session).await?;
     let sample = rows.iter().map(|row| Ok(ids.read(row, "event_id")?.parse().ok()));
     let sample: Vec<Uuid> = sample.collect::<Result<Option<_>, sqlx::Error>>()?.unwrap_or_default();
-    Ok(order.corrected(&sample))
+    Ok(order.corrected_byte_order(&sample))
 }
 
 /// Reports 16-byte UUIDs that the config reads in a different byte order than the application writes.
-pub(crate) async fn misread(
+pub(crate) async fn byte_order_finding(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,

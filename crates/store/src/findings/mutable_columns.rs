@@ -51,7 +51,7 @@ pub(super) async fn columns(
         let subject = subject(mapping.table(), &shape.columns[column]);
         Finding::warning("outbox-column-changes", subject, format!("{cause}: {consequence}"), fix)
     };
-    Ok(changing(session, mapping, shape).await?.into_iter().map(finding).collect())
+    Ok(find_changing_columns(session, mapping, shape).await?.into_iter().map(finding).collect())
 }
 
 /// Reports the ordering columns that a relay's own UPDATE changes.
@@ -62,7 +62,7 @@ pub(crate) async fn order(
 ) -> Result<Vec<Finding>, UnitError> {
     let order =
         ["aggregate_type", "aggregate_id", if shape.has("sequence") { "sequence" } else { "created_at" }];
-    let mut changing = changing(session, mapping, shape).await?;
+    let mut changing = find_changing_columns(session, mapping, shape).await?;
     changing.retain(|found| found.by_relays && order.contains(&found.column));
     let finding = |Changing { column, cause, fix, .. }| {
         let text =
@@ -72,16 +72,16 @@ pub(crate) async fn order(
     Ok(changing.into_iter().map(finding).collect())
 }
 
-async fn changing<'s>(
+async fn find_changing_columns<'s>(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &'s TableShape,
 ) -> Result<Vec<Changing<'s>>, UnitError> {
     let table = mapping.table();
-    let automatic = catalog::automatic(session, table).await?;
+    let automatic = catalog::automatic_columns(session, table).await?;
     let mut triggers: Vec<(String, Vec<String>)> = Vec::new();
-    for row in catalog::about(session, INTROSPECT_UPDATE_TRIGGERS, table).await? {
-        triggers.push((row.get("name")?, assigned(&row.get::<String>("body")?, table.local())));
+    for row in catalog::introspect_table(session, INTROSPECT_UPDATE_TRIGGERS, table).await? {
+        triggers.push((row.get("name")?, columns_assigned_by(&row.get::<String>("body")?, table.local())));
     }
     let of_relays = WRITTEN_BY_RELAYS.iter().filter_map(|column| shape.column(column));
     let mut moving: Vec<String> = of_relays.map(|column| column.name.to_ascii_lowercase()).collect();
@@ -126,7 +126,7 @@ async fn changing<'s>(
 }
 
 /// Returns the columns that a trigger assigns in its own row, by `SET NEW.x =` or by updating `table`.
-fn assigned(body: &str, table: &str) -> Vec<String> {
+fn columns_assigned_by(body: &str, table: &str) -> Vec<String> {
     let (tokens, table) = (tokens(body), tokens(table));
     let mut columns = Vec::new();
     for statement in tokens.split(|token| token == ";") {
@@ -149,7 +149,7 @@ fn assigned(body: &str, table: &str) -> Vec<String> {
     columns
 }
 
-/// Splits SQL into lower-case words and the punctuation that [`assigned`] needs. Skips string literals.
+/// Splits SQL into lower-case words and the punctuation that [`columns_assigned_by`] needs. Skips string literals.
 fn tokens(sql: &str) -> Vec<String> {
     let mut spaced = String::new();
     for next in sql.split('\'').step_by(2).flat_map(|code| code.chars().chain([' '])) {
@@ -181,7 +181,7 @@ mod tests {
             ("SET NEW.created_at = OLD.created_at", ""),
             ("INSERT INTO audit VALUES ('SET NEW.created_at = 1', NEW.created_at = 2)", ""),
         ] {
-            assert_eq!(assigned(body, "outbox").join(" "), columns, "{body}");
+            assert_eq!(columns_assigned_by(body, "outbox").join(" "), columns, "{body}");
         }
     }
 }

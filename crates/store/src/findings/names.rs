@@ -8,7 +8,7 @@ use crate::table::introspection::catalog;
 use crate::table::mapping::Identifier;
 
 /// Reports a configured `schema.table` if the database has a table with exactly that name, including the dot.
-pub(crate) async fn dotted(
+pub(crate) async fn dotted_name_findings(
     session: &mut Session<'_>,
     table: &Identifier,
 ) -> Result<Option<Finding>, UnitError> {

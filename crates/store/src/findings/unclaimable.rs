@@ -37,12 +37,12 @@ pub(crate) async fn find(
     let any_type = session.dialect().typing == Typing::Affinity;
     let mut search = Search { session, mapping, shape, any_type, found: Vec::new() };
     for word in search.unknown_statuses().await? {
-        search.unknown(&word).await?;
+        search.report_unknown_status(&word).await?;
     }
-    search.incomplete().await?;
-    search.late().await?;
+    search.report_incomplete_rows().await?;
+    search.report_late_rows().await?;
     let Search { session, mut found, .. } = search;
-    found.extend(duplicate_ids::waiting(session, mapping, shape).await?);
+    found.extend(duplicate_ids::unsent_duplicates_finding(session, mapping, shape).await?);
     Ok(found)
 }
 
@@ -103,7 +103,7 @@ impl Search<'_, '_> {
         Ok(unknown)
     }
 
-    async fn unknown(&mut self, word: &str) -> Result<(), UnitError> {
+    async fn report_unknown_status(&mut self, word: &str) -> Result<(), UnitError> {
         let Some(counted) = self.count(sql::UNTAKEN_STATUS, Some(word)).await? else { return Ok(()) };
         let column = &self.shape.columns["status"];
         let sentence = format!("no relay claims {{}} with the status {word:?}, which consign does not know");
@@ -128,7 +128,7 @@ impl Search<'_, '_> {
     }
 
     /// Reports waiting rows that lack a status, a due time or a usable id.
-    async fn incomplete(&mut self) -> Result<(), UnitError> {
+    async fn report_incomplete_rows(&mut self) -> Result<(), UnitError> {
         if self.nullable("status")
             && let Some(counted) = self.count(sql::UNTAKEN_NULL_STATUS, None).await?
         {
@@ -163,12 +163,13 @@ impl Search<'_, '_> {
                     ("NULL".into(), self.update(r#""event_id" = @random_uuid WHERE "event_id" IS NULL"#))
                 }
                 (true, IdKind::Text) => (
-                    format!("not {}", kind.meaning()),
+                    format!("not {}", kind.describe_type()),
                     self.update(r#""event_id" = @text("event_id") WHERE NOT (@usable_id("event_id"))"#),
                 ),
-                (true, _) => {
-                    (format!("not {}", kind.meaning()), format!("store each id as {}", kind.meaning()))
-                }
+                (true, _) => (
+                    format!("not {}", kind.describe_type()),
+                    format!("store each id as {}", kind.describe_type()),
+                ),
             };
             let text = counted.describe(&format!("no relay claims {{}} with status NEW whose id is {wrong}"));
             self.add(counted, Finding::error("outbox-key-type", self.subject("event_id"), text, fix));
@@ -177,7 +178,7 @@ impl Search<'_, '_> {
     }
 
     /// Reports rows with malformed timestamps, or with a due time or lease expiry far in the future.
-    async fn late(&mut self) -> Result<(), UnitError> {
+    async fn report_late_rows(&mut self) -> Result<(), UnitError> {
         let (dialect, mapping) = (self.session.dialect(), self.mapping);
         let and_producers = |update: String| {
             let now = fix_sql(dialect, mapping, &[], "@now");

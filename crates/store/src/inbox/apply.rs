@@ -106,7 +106,7 @@ impl<D: SqlxBackend> Inbox<D> {
         if cutoff::event_time(message).is_none() {
             return Ok(Processed::Applied);
         }
-        let found = if let Some(reading) = self.shared.cutoffs.trusted(consumer) {
+        let found = if let Some(reading) = self.shared.cutoffs.cached_cutoff(consumer) {
             reading.cutoff
         } else {
             let (cutoffs, consumer) = (self.shared.cutoffs.clone(), consumer.to_owned());
@@ -130,7 +130,7 @@ impl<D: SqlxBackend> Inbox<D> {
     ) -> Result<Processed, UnitError> {
         // A trigger may have written rows, although the marker was not inserted.
         session.run(UNDO).await?;
-        let Some(existing) = prepared.reading(&[operation])?.run_latest(session).await?.pop().flatten()
+        let Some(existing) = prepared.prepare_read(&[operation])?.run_latest(session).await?.pop().flatten()
         else {
             // An INSERT that skips a taken key does not lock the existing marker.
             if session.dialect().errors_abort {
@@ -179,7 +179,7 @@ async fn insert(
     prepared: &Prepared,
     operation: &Operation,
 ) -> Result<Insertion, UnitError> {
-    let (insert, _) = prepared.inserts(&[operation])?.remove(0);
+    let (insert, _) = prepared.build_inserts(&[operation])?.remove(0);
     Ok(insert.insert_new(session).await?)
 }
 
@@ -192,7 +192,7 @@ async fn advance(
     let Operation { consumer, guard: Some(guard), .. } = operation else { return Ok(Processed::Applied) };
     let aggregate = guard.aggregate.as_str();
     let wanted = Wanted::new(consumer, &[aggregate])?;
-    let current = prepared.progress.lock(session, &wanted).await.map_err(failure::migrated)?;
+    let current = prepared.progress.lock(session, &wanted).await.map_err(failure::with_migration_advice)?;
     let current = current.into_iter().next().flatten();
     let progress = match guard.judge(current.as_ref()) {
         Verdict::Apply(progress) => progress,
@@ -208,6 +208,6 @@ async fn advance(
         }
     };
     let advances = [Advance { aggregate, progress, first: current.is_none() }];
-    prepared.progress.save(session, prepared.progress.saving(consumer, &advances)?).await?;
+    prepared.progress.save(session, prepared.progress.build_saves(consumer, &advances)?).await?;
     Ok(Processed::Applied)
 }

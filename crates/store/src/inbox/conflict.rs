@@ -4,7 +4,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Backend, Purpose};
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::record::WHOLE_PAYLOAD;
@@ -79,7 +79,7 @@ async fn list(session: &mut Session<'_>, filter: &ConflictFilter) -> Result<Vec<
     let text = session.own_where(CONFLICT_SELECT, words);
     let select = query(&text).set("bytes_max", LIST_PAYLOAD_BYTES as u64).set("limit", filter.limit);
     let select = select.set("consumer", &filter.consumer).set("key", &filter.key);
-    let rows = select.fetch_all(session).await.map_err(migrated)?;
+    let rows = select.fetch_all(session).await.map_err(with_migration_advice)?;
     Ok(rows.iter().map(record).collect::<Result<_, _>>()?)
 }
 
@@ -88,7 +88,7 @@ async fn find(session: &mut Session<'_>, id: i64, locked: bool) -> Result<Option
     let text =
         if locked { session.own(CONFLICT_LOCK) } else { session.own_where(CONFLICT_SELECT, [("id", true)]) };
     let select = query(&text).set("bytes_max", WHOLE_PAYLOAD).set("id", id).set("limit", 1);
-    let row = select.fetch_optional(session).await.map_err(migrated)?;
+    let row = select.fetch_optional(session).await.map_err(with_migration_advice)?;
     Ok(row.as_ref().map(record).transpose()?)
 }
 
@@ -136,7 +136,7 @@ async fn resolve(
     action: &'static str,
 ) -> Result<bool, UnitError> {
     let update = query(&session.own(CONFLICT_RESOLVE)).set("resolution", resolution).set("id", conflict.id);
-    if update.execute(session).await.map_err(migrated)? == 0 {
+    if update.execute(session).await.map_err(with_migration_advice)? == 0 {
         return Ok(false);
     }
     let subject = format!("conflict {}: {} {}", conflict.id, conflict.consumer, conflict.business_key);

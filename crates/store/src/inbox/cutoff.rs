@@ -38,7 +38,7 @@ pub(super) struct Reading {
 
 impl Cutoffs {
     /// Returns the cached cut-off unless it has expired.
-    pub(super) fn trusted(&self, consumer: &str) -> Option<Reading> {
+    pub(super) fn cached_cutoff(&self, consumer: &str) -> Option<Reading> {
         let readings = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         readings.get(consumer).copied().filter(|reading| reading.began.elapsed() < TRUSTED_FOR)
     }
@@ -68,7 +68,7 @@ async fn select(session: &mut Session<'_>, consumer: &str) -> Result<Option<Dura
 }
 
 /// Records the cut-off for these consumers, then waits until it is safe to delete their markers.
-pub(super) async fn announce(
+pub(super) async fn announce_cutoff(
     database: &Database,
     consumers: Vec<String>,
     cutoff_micros: i64,

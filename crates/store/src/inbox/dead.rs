@@ -4,7 +4,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Backend, Purpose};
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::record::WHOLE_PAYLOAD;
@@ -104,15 +104,18 @@ async fn list(session: &mut Session<'_>, filter: &DeadFilter) -> Result<Vec<Dead
     let text = session.own_where(DEAD_DELIVERY_SELECT, words.into_iter().chain(others));
     let select = query(&text).set("bytes_max", LIST_PAYLOAD_BYTES as u64).set("limit", filter.limit);
     let select = texts.into_iter().fold(select, |select, (name, text)| select.set(name, Bind::lossy(text)));
-    let rows =
-        select.set("older_than", filter.older_than.map(micros)).fetch_all(session).await.map_err(migrated)?;
+    let rows = select
+        .set("older_than", filter.older_than.map(micros))
+        .fetch_all(session)
+        .await
+        .map_err(with_migration_advice)?;
     Ok(rows.iter().map(record).collect::<Result<_, _>>()?)
 }
 
 /// Reads one dead letter with its full payload, by the statement `file`.
 async fn find(session: &mut Session<'_>, file: File, id: i64) -> Result<Option<Row>, UnitError> {
     let select = query(&session.own_where(file, [("id", true)])).set("id", id).set("limit", 1);
-    select.set("bytes_max", WHOLE_PAYLOAD).fetch_optional(session).await.map_err(migrated)
+    select.set("bytes_max", WHOLE_PAYLOAD).fetch_optional(session).await.map_err(with_migration_advice)
 }
 
 /// Fails if the database replaced characters of the message id, which could then give another message's key.
@@ -156,7 +159,7 @@ async fn resolve(
     action: &'static str,
 ) -> Result<bool, UnitError> {
     let update = query(&session.own(DEAD_DELIVERY_RESOLVE)).set("resolution", resolution).set("id", dead.id);
-    if update.execute(session).await.map_err(migrated)? == 0 {
+    if update.execute(session).await.map_err(with_migration_advice)? == 0 {
         return Ok(false);
     }
     let message = dead.message_id.as_deref().unwrap_or_default();

@@ -8,7 +8,7 @@ use consign_core::inbox::cutoff;
 use consign_core::ports::{ParkReason, StoreError};
 
 use crate::driver::database::Backend;
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
@@ -57,8 +57,10 @@ impl<D: Backend> Inbox<D> {
     }
 }
 
-pub(crate) async fn held(session: &mut Session<'_>) -> Result<Vec<HeldDeliveries>, UnitError> {
-    let rows = query(&session.own(PARKED_HELD)).fetch_all(session).await.map_err(migrated)?;
+pub(crate) async fn read_held_deliveries(
+    session: &mut Session<'_>,
+) -> Result<Vec<HeldDeliveries>, UnitError> {
+    let rows = query(&session.own(PARKED_HELD)).fetch_all(session).await.map_err(with_migration_advice)?;
     let held = rows.iter().map(|row| {
         let age: Option<i64> = row.get("age_micros")?;
         Ok::<_, sqlx::Error>(HeldDeliveries {

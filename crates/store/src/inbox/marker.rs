@@ -99,7 +99,7 @@ impl Prepared {
     }
 
     /// Builds the INSERTs for these markers, in order. Fails if the table would truncate or alter a value.
-    pub(crate) fn inserts<'a, 'o>(
+    pub(crate) fn build_inserts<'a, 'o>(
         &self,
         operations: &'a [&'o Operation],
     ) -> Result<Vec<BoundInsert<'a, 'o>>, StoreError> {
@@ -116,7 +116,7 @@ impl Prepared {
     }
 
     /// Prepares the query for the markers of `operations`, which must all belong to one consumer.
-    pub(crate) fn reading(&self, operations: &[&Operation]) -> Result<Reading, StoreError> {
+    pub(crate) fn prepare_read(&self, operations: &[&Operation]) -> Result<Reading, StoreError> {
         let mut columns: Vec<&str> = Vec::new();
         for operation in operations {
             for column in operation.marker_columns() {
@@ -125,7 +125,7 @@ impl Prepared {
                 }
             }
             if operation.uses_fingerprint() && !self.shape.has("fingerprint") {
-                return Err(self.lacking("fingerprint"));
+                return Err(self.missing_column_error("fingerprint"));
             }
         }
         let keys: Vec<String> = operations.iter().map(|operation| operation.key.clone()).collect();
@@ -150,7 +150,7 @@ impl Prepared {
         cached(&self.inserts, columns, |columns| {
             let identifiers = if by_fingerprint {
                 if !self.shape.has("fingerprint") {
-                    return Err(self.lacking("fingerprint"));
+                    return Err(self.missing_column_error("fingerprint"));
                 }
                 vec![self.mapping.names()["fingerprint"].clone()]
             } else {
@@ -185,13 +185,13 @@ impl Prepared {
 
     fn identifiers(&self, columns: &[String]) -> Result<Vec<Identifier>, StoreError> {
         let identifier = |name: &String| {
-            let column = self.column(name).ok_or_else(|| self.lacking(name))?;
+            let column = self.column(name).ok_or_else(|| self.missing_column_error(name))?;
             Identifier::column(&column.name).map_err(|error| StoreError::Schema(error.to_string()))
         };
         columns.iter().map(identifier).collect()
     }
 
-    fn lacking(&self, column: &str) -> StoreError {
+    fn missing_column_error(&self, column: &str) -> StoreError {
         StoreError::Schema(format!(
             "{} has no comparison column {column}: run `consign migrate` to add the columns that the config \
              names, or add it yourself; consign's own columns cannot be used for comparison",

@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 use uuid::Uuid;
 
 use crate::driver::database::{Backend, Purpose};
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::inbox::Inbox;
@@ -99,7 +99,7 @@ impl<D: Backend> Parking for Inbox<D> {
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let delete = query(&session.own(UNPARK)).set("id", id).set("token", &token);
-                Ok(delete.execute(session).await.map_err(migrated)? == 1)
+                Ok(delete.execute(session).await.map_err(with_migration_advice)? == 1)
             }
             .boxed()
         });
@@ -111,7 +111,7 @@ impl<D: Backend> Parking for Inbox<D> {
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let update = query(&session.own(PARKED_GIVE_BACK)).set("id", id).set("token", &token);
-                update.execute(session).await.map_err(migrated)?;
+                update.execute(session).await.map_err(with_migration_advice)?;
                 Ok(())
             }
             .boxed()
@@ -124,7 +124,7 @@ impl<D: Backend> Parking for Inbox<D> {
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let update = query(&session.own(PARKED_RELEASE)).set("consumer", &name);
-                Ok(update.execute(session).await.map_err(migrated)? >= RELEASED_MAX)
+                Ok(update.execute(session).await.map_err(with_migration_advice)? >= RELEASED_MAX)
             }
             .boxed()
         });
@@ -139,7 +139,7 @@ impl<D: Backend> Parking for Inbox<D> {
         let update =
             update.set("consumer", consumer).set("unhandled", unhandled).list("event_types", event_types);
         let unit = self.store().transact(Purpose::General, move |session| {
-            async move { update.execute(session).await.map(drop).map_err(migrated) }.boxed()
+            async move { update.execute(session).await.map(drop).map_err(with_migration_advice) }.boxed()
         });
         unit.await
     }
@@ -174,14 +174,14 @@ pub(super) async fn insert(session: &mut Session<'_>, draft: &ParkedDraft) -> Re
         .set("delay", draft.delay_micros)
         .execute(session)
         .await
-        .map_err(migrated)?;
+        .map_err(with_migration_advice)?;
     Ok(())
 }
 
 async fn poll(session: &mut Session<'_>, consumer: &str, limit: u32) -> Result<Found, UnitError> {
     let select = query(&session.own(PARKED_LOOK)).set("consumer", consumer).set("limit", limit);
     let mut found = Found { due: false, next: Vec::new() };
-    for row in select.fetch_all(session).await.map_err(migrated)? {
+    for row in select.fetch_all(session).await.map_err(with_migration_advice)? {
         if row.get("next")? {
             found.next.push(row.get("id")?);
         } else {

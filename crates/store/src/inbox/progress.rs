@@ -6,7 +6,7 @@ use consign_core::guard::Progress;
 use consign_core::ports::{Advance, StoreError};
 
 use crate::driver::dialect::Dialect;
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Insertion, Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::record::draft::{whole_aggregate, whole_consumer, whole_state};
@@ -57,7 +57,7 @@ impl ProgressTexts {
     }
 
     /// Builds the statements that save `advances`. Fails if a value is longer than its column.
-    pub(super) fn saving(&self, consumer: &str, advances: &[Advance<'_>]) -> Result<Saving, StoreError> {
+    pub(super) fn build_saves(&self, consumer: &str, advances: &[Advance<'_>]) -> Result<Saving, StoreError> {
         let write = |text: &Text, first: bool| {
             let rows: Vec<_> = advances.iter().filter(|advance| advance.first == first).collect();
             let keys = Wanted::new(consumer, &rows.iter().map(|row| row.aggregate).collect::<Vec<_>>())?;
@@ -76,7 +76,9 @@ impl ProgressTexts {
     /// Runs the statements. After an error, the transaction must be rolled back.
     pub(super) async fn save(&self, session: &mut Session<'_>, saving: Saving) -> Result<(), UnitError> {
         let Saving { insert, mut first, update } = saving;
-        if let Insertion::Taken { rows, error } = insert.insert_new(session).await.map_err(migrated)? {
+        if let Insertion::Taken { rows, error } =
+            insert.insert_new(session).await.map_err(with_migration_advice)?
+        {
             first.aggregates = first.aggregates[rows].to_vec();
             if self.lock(session, &first).await?.iter().all(Option::is_none) {
                 return Err(explain_unexpected_key(error).into());
@@ -84,7 +86,7 @@ impl ProgressTexts {
             let reason = "another transaction applied the first event of the same aggregate concurrently";
             return Err(StoreError::Contended(reason.into()).into());
         }
-        update.execute(session).await.map(drop).map_err(migrated)
+        update.execute(session).await.map(drop).map_err(with_migration_advice)
     }
 }
 

@@ -83,7 +83,7 @@ impl<D: Backend> Inbox<D> {
             let consumers = read.old.iter().map(|(consumer, _)| consumer.clone());
             let consumers: Vec<_> = consumers.filter(|consumer| announced.insert(consumer.clone())).collect();
             if !consumers.is_empty() {
-                cutoff::announce(self.store(), consumers, cutoff_micros).await?;
+                cutoff::announce_cutoff(self.store(), consumers, cutoff_micros).await?;
             }
             if !read.old.is_empty() {
                 let purged = self.purge(&texts, applied_before.clone(), read.old).await?;
@@ -130,7 +130,7 @@ impl<D: Backend> Inbox<D> {
             async move {
                 let shape = dated(session, &mapping).await?;
                 let key = ["consumer_name", "business_key"];
-                let keyed = catalog::keyed(session, mapping.table(), &shape, &key).await?;
+                let keyed = catalog::primary_key_flag(session, mapping.table(), &shape, &key).await?;
                 let row = query(&session.own(MARKER_PURGE_LIMIT))
                     .set("retention", retention)
                     .fetch_one(session)

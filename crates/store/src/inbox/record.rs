@@ -5,11 +5,11 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use crate::driver::database::Database;
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Bind, Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::findings;
-use crate::inbox::held::held;
+use crate::inbox::held::read_held_deliveries;
 use crate::operators::record::draft::{ConflictDraft, DeadDraft, MessageDraft, PAYLOAD_BYTES_MAX};
 use crate::operators::status::{InboxStatus, OpenDeliveries};
 use crate::outbox::settling::count;
@@ -48,7 +48,7 @@ pub(super) fn conflict<'a>(
             (Some(_), None) | (None, _) => None,
         };
         let (existing, existing_bytes) = existing.unzip();
-        described(query(&session.own(CONFLICT_RECORD)), &draft.message)
+        bind_message(query(&session.own(CONFLICT_RECORD)), &draft.message)
             .set("consumer", &draft.consumer)
             .set("key", &draft.key)
             .set("digest", &draft.digest)
@@ -62,13 +62,13 @@ pub(super) fn conflict<'a>(
             .set("existing_payload_bytes", existing_bytes)
             .execute(session)
             .await
-            .map_err(migrated)?;
+            .map_err(with_migration_advice)?;
         Ok(())
     })
 }
 
 /// Sets the parameters that describe a message to operators. Its headers are JSON, which escapes NUL.
-fn described(record: Query, message: &MessageDraft) -> Query {
+fn bind_message(record: Query, message: &MessageDraft) -> Query {
     record
         .set("message_id", Bind::lossy(&message.id))
         .set("message_type", Bind::lossy(&message.message_type))
@@ -139,7 +139,7 @@ pub(super) async fn check_packet(session: &mut Session<'_>, message: &MessageDra
 }
 
 /// Records a dead letter. An oversized message is stored in parts, because no other copy is kept.
-pub(super) fn dead<'a>(
+pub(super) fn record_dead_letter<'a>(
     session: &'a mut Session<'_>,
     draft: &'a DeadDraft,
 ) -> BoxFuture<'a, Result<(), UnitError>> {
@@ -157,7 +157,7 @@ pub(super) fn dead<'a>(
 }
 
 async fn dead_part(session: &mut Session<'_>, draft: &DeadDraft) -> Result<(), UnitError> {
-    described(query(&session.own(DEAD_DELIVERY_RECORD)), &draft.message)
+    bind_message(query(&session.own(DEAD_DELIVERY_RECORD)), &draft.message)
         .set("consumer", &draft.consumer)
         .set("digest", &draft.digest)
         .set("key", Bind::lossy(&draft.key))
@@ -167,13 +167,13 @@ async fn dead_part(session: &mut Session<'_>, draft: &DeadDraft) -> Result<(), U
         .set("payload_bytes", draft.payload_bytes)
         .execute(session)
         .await
-        .map_err(migrated)?;
+        .map_err(with_migration_advice)?;
     Ok(())
 }
 
 /// Counts unresolved conflicts, dead letters and parked messages, by consumer.
 pub(super) async fn open(session: &mut Session<'_>) -> Result<Vec<OpenDeliveries>, UnitError> {
-    let rows = query(&session.own(INBOX_OPEN)).fetch_all(session).await.map_err(migrated)?;
+    let rows = query(&session.own(INBOX_OPEN)).fetch_all(session).await.map_err(with_migration_advice)?;
     let open = rows.iter().map(|row| {
         Ok(OpenDeliveries { consumer: row.get(0)?, kind: row.get(1)?, deliveries: count(row.get(2)?) })
     });
@@ -210,7 +210,7 @@ pub(super) fn status<'a>(
             }
         }
         if status.parked.is_some_and(|parked| parked > 0) {
-            status.held = database.read(|session| held(session).boxed()).await?;
+            status.held = database.read(|session| read_held_deliveries(session).boxed()).await?;
         }
         status.gave_up = counter.gave_up;
         Ok(status)

@@ -20,9 +20,9 @@ use futures_util::future::BoxFuture;
 
 use crate::driver::SqlxBackend;
 use crate::driver::database::{Backend, Database, Live};
-use crate::driver::failure::{self, is_savepoint_gone, migrated};
+use crate::driver::failure::{self, is_savepoint_gone, with_migration_advice};
 use crate::driver::session::{Insertion, Query, Session};
-use crate::driver::unit::{self, UnitError, Work, shielded};
+use crate::driver::unit::{self, UnitError, Work, run_uncancelled};
 use crate::inbox::Shared;
 use crate::inbox::handler_error;
 use crate::inbox::handlers::Plans;
@@ -83,7 +83,7 @@ impl<D: SqlxBackend> Transaction<D> {
     /// Fails if an earlier step failed or was cancelled. The transaction can then only be rolled back.
     pub async fn inner(&mut self) -> Result<&mut sqlx::Transaction<'static, D::Sqlx>, StoreError> {
         self.open.watch().await?;
-        Ok(self.open.usable()?.sqlx::<D>())
+        Ok(self.open.live_transaction()?.sqlx::<D>())
     }
 }
 
@@ -99,7 +99,7 @@ impl<D: Backend> Transaction<D> {
 
     pub(super) async fn begin(prepared: Arc<Prepared>, shared: Arc<Shared>) -> Result<Self, StoreError> {
         let beginning = shared.database.clone().begin();
-        let (live, watched) = shielded(beginning).await.unwrap_or_else(|| Err(ended()))?;
+        let (live, watched) = run_uncancelled(beginning).await.unwrap_or_else(|| Err(ended_error()))?;
         let open = Open {
             live: Some(live),
             failed: None,
@@ -124,11 +124,11 @@ impl Open {
         !self.statements.contains(sql) && self.statements.insert(sql.to_owned())
     }
 
-    fn usable(&mut self) -> Result<&mut Live, StoreError> {
+    fn live_transaction(&mut self) -> Result<&mut Live, StoreError> {
         match (&self.failed, &mut self.live) {
             (Some(failed), _) => Err(failed.clone()),
             (None, Some(live)) => Ok(live),
-            (None, None) => Err(abandoned()),
+            (None, None) => Err(abandoned_error()),
         }
     }
 
@@ -149,11 +149,11 @@ impl Open {
         T: Send + 'static,
         W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>> + Send + 'static,
     {
-        self.usable()?;
-        let live = self.live.take().ok_or_else(abandoned)?;
+        self.live_transaction()?;
+        let live = self.live.take().ok_or_else(abandoned_error)?;
         let limit = self.database().unit_timeout();
         let (work, found) = unit::work(work);
-        match shielded(run_step(live, limit, work)).await {
+        match run_uncancelled(run_step(live, limit, work)).await {
             Some(Some((live, result))) => {
                 self.live = Some(live);
                 result?;
@@ -162,7 +162,7 @@ impl Open {
             Some(None) => {
                 Err(StoreError::Unavailable(format!("a statement took longer than {limit:?}")).into())
             }
-            None => Err(ended().into()),
+            None => Err(ended_error().into()),
         }
     }
 
@@ -172,8 +172,12 @@ impl Open {
 
     /// Classifies a taken key among these markers by reading them. The key's name is not enough, because a key
     /// on column prefixes is also called PRIMARY.
-    async fn taken(&mut self, operations: &[&Operation], key_error: StoreError) -> Result<Mark, StoreError> {
-        let reading = self.prepared.reading(operations)?;
+    async fn classify_taken_key(
+        &mut self,
+        operations: &[&Operation],
+        key_error: StoreError,
+    ) -> Result<Mark, StoreError> {
+        let reading = self.prepared.prepare_read(operations)?;
         let step = self.step(move |session| {
             async move {
                 session.prefer_indexes().await?;
@@ -230,7 +234,7 @@ impl Open {
     }
 
     async fn purge_cutoff(&mut self, consumer: &str) -> Result<Option<Duration>, StoreError> {
-        if let Some(reading) = self.shared.cutoffs.trusted(consumer) {
+        if let Some(reading) = self.shared.cutoffs.cached_cutoff(consumer) {
             return Ok(reading.cutoff);
         }
         let (cutoffs, consumer) = (self.shared.cutoffs.clone(), consumer.to_owned());
@@ -293,11 +297,13 @@ impl Open {
     fn mark_all<'a>(&'a mut self, operations: &'a [&Operation]) -> BoxFuture<'a, Result<Mark, StoreError>> {
         Box::pin(async move {
             let prepared = Arc::clone(&self.prepared);
-            for (insert, operations) in self.shared.prepared.reset_if_stale(prepared.inserts(operations))? {
+            for (insert, operations) in
+                self.shared.prepared.reset_if_stale(prepared.build_inserts(operations))?
+            {
                 let step =
                     self.step(move |session| async move { Ok(insert.insert_new(session).await?) }.boxed());
                 if let Insertion::Taken { rows, error } = step.await.map_err(|error| self.classify(&error))? {
-                    return self.taken(&operations[rows], error).await;
+                    return self.classify_taken_key(&operations[rows], error).await;
                 }
             }
             Ok(Mark::Inserted)
@@ -313,7 +319,7 @@ impl Open {
             let wanted = Wanted::new(consumer, aggregates)?;
             let prepared = Arc::clone(&self.prepared);
             let step = self.step(move |session| {
-                async move { prepared.progress.lock(session, &wanted).await.map_err(migrated) }.boxed()
+                async move { prepared.progress.lock(session, &wanted).await.map_err(with_migration_advice) }.boxed()
             });
             step.await.map_err(|error| self.classify(&error))
         })
@@ -325,7 +331,7 @@ impl Open {
         advances: &'a [Advance<'_>],
     ) -> BoxFuture<'a, Result<(), StoreError>> {
         Box::pin(async move {
-            let saving = self.prepared.progress.saving(consumer, advances)?;
+            let saving = self.prepared.progress.build_saves(consumer, advances)?;
             if self.exposed {
                 // Progress that is autocommitted without its marker would make the next attempt look stale.
                 self.require_open().await?;
@@ -392,16 +398,18 @@ impl Open {
 
     fn commit(mut self) -> BoxFuture<'static, Result<(), CommitError>> {
         Box::pin(async move {
-            if let Err(error) = self.usable() {
+            if let Err(error) = self.live_transaction() {
                 // Nothing is committed, whether the rollback succeeds or the connection is lost.
                 let _ = self.rollback().await;
                 return Err(CommitError::RolledBack(error));
             }
-            let Some(live) = self.live.take() else { return Err(CommitError::RolledBack(abandoned())) };
+            let Some(live) = self.live.take() else { return Err(CommitError::RolledBack(abandoned_error())) };
             let (limit, watched) = (self.database().unit_timeout(), self.watched);
             failpoint::pass("consume.before_commit");
             let unknown = |reason: &str| CommitError::Unknown(StoreError::CommitUnknown(reason.into()));
-            match shielded(async move { tokio::time::timeout(limit, live.commit(watched)).await }).await {
+            match run_uncancelled(async move { tokio::time::timeout(limit, live.commit(watched)).await })
+                .await
+            {
                 Some(Ok(Ok(()))) => Ok(()),
                 Some(Ok(Err(error))) if is_savepoint_gone(&error) => {
                     Err(CommitError::RolledBack(ended_by_handler()))
@@ -420,10 +428,10 @@ impl Open {
         Box::pin(async move {
             let Some(live) = self.live.take() else { return Ok(()) };
             let limit = self.database().unit_timeout();
-            match shielded(async move { tokio::time::timeout(limit, live.rollback()).await }).await {
+            match run_uncancelled(async move { tokio::time::timeout(limit, live.rollback()).await }).await {
                 Some(Ok(result)) => result.map_err(|error| self.database().classify(&error.into())),
                 Some(Err(_)) => Err(StoreError::Unavailable("the server did not respond to ROLLBACK".into())),
-                None => Err(ended()),
+                None => Err(ended_error()),
             }
         })
     }
@@ -527,10 +535,10 @@ fn ended_by_handler() -> StoreError {
     )
 }
 
-fn abandoned() -> StoreError {
+fn abandoned_error() -> StoreError {
     StoreError::Unavailable("the transaction was rolled back because one of its steps was cancelled".into())
 }
 
-fn ended() -> StoreError {
+fn ended_error() -> StoreError {
     StoreError::Unavailable("the async runtime shut down".into())
 }

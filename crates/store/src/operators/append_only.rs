@@ -7,7 +7,7 @@ use futures_util::FutureExt;
 use crate::driver::session::query;
 use crate::driver::zone_literal;
 use crate::sql::COPY_TRIGGER;
-use crate::statement::text::{Text, taken};
+use crate::statement::text::{Text, enabled_flags};
 use crate::table::diagnostic::counted;
 use crate::table::headers;
 use crate::table::ids::UuidBytes;
@@ -188,7 +188,7 @@ impl<D: Backend> Outbox<D> {
         ] {
             names.insert(standard, actual.clone());
         }
-        let words = taken([
+        let words = enabled_flags([
             ("binary_id", is_bytes(&table.event_id)),
             ("from_bytes", is_bytes(&table.payload)),
             ("from_headers", table.headers.is_some()),

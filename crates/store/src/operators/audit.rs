@@ -4,7 +4,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::record::draft::AuditDraft;
@@ -47,6 +47,6 @@ pub(crate) async fn insert_all(session: &mut Session<'_>, drafts: &[AuditDraft])
         .list("action", drafts.iter().map(|draft| draft.action))
         .list("subject", drafts.iter().map(|draft| Bind::lossy(&draft.subject)))
         .list("detail", drafts.iter().map(|draft| Bind::lossy(&draft.detail)));
-    insert.execute(session).await.map_err(migrated)?;
+    insert.execute(session).await.map_err(with_migration_advice)?;
     Ok(())
 }

@@ -112,7 +112,7 @@ impl Criteria {
 
     /// Sets the parameters of a statement that was rendered with [`Self::flags`].
     pub(crate) fn bind(&self, statement: Query) -> Query {
-        destination::filtered(statement, self.destination.as_ref())
+        destination::bind_destination(statement, self.destination.as_ref())
             .set("status", self.status)
             .set("event_type", &self.event_type)
             .set("key", &self.key)

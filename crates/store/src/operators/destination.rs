@@ -43,7 +43,7 @@ impl DestinationFilter {
 }
 
 /// Sets the parameters of a statement that was rendered with the flag `by_destination`.
-pub(crate) fn filtered(select: Query, filter: Option<&DestinationFilter>) -> Query {
+pub(crate) fn bind_destination(select: Query, filter: Option<&DestinationFilter>) -> Query {
     let Some(DestinationFilter { name, routes }) = filter else { return select };
     select
         .set("destination", name)

@@ -7,7 +7,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Row, query};
 use crate::outbox::settling::micros;
 use crate::sql::{HISTORY_ADD, HISTORY_SELECT};
@@ -56,7 +56,7 @@ impl Database {
             }
         }
         let unit = self.transact(Purpose::General, move |session| {
-            async move { add.execute(session).await.map(drop).map_err(migrated) }.boxed()
+            async move { add.execute(session).await.map(drop).map_err(with_migration_advice) }.boxed()
         });
         unit.await
     }

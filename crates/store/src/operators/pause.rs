@@ -6,7 +6,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Bind, Insertion, Row, query};
 use crate::operators::audit;
 use crate::operators::record::Audit;
@@ -92,9 +92,12 @@ impl Database {
         let unit = self.transact(Purpose::General, move |session| {
             async move {
                 let changed = if paused {
-                    matches!(statement.insert_new(session).await.map_err(migrated)?, Insertion::Inserted)
+                    matches!(
+                        statement.insert_new(session).await.map_err(with_migration_advice)?,
+                        Insertion::Inserted
+                    )
                 } else {
-                    statement.execute(session).await.map_err(migrated)? == 1
+                    statement.execute(session).await.map_err(with_migration_advice)? == 1
                 };
                 if changed {
                     audit::insert(session, &line).await?;

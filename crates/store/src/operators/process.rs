@@ -7,7 +7,7 @@ use consign_core::problem::{Problem, ProblemKind};
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Bind, Insertion, Row, query};
 use crate::outbox::settling::micros;
 use crate::sql::{PROCESS_FORGET, PROCESS_INSERT, PROCESS_RENEW, PROCESS_SELECT};
@@ -36,7 +36,7 @@ impl Database {
         });
         let unit = self.transact(Purpose::General, move |session| {
             async move {
-                if renew.execute(session).await.map_err(migrated)? == 1 {
+                if renew.execute(session).await.map_err(with_migration_advice)? == 1 {
                     return Ok(true);
                 }
                 query(&session.own(PROCESS_FORGET)).execute(session).await?;

@@ -7,7 +7,7 @@ use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
 use crate::driver::database::{Database, Purpose};
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::settling::count;
@@ -82,7 +82,7 @@ impl Database {
         let unit = self.transact(Purpose::General, move |session| {
             async move {
                 let last = query(&session.own(RECONCILE_SELECT)).set("check", &check).set("limit", 1);
-                let last = last.fetch_optional(session).await.map_err(migrated)?;
+                let last = last.fetch_optional(session).await.map_err(with_migration_advice)?;
                 let run = 1 + last.map_or(Ok(0), |row| row.get::<i64>("run"))?;
                 let Counts { left, right, missing, extra, different, unjudged } =
                     outcome.clone().unwrap_or_default();
@@ -134,7 +134,7 @@ async fn replace(
 ) -> Result<(), UnitError> {
     let select = query(&session.own(DISCREPANCY_SELECT)).set("check", check).set("from", 0);
     let mut since = HashMap::new();
-    for row in select.set("limit", NAMED_MAX).fetch_all(session).await.map_err(migrated)? {
+    for row in select.set("limit", NAMED_MAX).fetch_all(session).await.map_err(with_migration_advice)? {
         let known = discrepancy(&row)?;
         since.insert((known.kind, known.key), known.first_seen_at);
     }

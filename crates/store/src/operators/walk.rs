@@ -15,7 +15,7 @@ use crate::driver::unit::UnitError;
 use crate::outbox::settling::count;
 use crate::sql::ROW_WALK;
 use crate::statement::LIST_MAX;
-use crate::statement::text::{Text, taken};
+use crate::statement::text::{Text, enabled_flags};
 use crate::table::introspection::{Column, ColumnKind, Index, TableShape, catalog};
 use crate::table::mapping::{Identifier, MarkerMapping, Names};
 
@@ -150,7 +150,7 @@ struct Read {
 impl Database {
     /// Prepares a scan. Fails if the table or a column does not exist, or if the table has no suitable key.
     pub async fn walk(&self, rows: Rows) -> Result<TableWalk, StoreError> {
-        let table = Identifier::table(&rows.table).map_err(unfit)?;
+        let table = Identifier::table(&rows.table).map_err(unusable_table_error)?;
         let mut names = Names::from([(MarkerMapping::TABLE, table.clone())]);
         let (asked, of) = (names.clone(), table.clone());
         let reading = self.read(move |session| {
@@ -162,7 +162,9 @@ impl Database {
         });
         let (shape, indexes, is_view) = reading.await?;
         let shape = shape.ok_or_else(|| {
-            unfit(format!("table {table} does not exist, or the account is not allowed to read it"))
+            unusable_table_error(format!(
+                "table {table} does not exist, or the account is not allowed to read it"
+            ))
         })?;
         let dialect = self.dialect();
         let quote = dialect.quote;
@@ -173,7 +175,7 @@ impl Database {
         let column = |name: &String| {
             shape.others.get(&name.to_ascii_lowercase()).ok_or_else(|| {
                 let known: Vec<&str> = shape.others.values().map(|column| column.name.as_str()).collect();
-                unfit(format!("{table} has no column {name}: it has {}", known.join(", ")))
+                unusable_table_error(format!("{table} has no column {name}: it has {}", known.join(", ")))
             })
         };
         let read = |name: &String| {
@@ -183,9 +185,11 @@ impl Database {
         };
         if let Some(at) = &rows.at {
             if read(at)?.kind == ColumnKind::Integer {
-                return Err(unfit(format!("{table}.{at} holds numbers: set `at` to a timestamp column")));
+                return Err(unusable_table_error(format!(
+                    "{table}.{at} holds numbers: set `at` to a timestamp column"
+                )));
             }
-            names.insert("at", Identifier::column(&column(at)?.name).map_err(unfit)?);
+            names.insert("at", Identifier::column(&column(at)?.name).map_err(unusable_table_error)?);
         }
         let mut key: Vec<Read> = match (key(dialect, &shape, &indexes), dialect.scanning.row_id) {
             (Some(key), _) => key.iter().map(read).collect::<Result<_, _>>()?,
@@ -193,7 +197,7 @@ impl Database {
                 vec![Read { name: qualified(row_id), kind: ColumnKind::Integer, form: Form::Bytes }]
             }
             (None, _) => {
-                return Err(unfit(format!(
+                return Err(unusable_table_error(format!(
                     "{table} has no key that can be scanned in order: give it a primary key without ENUM, \
                      SET, BIT and FLOAT columns, or name the table behind the view"
                 )));
@@ -237,14 +241,18 @@ impl TableWalk {
 
     /// Like [`TableWalk::page`], but keeps types, so that bytes and their hexadecimal digits stay distinct.
     pub async fn typed_page(&self, behind: &Position, rows: u32) -> Result<Page<TypedRow>, StoreError> {
-        let (range, places) = if behind.is_empty() { ("TRUE".into(), Vec::new()) } else { self.behind() };
+        let (range, places) =
+            if behind.is_empty() { ("TRUE".into(), Vec::new()) } else { self.after_position() };
         let values = places.into_iter().map(|place| self.bind(behind, place)).collect::<Result<_, _>>()?;
         self.fetch(&range, values, rows).await
     }
 
     /// Returns the rows whose first column in [`Rows::columns`] equals one of `values`, by its collation.
     pub async fn find(&self, values: &[&str]) -> Result<Vec<TypedRow>, StoreError> {
-        let column = self.columns.first().ok_or_else(|| unfit("the scan has no column to search by"))?;
+        let column = self
+            .columns
+            .first()
+            .ok_or_else(|| unusable_table_error("the scan has no column to search by"))?;
         // `only` filters the result anyway. As part of the range it lets the database use an index that begins with it.
         let only = self.only.as_ref().map(|(read, _)| format!("{} = ? AND ", read.name)).unwrap_or_default();
         let mut found = Vec::new();
@@ -272,9 +280,9 @@ impl TableWalk {
         let dialect = self.database.dialect();
         let key = self.key.iter().map(|read| {
             let form = if read.kind == ColumnKind::Bytes { Form::Bytes } else { Form::Printed };
-            form.selected(dialect, &read.name)
+            form.select_expressions(dialect, &read.name)
         });
-        let columns = self.columns.iter().map(|read| read.form.selected(dialect, &read.name));
+        let columns = self.columns.iter().map(|read| read.form.select_expressions(dialect, &read.name));
         let columns: Vec<String> = key.chain(columns).collect();
         let select = self.select(&columns.join(", "), range, None).bind_all(values).bind(rows).once();
         let found =
@@ -326,7 +334,7 @@ impl TableWalk {
     /// Builds the query, and binds the values that precede those of `range`.
     fn select(&self, columns: &str, range: &str, word: Option<&str>) -> Query {
         let dialect = self.database.dialect();
-        let dated = taken([("dated", self.names.get("at").is_some())]);
+        let dated = enabled_flags([("dated", self.names.get("at").is_some())]);
         let words: BTreeSet<String> = dated.chain(word.map(str::to_owned)).collect();
         let frame = dialect.rendering().names(&self.names).present(&words).render(dialect.template(ROW_WALK));
         let narrowed = |by: &Option<(Read, String)>, condition: &str| {
@@ -349,7 +357,7 @@ impl TableWalk {
     }
 
     /// Returns the condition for rows after a position, and the key column for each placeholder.
-    fn behind(&self) -> (String, Vec<usize>) {
+    fn after_position(&self) -> (String, Vec<usize>) {
         let places = 0..self.key.len();
         if self.database.dialect().scanning.seeks_by_row {
             let row = format!("({}) > ({})", self.key_names(), vec!["?"; places.len()].join(", "));
@@ -376,7 +384,7 @@ impl TableWalk {
             return Ok(read.bind(value));
         };
         StorageClass::of(*class).bind(value).ok_or_else(|| {
-            unfit(format!(
+            unusable_table_error(format!(
                 "cannot page by {}, which holds text that is not UTF-8: store such keys as blobs",
                 read.name
             ))
@@ -424,7 +432,7 @@ pub(crate) fn age<'n>(row: &Row, column: impl Into<ColumnKey<'n>>) -> Result<Opt
     Ok(row.get::<Option<i64>>(column)?.map(|seconds| Duration::from_secs(count(seconds))))
 }
 
-fn unfit(why: impl std::fmt::Display) -> StoreError {
+fn unusable_table_error(why: impl std::fmt::Display) -> StoreError {
     StoreError::Schema(format!("{why}"))
 }
 

@@ -116,7 +116,7 @@ impl Appending<'_> {
     ) -> BoxFuture<'a, Result<Vec<EventId>, AppendError>> {
         Box::pin(async move {
             let Prepared { ids, shape, .. } = self.prepared;
-            let events = events.into_iter().map(|event| Appended::new(ids.give(event, shape)?, shape));
+            let events = events.into_iter().map(|event| Appended::new(ids.assign_id(event, shape)?, shape));
             let mut events = events.collect::<Result<Vec<_>, _>>()?;
             if session.dialect().rejects_unstorable {
                 events.iter().try_for_each(|event| event.check_nul(shape))?;
@@ -161,7 +161,7 @@ impl Appending<'_> {
         if session.dialect().returns_ids {
             return Ok(EventId::stored(ids.read(&insert.fetch_one(session).await?, "event_id")?));
         }
-        Ok(ids.numbered(insert.insert(session).await?))
+        Ok(ids.id_of_number(insert.insert(session).await?))
     }
 
     async fn insert(&self, session: &mut Session<'_>, events: &[Appended]) -> Result<(), AppendError> {

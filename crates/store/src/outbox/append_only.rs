@@ -93,7 +93,7 @@ impl<D: Backend> AppendOnlyOutbox<D> {
     }
 
     /// Returns the lease's token while this relay publishes the table, and how many rows it has tried to delete.
-    pub(crate) fn deleting(&self) -> (Option<u128>, u64) {
+    pub(crate) fn delete_progress(&self) -> (Option<u128>, u64) {
         let token = self.retries.shared.leader_token();
         (token.filter(|_| token == self.term().token), self.intake.deletes.load(Ordering::SeqCst))
     }
@@ -150,7 +150,7 @@ impl<D: Backend> AppendOnlyOutbox<D> {
             self.intake.outbox.shared.bookmark.clear();
             self.retries.take_over(&table).await?;
         }
-        let Some(leased) = self.leased().await? else { return Ok(None) };
+        let Some(leased) = self.leader_lease().await? else { return Ok(None) };
         self.take(&leased, request).await.map(Some)
     }
 
@@ -158,7 +158,7 @@ impl<D: Backend> AppendOnlyOutbox<D> {
     pub async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
         let (mut answers, mut turn) = (vec![None; batch.settlements.len()], None);
         let holds_rows = !self.term().held.is_empty();
-        if holds_rows && let Some(leased) = self.leased().await? {
+        if holds_rows && let Some(leased) = self.leader_lease().await? {
             for (how, (places, keys)) in self.removals(batch, &leased) {
                 let passed = if how == Removal::Delete {
                     self.confirm(&leased, &keys).await?
@@ -255,14 +255,14 @@ impl<D: Backend> AppendOnlyOutbox<D> {
             tokio::time::sleep(RESIGN_POLL_INTERVAL).await;
             self.term().expire(self.now());
         }
-        if let Some(leased) = self.leased().await? {
+        if let Some(leased) = self.leader_lease().await? {
             self.end_term(&leased).await?;
         }
         self.retries.release().await
     }
 
     /// Returns `None` unless this relay is the leader.
-    async fn leased(&self) -> Result<Option<Leased>, StoreError> {
+    async fn leader_lease(&self) -> Result<Option<Leased>, StoreError> {
         let Some(token) = self.retries.shared.leader_token() else { return Ok(None) };
         let (layout, lease) = (self.intake.layout().await?, self.retries.table().await?.leader_lease.clone());
         Ok(Some(Leased { intake: self.intake.clone(), layout, lease, token }))

@@ -94,7 +94,7 @@ impl AttemptTexts {
     }
 
     /// Starts a query that records an attempt, in the log or inline.
-    pub(super) fn signed(&self, text: &Text) -> Query {
+    pub(super) fn attempt_query(&self, text: &Text) -> Query {
         query(text).set("relay", Bind::lossy(&self.relay)).set("lease", self.lease)
     }
 
@@ -104,14 +104,18 @@ impl AttemptTexts {
     }
 
     /// Moves inline successes into the log. Call it before a replay, whose next success would overwrite them.
-    pub(super) async fn replayed(&self, session: &mut Session<'_>, ids: &[EventId]) -> Result<(), UnitError> {
+    pub(super) async fn log_before_replay(
+        &self,
+        session: &mut Session<'_>,
+        ids: &[EventId],
+    ) -> Result<(), UnitError> {
         let Some(moving) = self.texts.as_ref().and_then(|texts| texts.moving.as_ref()) else { return Ok(()) };
-        self.copying(moving, ids.iter().map(EventId::as_str)).execute(session).await?;
+        self.copy_query(moving, ids.iter().map(EventId::as_str)).execute(session).await?;
         Ok(())
     }
 
     /// Logs the attempts of `ids`. Call it before the rows are settled.
-    pub(crate) async fn settled(
+    pub(crate) async fn log_settled(
         &self,
         session: &mut Session<'_>,
         token: &str,
@@ -125,7 +129,7 @@ impl AttemptTexts {
             Change::Release { why, .. } => ("released", Some(why)),
             Change::Dead { reason } => ("dead", Some(reason)),
         };
-        let insert = self.copying(&texts.settle, ids.iter().copied()).set("outcome", outcome);
+        let insert = self.copy_query(&texts.settle, ids.iter().copied()).set("outcome", outcome);
         let insert = insert.set("detail", Bind::lossy(detail.map(|detail| cut(detail, DETAIL_BYTES_MAX))));
         // The row count is not checked here, because the settle itself detects missing rows.
         insert.set("token", token).execute(session).await?;
@@ -133,34 +137,35 @@ impl AttemptTexts {
     }
 
     /// Logs the attempts of `ids` as swept. Call it before the rows are reset.
-    pub(crate) async fn swept(
+    pub(crate) async fn log_swept(
         &self,
         session: &mut Session<'_>,
         detail: &str,
         ids: &[String],
     ) -> Result<(), UnitError> {
         let Some(texts) = self.texts.as_ref().filter(|_| self.log != AttemptLog::Off) else { return Ok(()) };
-        let insert = self.copying(&texts.sweep, ids.iter().map(String::as_str));
+        let insert = self.copy_query(&texts.sweep, ids.iter().map(String::as_str));
         insert.set("detail", cut(detail, DETAIL_BYTES_MAX)).execute(session).await?;
         Ok(())
     }
 
     /// Logs a settle that was fenced because the relay had lost its lease.
-    pub(crate) async fn fenced(
+    pub(crate) async fn log_fenced(
         &self,
         session: &mut Session<'_>,
         order: &Order,
         detail: &str,
     ) -> Result<(), UnitError> {
         let Some(texts) = &self.texts else { return Ok(()) };
-        let insert = self.signed(&texts.insert).set("event_id", Bind::lossy(cut(&order.id, ID_BYTES_MAX)));
+        let insert =
+            self.attempt_query(&texts.insert).set("event_id", Bind::lossy(cut(&order.id, ID_BYTES_MAX)));
         insert.set("token", &order.token).set("detail", detail).execute(session).await?;
         Ok(())
     }
 
     /// Starts a query that copies the rows of `ids` into the log.
-    fn copying<'i>(&self, text: &Text, ids: impl Iterator<Item = &'i str> + Clone) -> Query {
-        let insert = self.signed(text).list("ids", self.ids.bind_all(ids.clone()));
+    fn copy_query<'i>(&self, text: &Text, ids: impl Iterator<Item = &'i str> + Clone) -> Query {
+        let insert = self.attempt_query(text).list("ids", self.ids.bind_all(ids.clone()));
         match self.ids.kind() {
             IdKind::Bytes(_) => insert.list("logged_ids", ids.map(|id| cut(id, ID_BYTES_MAX))),
             IdKind::Text | IdKind::Uuid | IdKind::Number { .. } => insert.set("prefix", self.ids.prefix()),

@@ -64,7 +64,7 @@ impl Bookmark {
         self.state().scan_allowed(now)
     }
 
-    pub(crate) fn scanned(&self, began: Instant, ended: Instant) {
+    pub(crate) fn record_scan(&self, began: Instant, ended: Instant) {
         let rest = ended.duration_since(began).saturating_mul(PAUSE_FACTOR).min(PAUSE_MAX);
         let mut state = self.state();
         state.claims = 0;
@@ -72,7 +72,7 @@ impl Bookmark {
     }
 
     /// Records the last row that a claim took. `short` means that it found fewer rows than it requested.
-    pub(crate) fn took(&self, last: Option<Place>, short: bool) {
+    pub(crate) fn record_last_row(&self, last: Option<Place>, short: bool) {
         let mut state = self.state();
         state.short = short;
         if last.is_some() {
@@ -111,8 +111,8 @@ mod tests {
         let bookmark = Bookmark::default();
         let began = Instant::now();
         assert_eq!(bookmark.start(began), None);
-        bookmark.scanned(began, began + took);
-        bookmark.took(Some(place("a")), false);
+        bookmark.record_scan(began, began + took);
+        bookmark.record_last_row(Some(place("a")), false);
         (bookmark, began + took)
     }
 
@@ -121,7 +121,7 @@ mod tests {
         let (bookmark, now) = after_a_scan(MOMENT);
 
         assert_eq!(bookmark.start(now), Some(place("a")));
-        bookmark.took(Some(place("b")), false);
+        bookmark.record_last_row(Some(place("b")), false);
         assert_eq!(bookmark.start(now), Some(place("b")));
     }
 
@@ -136,7 +136,7 @@ mod tests {
             }
             now += MOMENT;
             assert_eq!(bookmark.start(now), None);
-            bookmark.scanned(now, now + MOMENT);
+            bookmark.record_scan(now, now + MOMENT);
         }
     }
 
@@ -147,20 +147,20 @@ mod tests {
 
         assert_eq!(bookmark.start(now), Some(place("a")));
         assert!(bookmark.may_scan(now));
-        bookmark.scanned(now, now + MOMENT);
-        bookmark.took(None, true);
+        bookmark.record_scan(now, now + MOMENT);
+        bookmark.record_last_row(None, true);
         let later = now + MOMENT + MOMENT * PAUSE_FACTOR;
 
         assert_eq!(bookmark.start(later), None);
-        bookmark.scanned(later, later);
-        bookmark.took(None, false);
+        bookmark.record_scan(later, later);
+        bookmark.record_last_row(None, false);
         assert_eq!(bookmark.start(later), Some(place("a")), "an empty claim does not move the bookmark");
     }
 
     #[test]
     fn a_slow_scan_is_followed_by_a_bounded_pause() {
         let (bookmark, ended) = after_a_scan(Duration::from_millis(100));
-        bookmark.took(None, true);
+        bookmark.record_last_row(None, true);
         let early = ended + Duration::from_millis(1_599);
         for _ in 0..100 {
             assert_eq!(bookmark.start(early), Some(place("a")));
@@ -169,14 +169,14 @@ mod tests {
         assert_eq!(bookmark.start(ended + Duration::from_millis(1_600)), None);
 
         let (bookmark, ended) = after_a_scan(Duration::from_hours(1));
-        bookmark.took(None, true);
+        bookmark.record_last_row(None, true);
         assert_eq!(bookmark.start(ended + PAUSE_MAX), None);
     }
 
     #[test]
     fn concurrent_claims_do_not_all_scan() {
         let (bookmark, ended) = after_a_scan(MOMENT);
-        bookmark.took(None, true);
+        bookmark.record_last_row(None, true);
         let now = ended + MOMENT * PAUSE_FACTOR;
 
         assert_eq!(bookmark.start(now), None);

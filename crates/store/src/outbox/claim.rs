@@ -43,7 +43,7 @@ pub(crate) fn claim(
             });
             async move { claiming.await.inspect_err(|_| to_reset.clear()) }
         };
-        prepared.rejected_rows.around(unit).await
+        prepared.rejected_rows.run_without_rejected(unit).await
     })
 }
 
@@ -66,10 +66,10 @@ async fn claim_in(
     let (found, short) = (due.len(), u64::from(request.limit) > due.len() as u64);
     let repeated = duplicate_ids::postpone(session, prepared, due.iter().map(|row| &row.id)).await?;
     due.retain(|row| !repeated.contains(&row.id));
-    let (taken, deferred) = (fitting(&due, prepared, request), found - due.len());
+    let (taken, deferred) = (rows_that_fit(&due, prepared, request), found - due.len());
     let more = taken < due.len() || (found > 0 && !short);
     due.truncate(taken);
-    bookmark.took(due.last().and_then(Due::place), short);
+    bookmark.record_last_row(due.last().and_then(Due::place), short);
     if due.is_empty() {
         return Ok(Claimed { more, deferred, ..Claimed::default() });
     }
@@ -81,7 +81,7 @@ async fn claim_in(
 }
 
 /// Returns how many of the due rows fit the request's byte limit.
-pub(super) fn fitting(due: &[Due], prepared: &Prepared, request: &ClaimRequest) -> usize {
+pub(super) fn rows_that_fit(due: &[Due], prepared: &Prepared, request: &ClaimRequest) -> usize {
     // An oversized payload is never read, so it does not count.
     let weight =
         |row: &Due| if row.payload_bytes > prepared.payload_bytes_max { 0 } else { row.payload_bytes };
@@ -139,7 +139,7 @@ impl Due {
         let swept = row.get("swept")?;
         let measured = row.get::<Option<i64>>("payload_bytes")?.map(count);
         let stored =
-            if prepared.claims_whole && measured.is_none() { Some(stored(row, prepared)?) } else { None };
+            if prepared.claims_whole && measured.is_none() { Some(decode_row(row, prepared)?) } else { None };
         let whole =
             stored.as_ref().and_then(|row| row.payload.as_ref()).map_or(0, |bytes| bytes.len() as u64);
         Ok(Some(Self {
@@ -183,7 +183,7 @@ pub(super) async fn find(
     }
     let began = Instant::now();
     let due = select(all).fetch_all(session).await?;
-    bookmark.scanned(began, Instant::now());
+    bookmark.record_scan(began, Instant::now());
     Ok(due)
 }
 
@@ -239,7 +239,7 @@ async fn fetch(
     let mut rows = HashMap::with_capacity(ids.len());
     let select = query(&prepared.claim_read).list("ids", prepared.ids.bind_all(ids.iter().copied()));
     let add = &mut |row| {
-        let row = stored(&row, prepared)?;
+        let row = decode_row(&row, prepared)?;
         rows.insert(row.event_id.clone(), row);
         Ok(())
     };
@@ -253,7 +253,7 @@ pub(crate) fn delay(row: &Row, prepared: &Prepared) -> Result<Duration, sqlx::Er
     Ok(Duration::from_micros(count(micros)))
 }
 
-pub(crate) fn stored(row: &Row, prepared: &Prepared) -> Result<StoredRow, sqlx::Error> {
+pub(crate) fn decode_row(row: &Row, prepared: &Prepared) -> Result<StoredRow, sqlx::Error> {
     let shape = &prepared.shape;
     let optional = |column: &'static str| {
         if shape.has(column) { row.get::<Option<Vec<u8>>>(column) } else { Ok(None) }

@@ -37,7 +37,7 @@ impl<D: Backend> Outbox<D> {
             .set("reason", &filter.reason_contains)
             .set("age", filter.older_than.map(micros))
             .set("limit", filter.limit);
-        let select = destination::filtered(select, filter.destination.as_ref());
+        let select = destination::bind_destination(select, filter.destination.as_ref());
         let mut events = self.store().list(select, |row| record(row, &prepared)).await?;
         for payload in events.iter_mut().filter_map(|event| event.payload.as_mut()) {
             // For a text column, the server truncated to characters, not bytes.

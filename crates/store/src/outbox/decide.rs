@@ -95,7 +95,7 @@ impl<D: Backend> Outbox<D> {
                     return Ok(found);
                 }
                 if decision.action == REPLAY.action {
-                    prepared.log.replayed(session, &found).await?;
+                    prepared.log.log_before_replay(session, &found).await?;
                 }
                 let (changed, wanted) = (listed(&update, &found).execute(session).await?, found.len());
                 if changed != wanted as u64 {

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use consign_core::leader::{Leader, Taking};
+use consign_core::leader::{FetchMode, Leader};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
 use consign_core::settle::{SettleBatch, Settled};
@@ -117,7 +117,7 @@ impl Shared {
     }
 
     fn fall_back_to_claims(&self, why: &str) {
-        if self.leader().beware(self.now()) {
+        if self.leader().record_foreign_writer(self.now()) {
             tracing::warn!(
                 relay = self.relay,
                 why,
@@ -227,7 +227,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
             shared.leader().sweep(shared.now());
         }
         // Pass on the duty to flag possible duplicates if the previous leader's rows are not all handled yet.
-        let unfinished = shared.leader().taking(shared.now()) == Taking::Inherit;
+        let unfinished = shared.leader().fetch_mode(shared.now()) == FetchMode::Inherit;
         self.renew_lease(Duration::ZERO, unfinished).await
     }
 

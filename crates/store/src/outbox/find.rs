@@ -18,7 +18,7 @@ use crate::table::introspection::catalog::index_on;
 impl<D: Backend> Outbox<D> {
     /// Returns whether the table has the pending index. Without it, every count and list scans the table.
     pub async fn has_pending_index(&self) -> Result<bool, StoreError> {
-        let outbox = self.erased();
+        let outbox = self.without_backend_type();
         let reading = self.store().read(move |session| {
             async move { index_on(session, outbox.mapping(), &["status", "available_at"]).await }.boxed()
         });
@@ -28,7 +28,7 @@ impl<D: Backend> Outbox<D> {
     /// Counts the matching events among the oldest or newest [`EXAMINED_MAX`] rows.
     pub async fn count(&self, criteria: &Criteria, newest_first: bool) -> Result<Count, StoreError> {
         let prepared = self.prepared().await?;
-        let select = self.filtered(EVENT_COUNT, &prepared, criteria, &[("newest", newest_first)]);
+        let select = self.filter_query(EVENT_COUNT, &prepared, criteria, &[("newest", newest_first)]);
         let read = |row: &Row| {
             let is_capped = row.get::<i64>("examined")? >= EXAMINED_MAX.into();
             Ok(Count { matched: count(row.get("matched")?), is_capped })
@@ -47,7 +47,7 @@ impl<D: Backend> Outbox<D> {
         let prepared = self.prepared().await?;
         let select = |file, bounded| {
             let flags = [("newest", newest_first), ("behind", after.is_some()), ("bounded", bounded)];
-            self.filtered(file, &prepared, criteria, &flags)
+            self.filter_query(file, &prepared, criteria, &flags)
                 .set("due_at", after.map(|after| &after.due_at))
                 .set("id", after.map(|after| prepared.ids.bind(&after.event_id)))
         };
@@ -114,7 +114,7 @@ impl<D: Backend> Outbox<D> {
         self.store().list(select, |row| event(row, &prepared)).await
     }
 
-    fn filtered(
+    fn filter_query(
         &self,
         file: File,
         prepared: &Prepared,

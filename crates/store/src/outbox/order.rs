@@ -94,7 +94,7 @@ pub struct BlockedAggregate {
 impl OrderSettings {
     /// Converts claimed rows into claims. A malformed row counts as DEAD, so under [`DeadHead::Block`] the
     /// later rows of its chain are released immediately.
-    pub(crate) fn deal(
+    pub(crate) fn into_claims(
         self,
         rows: impl IntoIterator<Item = (StoredRow, String)>,
         request: &ClaimRequest,

@@ -6,7 +6,7 @@ use consign_core::ports::StoreError;
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
 use crate::effect::tables::Layout;
-use crate::findings::{ids, names, remedy, status_column};
+use crate::findings::{ids, missing_columns_fix, names, status_column};
 use crate::operators::retention::{Keeping, OnSent};
 use crate::outbox::attempts::AttemptTexts;
 use crate::outbox::duplicate_ids::RepeatedIds;
@@ -78,7 +78,7 @@ impl Prepared {
         let (dialect, names) = (session.dialect(), mapping.names());
         let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, names).await? else {
             let table = mapping.table();
-            let remedy = match names::dotted(session, table).await? {
+            let remedy = match names::dotted_name_findings(session, table).await? {
                 Some(finding) => finding.fix,
                 None => "run `consign migrate`, or correct the table name in the config".into(),
             };
@@ -87,7 +87,7 @@ impl Prepared {
         let lacking = shape.missing(&OUTBOX_REQUIRED);
         if !lacking.is_empty() {
             let (table, columns) = (mapping.table(), lacking.join(", "));
-            let remedy = remedy(&lacking, catalog::is_view(session, table).await?);
+            let remedy = missing_columns_fix(&lacking, catalog::is_view(session, table).await?);
             return Err(StoreError::Schema(format!("{table} lacks {columns}: {remedy}")).into());
         }
         let (ids, warning) =
@@ -114,7 +114,7 @@ impl Prepared {
             ("room", shape.others.contains_key(PADDING_COLUMN)),
             ("whole", whole),
             ("view", is_view),
-            catalog::keyed(session, mapping.table(), &shape, &["event_id"]).await?,
+            catalog::primary_key_flag(session, mapping.table(), &shape, &["event_id"]).await?,
             ("enum_status", status_column::declared(&shape.columns["status"]).is_some()),
         ];
         own_words.extend(preserved_timestamps(session, mapping, &shape, is_view).await?);
@@ -174,7 +174,7 @@ async fn preserved_timestamps(
     shape: &TableShape,
     is_view: bool,
 ) -> Result<[(&'static str, bool); 4], UnitError> {
-    let on_update = catalog::automatic(session, mapping.table()).await?.on_update;
+    let on_update = catalog::automatic_columns(session, mapping.table()).await?.on_update;
     // MariaDB shows the defaults of a view's columns, but not their ON UPDATE clauses, which usually come with this default.
     let changes = |column: &Column| {
         let is_now = |default: &String| default.starts_with("current_timestamp");

@@ -60,7 +60,10 @@ pub(crate) trait Change: Sync {
 
 impl RejectedRows {
     /// Runs a transaction, and retries it after a deadlock, or without any rows that the database rejects.
-    pub(crate) async fn around<T, F>(&self, unit: impl Fn(Skipped) -> F) -> Result<T, StoreError>
+    pub(crate) async fn run_without_rejected<T, F>(
+        &self,
+        unit: impl Fn(Skipped) -> F,
+    ) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, StoreError>>,
     {
@@ -107,7 +110,7 @@ impl RejectedRows {
             error = caused_by_rows(error);
         }
         if is_rejection(&error.meaning()) {
-            self.note(change.name(), rejected(change, session, ids).await?);
+            self.note(change.name(), find_rejected(change, session, ids).await?);
         }
         Err(error)
     }
@@ -153,7 +156,7 @@ impl RejectedRows {
 }
 
 /// Bisects a rejected list to find the rows that the database rejects individually.
-async fn rejected<C: Change>(
+async fn find_rejected<C: Change>(
     change: &C,
     session: &mut Session<'_>,
     list: &[String],

@@ -61,7 +61,7 @@ impl<D: Backend> Outbox<D> {
             .set("after", after.map(|position| read_position(&prepared, position)).transpose()?)
             .set("limit", limit)
             .once();
-        let select = destination::filtered(select, filter.destination.as_ref());
+        let select = destination::bind_destination(select, filter.destination.as_ref());
         let reading = self.store().read(move |session| {
             async move {
                 let (ids, numbered) = (&prepared.ids, prepared.shape.has("sequence"));

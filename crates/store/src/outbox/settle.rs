@@ -39,7 +39,7 @@ pub(crate) fn settle<'a>(
             for detail in Detail::REDUCED {
                 match attempt(detail).await {
                     Ok(answers) => {
-                        let (event_id, omitted) = (only.id().as_str(), detail.omitted());
+                        let (event_id, omitted) = (only.id().as_str(), detail.describe_omitted());
                         tracing::warn!(
                             event_id, omitted, %error,
                             "the database rejected the provider's full response, so only part of it was recorded"
@@ -96,7 +96,7 @@ async fn settle_with(
                 if let Some(unclaimed) = unclaimed {
                     inspect(session, &prepared, orders.iter().map(|order| order.id.as_str()).collect())
                         .await?;
-                    if unclaimed.owns(session).await? {
+                    if unclaimed.is_leader(session).await? {
                         unclaimed
                             .claim(session, &orders.iter().enumerate().collect::<Vec<_>>(), true)
                             .await?;
@@ -119,7 +119,7 @@ async fn finish(
     answers: Vec<Settled>,
 ) -> Result<Vec<Settled>, UnitError> {
     read_back(session, prepared, orders, &answers).await?;
-    endings.settled(session, prepared, &answers).await?;
+    endings.record_responses(session, prepared, &answers).await?;
     failpoint::pass("settle.after_update_before_commit");
     Ok(answers)
 }
@@ -156,7 +156,7 @@ async fn change_all(
 ) -> Result<(), UnitError> {
     for ((token, change), ids) in groups {
         let ids = ids.iter().copied().collect::<Vec<_>>();
-        prepared.log.settled(session, token, change, &ids).await?;
+        prepared.log.log_settled(session, token, change, &ids).await?;
         if probe {
             update(prepared, token, change, &[NO_ROW]).execute(session).await?;
         }
@@ -171,7 +171,7 @@ async fn change_all(
 fn update(prepared: &Prepared, token: &str, change: &Change, ids: &[&str]) -> Query {
     let failed = |text, why| query(text).set("error", prepared.last_error(why));
     let update = match change {
-        Change::Sent => prepared.log.signed(&prepared.settle_sent),
+        Change::Sent => prepared.log.attempt_query(&prepared.settle_sent),
         Change::Retry { delay_micros, why } => failed(&prepared.settle_retry, why).set("delay", delay_micros),
         Change::Release { delay_micros, why, .. } => {
             failed(&prepared.settle_release, why).set("delay", delay_micros)
@@ -286,5 +286,5 @@ async fn record_fenced(
         "the result of a publish was not recorded, because this relay no longer holds the event's lease \
          (fenced)"
     );
-    prepared.log.fenced(session, order, &detail).await
+    prepared.log.log_fenced(session, order, &detail).await
 }

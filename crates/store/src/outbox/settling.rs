@@ -75,7 +75,7 @@ impl Selection<'_> {
             id: settlement.id().as_str().into(),
             token: settlement.token().to_hex(),
             change: change(settlement),
-            destined: destined(settlement.to()),
+            destined: target_status(settlement.to()),
         };
         self.settlements.iter().map(order).collect()
     }
@@ -93,7 +93,7 @@ pub fn groups<'a>(orders: impl IntoIterator<Item = &'a Order>) -> Groups<'a> {
     groups
 }
 
-fn destined(to: &Transition) -> Destined {
+fn target_status(to: &Transition) -> Destined {
     Destined { status: to.status(), outcome: to.word() }
 }
 

@@ -51,9 +51,9 @@ impl<D: Backend> Outbox<D> {
         let reading = self.store().read(move |session| {
             async move {
                 Ok(UnsentRows {
-                    new: counted(session, new).await?,
-                    sending: counted(session, sending).await?,
-                    dead: counted(session, dead).await?,
+                    new: run_count(session, new).await?,
+                    sending: run_count(session, sending).await?,
+                    dead: run_count(session, dead).await?,
                 })
             }
             .boxed()
@@ -76,7 +76,7 @@ impl<D: Backend> Outbox<D> {
             discarded: counter.rows("discarded", rows("DISCARDED")).await?,
             oldest_pending: counter.oldest("oldest_pending_seconds", pending).await?,
             expired: counter.number("expired", &expired).await?,
-            untaken: counter.untaken(self.mapping(), &prepared.shape).await?,
+            untaken: counter.find_unclaimable_rows(self.mapping(), &prepared.shape).await?,
             ..OutboxStatus::default()
         };
         if prepared.log.exists() {
@@ -139,7 +139,7 @@ impl<D: Backend> Outbox<D> {
 }
 
 /// Runs a counting query. A search for a status that an enum lacks returns no row, which counts as zero.
-async fn counted(session: &mut Session<'_>, select: Query) -> Result<u64, UnitError> {
+async fn run_count(session: &mut Session<'_>, select: Query) -> Result<u64, UnitError> {
     Ok(select.fetch_optional(session).await?.map_or(Ok(0), |row| row.get(0).map(count))?)
 }
 
@@ -190,7 +190,7 @@ impl<'a> Counter<'a> {
     }
 
     async fn rows(&mut self, name: &'static str, select: Query) -> Result<Option<u64>, StoreError> {
-        self.run(name, move |session| counted(session, select).boxed()).await
+        self.run(name, move |session| run_count(session, select).boxed()).await
     }
 
     async fn oldest(&mut self, name: &'static str, text: Text) -> Result<Option<Duration>, StoreError> {
@@ -202,7 +202,7 @@ impl<'a> Counter<'a> {
         self.run("waiting", move |session| waiting_types(session, text).boxed()).await
     }
 
-    async fn untaken(
+    async fn find_unclaimable_rows(
         &mut self,
         mapping: &OutboxMapping,
         shape: &TableShape,

@@ -32,7 +32,7 @@ pub(crate) fn sweep(
                 async move { sweep_in(session, &prepared, &skipped, request).await }.boxed()
             })
         };
-        prepared.rejected_rows.around(unit).await
+        prepared.rejected_rows.run_without_rejected(unit).await
     })
 }
 
@@ -85,7 +85,7 @@ impl Change for Sweeping<'_> {
 
     async fn make(&self, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
         let Self { prepared, text, delay, error } = *self;
-        prepared.log.swept(session, error, ids).await?;
+        prepared.log.log_swept(session, error, ids).await?;
         // A crash here must roll back the log entries too, because the rows are not updated yet.
         failpoint::pass("sweep.mid_batch");
         let update = query(text).list("ids", prepared.ids.bind_all(ids.iter().map(String::as_str)));

@@ -9,7 +9,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
 use crate::driver::database::{Database, Purpose};
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Bind, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::operators::status::route_name;
@@ -35,7 +35,9 @@ pub(crate) fn share<'a>(
 ) -> BoxFuture<'a, Result<Vec<SystemicFailure>, StoreError>> {
     Box::pin(async move {
         if notes.is_empty() {
-            return database.read(move |session| async move { known(session, &owner).await }.boxed()).await;
+            return database
+                .read(move |session| async move { read_failures(session, &owner).await }.boxed())
+                .await;
         }
         let (notes, started) = (notes.to_vec(), Instant::now());
         let unit = database.transact(purpose, move |session| {
@@ -45,13 +47,13 @@ pub(crate) fn share<'a>(
                     .set("owner", &owner)
                     .execute(session)
                     .await
-                    .map_err(migrated)?;
+                    .map_err(with_migration_advice)?;
                 for note in &notes {
-                    if write(session, &owner, note, started).await.map_err(migrated)? {
+                    if write(session, &owner, note, started).await.map_err(with_migration_advice)? {
                         probes.push(note.scope());
                     }
                 }
-                let mut known = known(session, &owner).await?;
+                let mut known = read_failures(session, &owner).await?;
                 for failure in &mut known {
                     failure.probe = probes.contains(&failure.scope.as_str());
                 }
@@ -107,7 +109,7 @@ pub(crate) async fn findings(
              failing route by itself";
         return Ok(vec![Finding::warning("trouble-table-missing", TABLE, text, "run `consign migrate`")]);
     }
-    let mut known = known(session, &of_outbox(mapping)).await?;
+    let mut known = read_failures(session, &of_outbox(mapping)).await?;
     known.retain(SystemicFailure::is_open);
     if !known.is_empty()
         && let Some(types) = all_waiting(session, mapping, shape).await?
@@ -160,9 +162,9 @@ fn finding(failure: &SystemicFailure) -> Finding {
     )
 }
 
-async fn known(session: &mut Session<'_>, owner: &str) -> Result<Vec<SystemicFailure>, UnitError> {
+async fn read_failures(session: &mut Session<'_>, owner: &str) -> Result<Vec<SystemicFailure>, UnitError> {
     let select = query(&session.own(SYSTEMIC_SELECT)).set("owner", owner);
-    let rows = select.fetch_all(session).await.map_err(migrated)?;
+    let rows = select.fetch_all(session).await.map_err(with_migration_advice)?;
     Ok(rows.iter().map(failure).collect::<Result<_, _>>()?)
 }
 

@@ -12,7 +12,7 @@ use crate::driver::unit::UnitError;
 use crate::operators::trace::{Searched, Sought, TracedAttempt, TracedEvent};
 use crate::outbox::Outbox;
 use crate::outbox::attempts::has_inline_columns;
-use crate::outbox::claim::stored;
+use crate::outbox::claim::decode_row;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::row::StoredRow;
 use crate::sql::{ATTEMPT_FIND, ATTEMPT_INLINE, EVENT_SEARCH, EVENT_TRACE};
@@ -70,7 +70,7 @@ impl<D: Backend> Outbox<D> {
         if !prepared.shape.has(column) {
             return Ok(Searched::default());
         }
-        let outbox = self.erased();
+        let outbox = self.without_backend_type();
         let reading = self.store().read(move |session| {
             async move {
                 let mapping = outbox.mapping();
@@ -86,7 +86,7 @@ impl<D: Backend> Outbox<D> {
                     let select = select.set("depth", depth).set("limit", limit + 1);
                     found.add(&select.fetch_all(session).await?, &prepared, depth)?;
                 }
-                Ok(found.newest(limit))
+                Ok(found.keep_newest(limit))
             }
             .boxed()
         });
@@ -98,7 +98,7 @@ fn event(row: &Row, prepared: &Prepared) -> Result<TracedEvent, sqlx::Error> {
     let text = |column: &str| row.get::<Option<String>>(column);
     let optional = |column: &str| if prepared.shape.has(column) { text(column) } else { Ok(None) };
     // The possible-duplicate header belongs to the next publish, not to the stored event.
-    let stored = StoredRow { repeated: false, ..stored(row, prepared)? };
+    let stored = StoredRow { repeated: false, ..decode_row(row, prepared)? };
     Ok(TracedEvent {
         event_id: stored.event_id.clone(),
         status: prepared.statuses.read(row.get("status")?),
@@ -129,7 +129,7 @@ async fn attempts(
             outcome: row.get("outcome")?,
             detail: row.get("detail")?,
             recorded_at: row.get("recorded_at")?,
-            took: took(row)?,
+            took: attempt_duration(row)?,
         })
     });
     Ok(Some(attempts.collect::<Result<_, sqlx::Error>>()?))
@@ -146,12 +146,17 @@ async fn success(
     let Some(row) = select.fetch_optional(session).await? else { return Ok(None) };
     let Some(relay) = row.get("sent_by")? else { return Ok(None) };
     let recorded_at = row.get("sent_at")?;
-    let success =
-        TracedAttempt { relay, outcome: "confirmed".into(), detail: None, recorded_at, took: took(&row)? };
+    let success = TracedAttempt {
+        relay,
+        outcome: "confirmed".into(),
+        detail: None,
+        recorded_at,
+        took: attempt_duration(&row)?,
+    };
     Ok((prepared.ids.read(&row, "event_id")? == event_id.as_str()).then_some(success))
 }
 
-fn took(row: &Row) -> Result<Option<Duration>, sqlx::Error> {
+fn attempt_duration(row: &Row) -> Result<Option<Duration>, sqlx::Error> {
     let micros: Option<i64> = if row.has("took_micros") { row.get("took_micros")? } else { None };
     Ok(micros.and_then(|micros| u64::try_from(micros).ok()).map(Duration::from_micros))
 }
@@ -177,7 +182,7 @@ impl Found {
         Ok(())
     }
 
-    fn newest(mut self, limit: u32) -> Searched {
+    fn keep_newest(mut self, limit: u32) -> Searched {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         self.events.sort_unstable_by(|one, other| other.cmp(one));
         let more = self.events.len() > limit;

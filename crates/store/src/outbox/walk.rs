@@ -14,7 +14,7 @@ use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
 use crate::operators::walk::{LackingEvent, OutboxRow, Page, Position, TableWalk, WalkedEvent, age};
 use crate::outbox::Outbox;
-use crate::outbox::claim::stored;
+use crate::outbox::claim::decode_row;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::row::StoredRow;
 use crate::outbox::settling::count;
@@ -32,7 +32,7 @@ impl<D: Backend> Outbox<D> {
         rows: u32,
         keep: impl Fn(WalkedEvent) -> Option<T> + Send + Sync + 'static,
     ) -> Result<Page<T>, StoreError> {
-        self.walk_rows(behind, rows, move |row| publishable(row).and_then(&keep)).await
+        self.walk_rows(behind, rows, move |row| into_publishable(row).and_then(&keep)).await
     }
 
     /// Like [`Outbox::walk`], but includes unpublishable rows.
@@ -54,7 +54,7 @@ impl<D: Backend> Outbox<D> {
                 let mut take = |row: Row| {
                     page.add(
                         vec![prepared.ids.read(&row, "event_id")?.into()],
-                        keep(walked(&row, &prepared)?),
+                        keep(decode_outbox_row(&row, &prepared)?),
                     );
                     Ok(())
                 };
@@ -68,7 +68,7 @@ impl<D: Backend> Outbox<D> {
 
     /// Reads the current state of these events, in any order. Missing and unpublishable events are skipped.
     pub async fn revisit(&self, event_ids: &[&str]) -> Result<Vec<WalkedEvent>, StoreError> {
-        Ok(self.revisit_rows(event_ids).await?.into_iter().filter_map(publishable).collect())
+        Ok(self.revisit_rows(event_ids).await?.into_iter().filter_map(into_publishable).collect())
     }
 
     /// Like [`Outbox::revisit`], but includes unpublishable rows.
@@ -76,7 +76,7 @@ impl<D: Backend> Outbox<D> {
         let prepared = self.prepared().await?;
         let select = query(&Text::new(self.dialect(), EVENT_REVISIT, &prepared.names, &prepared.shape));
         let select = select.list("ids", prepared.ids.bind_all(event_ids.iter().copied()));
-        self.store().list(select, |row| walked(row, &prepared)).await
+        self.store().list(select, |row| decode_outbox_row(row, &prepared)).await
     }
 
     /// Appends the missing event for a business row, after locking and rechecking that row. The event id
@@ -114,22 +114,22 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
-fn walked(row: &Row, prepared: &Prepared) -> Result<OutboxRow, sqlx::Error> {
-    let stored = stored(row, prepared)?;
+fn decode_outbox_row(row: &Row, prepared: &Prepared) -> Result<OutboxRow, sqlx::Error> {
+    let stored = decode_row(row, prepared)?;
     let created = stored.age_micros.map(|micros| Duration::from_micros(count(micros)));
     let sent = if prepared.shape.has("sent_at") { age(row, "sent_seconds")? } else { None };
     let is_sent = prepared.statuses.read(row.get("status")?) == "SENT";
     let mut garbled = Vec::new();
     let (event, problem) = match stored.clone().event() {
         Ok(event) => (event, None),
-        Err(problem) => (salvaged(stored, &mut garbled), Some(problem)),
+        Err(problem) => (salvage_event(stored, &mut garbled), Some(problem)),
     };
     let walked = WalkedEvent { event, is_sent, age: created, rest: sent.or(created) };
     Ok(OutboxRow { walked, problem, garbled })
 }
 
 /// Reads as much as possible of an unpublishable row. Adds the columns that are not UTF-8 to `garbled`.
-fn salvaged(row: StoredRow, garbled: &mut Vec<&'static str>) -> Event {
+fn salvage_event(row: StoredRow, garbled: &mut Vec<&'static str>) -> Event {
     let mut text = |column, bytes: Option<Vec<u8>>| {
         Some(String::from_utf8(bytes?).unwrap_or_else(|error| {
             garbled.push(column);
@@ -153,6 +153,6 @@ fn salvaged(row: StoredRow, garbled: &mut Vec<&'static str>) -> Event {
     }
 }
 
-fn publishable(row: OutboxRow) -> Option<WalkedEvent> {
+fn into_publishable(row: OutboxRow) -> Option<WalkedEvent> {
     row.problem.is_none().then_some(row.walked)
 }

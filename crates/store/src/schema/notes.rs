@@ -8,14 +8,14 @@ use crate::table::introspection::catalog;
 use crate::table::mapping::Identifier;
 
 /// Returns the notes for one of the application's tables. `mapped` means that the config customizes it.
-pub(super) async fn about(
+pub(super) async fn table_notes(
     session: &mut Session<'_>,
     server: Features,
     table: &Identifier,
     mapped: bool,
     statements: &[String],
 ) -> Result<Vec<String>, UnitError> {
-    let dotted = names::dotted(session, table).await?;
+    let dotted = names::dotted_name_findings(session, table).await?;
     let mut notes = Vec::from_iter(dotted.map(|found| format!("{table} {}: {}", found.text, found.fix)));
     if !catalog::exists(session, table).await? {
         if mapped {

@@ -72,7 +72,7 @@ impl<D: Backend> Outbox<D> {
             for (&table, found) in tables.iter().filter(|(table, _)| words.contains(table)) {
                 let (names, shape) = found.as_ref()?;
                 if table == OutboxMapping::TABLE {
-                    present.extend(super::text::taken(prepared.as_ref()?.update_words()));
+                    present.extend(super::text::enabled_flags(prepared.as_ref()?.update_words()));
                 }
                 if [OutboxMapping::TABLE, MarkerMapping::TABLE].contains(&table) {
                     present.extend(shape.present());
@@ -101,7 +101,8 @@ impl Statement {
         for line in template.lines().filter(|line| !is_comment(line)) {
             let condition = line.split_once("-- ? ").and_then(|(_, rest)| rest.split(':').next());
             let options = condition.unwrap_or_default().split([' ', '!']);
-            self.options.extend(options.filter(|option| !rendering.holds(option)).map(str::to_owned));
+            self.options
+                .extend(options.filter(|option| !rendering.condition_holds(option)).map(str::to_owned));
             for (body, _) in
                 line.match_indices('@').filter_map(|(at, _)| rendering.macros?.expand(&line[at + 1..]))
             {

@@ -41,7 +41,7 @@ impl Text {
         words: impl IntoIterator<Item = (&'w str, bool)>,
     ) -> Self {
         let mut present = shape.present();
-        present.extend(taken(words));
+        present.extend(enabled_flags(words));
         Self::rendered(dialect, &dialect.rendering().names(names).present(&present), file)
     }
 
@@ -70,6 +70,8 @@ impl Text {
 }
 
 /// Returns the names of the template flags that are set.
-pub(crate) fn taken<'w>(words: impl IntoIterator<Item = (&'w str, bool)>) -> impl Iterator<Item = String> {
+pub(crate) fn enabled_flags<'w>(
+    words: impl IntoIterator<Item = (&'w str, bool)>,
+) -> impl Iterator<Item = String> {
     words.into_iter().filter(|(_, taken)| *taken).map(|(word, _)| word.to_owned())
 }

@@ -114,7 +114,7 @@ impl Appended {
             return Err(AppendError::NoColumn { field: "aggregate_version" });
         }
         let [texts @ .., _aggregate_id] = self.texts();
-        texts.into_iter().try_for_each(|(field, text)| fits(shape, field, text))?;
+        texts.into_iter().try_for_each(|(field, text)| check_length(shape, field, text))?;
         self.check_aggregate_id(shape)?;
         self.check_payload(shape)
     }
@@ -158,7 +158,7 @@ impl Appended {
                     problem: format!("{id:?} is not an integer, but the column has an integer type"),
                 })
             }
-            Some(id) if !integer => fits(shape, "aggregate_id", Some(id)),
+            Some(id) if !integer => check_length(shape, "aggregate_id", Some(id)),
             _ => Ok(()),
         }
     }
@@ -176,7 +176,7 @@ impl Appended {
                 Err(error) => unfit(error.to_string()),
             },
             ColumnKind::Text => match std::str::from_utf8(payload) {
-                Ok(text) => fits(shape, "payload", Some(text)),
+                Ok(text) => check_length(shape, "payload", Some(text)),
                 Err(error) => {
                     unfit(format!("the column holds text, but the payload is not valid UTF-8: {error}"))
                 }
@@ -200,7 +200,7 @@ pub(crate) fn generate_id() -> String {
     uuid::Uuid::now_v7().to_string()
 }
 
-fn fits(shape: &TableShape, field: &'static str, text: Option<&str>) -> Result<(), AppendError> {
+fn check_length(shape: &TableShape, field: &'static str, text: Option<&str>) -> Result<(), AppendError> {
     let Some(text) = text else { return Ok(()) };
     let Some(column) = shape.column(field) else { return Err(AppendError::NoColumn { field }) };
     match column.excess(text) {

@@ -8,7 +8,7 @@ use crate::driver::database::Database;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::findings::unclaimable::STATUS_VALUES_MAX;
-use crate::findings::{ids, remedy, status_column};
+use crate::findings::{ids, missing_columns_fix, status_column};
 use crate::sql::{INTROSPECT_NAMES, UNTAKEN_WORD};
 use crate::statement::text::Text;
 use crate::table::ids::UuidBytes;
@@ -93,7 +93,12 @@ async fn review(
     if !shape.is_complete() && catalog::is_view(session, table).await? {
         let lacking = shape.missing(&OUTBOX_REQUIRED);
         let text = format!("the view lacks required columns: {}", lacking.join(", "));
-        findings.push(Finding::error("outbox-column-missing", table.as_str(), text, remedy(&lacking, true)));
+        findings.push(Finding::error(
+            "outbox-column-missing",
+            table.as_str(),
+            text,
+            missing_columns_fix(&lacking, true),
+        ));
     }
     Ok((findings, ids::other_order(session, mapping, &shape).await?))
 }

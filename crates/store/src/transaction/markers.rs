@@ -12,7 +12,7 @@ use futures_util::FutureExt;
 
 use crate::driver::SqlxBackend;
 use crate::driver::database::{Backend, Database, Purpose};
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Insertion, Row, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::settling::micros;
@@ -66,7 +66,7 @@ impl<D: Backend> TransactionMarkers<D> {
         match inserted {
             Ok(Insertion::Inserted) => Ok(Mark::Inserted),
             Ok(Insertion::Taken { .. }) => Ok(Mark::Taken),
-            Err(error) => Err(self.database.classify(&migrated(error))),
+            Err(error) => Err(self.database.classify(&with_migration_advice(error))),
         }
     }
 }
@@ -98,7 +98,7 @@ impl<D: Backend> MarkerStore for TransactionMarkers<D> {
         let reading = self.database.read(move |session| {
             async move {
                 let select = query(&session.own(TRANSACTION_LOOK)).set("key", &key);
-                let row = select.fetch_one(session).await.map_err(migrated)?;
+                let row = select.fetch_one(session).await.map_err(with_migration_advice)?;
                 let state: Option<String> = row.get("state")?;
                 Ok(Look { marker: marker(state.as_deref())?, now_micros: row.get("now_micros")? })
             }
@@ -112,7 +112,7 @@ impl<D: Backend> MarkerStore for TransactionMarkers<D> {
         let unit = self.database.transact(Purpose::General, move |session| {
             async move {
                 let insert = query(&session.own(TRANSACTION_FENCE)).set("key", &key).set("topic", topic);
-                match insert.insert_new(session).await.map_err(migrated)? {
+                match insert.insert_new(session).await.map_err(with_migration_advice)? {
                     Insertion::Inserted => Ok(Fence::Inserted),
                     Insertion::Taken { .. } => Ok(Fence::Taken),
                 }
@@ -151,7 +151,7 @@ impl<D: Backend> MarkerStore for TransactionMarkers<D> {
         let unit = self.database.transact(Purpose::General, move |session| {
             async move {
                 let update = query(&session.own(TRANSACTION_CONFIRM)).set("evidence", evidence.word());
-                update.list("keys", &keys).execute(session).await.map_err(migrated)
+                update.list("keys", &keys).execute(session).await.map_err(with_migration_advice)
             }
             .boxed()
         });
@@ -181,7 +181,7 @@ impl<D: Backend> MarkerStore for TransactionMarkers<D> {
         let reading = self.database.read(move |session| {
             async move {
                 let select = query(&session.own(TRANSACTION_STANDING));
-                let row = select.fetch_one(session).await.map_err(migrated)?;
+                let row = select.fetch_one(session).await.map_err(with_migration_advice)?;
                 let unconfirmed: i64 = row.get("unconfirmed")?;
                 let oldest: Option<i64> = row.get("oldest_micros")?;
                 Ok(Standing {
@@ -202,8 +202,8 @@ async fn due(
     pause: Pause,
 ) -> Result<Vec<StoredTransaction>, UnitError> {
     let select = query(&session.own(TRANSACTION_UNCONFIRMED)).set("limit", limit);
-    let rows = select.fetch_all(session).await.map_err(migrated)?;
-    let mut found = rows.iter().map(stored).collect::<Result<Vec<_>, _>>()?;
+    let rows = select.fetch_all(session).await.map_err(with_migration_advice)?;
+    let mut found = rows.iter().map(decode_row).collect::<Result<Vec<_>, _>>()?;
     for (pause, keys) in put_off(&mut found, pause) {
         let update = query(&session.own(TRANSACTION_PUT_OFF)).set("delay", micros(pause));
         update.list("keys", keys).execute(session).await?;
@@ -211,7 +211,7 @@ async fn due(
     Ok(found)
 }
 
-fn stored(row: &Row) -> Result<StoredTransaction, sqlx::Error> {
+fn decode_row(row: &Row) -> Result<StoredTransaction, sqlx::Error> {
     Ok(StoredTransaction {
         key: row.get("transaction_key")?,
         topic: row.get("topic")?,
@@ -233,7 +233,7 @@ async fn keys(
     limit: u32,
 ) -> Result<Vec<String>, UnitError> {
     let select = query(&session.own(file)).set("age", age_micros).set("limit", limit);
-    let rows = select.fetch_all(session).await.map_err(migrated)?;
+    let rows = select.fetch_all(session).await.map_err(with_migration_advice)?;
     let mut keys = rows.iter().map(|row| row.get(0)).collect::<Result<Vec<String>, sqlx::Error>>()?;
     // Change rows in key order to avoid deadlocks.
     keys.sort_unstable();

@@ -19,7 +19,7 @@ use consign_core::ports::{Destination, OutboxStore, PublishMode, Readiness};
 use consign_core::relay::RelaySettings;
 use consign_core::route::{DestinationName, Route, RouteTable, Rule, Template};
 use consign_core::settle::{SettleBatch, Settled, Settlement};
-use consign_core::time::Draw;
+use consign_core::time::RandomSource;
 use consign_store::Outbox;
 use consign_store::retention::AttemptLog;
 

@@ -9,7 +9,7 @@ use consign_core::relay::{Command, Input, Relay, RelaySettings};
 use consign_core::retry::RetryPolicy;
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 use consign_core::settle::Settlement;
-use consign_core::time::{Draw, Monotonic};
+use consign_core::time::{Monotonic, RandomSource};
 
 /// The minimum retry delay under any policy.
 const RETRY_FLOOR: Duration = Duration::from_millis(100);
@@ -17,7 +17,7 @@ const RETRY_FLOOR: Duration = Duration::from_millis(100);
 /// Always draws the maximum jitter, so that retry delays are predictable.
 struct MaxJitter;
 
-impl Draw for MaxJitter {
+impl RandomSource for MaxJitter {
     fn bits(&mut self) -> [u8; 16] {
         [0; 16]
     }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use consign::draw::SystemDraw;
-use consign_core::time::Draw;
+use consign_core::time::RandomSource;
 
 use crate::pipeline::{self, ConsumerSetup, Crashes, RelaySetup};
 use crate::process::Process;

@@ -8,7 +8,7 @@ use consign::draw::SystemDraw;
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::OutboxStore;
 use consign_core::settle::{SettleBatch, Settled};
-use consign_core::time::Draw;
+use consign_core::time::RandomSource;
 use consign_store::Outbox;
 use consign_store::mapping::OutboxMapping;
 

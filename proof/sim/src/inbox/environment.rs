@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use consign_core::consumer::{News, Surroundings};
+use consign_core::consumer::{News, WorkerContext};
 use consign_core::filter::{DuplicateFilter, Hint};
 use consign_core::inbox::{ProcessError, Processed};
 use consign_core::operation::Operation;
 use consign_core::ports::ParkReason;
-use consign_core::time::{Draw, Monotonic};
+use consign_core::time::{Monotonic, RandomSource};
 
 use crate::options::Fault;
 
@@ -82,7 +82,7 @@ impl State {
     }
 }
 
-impl Surroundings for Environment {
+impl WorkerContext for Environment {
     async fn pause(&self, span: Duration) -> bool {
         self.shared.pause(span).await
     }

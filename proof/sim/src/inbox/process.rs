@@ -239,14 +239,14 @@ impl Consumers {
         Some((delivery, Some(wait)))
     }
 
-    fn wants_one_at(&self, process: usize) -> Option<Monotonic> {
-        self.processes[process].worker.as_ref()?.wants_one_at()
+    fn next_probe_at(&self, process: usize) -> Option<Monotonic> {
+        self.processes[process].worker.as_ref()?.next_probe_at()
     }
 
     /// Returns true if the process has capacity. A paused consumer accepts only an occasional probe.
     fn wants_one_more(&self, process: usize) -> bool {
         let here = &self.processes[process];
-        let Some(one_at) = self.wants_one_at(process) else {
+        let Some(one_at) = self.next_probe_at(process) else {
             return !here.lanes.full();
         };
         let mut state = self.shared.state();
@@ -268,7 +268,7 @@ impl Consumers {
     /// Polls for parked deliveries that are due. As in production, a paused consumer leases only one, which
     /// leaves the rest to processes that can determine whether a delivery is a poison message.
     fn poll_parked(&mut self, process: usize, immediately: bool) {
-        let pauses = self.wants_one_at(process).is_some();
+        let pauses = self.next_probe_at(process).is_some();
         if pauses && !self.wants_one_more(process) {
             return;
         }

@@ -1,7 +1,7 @@
 //! The append-only table, which mirrors `store/src/outbox/append_only/pass.rs`. Its rows are marked as `appended`,
 //! and a claim moves a row to the retry table. Everything else works as in exclusive mode.
 
-use consign_core::leader::{Leader, Taking};
+use consign_core::leader::{FetchMode, Leader};
 use consign_core::lease::ClaimRequest;
 
 use crate::guard::StoreGuard;
@@ -50,7 +50,8 @@ impl SimStore {
                 self.clear_receipts(log);
             }
             pass.cursor.take_if(|_| self.guards(StoreGuard::PassRestarts));
-            pass.flagged = pass.flagged.saturating_sub(u8::from(owner.taking(log.now) != Taking::Inherit));
+            pass.flagged =
+                pass.flagged.saturating_sub(u8::from(owner.fetch_mode(log.now) != FetchMode::Inherit));
         }
         let is_free = |row: &&Row| {
             row.appended && row.status != Status::Absent && owner.is_free(&row.number.to_string())

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::leader::{Held, Leader, Taken, Taking};
+use consign_core::leader::{FetchMode, Held, Leader, Taken};
 use consign_core::lease::ClaimRequest;
 use consign_core::settle::{Settlement, Transition};
 use consign_core::time::Monotonic;
@@ -86,8 +86,8 @@ impl SimStore {
             }
         }
         let mut plan = self.plan_freely(log, now, request, |row| owner.is_free(&row.number.to_string()));
-        let taking = owner.taking(log.now);
-        let mut repeats = taking == Taking::Inherit;
+        let taking = owner.fetch_mode(log.now);
+        let mut repeats = taking == FetchMode::Inherit;
         if let Some(pass) = pass {
             if repeats && self.guards(StoreGuard::PassFlags) {
                 pass.flagged = 2;
@@ -100,9 +100,9 @@ impl SimStore {
             }
         }
         let is_read = |row: &Row| match taking {
-            Taking::Read => row.outcome != SWEPT,
-            Taking::Claim => row.appended,
-            Taking::Inherit => false,
+            FetchMode::Read => row.outcome != SWEPT,
+            FetchMode::Claim => row.appended,
+            FetchMode::Inherit => false,
         };
         if !self.admits(log.now, by) && plan.rows.iter().any(|&number| !is_read(&self.rows[number])) {
             return None;

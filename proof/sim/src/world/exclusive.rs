@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consign_core::leader::{Held, Leader, Taking};
+use consign_core::leader::{FetchMode, Held, Leader};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
 use consign_core::relay::Input;
@@ -123,7 +123,7 @@ impl World {
             self.log.note(Actor::Relay(relay), "becomes the leader", None, 0);
         }
         let Some(leader_token) = owner.token(now) else { return Some(Claimed::default()) };
-        if self.store.has_competing_claims(now, owner) && owner.beware(now) {
+        if self.store.has_competing_claims(now, owner) && owner.record_foreign_writer(now) {
             self.log.met.meet(Met::OwnerMetRival);
         }
         *next_pass = *pass;
@@ -180,11 +180,13 @@ impl World {
             Input::ClaimFailed(_) => *taken = None,
             Input::Settled(batch, answers) => {
                 if *settles_read && answers.contains(&Settled::Fenced) {
-                    owner.beware(now);
+                    owner.record_foreign_writer(now);
                 }
                 batch.settlements.iter().for_each(|one| owner.settled(one.id().as_str(), one.token().bits()));
             }
-            Input::SettleFailed(_, StoreError::Data(_) | StoreError::Mismatch(_)) => drop(owner.beware(now)),
+            Input::SettleFailed(_, StoreError::Data(_) | StoreError::Mismatch(_)) => {
+                drop(owner.record_foreign_writer(now))
+            }
             _ => {}
         }
     }
@@ -194,7 +196,7 @@ impl World {
         let (now, LeaderState { owner, pass, .. }) = (self.log.now, &self.slots[relay].leader);
         if let Some(token) = owner.token(now).filter(|_| owner.is_idle()) {
             let unfinished =
-                owner.taking(now) == Taking::Inherit || pass.is_some_and(|pass| pass.flagged > 0);
+                owner.fetch_mode(now) == FetchMode::Inherit || pass.is_some_and(|pass| pass.flagged > 0);
             self.store.prolong(now, token, Duration::ZERO, unfinished);
             self.log.met.meet(Met::OwnerLeft);
         }

@@ -95,7 +95,7 @@ pub(super) fn describe(code: Code, topic: &str) -> String {
 }
 
 /// Returns the outcome of a record that failed before it was sent, or in a batch of its own.
-pub(super) fn failed(code: Code, topic: &str, stage: Stage) -> Outcome {
+pub(super) fn outcome_of_failure(code: Code, topic: &str, stage: Stage) -> Outcome {
     let reason = describe(code, topic);
     match (classify(code).0, stage) {
         (Subject::Record, _) | (Subject::Other, Stage::Unsent) => Outcome::Rejected { reason },
@@ -114,7 +114,7 @@ pub(super) fn failed(code: Code, topic: &str, stage: Stage) -> Outcome {
 ///
 /// A report without an offset is no proof. librdkafka infers it from the success of a later batch
 /// (`rd_kafka_dr_implicit_ack`), but a broker accepts any sequence number from a producer that is new to it.
-pub(super) fn stored(topic: &str, partition: i32, offset: i64) -> Outcome {
+pub(super) fn outcome_of_delivery(topic: &str, partition: i32, offset: i64) -> Outcome {
     if offset < 0 {
         return inconclusive(partition_reason(&format!("topic {topic}: the leader returned no offset")));
     }

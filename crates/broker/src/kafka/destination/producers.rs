@@ -275,7 +275,7 @@ impl ProducerContext for Callbacks {
         if error
             .is_none_or(|code| matches!(outcome::classify(code).0, Subject::Partition | Subject::DeniedTopic))
         {
-            self.0.topics.delivered(record.topic(), record.partition(), error);
+            self.0.topics.record_delivery(record.topic(), record.partition(), error);
             if let Some(code) = error {
                 self.0.warn_unavailable(record.topic(), record.partition(), code);
             }

@@ -56,7 +56,7 @@ impl Topics {
         let known =
             state.known.get_mut(name).filter(|topic| has_partition(topic) || topic.checked >= started);
         let Some(topic) = known else {
-            state.want(name);
+            state.request_metadata(name);
             return None;
         };
         if let (Some(partition), Ok(count)) = (named, topic.partitions)
@@ -81,16 +81,16 @@ impl Topics {
             topic.enter(first).or_else(|code| open.ok_or(code)).map(Some)
         });
         if topic.checked.elapsed() >= PROBE_INTERVAL {
-            state.want(name);
+            state.request_metadata(name);
         }
-        Some(admission.map_err(|code| outcome::failed(code, name, Stage::Unsent)))
+        Some(admission.map_err(|code| outcome::outcome_of_failure(code, name, Stage::Unsent)))
     }
 
     /// Returns the reason if a record that is waiting for its result has no leader, or no topic any more.
-    pub(super) fn stranded(&self, publish: &Publish, named: Option<i32>) -> Option<Code> {
+    pub(super) fn undeliverable_reason(&self, publish: &Publish, named: Option<i32>) -> Option<Code> {
         let (name, mut state) = (&publish.route.key, self.lock());
         if state.known.get(name)?.checked.elapsed() >= PROBE_INTERVAL {
-            state.want(name);
+            state.request_metadata(name);
         }
         let topic = &state.known[name];
         let count = match topic.partitions {
@@ -102,7 +102,7 @@ impl Topics {
     }
 
     /// Records that a partition stored a record (`None`), or failed to.
-    pub(super) fn delivered(&self, name: &str, partition: i32, error: Option<Code>) {
+    pub(super) fn record_delivery(&self, name: &str, partition: i32, error: Option<Code>) {
         if let Some(topic) = self.lock().known.get_mut(name).filter(|_| partition >= 0) {
             match error {
                 Some(code) => topic.failing.insert(partition, (code, Instant::now() + PROBE_INTERVAL)),
@@ -144,7 +144,7 @@ impl Topics {
 }
 
 impl State {
-    fn want(&mut self, name: &str) {
+    fn request_metadata(&mut self, name: &str) {
         if self.wanted.iter().all(|wanted| wanted != name) {
             self.wanted.push_back(name.to_owned());
         }

@@ -199,7 +199,7 @@ fn first_offsets(client: &BaseConsumer<Group>, partitions: TopicPartitionList) -
 
 /// Returns what keeps the client from reading. librdkafka retries a lost connection or an unanswered join forever,
 /// and reports no error when it succeeds, so only its statistics tell whether such a problem lasts.
-fn obstacle(statistics: &Statistics, topic: &str, session: &Session) -> Option<String> {
+fn blocking_reason(statistics: &Statistics, topic: &str, session: &Session) -> Option<String> {
     let group = statistics.cgrp.as_ref()?;
     if group.state != "up" {
         return Some("cannot reach its group's coordinator".into());
@@ -261,7 +261,7 @@ impl ClientContext for Group {
 
     fn stats(&self, statistics: Statistics) {
         let mut session = self.session();
-        let Some(obstacle) = obstacle(&statistics, &self.shared.options.topic, &session) else {
+        let Some(obstacle) = blocking_reason(&statistics, &self.shared.options.topic, &session) else {
             session.blocked_since = None;
             return;
         };

@@ -67,13 +67,13 @@ fn list(partitions: impl Iterator<Item = i32>) -> Option<String> {
     }
 }
 
-fn alter(topic: &str, setting: &str) -> String {
+fn alter_command(topic: &str, setting: &str) -> String {
     format!(
         "run `kafka-configs.sh --bootstrap-server HOST:PORT --alter --topic {topic} --add-config {setting}`"
     )
 }
 
-pub(super) fn missing(name: &str, is_declared: bool) -> Finding {
+pub(super) fn missing_topic_finding(name: &str, is_declared: bool) -> Finding {
     let declare =
         if is_declared { "" } else { "correct the name, or declare the topic in the destination and " };
     let fix = format!("{declare}run `consign topology apply`");
@@ -110,15 +110,15 @@ pub(super) fn topic(name: &str, declared: Option<&Topic>, found: &Found) -> Vec<
         }),
         (replicas > 1 && found.has("unclean.leader.election.enable", "true")).then(|| {
             let text = "a replica that lacks confirmed records may become the leader, which loses them";
-            error("topic-unclean-election", text, &alter(name, "unclean.leader.election.enable=false"))
+            error("topic-unclean-election", text, &alter_command(name, "unclean.leader.election.enable=false"))
         }),
         declared.filter(|topic| is_compacted && !topic.compacted).map(|_| {
             let text = "the topic is compacted, so Kafka drops all but the last event of each aggregate";
-            let fix = format!("{}, or set compacted = true if that is intended", alter(name, "cleanup.policy=delete"));
+            let fix = format!("{}, or set compacted = true if that is intended", alter_command(name, "cleanup.policy=delete"));
             error("topic-compacted", text, &fix)
         }),
         declared.filter(|topic| topic.compacted && !is_compacted && !found.settings.is_empty()).map(|_| {
-            let fix = format!("{}, or remove compacted", alter(name, "cleanup.policy=compact"));
+            let fix = format!("{}, or remove compacted", alter_command(name, "cleanup.policy=compact"));
             warning("topic-differs", "the config has compacted = true, but the topic is not compacted", &fix)
         }),
         (replicas < 3).then(|| {
@@ -129,15 +129,15 @@ pub(super) fn topic(name: &str, declared: Option<&Topic>, found: &Found) -> Vec<
         }),
         (replicas >= 3 && minimum == Some(1)).then(|| {
             let text = "min.insync.replicas is 1, so an event can be SENT while only one broker has it";
-            warning("topic-not-replicated", text, &alter(name, "min.insync.replicas=2"))
+            warning("topic-not-replicated", text, &alter_command(name, "min.insync.replicas=2"))
         }),
         (replicas >= 3 && minimum == Some(replicas)).then(|| {
             let text = "min.insync.replicas equals the replication factor, so restarting one broker stops publishing";
-            warning("topic-no-spare-replica", text, &alter(name, &format!("min.insync.replicas={}", replicas - 1)))
+            warning("topic-no-spare-replica", text, &alter_command(name, &format!("min.insync.replicas={}", replicas - 1)))
         }),
         found.number("retention.bytes").filter(|_| found.has("cleanup.policy", "delete")).map(|bytes| {
             let text = format!("a partition keeps only {bytes} bytes, so a burst can delete records before they are read");
-            warning("topic-size-limited", &text, &alter(name, "retention.bytes=-1"))
+            warning("topic-size-limited", &text, &alter_command(name, "retention.bytes=-1"))
         }),
         found.settings.is_empty().then(|| {
             let text = "the topic's settings cannot be read, so its durability and retention are not checked";
@@ -183,7 +183,7 @@ pub(super) fn group(group: &Group, found: &Found, topics: &BTreeMap<String, Foun
              expire reads all records again",
             kept.as_secs() / DAY
         );
-        let fix = fix + &alter(topic, &format!("cleanup.policy=delete,retention.ms={}", kept.as_millis()));
+        let fix = fix + &alter_command(topic, &format!("cleanup.policy=delete,retention.ms={}", kept.as_millis()));
         Finding::error("markers-expire-first", &subject, text, fix)
     });
     let smaller = group.dead_letter_topics.iter().filter_map(|dead| {
@@ -192,7 +192,7 @@ pub(super) fn group(group: &Group, found: &Found, topics: &BTreeMap<String, Foun
             "dead-letter topic {dead:?} accepts {limit} bytes and topic {topic:?} {needed}, so larger dead letters go \
              to the database"
         );
-        let fix = alter(dead, &format!("max.message.bytes={needed}"));
+        let fix = alter_command(dead, &format!("max.message.bytes={needed}"));
         (limit < needed).then(|| Finding::warning("dead-letter-topic-small", &subject, text, fix))
     });
     markers.into_iter().chain(smaller).collect()

@@ -118,9 +118,11 @@ impl Broker {
         let (name, declaration) = (&exchange.name, exchange.declaration());
         let existing = self.call(async |channel| channel.exchange_declare_passive(name).await).await?;
         if existing.is_err() || exchange.external {
-            return Ok(compared(existing));
+            return Ok(compare_refusal(existing));
         }
-        Ok(compared(self.call(async |channel| channel.exchange_declare(name, &declaration).await).await?))
+        Ok(compare_refusal(
+            self.call(async |channel| channel.exchange_declare(name, &declaration).await).await?,
+        ))
     }
 
     /// Checks existence passively first, so that comparing never creates the queue.
@@ -128,9 +130,9 @@ impl Broker {
         let name = &queue.name;
         let existing = self.queue(name).await?;
         if existing.is_err() || queue.external {
-            return Ok(compared(existing.map(drop)));
+            return Ok(compare_refusal(existing.map(drop)));
         }
-        Ok(compared(self.declare_equivalent_queue(name, &queue.declaration(server)).await?))
+        Ok(compare_refusal(self.declare_equivalent_queue(name, &queue.declaration(server)).await?))
     }
 
     /// Returns the broker's error text if it does not support this exchange type. The broker validates the
@@ -175,7 +177,7 @@ pub(super) fn unreachable(error: &ConnectError) -> TopologyError {
 
 /// Code 404 does not always mean missing: the broker also returns it for a crashed queue or one whose node is
 /// down (`priv_absent` in `rabbit_amqqueue.erl`).
-fn compared(answer: Result<(), Refusal>) -> Compared {
+fn compare_refusal(answer: Result<(), Refusal>) -> Compared {
     let Err((code, text)) = answer else { return Compared::Same };
     match Difference::read(&text) {
         Some(difference) => Compared::Differs(difference),
@@ -202,7 +204,7 @@ mod tests {
     /// The texts come from `priv_absent` in `rabbit_amqqueue.erl`, versions 3.10.8 and 4.3.5.
     #[test]
     fn an_unavailable_queue_is_not_reported_as_missing() {
-        let answer = |text: &str| compared(Err((404, format!("NOT_FOUND - {text}"))));
+        let answer = |text: &str| compare_refusal(Err((404, format!("NOT_FOUND - {text}"))));
 
         for existing in [
             "home node 'rabbit@b' of durable queue 'q' in vhost '/' is down or inaccessible",

@@ -63,7 +63,7 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, finding
     if queue.kind != QueueKind::Quorum {
         return;
     }
-    let Some(limit) = effective(queue, server) else {
+    let Some(limit) = effective_limit(queue, server) else {
         findings.push(Finding::fine(
             "delivery-limit",
             queue.subject(),
@@ -132,7 +132,7 @@ fn judge_attempts(queue: &Queue, attempts_max: u32, limit: i64, server: &Server)
 }
 
 /// Returns the limit that applies unless a policy sets a lower one, or `None` if there is no limit.
-fn effective(queue: &Queue, server: &Server) -> Option<i64> {
+fn effective_limit(queue: &Queue, server: &Server) -> Option<i64> {
     let by_default = server.is_at_least(4, 0).then_some(DEFAULT_FROM_4);
     queue.declared_delivery_limit(server).or(by_default).filter(|limit| *limit >= 0)
 }

@@ -188,9 +188,9 @@ impl Driver {
             }
             let wake_at = self.wake_at();
             tokio::select! {
-                Some(received) = self.receiving.join_next() => self.received(received),
-                Some(answered) = self.calling.join_next() => self.answered(answered),
-                Some(counted) = self.counting.join_next() => self.counted(&counted),
+                Some(received) = self.receiving.join_next() => self.handle_received(received),
+                Some(answered) = self.calling.join_next() => self.handle_answer(answered),
+                Some(counted) = self.counting.join_next() => self.handle_count(&counted),
                 Ok(()) = self.settings.changed() => {}
                 () = shared.decided.notified() => {}
                 () = sleep_until(wake_at) => {}
@@ -247,7 +247,7 @@ impl Driver {
         }
     }
 
-    fn counted(&mut self, counted: &Result<Result<usize, CallError>, JoinError>) {
+    fn handle_count(&mut self, counted: &Result<Result<usize, CallError>, JoinError>) {
         if let Ok(Ok(targets)) = counted {
             self.targets = *targets;
         }
@@ -308,8 +308,8 @@ impl Driver {
         false
     }
 
-    fn received(&mut self, received: Result<Receive, JoinError>) {
-        let Some(Receive { slots, requested, result }) = finished(received) else { return };
+    fn handle_received(&mut self, received: Result<Receive, JoinError>) {
+        let Some(Receive { slots, requested, result }) = task_result(received) else { return };
         let (arrivals, failure) = match result {
             Ok(received) => (received.into_iter().map(arrival).collect(), None),
             Err(error) => (Vec::new(), Some(error)),
@@ -358,8 +358,8 @@ impl Driver {
         }
     }
 
-    fn answered(&mut self, answered: Result<Answered, JoinError>) {
-        let Some((answers, sent)) = finished(answered) else { return };
+    fn handle_answer(&mut self, answered: Result<Answered, JoinError>) {
+        let Some((answers, sent)) = task_result(answered) else { return };
         let (sent, now) = (self.shared.moment(sent), self.shared.now());
         let mut tracker = self.shared.tracker();
         for (ticket, request, result) in answers {
@@ -377,7 +377,7 @@ impl Driver {
 }
 
 /// Returns a task's result, or `None` if the runtime is shutting down.
-fn finished<T>(task: Result<T, JoinError>) -> Option<T> {
+fn task_result<T>(task: Result<T, JoinError>) -> Option<T> {
     match task {
         Ok(done) => Some(done),
         Err(error) if error.is_cancelled() => None,

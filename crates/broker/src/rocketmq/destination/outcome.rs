@@ -13,11 +13,11 @@ pub(super) fn outcome(result: Result<Receipt, CallError>, accepted: &[StoredStat
         }),
         Err(CallError::NotSent { reason }) => refused(reason),
         Err(CallError::Unknown { reason }) => Outcome::Unknown(UnknownReason::ConnectionLost(reason)),
-        Err(CallError::Answered { code, message }) => answered(code, &message, accepted),
+        Err(CallError::Answered { code, message }) => outcome_of_code(code, &message, accepted),
     }
 }
 
-fn answered(code: Code, message: &str, accepted: &[StoredStatus]) -> Outcome {
+fn outcome_of_code(code: Code, message: &str, accepted: &[StoredStatus]) -> Outcome {
     let text = format!("{code}: {message}");
     if let Some(status) = StoredStatus::of(code) {
         return if accepted.contains(&status) {

@@ -151,8 +151,9 @@ fn members_unknown(group: &Group, reason: &str) -> Finding {
 fn subscription_mismatch(group: &Group, place: &str, members: &Consumers) -> Option<Finding> {
     // Clients of the older protocol also subscribe to the group's retry topic.
     let retry = format!("%RETRY%{}", group.name);
-    let other =
-        |found: &&Subscribed| found.topic != retry && !group.subscriptions.iter().any(|own| same(own, found));
+    let other = |found: &&Subscribed| {
+        found.topic != retry && !group.subscriptions.iter().any(|own| is_same_subscription(own, found))
+    };
     let others: Vec<String> = members
         .subscriptions
         .iter()
@@ -176,7 +177,7 @@ fn subscription_mismatch(group: &Group, place: &str, members: &Consumers) -> Opt
 }
 
 /// Returns whether a subscription on the broker equals the configured one, ignoring the order of tags.
-fn same(own: &Subscription, found: &Subscribed) -> bool {
+fn is_same_subscription(own: &Subscription, found: &Subscribed) -> bool {
     let tags =
         |text: &str| -> BTreeSet<String> { text.split("||").map(|tag| tag.trim().to_owned()).collect() };
     let language = found.language.as_deref().unwrap_or("TAG");
@@ -205,7 +206,7 @@ pub(super) async fn check_starts(
 ) -> Result<Vec<Finding>, AdminError> {
     let mut findings = Vec::new();
     for Subscription { topic, .. } in &group.subscriptions {
-        let unstarted = unstarted(group, topic, admin, broker).await?;
+        let unstarted = find_unstarted(group, topic, admin, broker).await?;
         if unstarted.is_empty() {
             continue;
         }
@@ -232,7 +233,7 @@ pub(super) async fn record_starts(
 ) -> Result<usize, AdminError> {
     let mut recorded = 0;
     for Subscription { topic, .. } in &group.subscriptions {
-        for Unstarted { topic, queue, end } in unstarted(group, topic, admin, broker).await? {
+        for Unstarted { topic, queue, end } in find_unstarted(group, topic, admin, broker).await? {
             admin.put_group_offset(&broker.address, &group.name, topic, queue, end).await?;
             recorded += 1;
         }
@@ -240,7 +241,7 @@ pub(super) async fn record_starts(
     Ok(recorded)
 }
 
-async fn unstarted<'a>(
+async fn find_unstarted<'a>(
     group: &Group,
     topic: &'a str,
     admin: &Admin,

@@ -38,20 +38,25 @@ impl RocketMqLedger {
         for broker in masters {
             let settings =
                 self.admin.settings(&broker.address).await.map_err(|error| ledger_error(&error))?;
-            let retention = indexed(&broker.name, &settings)?;
+            let retention = index_retention(&broker.name, &settings)?;
             searched.push((broker, retention));
         }
         Ok(searched)
     }
 }
 
-fn indexed(broker: &str, settings: &BrokerSettings) -> Result<IndexRetention, LedgerError> {
+fn index_retention(broker: &str, settings: &BrokerSettings) -> Result<IndexRetention, LedgerError> {
     retention(settings)
         .map_err(|wanted| LedgerError(format!("broker {broker} cannot find messages by id: set {wanted}")))
 }
 
 /// Validates a broker's answer. "Not found" is an error if the message is too old for the broker's index.
-fn proven(held: bool, age: Duration, broker: &str, retention: &IndexRetention) -> Result<bool, LedgerError> {
+fn validate_answer(
+    held: bool,
+    age: Duration,
+    broker: &str,
+    retention: &IndexRetention,
+) -> Result<bool, LedgerError> {
     if held || age < retention.duration() {
         return Ok(held);
     }
@@ -106,7 +111,8 @@ impl Ledger for RocketMqLedger {
             let held = self.admin.holds(&broker.address, &messages).await;
             for (at, held) in open.into_iter().zip(held) {
                 let held = held.map_err(|error| ledger_error(&error));
-                let held = held.and_then(|held| proven(held, sought[at].age, &broker.name, &retention));
+                let held =
+                    held.and_then(|held| validate_answer(held, sought[at].age, &broker.name, &retention));
                 answers[at] = combine(&answers[at], held);
             }
         }
@@ -117,7 +123,7 @@ impl Ledger for RocketMqLedger {
         for (broker, _) in self.masters().await? {
             let copies = self.admin.copies(&broker.address, DISCARDED_TOPIC, key.as_str()).await;
             let copies = copies.map_err(|error| ledger_error(&error))?;
-            if let Some(message) = copies.iter().find_map(mapping::stored) {
+            if let Some(message) = copies.iter().find_map(mapping::original_message) {
                 return Ok(Some(message));
             }
         }
@@ -148,7 +154,7 @@ mod tests {
     /// Otherwise every message would appear lost and be sent again on every poll.
     #[test]
     fn the_search_fails_on_a_broker_without_an_index() {
-        let judge = |lines: &str| indexed("a", &BrokerSettings::from_lines(lines));
+        let judge = |lines: &str| index_retention("a", &BrokerSettings::from_lines(lines));
 
         assert!(judge("messageIndexEnable=false").unwrap_err().0.contains("messageIndexEnable=true"));
         assert!(judge("indexFileWriteEnable=false").unwrap_err().0.contains("indexFileWriteEnable=true"));
@@ -160,7 +166,7 @@ mod tests {
     fn a_message_that_the_broker_may_not_find_any_more_is_not_missing() {
         let retention =
             IndexRetention { setting: "maxRocksDBIndexQueryDays", value: 1, unit: Duration::from_hours(24) };
-        let proven = |held, hours| proven(held, Duration::from_hours(hours), "a", &retention);
+        let proven = |held, hours| validate_answer(held, Duration::from_hours(hours), "a", &retention);
 
         assert_eq!((proven(false, 23), proven(true, 25)), (Ok(false), Ok(true)));
         assert!(proven(false, 24).unwrap_err().0.contains("maxRocksDBIndexQueryDays=1"));

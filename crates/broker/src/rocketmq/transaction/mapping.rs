@@ -67,7 +67,7 @@ pub(super) fn message(half: &HalfMessage, check_after: Option<Duration>) -> Resu
 }
 
 /// Recovers the original message from a discarded half message, or `None` if its topic is unknown.
-pub(super) fn stored(stored: &StoredMessage) -> Option<TransactionMessage> {
+pub(super) fn original_message(stored: &StoredMessage) -> Option<TransactionMessage> {
     const OWN: [&str; 6] = [STORE_HEADER, BEGUN_HEADER, EVENT_ID, EVENT_TYPE, EMPTY, BUSINESS_KEY];
     let topic = stored.real_topic()?.to_owned();
     let owned = |name: &str| stored.property(name).map(ToOwned::to_owned);
@@ -137,7 +137,7 @@ mod tests {
             assert_eq!(sent.message_id, "01AB");
             assert_eq!(sent.properties[STORE_HEADER], "orders");
             assert_eq!(sent.properties[BEGUN_HEADER], "17");
-            assert_eq!(stored(&discarded(sent)), Some(message));
+            assert_eq!(original_message(&discarded(sent)), Some(message));
         }
     }
 

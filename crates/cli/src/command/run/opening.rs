@@ -1,6 +1,6 @@
 //! Opens the databases that the process's role needs.
 
-use consign::opening::{is_away, patiently};
+use consign::opening::{is_unavailable, retry_while_unavailable};
 use consign::partitions::RelayOutbox;
 use consign::shutdown::Shutdown;
 use consign_store::Inbox;
@@ -25,14 +25,14 @@ pub async fn open(
     stop: Shutdown,
     dashboard: &Dashboard,
 ) -> anyhow::Result<Option<Opened>> {
-    let is_away = |error: &anyhow::Error| {
-        let is_away = is_away(&**error);
-        if is_away {
+    let is_unavailable = |error: &anyhow::Error| {
+        let is_unavailable = is_unavailable(&**error);
+        if is_unavailable {
             dashboard.mark_stores_unavailable();
         }
-        is_away
+        is_unavailable
     };
-    patiently("store", stop, is_away, || prepare(config, role)).await
+    retry_while_unavailable("store", stop, is_unavailable, || prepare(config, role)).await
 }
 
 async fn prepare(config: &Config, role: Role) -> anyhow::Result<Opened> {

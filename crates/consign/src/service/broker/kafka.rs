@@ -8,7 +8,7 @@ use consign_broker::kafka::{
 
 use super::Needs;
 use crate::adapters::AnyBroker;
-use crate::opening::patiently;
+use crate::opening::retry_while_unavailable;
 
 pub async fn open(
     options: Result<Box<DestinationOptions>, KafkaError>,
@@ -30,7 +30,7 @@ pub async fn open(
                 .apply(&admin)
                 .await
         };
-        patiently("broker", needs.stop, KafkaError::is_unreachable, declare).await?;
+        retry_while_unavailable("broker", needs.stop, KafkaError::is_unreachable, declare).await?;
     }
     Ok(AnyBroker::Kafka(options, groups.into_values().collect()))
 }

@@ -10,7 +10,7 @@ use consign_core::relay::Order;
 
 use super::Needs;
 use crate::adapters::{AnyBroker, OpenError};
-use crate::opening::patiently;
+use crate::opening::retry_while_unavailable;
 
 pub async fn open(
     url: &str,
@@ -47,7 +47,9 @@ pub async fn open(
             groups: groups.iter().map(SourceOptions::to_group).collect(),
             transactions: None,
         };
-        patiently("broker", stop, is_away, || topology.apply(admin)).await.map_err(OpenError::new)?;
+        retry_while_unavailable("broker", stop, is_unavailable, || topology.apply(admin))
+            .await
+            .map_err(OpenError::new)?;
     }
     let options =
         DestinationOptions { topics: vec![topic.into()], message_type, ..DestinationOptions::new(connect) };
@@ -81,7 +83,7 @@ fn filter(group: &str, event_types: BTreeSet<&str>) -> Result<Filter, OpenError>
     }
 }
 
-fn is_away(error: &TopologyError) -> bool {
+fn is_unavailable(error: &TopologyError) -> bool {
     use AdminError::{Broken, NoBroker, TimedOut, Unreachable};
     matches!(
         error,

@@ -29,7 +29,7 @@ fn a_systemic_failure_of_any_kind_dead_letters_nothing() {
         let results = [(); 3].map(|()| fail_many(&consumer, award));
 
         assert_eq!(results, [(0, u64::from(MANY)); 3]);
-        assert!(consumer.worker.wants_one_at().is_some(), "the circuit is open");
+        assert!(consumer.worker.next_probe_at().is_some(), "the circuit is open");
         assert!(
             consumer.log().iter().any(|line| line.starts_with("pausing for 0ns: ")),
             "{:?}",
@@ -52,7 +52,7 @@ fn an_open_circuit_probes_one_delivery_at_a_time_until_one_succeeds() {
     assert_eq!((at_once.applied, at_once.parked), (0, 8));
     assert_eq!((probe.applied, probe.parked), (1, 7));
     assert_eq!((after.applied, after.duplicates), (7, 1));
-    assert_eq!(consumer.worker.wants_one_at(), None);
+    assert_eq!(consumer.worker.next_probe_at(), None);
     assert!(consumer.log().contains(&"going on after 1s".into()), "{:?}", consumer.log());
     let untried = "Held None after 0 attempts for 1s: 0 rows matched, not 1";
     assert!(consumer.memory.parked().contains(&untried.into()), "{:?}", consumer.memory.parked());
@@ -81,7 +81,7 @@ fn a_duplicate_closes_the_circuit_but_dead_letters_nothing() {
 
     let duplicate = consumer.deliver(operation("old", 1), Award(Ok(())));
 
-    assert_eq!((duplicate.totals.duplicates, consumer.worker.wants_one_at()), (1, None));
+    assert_eq!((duplicate.totals.duplicates, consumer.worker.next_probe_at()), (1, None));
     assert_eq!(fail_many(&consumer, refused).0, 0);
 }
 

@@ -273,21 +273,21 @@ fn a_forbidden_change_of_state_is_rejected_with_both_states() {
 }
 
 #[derive(Clone, Debug)]
-struct Draw {
+struct RandomSource {
     key: u8,
     amount: i128,
     refuses: bool,
     step: Option<(u8, GuardStep)>,
 }
 
-fn draws(distinct: bool) -> impl Strategy<Value = Vec<Draw>> {
+fn draws(distinct: bool) -> impl Strategy<Value = Vec<RandomSource>> {
     let step = (0..3_u8, 0..6_i64, any::<bool>()).prop_map(|(aggregate, version, ordered)| {
         let step = if ordered { sequential(version) } else { GuardStep::ApplyIfNewer { version } };
         // A consumer has one guard rule, so each aggregate must use only one.
         (aggregate + if ordered { 0 } else { 100 }, step)
     });
     let draw = (0..12_u8, 1..3_i128, 0..8_u8, proptest::option::of(step)).prop_map(
-        move |(key, amount, luck, step)| Draw {
+        move |(key, amount, luck, step)| RandomSource {
             key,
             amount,
             refuses: luck == 0,
@@ -305,7 +305,7 @@ fn draws(distinct: bool) -> impl Strategy<Value = Vec<Draw>> {
     })
 }
 
-fn units(memory: &Memory, draws: &[Draw]) -> Vec<Unit<Handle, Award>> {
+fn units(memory: &Memory, draws: &[RandomSource]) -> Vec<Unit<Handle, Award>> {
     draws
         .iter()
         .map(|draw| {
@@ -320,7 +320,7 @@ fn units(memory: &Memory, draws: &[Draw]) -> Vec<Unit<Handle, Award>> {
         .collect()
 }
 
-fn one_by_one(memory: &Memory, draws: &[Draw]) -> Results {
+fn one_by_one(memory: &Memory, draws: &[RandomSource]) -> Results {
     units(memory, draws).into_iter().flat_map(|unit| process_all(memory, vec![unit], false)).collect()
 }
 

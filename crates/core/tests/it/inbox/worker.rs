@@ -4,8 +4,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use consign_core::consumer::{
-    AnyReceipt, Batch, ConflictPolicy, ConsumerSettings, ConsumerTotals, DeadLetters, News, Report,
-    Surroundings, Worker,
+    AnyReceipt, Batch, ConflictPolicy, ConsumerSettings, ConsumerTotals, DeadLetters, News, Report, Worker,
+    WorkerContext,
 };
 use consign_core::delivery::{Delivery, Message};
 use consign_core::event::EventId;
@@ -60,7 +60,7 @@ impl Process {
     }
 }
 
-impl Surroundings for Process {
+impl WorkerContext for Process {
     async fn pause(&self, span: Duration) -> bool {
         let mut pauses = self.pauses.lock().unwrap();
         pauses.push(span);

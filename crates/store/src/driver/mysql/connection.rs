@@ -309,7 +309,7 @@ impl Driver for Database {
     }
 
     fn dedicated(&self) -> BoxFuture<'_, Result<Dedicated, StoreError>> {
-        async { Ok(Box::new((self.clone(), self.pools.dedicated().await?)) as Dedicated) }.boxed()
+        async { Ok(Box::new((self.clone(), self.pools.open_dedicated().await?)) as Dedicated) }.boxed()
     }
 
     fn for_requests(&self, connections: u32, silent: Duration) -> crate::Database {
@@ -342,7 +342,7 @@ impl Driver for Database {
     }
 
     fn exposure(&self) -> Option<Finding> {
-        self.transport().exposure(None)
+        self.transport().exposure_finding(None)
     }
 }
 

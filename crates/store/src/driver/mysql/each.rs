@@ -162,7 +162,7 @@ fn can_continue_after(open: &Open, error: &UnitError, statement: &Statement) -> 
 
 /// Returns the statement's batching plan, introspecting its table on first use.
 async fn set_plan(open: &mut Open, statement: &Statement) -> Result<Option<Arc<SetPlan>>, StoreError> {
-    let Some(shape) = statement.shape().filter(|shape| serves(shape, statement.expect_rows)) else {
+    let Some(shape) = statement.shape().filter(|shape| can_verify_rows(shape, statement.expect_rows)) else {
         return Ok(None);
     };
     if let Some(known) = open.plans().known(statement.sql()) {
@@ -183,7 +183,7 @@ async fn set_plan(open: &mut Open, statement: &Statement) -> Result<Option<Arc<S
 
 /// Returns whether `expected` can be verified from a batch's total. If an UPDATE may match no row, the total
 /// does not show which operations matched.
-fn serves(shape: &SetShape, expected: ExpectRows) -> bool {
+fn can_verify_rows(shape: &SetShape, expected: ExpectRows) -> bool {
     match shape {
         SetShape::Insert(_) => expected.accepts(1),
         SetShape::Update(_) => expected.accepts(1) && !expected.accepts(0),

@@ -52,7 +52,7 @@ fn server_error(error: &sqlx::Error) -> Option<&MySqlDatabaseError> {
 /// [`StoreError::Data`]: the server is up and rejected this statement, so the caller retries the rows one by
 /// one to find out whether a row is at fault.
 pub(crate) fn classify(server: &MySqlDatabaseError) -> StoreError {
-    let text = format!("{} ({})", readable(server.message()), server.number());
+    let text = format!("{} ({})", redact_message(server.message()), server.number());
     let class = server.code().and_then(|state| state.get(..2)).unwrap_or_default();
     match (server.number(), class) {
         // A SIGNAL from a trigger or routine (default numbers, or class 45). Error 1153, packet too large, is
@@ -77,15 +77,15 @@ pub(crate) fn classify(server: &MySqlDatabaseError) -> StoreError {
 }
 
 /// Redacts quoted values, which may come from payloads, but keeps the names of columns, keys and tables.
-fn readable(message: &str) -> String {
+fn redact_message(message: &str) -> String {
     let opening = [": '", "entry '", "string '"]
         .iter()
         .find_map(|before| message.find(before).map(|at| at + before.len() - 1));
-    let shown = opening.map_or_else(|| message.to_owned(), |at| redacted(message, at));
+    let shown = opening.map_or_else(|| message.to_owned(), |at| redact_quoted(message, at));
     crate::table::diagnostic::cut(&shown, MESSAGE_BYTES_MAX).to_owned()
 }
 
-fn redacted(message: &str, opening: usize) -> String {
+fn redact_quoted(message: &str, opening: usize) -> String {
     let rest = &message[opening + 1..];
     let end =
         rest.rfind("' for ").or_else(|| rest.rfind('\'')).map_or(message.len(), |at| opening + 1 + at + 1);
@@ -99,21 +99,24 @@ mod tests {
     #[test]
     fn values_are_left_out_of_messages_and_names_stay() {
         assert_eq!(
-            readable("Duplicate entry 'a'b' for key 'outbox_event.PRIMARY'"),
+            redact_message("Duplicate entry 'a'b' for key 'outbox_event.PRIMARY'"),
             "Duplicate entry (value) for key 'outbox_event.PRIMARY'"
         );
         assert_eq!(
-            readable("Incorrect string value: '\\xF0\\x9F' for column 'payload' at row 1"),
+            redact_message("Incorrect string value: '\\xF0\\x9F' for column 'payload' at row 1"),
             "Incorrect string value: (value) for column 'payload' at row 1"
         );
         assert_eq!(
-            readable("Truncated incorrect DOUBLE value: 'secret'"),
+            redact_message("Truncated incorrect DOUBLE value: 'secret'"),
             "Truncated incorrect DOUBLE value: (value)"
         );
         assert_eq!(
-            readable("Cannot convert string 'secret' from utf8mb4 to latin1"),
+            redact_message("Cannot convert string 'secret' from utf8mb4 to latin1"),
             "Cannot convert string (value) from utf8mb4 to latin1"
         );
-        assert_eq!(readable("Unknown column 'x' in 'field list'"), "Unknown column 'x' in 'field list'");
+        assert_eq!(
+            redact_message("Unknown column 'x' in 'field list'"),
+            "Unknown column 'x' in 'field list'"
+        );
     }
 }

@@ -81,11 +81,11 @@ impl Checks for Link<'_> {
         mapping: &'a OutboxMapping,
         shape: &'a TableShape,
     ) -> Pending<'a, Option<String>> {
-        async { Ok(columns::misread(mapping, shape)) }.boxed()
+        async { Ok(columns::numeric_status_error(mapping, shape)) }.boxed()
     }
 
     fn without_on_update(&self, table: &Identifier, column: &Column) -> String {
-        columns::redeclared(table, column)
+        columns::redeclare_timestamp(table, column)
     }
 
     fn aggregate_column(&self, table: &Identifier, column: &Column) -> Option<Finding> {
@@ -148,8 +148,8 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
     for name in ["available_at", "locked_until", "created_at", "sent_at"] {
         findings.extend(shape.column(name).and_then(|column| date(table, column)));
     }
-    findings.extend(shape.column("lease_token").and_then(|column| short(table, column)));
-    findings.extend(columns::lacking(mapping, shape));
+    findings.extend(shape.column("lease_token").and_then(|column| short_token_finding(table, column)));
+    findings.extend(columns::missing_status_finding(mapping, shape));
     if let Some(column) = shape.column("event_id") {
         findings.extend(key_column("outbox-key-collation", table, column, Finding::warning));
     }
@@ -163,7 +163,7 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
                 "the column's type is {}, which cannot count a large number of attempts",
                 column.declared
             ),
-            columns::modified(table, column, "INT"),
+            columns::modify_type(table, column, "INT"),
         ));
     }
     findings.extend(shape.column("payload").and_then(|column| payload(table, column)));
@@ -182,7 +182,7 @@ fn character_set(table: &Identifier, column: &Column) -> Option<Finding> {
             "the column has the character set {set}, so the database rejects a payload with other \
              characters, such as an emoji"
         ),
-        columns::modified(table, &converted, "LONGTEXT CHARACTER SET utf8mb4"),
+        columns::modify_type(table, &converted, "LONGTEXT CHARACTER SET utf8mb4"),
     ))
 }
 
@@ -196,7 +196,7 @@ fn payload(table: &Identifier, column: &Column) -> Option<Finding> {
              numbers beyond the precision of a double; rows that were already rounded cannot be detected",
             format!(
                 "if consumers verify signatures, or payloads contain numbers above 2^53: {}",
-                columns::modified(table, column, "LONGBLOB")
+                columns::modify_type(table, column, "LONGBLOB")
             ),
         ));
     }
@@ -208,7 +208,7 @@ fn payload(table: &Identifier, column: &Column) -> Option<Finding> {
             "outbox-payload-small",
             subject(table, column),
             format!("the column's type is {}, which limits payloads to less than 1 MiB", column.declared),
-            columns::modified(table, column, large),
+            columns::modify_type(table, column, large),
         ));
     }
     None
@@ -234,12 +234,12 @@ fn date(table: &Identifier, column: &Column) -> Option<Finding> {
         "outbox-date-precision",
         subject(table, column),
         format!("the type {} stores only {lost}, so delays and leases are imprecise", column.declared),
-        columns::redeclared(table, column),
+        columns::redeclare_timestamp(table, column),
     ))
 }
 
 /// Reports a column that is too short for a lease token.
-fn short(table: &Identifier, column: &Column) -> Option<Finding> {
+fn short_token_finding(table: &Identifier, column: &Column) -> Option<Finding> {
     const LEAST: u64 = 32;
     column.length.is_some_and(|length| length < LEAST).then(|| {
         Finding::error(
@@ -249,7 +249,7 @@ fn short(table: &Identifier, column: &Column) -> Option<Finding> {
                 "the type {} is too short for a lease token, which has {LEAST} characters",
                 column.declared
             ),
-            columns::modified(table, column, "VARCHAR(64)"),
+            columns::modify_type(table, column, "VARCHAR(64)"),
         )
     })
 }

@@ -9,7 +9,7 @@ use crate::driver::mysql::privileges::Privileges;
 use crate::driver::session::Session;
 use crate::driver::unit::Pending;
 use crate::sql::INTROSPECT_TABLE;
-use crate::table::introspection::catalog::{Catalog, TableKind, about};
+use crate::table::introspection::catalog::{Catalog, TableKind, introspect_table};
 use crate::table::introspection::{Column, ColumnKind, Index, IndexPart, Unit};
 use crate::table::mapping::Identifier;
 
@@ -43,7 +43,7 @@ pub(crate) async fn engine(
     connection: &mut MySqlConnection,
     table: &Identifier,
 ) -> Result<Option<String>, sqlx::Error> {
-    let row = about(&mut Session::new(Link(connection)), INTROSPECT_TABLE, table).await?.pop();
+    let row = introspect_table(&mut Session::new(Link(connection)), INTROSPECT_TABLE, table).await?.pop();
     row.map(|row| row.get::<Option<String>>("engine").map(Option::unwrap_or_default)).transpose()
 }
 

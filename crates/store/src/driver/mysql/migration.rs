@@ -73,13 +73,15 @@ impl Migrations for Link<'_> {
 
 /// Rewrites a statement to its online form, or records why it needs a rebuild.
 async fn plan(session: &mut Session<'_>, server: &Row, statement: String) -> Result<Step, UnitError> {
-    let Some((table, changes)) = altered(&statement) else { return Ok(Step { statement, rebuild: None }) };
+    let Some((table, changes)) = parse_alter_table(&statement) else {
+        return Ok(Step { statement, rebuild: None });
+    };
     let (columns, keys) = (changes.contains("ADD COLUMN"), changes.contains(" KEY "));
     let redefines = ["AUTO_INCREMENT", "MODIFY ", "PRIMARY KEY"].iter().any(|word| changes.contains(word));
     let obstacle = if redefines || columns && keys {
         Some((true, "its keys or the types of its columns change".into()))
     } else {
-        obstacle(session, server, &table, columns).await?
+        rebuild_reason(session, server, &table, columns).await?
     };
     Ok(match obstacle {
         None => Step {
@@ -99,13 +101,13 @@ async fn plan(session: &mut Session<'_>, server: &Row, statement: String) -> Res
 }
 
 /// Returns the table and the changes of an `ALTER TABLE` with `ALGORITHM = DEFAULT`.
-fn altered(statement: &str) -> Option<(Identifier, &str)> {
+fn parse_alter_table(statement: &str) -> Option<(Identifier, &str)> {
     let (table, changes) = statement.strip_prefix("ALTER TABLE ")?.split_once(DEFAULT)?;
     Some((Identifier::table(table.trim()).ok()?, changes))
 }
 
 /// If adding `columns` (or else an index) needs a rebuild, returns whether it blocks writes, and the reason.
-async fn obstacle(
+async fn rebuild_reason(
     session: &mut Session<'_>,
     server: &Row,
     table: &Identifier,
@@ -113,7 +115,8 @@ async fn obstacle(
 ) -> Result<Option<(bool, String)>, UnitError> {
     let cell = |row: &Row, name| row.get::<Option<String>>(name).map(Option::unwrap_or_default);
     // A table that this migration creates is not in the catalog yet, and has no obstacles.
-    let (engine, row_format) = match catalog::about(session, INTROSPECT_TABLE, table).await?.pop() {
+    let (engine, row_format) = match catalog::introspect_table(session, INTROSPECT_TABLE, table).await?.pop()
+    {
         Some(row) => (cell(&row, "engine")?, cell(&row, "row_format")?),
         None => Default::default(),
     };
@@ -123,7 +126,8 @@ async fn obstacle(
     if !columns {
         return Ok(None);
     }
-    let (indexes, automatic) = (session.indexes(table).await?, catalog::automatic(session, table).await?);
+    let (indexes, automatic) =
+        (session.indexes(table).await?, catalog::automatic_columns(session, table).await?);
     let mut parts = indexes.iter().flat_map(|index| &index.parts);
     let obstacles = [
         (indexes.iter().any(|index| index.fulltext), true, "it has a FULLTEXT index"),
@@ -144,7 +148,7 @@ async fn run(
     rebuilds: Rebuilds,
 ) -> Result<String, UnitError> {
     let plain = statement.replacen(INSTANT, DEFAULT, 1).replacen(ONLINE, DEFAULT, 1);
-    let table = altered(&plain).map(|(table, _)| table.to_string()).unwrap_or_default();
+    let table = parse_alter_table(&plain).map(|(table, _)| table.to_string()).unwrap_or_default();
     // The SQL is safe: it is rendered from this crate's files with validated names.
     let mut result = session.run(statement.as_str()).await;
     // An ordinary account cannot detect some obstacles, such as a dropped FULLTEXT index or too many

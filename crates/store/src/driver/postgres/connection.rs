@@ -107,7 +107,7 @@ impl Database {
         let name = address.get_database().unwrap_or(address.get_username());
         let server = Self::with(address.clone().database("postgres"), options.clone(), Vec::new());
         // A role that may not connect there can still use a database that exists.
-        if let Ok(mut connection) = server.pools.dedicated().await {
+        if let Ok(mut connection) = server.pools.open_dedicated().await {
             let created = raw_sql(AssertSqlSafe(format!("CREATE DATABASE {}", quoted(name))))
                 .execute(&mut connection)
                 .await;
@@ -301,7 +301,7 @@ impl Driver for Database {
     }
 
     fn dedicated(&self) -> BoxFuture<'_, Result<Dedicated, StoreError>> {
-        async { Ok(Box::new((self.clone(), self.pools.dedicated().await?)) as Dedicated) }.boxed()
+        async { Ok(Box::new((self.clone(), self.pools.open_dedicated().await?)) as Dedicated) }.boxed()
     }
 
     fn for_requests(&self, connections: u32, silent: Duration) -> crate::Database {
@@ -339,6 +339,6 @@ impl Driver for Database {
     }
 
     fn exposure(&self) -> Option<Finding> {
-        self.transport().exposure(None)
+        self.transport().exposure_finding(None)
     }
 }

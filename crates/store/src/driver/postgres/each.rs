@@ -14,7 +14,7 @@ use futures_util::FutureExt;
 use sqlx::{AssertSqlSafe, PgConnection, Row, raw_sql};
 
 use super::connection::Sessions;
-use super::parameters::{numbered, raw};
+use super::parameters::{raw, replace_placeholders};
 use crate::Database;
 use crate::driver::failure::store_error;
 use crate::driver::session::Session;
@@ -90,7 +90,7 @@ async fn run_block(
     }
     let persistent = !sessions.options.pooled;
     // Without prepared statements, planning the check of the table would cost more than merging saves.
-    if persistent && update::merged(session, plans, statement, types, &texts).await? {
+    if persistent && update::run_merged(session, plans, statement, types, &texts).await? {
         return Ok(Ok(vec![1; texts.len() / types.len()]));
     }
     let connection = session.sqlx::<PgConnection>();
@@ -117,7 +117,7 @@ fn cast(text: &str, name: &str) -> String {
 
 fn script(statement: &Statement, types: &[String]) -> String {
     let value = |number: usize| cast(&format!("consign_values[consign_at + {number}]"), &types[number - 1]);
-    let (sql, width) = (numbered(statement.sql(), value), types.len());
+    let (sql, width) = (replace_placeholders(statement.sql(), value), types.len());
     // Concurrent batches lock their rows in key order, because the server needs a second to detect a deadlock.
     let lock = match statement.shape() {
         Some(SetShape::Update(update)) => {

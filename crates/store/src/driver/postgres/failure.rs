@@ -16,7 +16,7 @@ pub(super) fn classify(answer: &dyn DatabaseError) -> Option<StoreError> {
     let server: &PgDatabaseError = answer.try_downcast_ref()?;
     let code = server.code();
     // The error's detail is never shown, because it quotes rows.
-    let text = format!("{} ({code})", readable(code, server.message()));
+    let text = format!("{} ({code})", redact_message(code, server.message()));
     Some(match (code, code.get(..2).unwrap_or_default()) {
         _ if server.severity() != PgSeverity::Error && code != "3D000" => StoreError::Unavailable(text),
         // Lock timeout, statement timeout, serialization failure and deadlock.
@@ -74,7 +74,7 @@ pub(super) fn is_rolled_back(error: &sqlx::Error) -> bool {
 }
 
 /// Redacts the quoted value in a data exception, because it may come from a payload.
-fn readable(code: &str, message: &str) -> String {
+fn redact_message(code: &str, message: &str) -> String {
     const QUOTES: [char; 5] = ['"', '«', '»', '„', '“'];
     let shown = match (message.split_once(QUOTES), message.rsplit_once(QUOTES)) {
         (Some((before, _)), Some((_, after))) if code.starts_with("22") && code != "22021" => {
@@ -96,7 +96,7 @@ mod tests {
             ("22003", "Wert »99999« ist zu groß", "Wert (value) ist zu groß"),
             ("42703", r#"column "x" does not exist"#, r#"column "x" does not exist"#),
         ] {
-            assert_eq!(readable(code, message), shown);
+            assert_eq!(redact_message(code, message), shown);
         }
     }
 }

@@ -119,7 +119,7 @@ impl Checks for Link<'_> {
                         .await?,
                 );
             }
-            findings.extend(inexact(
+            findings.extend(inexact_key_finding(
                 "outbox-key-collation",
                 Severity::Warning,
                 table,
@@ -154,8 +154,11 @@ impl Checks for Link<'_> {
                 findings.extend(run(&mut self.session(), check(file, table, mapping.names())).await?);
             }
             let keys = ["consumer_name", "business_key"].into_iter().filter_map(|name| shape.column(name));
-            findings
-                .extend(keys.filter_map(|key| inexact("marker-key-collation", Severity::Error, table, key)));
+            findings.extend(
+                keys.filter_map(|key| {
+                    inexact_key_finding("marker-key-collation", Severity::Error, table, key)
+                }),
+            );
             Ok(findings)
         }
         .boxed()
@@ -190,7 +193,7 @@ impl Checks for Link<'_> {
     }
 
     fn aggregate_column(&self, table: &Identifier, column: &Column) -> Option<Finding> {
-        inexact("outbox-order-collation", Severity::Warning, table, column)
+        inexact_key_finding("outbox-order-collation", Severity::Warning, table, column)
     }
 }
 
@@ -236,7 +239,12 @@ async fn run(session: &mut Session<'_>, checks: Query) -> Result<Vec<Finding>, U
 }
 
 /// Reports a key column that treats different values as equal.
-fn inexact(code: &'static str, severity: Severity, table: &Identifier, column: &Column) -> Option<Finding> {
+fn inexact_key_finding(
+    code: &'static str,
+    severity: Severity,
+    table: &Identifier,
+    column: &Column,
+) -> Option<Finding> {
     let collation = column.collation.as_deref().filter(|name| name.ends_with("(nondeterministic)"));
     let cause = collation.or(column.declared.ends_with("citext").then_some("citext"))?;
     let text = format!("the column uses {cause}, which can treat Order:42 and order:42 as the same key");

@@ -12,7 +12,7 @@ use crate::sql::{
     EXPLAIN_CLAIM, INTROSPECT_COLUMNS, INTROSPECT_INDEXES, INTROSPECT_SPELLING, INTROSPECT_TABLE,
 };
 use crate::statement::text::Text;
-use crate::table::introspection::catalog::{Catalog, TableKind, about};
+use crate::table::introspection::catalog::{Catalog, TableKind, introspect_table};
 use crate::table::introspection::{Column, ColumnKind, Index, IndexPart, TableShape, Unit};
 use crate::table::mapping::{Identifier, OutboxMapping};
 
@@ -43,8 +43,8 @@ impl Catalog for Link<'_> {
     fn columns<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Column>> {
         async move {
             let session = &mut self.session();
-            let rows = about(session, INTROSPECT_COLUMNS, table).await?;
-            if rows.is_empty() && let Some(similar) = about(session, INTROSPECT_SPELLING, table).await?.pop() {
+            let rows = introspect_table(session, INTROSPECT_COLUMNS, table).await?;
+            if rows.is_empty() && let Some(similar) = introspect_table(session, INTROSPECT_SPELLING, table).await?.pop() {
                 let name: String = similar.get("name")?;
                 return Err(StoreError::Schema(format!(
                     "table {table} does not exist, but {name} does, and names are case-sensitive: write table = {name:?} in the config"
@@ -58,7 +58,8 @@ impl Catalog for Link<'_> {
 
     fn kind<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Option<TableKind>> {
         async move {
-            let Some(row) = about(&mut self.session(), INTROSPECT_TABLE, table).await?.pop() else {
+            let Some(row) = introspect_table(&mut self.session(), INTROSPECT_TABLE, table).await?.pop()
+            else {
                 return Ok(None);
             };
             Ok(Some(if row.get("is_view")? { TableKind::View } else { TableKind::Table }))
@@ -69,7 +70,7 @@ impl Catalog for Link<'_> {
     fn indexes<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Index>> {
         async move {
             let mut indexes: Vec<Index> = Vec::new();
-            for row in about(&mut self.session(), INTROSPECT_INDEXES, table).await? {
+            for row in introspect_table(&mut self.session(), INTROSPECT_INDEXES, table).await? {
                 let name: String = row.get("name")?;
                 let column =
                     row.get::<Option<String>>("column_name")?.unwrap_or_default().to_ascii_lowercase();

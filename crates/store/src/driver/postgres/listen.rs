@@ -49,7 +49,7 @@ impl Database {
         listening?;
         connected();
         wake();
-        while connector.admits(started.elapsed()) {
+        while connector.is_current(started.elapsed()) {
             if let Ok(received) = timeout(limit, listener.try_recv()).await {
                 let Some(_) = received? else { return Ok("the connection was closed") };
                 wake();

@@ -20,7 +20,7 @@ use crate::schema::steps::{Features, Migrations};
 use crate::schema::{PayloadColumn, Rebuilds, Schema, Step};
 use crate::sql::{INTROSPECT_INVALID_INDEXES, INTROSPECT_SCHEMA, INTROSPECT_STORAGE, MIGRATE_LOCK};
 use crate::statement::text::Text;
-use crate::table::introspection::catalog::about;
+use crate::table::introspection::catalog::introspect_table;
 use crate::table::mapping::{Identifier, OutboxMapping};
 
 /// A migration waits up to 30 seconds for another one.
@@ -71,7 +71,7 @@ impl Migrations for Link<'_> {
             if let Some(schema) = self.sessions.options.first_schema().filter(|_| !scripts.is_empty()) {
                 let exists = query(&Text::own(DIALECT, INTROSPECT_SCHEMA)).set("schema", schema);
                 if exists.fetch_optional(&mut self.session()).await?.is_none() {
-                    steps.push(online(format!("CREATE SCHEMA {}", quoted(schema))));
+                    steps.push(online_step(format!("CREATE SCHEMA {}", quoted(schema))));
                 }
             }
             for script in scripts {
@@ -82,7 +82,7 @@ impl Migrations for Link<'_> {
                 let (indexes, others): (Vec<_>, Vec<_>) =
                     script.split(";\n").map(str::trim).partition(is_alone);
                 if !others.is_empty() {
-                    steps.push(online(self.in_transaction(&others.join(";\n"))));
+                    steps.push(online_step(self.in_transaction(&others.join(";\n"))));
                 }
                 for index in indexes {
                     steps.extend(self.build_index(index).await?);
@@ -118,7 +118,7 @@ impl Link<'_> {
     async fn build_index(&mut self, statement: &str) -> Result<Vec<Step>, UnitError> {
         let (name, columns) = statement[CREATE_INDEX.len()..].split_once(' ').unwrap_or_default();
         let table = Identifier::table(name).map_err(|error| StoreError::Schema(error.to_string()))?;
-        let storage = about(&mut self.session(), INTROSPECT_STORAGE, &table)
+        let storage = introspect_table(&mut self.session(), INTROSPECT_STORAGE, &table)
             .await?
             .pop()
             .ok_or(sqlx::Error::RowNotFound)?;
@@ -133,19 +133,20 @@ impl Link<'_> {
             }]);
         }
         let mut steps = Vec::new();
-        for invalid in about(&mut self.session(), INTROSPECT_INVALID_INDEXES, &table).await? {
+        for invalid in introspect_table(&mut self.session(), INTROSPECT_INVALID_INDEXES, &table).await? {
             if columns == format!("({})", invalid.get::<String>("columns")?) {
-                steps.push(online(format!("DROP INDEX CONCURRENTLY {}", invalid.get::<String>("name")?)));
+                steps
+                    .push(online_step(format!("DROP INDEX CONCURRENTLY {}", invalid.get::<String>("name")?)));
             }
         }
         // The statement cannot run in a transaction, so the configured search_path does not apply.
         let schema = self.sessions.options.first_schema().filter(|_| table.schema().is_none());
         let schema = schema.map(|schema| quoted(schema) + ".").unwrap_or_default();
-        steps.push(online(format!("CREATE INDEX CONCURRENTLY ON {schema}{name} {columns}")));
+        steps.push(online_step(format!("CREATE INDEX CONCURRENTLY ON {schema}{name} {columns}")));
         Ok(steps)
     }
 }
 
-const fn online(statement: String) -> Step {
+const fn online_step(statement: String) -> Step {
     Step { statement, rebuild: None }
 }

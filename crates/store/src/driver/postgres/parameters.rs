@@ -60,7 +60,9 @@ impl Signatures {
         connection: &mut PgConnection,
         sql: &str,
     ) -> sqlx::Result<()> {
-        let Some(known) = self.known(sql).filter(|known| !known.oids.is_empty() && can_prepare(sql)) else {
+        let Some(known) =
+            self.cached_signature(sql).filter(|known| !known.oids.is_empty() && can_prepare(sql))
+        else {
             return Ok(());
         };
         // Unlike a probe through sqlx, this takes one round trip, and leaves no prepared statement behind.
@@ -68,7 +70,7 @@ impl Signatures {
         let probe = format!(
             "PREPARE {name} AS {}\n; SELECT parameter_types::oid[]::bigint[] FROM pg_catalog.pg_prepared_statements \
              WHERE name = '{name}'; DEALLOCATE {name}",
-            numbered(sql, |number| format!("${number}"))
+            replace_placeholders(sql, |number| format!("${number}"))
         );
         let rows = raw_sql(AssertSqlSafe(probe)).fetch_all(connection).await?;
         if rows.first().ok_or(sqlx::Error::RowNotFound)?.try_get::<Vec<i64>, _>(0)? != known.oids {
@@ -77,7 +79,7 @@ impl Signatures {
         Ok(())
     }
 
-    fn known(&self, sql: &str) -> Option<Arc<Signature>> {
+    fn cached_signature(&self, sql: &str) -> Option<Arc<Signature>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql).cloned()
     }
 
@@ -87,12 +89,15 @@ impl Signatures {
         sql: &str,
         arguments: &[Argument<'_>],
     ) -> sqlx::Result<Arc<Signature>> {
-        if let Some(known) = self.known(sql) {
+        if let Some(known) = self.cached_signature(sql) {
             return Ok(known);
         }
         // The comment keeps sqlx from answering with types that it cached before an ALTER TABLE.
-        let probe =
-            format!("/* {} */ {}", uuid::Uuid::new_v4(), numbered(sql, |number| format!("${number}")));
+        let probe = format!(
+            "/* {} */ {}",
+            uuid::Uuid::new_v4(),
+            replace_placeholders(sql, |number| format!("${number}"))
+        );
         let prepared = connection.prepare(AssertSqlSafe(probe).into_sql_str()).await?;
         let inferred = prepared.parameters().and_then(Either::left).unwrap_or_default();
         let oids: Vec<i64> = inferred.iter().map(|info| info.oid().map_or(0, |oid| oid.0.into())).collect();
@@ -111,7 +116,7 @@ impl Signatures {
                 Some(name) => format!("CAST({value} AS {name})"),
             }
         };
-        let signature = Arc::new(Signature { sql: numbered(sql, cast).into(), types, oids });
+        let signature = Arc::new(Signature { sql: replace_placeholders(sql, cast).into(), types, oids });
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.len() >= CACHE_MAX {
             known.clear();
@@ -203,7 +208,7 @@ impl Encode<'_, Postgres> for RawText<'_> {
 }
 
 /// Replaces each `?` outside strings, quoted names and comments (section 4.1 of the manual).
-pub(super) fn numbered(sql: &str, placeholder: impl Fn(usize) -> String) -> String {
+pub(super) fn replace_placeholders(sql: &str, placeholder: impl Fn(usize) -> String) -> String {
     let in_name = |next: char| next.is_alphanumeric() || next == '_';
     let (mut out, mut rest, mut count) = (String::with_capacity(sql.len()), sql, 0);
     while let Some(next) = rest.chars().next() {
@@ -251,7 +256,7 @@ mod tests {
         let sql = r#"? '?''?' "?" E'''\'?' date'\' ? $$?$$ $a$ $$? $a$ a$b$ ? /* ? */ é? -- ?"#;
 
         assert_eq!(
-            numbered(sql, |number| format!("${number}")),
+            replace_placeholders(sql, |number| format!("${number}")),
             r#"$1 '?''?' "?" E'''\'?' date'\' $2 $$?$$ $a$ $$? $a$ a$b$ $3 /* ? */ é$4 -- ?"#
         );
     }

@@ -111,7 +111,7 @@ fn decode(row: &PgRow, column: usize) -> sqlx::Result<Option<Decoded<'_>>> {
         "INT2" | "INT4" | "INT8" => Decoded::Integer(row.try_get_unchecked(column)?),
         "FLOAT4" => Decoded::Float(row.try_get_unchecked::<f32, _>(column)?.into()),
         "FLOAT8" => Decoded::Float(row.try_get_unchecked(column)?),
-        "UUID" => Decoded::Uuid(uuid::Uuid::from_slice(bytes).map_err(|_| uncast(row, column))?),
+        "UUID" => Decoded::Uuid(uuid::Uuid::from_slice(bytes).map_err(|_| missing_cast_error(row, column))?),
         // The first byte is the version of the format.
         "JSONB" => Decoded::Bytes(bytes.get(1..).unwrap_or_default()),
         // char(n) is padded with spaces.
@@ -124,11 +124,11 @@ fn decode(row: &PgRow, column: usize) -> sqlx::Result<Option<Decoded<'_>>> {
         _ if matches!(row.column(column).type_info().kind(), sqlx::postgres::PgTypeKind::Enum(_)) => {
             Decoded::Bytes(bytes)
         }
-        _ => return Err(uncast(row, column)),
+        _ => return Err(missing_cast_error(row, column)),
     }))
 }
 
-fn uncast(row: &PgRow, column: usize) -> sqlx::Error {
+fn missing_cast_error(row: &PgRow, column: usize) -> sqlx::Error {
     let column = row.column(column);
     let source = format!("consign cannot read the type {} here", column.type_info().name()).into();
     sqlx::Error::ColumnDecode { index: column.name().to_owned(), source }
@@ -153,14 +153,14 @@ impl Cells for PgRow {
     }
 
     fn text(&self, column: usize) -> sqlx::Result<Option<String>> {
-        self.bytes(column)?.map(String::from_utf8).transpose().map_err(|_| uncast(self, column))
+        self.bytes(column)?.map(String::from_utf8).transpose().map_err(|_| missing_cast_error(self, column))
     }
 
     fn integer(&self, column: usize) -> sqlx::Result<Option<i64>> {
         match decode(self, column)? {
             None => Ok(None),
             Some(Decoded::Integer(number)) => Ok(Some(number)),
-            Some(_) => Err(uncast(self, column)),
+            Some(_) => Err(missing_cast_error(self, column)),
         }
     }
 
@@ -168,7 +168,7 @@ impl Cells for PgRow {
         match decode(self, column)? {
             None => Ok(None),
             Some(Decoded::Float(number)) => Ok(Some(number)),
-            Some(_) => Err(uncast(self, column)),
+            Some(_) => Err(missing_cast_error(self, column)),
         }
     }
 }

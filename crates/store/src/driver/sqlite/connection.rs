@@ -18,7 +18,7 @@ use crate::driver::dialect::Dialect;
 use crate::driver::failure::store_error;
 use crate::driver::session::{Dedicated, Live, Session};
 use crate::driver::sqlite::failure;
-use crate::driver::unit::{UnitError, Work, shielded};
+use crate::driver::unit::{UnitError, Work, run_uncancelled};
 use crate::driver::{Driver, SqlxBackend};
 
 const SESSION: &str = include_str!("sql/session.sql");
@@ -114,7 +114,7 @@ impl Database {
         let readers = pool(options.readers_max.max(1), acquire, Access::Read).connect_lazy_with(connect);
         let (busy_timeout, poller) = (options.busy_timeout, Mutex::default());
         let database = Self { shared: Arc::new(Shared { path, busy_timeout, writer, readers, poller }) };
-        database.reach(Access::Write).await?;
+        database.check_connection(Access::Write).await?;
         Ok(database)
     }
 
@@ -132,14 +132,14 @@ impl Database {
             (pool(1).connect_lazy_with(connect.clone()), pool(readers_max).connect_lazy_with(connect));
         let poller = Mutex::default();
         let database = Self { shared: Arc::new(Shared { path, busy_timeout, writer, readers, poller }) };
-        database.reach(Access::Inspect).await?;
+        database.check_connection(Access::Inspect).await?;
         Ok(database)
     }
 
     /// Makes a first connection outside the pools, which would retry a permanent error until their timeout.
     /// Lock errors are retried, because SQLite's busy handler does not wait while another process switches
     /// the file to WAL mode.
-    async fn reach(&self, access: Access) -> Result<(), StoreError> {
+    async fn check_connection(&self, access: Access) -> Result<(), StoreError> {
         let options = self.shared.writer.connect_options();
         let attempt = || {
             let options = Arc::clone(&options);
@@ -180,7 +180,7 @@ impl Database {
         begin: &'static str,
     ) -> Result<sqlx::Transaction<'static, Sqlite>, StoreError> {
         let database = self.clone();
-        shielded(async move { database.begin_here(begin).await })
+        run_uncancelled(async move { database.begin_here(begin).await })
             .await
             .unwrap_or_else(|| Err(StoreError::Unavailable("the async runtime shut down".into())))
     }

@@ -37,7 +37,8 @@ pub(super) async fn count(
     let table = table.clone();
     let reading = database.read(|session| {
         async move {
-            let Some(row) = catalog::about(session, INTROSPECT_DELETES, &table).await?.pop() else {
+            let Some(row) = catalog::introspect_table(session, INTROSPECT_DELETES, &table).await?.pop()
+            else {
                 return Ok(Err("the server does not count deletes".to_owned()));
             };
             let number = |name: &str| row.get::<i64>(name).map(i64::unsigned_abs);
@@ -72,13 +73,13 @@ impl DeleteWatch {
     /// Returns how many rows other programs have deleted since the last look, at least, and records them.
     pub async fn look<D: Backend>(&mut self, outbox: &AppendOnlyOutbox<D>) -> Result<u64, StoreError> {
         let (database, table) = (outbox.outbox().store(), &outbox.table().table);
-        let (before, _) = outbox.deleting();
+        let (before, _) = outbox.delete_progress();
         if before.is_none() {
             return Ok(0);
         }
         let Ok(count) = count(database, table).await? else { return Ok(0) };
         // Read after the server's count, so that it includes all of this relay's share in that count.
-        let (Some(term), sent) = outbox.deleting() else { return Ok(0) };
+        let (Some(term), sent) = outbox.delete_progress() else { return Ok(0) };
         let rows = if before == Some(term) { self.compare(term, count, sent) } else { 0 };
         if rows > 0 {
             let add = query(&Text::own(database.dialect(), FOREIGN_DELETE_ADD));

@@ -122,7 +122,7 @@ impl ConflictDraft {
         let comparison = operation.comparison.text();
         Ok(Self {
             consumer: whole_consumer(&operation.consumer)?,
-            key: whole("business_key", &operation.key, KEY_MAX)?,
+            key: copy_key("business_key", &operation.key, KEY_MAX)?,
             digest: comparison_digest(&operation.comparison),
             event_id: event_id.map(name),
             existing_event_id: existing.event_id.as_deref().map(name),
@@ -172,7 +172,7 @@ impl ParkedDraft {
         Ok(Self {
             consumer: whole_consumer(parked.consumer)?,
             digest: message_digest(parked.message),
-            key: parked.business_key.map(|key| whole("business_key", key, KEY_MAX)).transpose()?,
+            key: parked.business_key.map(|key| copy_key("business_key", key, KEY_MAX)).transpose()?,
             reason: parked.reason,
             detail: cut(parked.detail, REASON_BYTES_MAX).to_owned(),
             attempts: i64::from(parked.attempts),
@@ -215,15 +215,15 @@ pub(crate) fn reason_of(word: &str) -> ParkReason {
 }
 
 pub(crate) fn whole_consumer(consumer: &str) -> Result<String, StoreError> {
-    whole("consumer_name", consumer, CONSUMER_MAX)
+    copy_key("consumer_name", consumer, CONSUMER_MAX)
 }
 
 pub(crate) fn whole_aggregate(aggregate: &str) -> Result<String, StoreError> {
-    whole("aggregate", aggregate, AGGREGATE_MAX)
+    copy_key("aggregate", aggregate, AGGREGATE_MAX)
 }
 
 pub(crate) fn whole_state(state: &str) -> Result<String, StoreError> {
-    whole("state", state, STATE_MAX)
+    copy_key("state", state, STATE_MAX)
 }
 
 /// Returns the digest that deduplicates the parked and dead-letter records of a message.
@@ -242,7 +242,7 @@ fn name(text: &str) -> String {
 }
 
 /// Copies a key, or fails if it is longer than its column. A truncated key would be a different key.
-fn whole(column: &str, text: &str, characters_max: usize) -> Result<String, StoreError> {
+fn copy_key(column: &str, text: &str, characters_max: usize) -> Result<String, StoreError> {
     let characters = text.chars().count();
     if characters > characters_max {
         return Err(StoreError::Data(format!(

@@ -65,7 +65,7 @@ impl Form {
     ///
     /// A cast to text would lose data: MySQL prints 6 digits of a FLOAT and SQLite 15 of a REAL, and MySQL's
     /// cast returns NULL for invalid text and for a result above `max_allowed_packet`.
-    pub(super) fn selected(self, dialect: Dialect, name: &str) -> String {
+    pub(super) fn select_expressions(self, dialect: Dialect, name: &str) -> String {
         let call = match self {
             Self::Timestamp => "@cell_timestamp('column')",
             Self::Bits => "@cell_bits('column')",

@@ -74,7 +74,7 @@ impl<D: Backend> Outbox<D> {
     /// Returns the operators' view of `table`, whose retry table this outbox is.
     pub fn intake(&self, table: AppendOnlyTable) -> Intake {
         Intake {
-            outbox: self.erased(),
+            outbox: self.without_backend_type(),
             delete_read_back: Arc::default(),
             table: Arc::new(table),
             layout: Arc::default(),
@@ -102,9 +102,11 @@ impl Intake {
         let (layout, key) = (self.layout().await?, [Key { id: event_id.into(), ..Key::default() }]);
         let receipt = layout.query(sql::RECEIPT_SELECT, &[("naming", true)]).set("after", 0);
         let receipt = receipt.set("line", format!("\n{event_id}\t"));
-        let is_sent = layout.dialect.receipts && self.finds(receipt).await?;
+        let is_sent = layout.dialect.receipts && self.finds_any_row(receipt).await?;
         Ok(!is_sent
-            && self.finds(layout.listed(sql::INTAKE_IDS, &key, ("unlocked", false)).searching()).await?)
+            && self
+                .finds_any_row(layout.list_query(sql::INTAKE_IDS, &key, ("unlocked", false)).searching())
+                .await?)
     }
 
     /// Returns up to `limit` of the rows that were passed by, or only the one with `event_id`.
@@ -169,7 +171,7 @@ impl Intake {
     /// Returns the state, after adopting a table that is empty and has no recorded choice.
     pub(super) async fn adopt_if_empty(&self, layout: &Layout) -> Result<IntakeStatus, StoreError> {
         let state = self.state(layout).await?;
-        if state.adopted.is_some() || self.finds(layout.query(sql::INTAKE_POLL, &[])).await? {
+        if state.adopted.is_some() || self.finds_any_row(layout.query(sql::INTAKE_POLL, &[])).await? {
             return Ok(state);
         }
         // The table may only look empty.
@@ -218,7 +220,7 @@ impl Intake {
         self.layout.reset_if_stale(self.outbox.store().list(select, read).await)
     }
 
-    async fn finds(&self, select: Query) -> Result<bool, StoreError> {
+    async fn finds_any_row(&self, select: Query) -> Result<bool, StoreError> {
         Ok(!self.list(select, |_| Ok(())).await?.is_empty())
     }
 

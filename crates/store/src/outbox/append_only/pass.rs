@@ -224,7 +224,7 @@ impl<D: Backend> AppendOnlyOutbox<D> {
     /// Returns false if the lease is lost.
     async fn record(&self, leased: &Leased, open_terms: u64) -> Result<bool, StoreError> {
         let met = self.term().met;
-        let update = leased.fenced(leased.layout.query(sql::INTAKE_CHANGE, &[]));
+        let update = leased.bind_leader(leased.layout.query(sql::INTAKE_CHANGE, &[]));
         let changed = self.intake.execute(update.set("open_terms", open_terms).set("met", met)).await?;
         let mut term = self.term();
         (term.open_terms, term.met, term.next_record) = (open_terms, 0, self.now().plus(RECORD_INTERVAL));
@@ -342,10 +342,10 @@ impl Read {
         ];
         let select = (layout.query(sql::INTAKE_READ, &words).set("limit", self.limit))
             .set("after", self.after.as_deref().map(|id| layout.bind(id)))
-            .cases("held", layout.whole(excluded).map(|id| layout.bind(id)));
+            .cases("held", layout.pad_list(excluded).map(|id| layout.bind(id)));
         let (mut page, mut bytes, began) = (Page::default(), 0_usize, Instant::now());
         let take = &mut |row| {
-            let found = layout.found(&row)?;
+            let found = layout.decode_row(&row)?;
             bytes = bytes.saturating_add(found.key.bytes);
             page.is_cut |= bytes > self.bytes_max && page.seen > 0;
             if !page.is_cut {

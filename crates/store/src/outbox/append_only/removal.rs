@@ -55,7 +55,7 @@ pub(super) enum Removal {
 
 impl Leased {
     /// Sets the parameters of `@is_leader`.
-    pub(super) fn fenced(&self, statement: Query) -> Query {
+    pub(super) fn bind_leader(&self, statement: Query) -> Query {
         statement.set("leased", &self.lease.outbox).set("token", hex(self.token))
     }
 
@@ -80,7 +80,7 @@ impl Leased {
             if result != Ok(true) {
                 // The table's columns may have changed.
                 self.intake.layout.clear();
-                if !self.owns().await? {
+                if !self.is_leader().await? {
                     return Ok(None);
                 }
             }
@@ -105,7 +105,7 @@ impl Leased {
                 // A paused leader may keep its rows locked for hours. Looking for locks needs a privilege that
                 // the account may lack, and the caller then simply tries again.
                 Err(error @ StoreError::Contended(_)) => {
-                    let select = self.layout.listed(sql::INTAKE_IDS, &group, ("unlocked", true));
+                    let select = self.layout.list_query(sql::INTAKE_IDS, &group, ("unlocked", true));
                     let Ok(free) = self.intake.list(select, |row| self.layout.id(row)).await else {
                         return Err(error);
                     };
@@ -132,7 +132,7 @@ impl Leased {
     async fn remove_group(&self, rows: &[Key], how: Removal) -> Result<bool, StoreError> {
         self.intake.deletes.fetch_add(rows.len() as u64, Ordering::SeqCst);
         if how == Removal::Delete {
-            let delete = self.fenced(self.layout.delete(rows, true));
+            let delete = self.bind_leader(self.layout.delete(rows, true));
             return Ok(self.intake.execute(delete).await? == rows.len() as u64);
         }
         let (this, rows, outbox) = (self.clone(), rows.to_vec(), &self.intake.outbox);
@@ -197,7 +197,7 @@ impl Leased {
         Ok(keys.len() == rows.len())
     }
 
-    async fn owns(&self) -> Result<bool, StoreError> {
+    async fn is_leader(&self) -> Result<bool, StoreError> {
         let this = self.clone();
         self.intake.outbox.store().read(|session| async move { this.owns_in(session).await }.boxed()).await
     }
@@ -246,7 +246,7 @@ impl Leased {
         let lines: String = lines.collect();
         let is_plain = |row: &Key| row.tries == 0 && !row.id.contains(['\n', '\t']);
         (lines.len() <= RECEIPT_BYTES_MAX && rows.iter().all(is_plain)).then(|| {
-            let insert = self.fenced(self.layout.query(sql::RECEIPT_INSERT, &[]));
+            let insert = self.bind_leader(self.layout.query(sql::RECEIPT_INSERT, &[]));
             insert.set("row_count", rows.len() as u64).set("sent_rows", lines.into_bytes())
         })
     }

@@ -16,7 +16,7 @@ use crate::outbox::row::StoredRow;
 use crate::outbox::settling::count;
 use crate::sql::{self, File};
 use crate::statement::padded;
-use crate::statement::text::{Text, taken};
+use crate::statement::text::{Text, enabled_flags};
 use crate::table::ids::{IdKind, IdSettings, Ids};
 use crate::table::introspection::{Column, ColumnKind, TableShape, catalog};
 use crate::table::mapping::{Identifier, Names, OutboxMapping};
@@ -177,7 +177,8 @@ impl Layout {
                 StoreError::Schema(format!("{subject} {text}: {keeps_ids}{fix}"))
             },
         )?;
-        let present = shape.present().into_iter().chain(taken([("receipts", dialect.receipts)])).collect();
+        let present =
+            shape.present().into_iter().chain(enabled_flags([("receipts", dialect.receipts)])).collect();
         let name = catalog::server_name(session, name).await?.to_string();
         Ok(Self {
             dialect,
@@ -195,24 +196,25 @@ impl Layout {
     /// Begins a statement with these template flags.
     pub(super) fn query(&self, file: File, words: &[(&str, bool)]) -> Query {
         let mut texts = self.texts.lock().unwrap_or_else(PoisonError::into_inner);
-        let text =
-            texts.entry((file.0, taken(words.iter().copied()).collect())).or_insert_with_key(|(_, words)| {
+        let text = texts.entry((file.0, enabled_flags(words.iter().copied()).collect())).or_insert_with_key(
+            |(_, words)| {
                 let present = self.present.iter().chain(words).cloned().collect();
                 let rendering = self.dialect.rendering().names(&self.names).present(&present);
                 Text::rendered(self.dialect, &rendering.list("column", self.columns.iter().collect()), file)
-            });
+            },
+        );
         query(text).set("outbox", &self.name)
     }
 
     /// Pads a list that is not empty, so that its statement runs once and has few prepared forms.
-    pub(super) fn whole<'i, T>(&self, items: &'i [T]) -> impl Iterator<Item = &'i T> + use<'i, T> {
+    pub(super) fn pad_list<'i, T>(&self, items: &'i [T]) -> impl Iterator<Item = &'i T> + use<'i, T> {
         padded(items).take(if self.dialect.arrays { items.len() } else { usize::MAX })
     }
 
     /// Begins a statement on 1 to [`ROWS_MAX`] rows.
-    pub(super) fn listed(&self, file: File, rows: &[Key], word: (&str, bool)) -> Query {
+    pub(super) fn list_query(&self, file: File, rows: &[Key], word: (&str, bool)) -> Query {
         self.query(file, &[("listed", true), word])
-            .cases("ids", self.whole(rows).map(|row| self.bind(&row.id)))
+            .cases("ids", self.pad_list(rows).map(|row| self.bind(&row.id)))
     }
 
     /// Begins the DELETE of some rows, which gets them as arrays or else as JSON.
@@ -248,12 +250,12 @@ impl Layout {
         let mut found = Vec::new();
         for rows in rows.chunks(ROWS_MAX) {
             let take = &mut |row| {
-                let read = self.found(&row)?;
+                let read = self.decode_row(&row)?;
                 let key = rows.iter().find(|key| key.id == read.key.id && key.checksum == read.key.checksum);
                 found.extend(key.map(|key| Found { key: key.clone(), ..read }));
                 Ok(())
             };
-            let select = self.listed(sql::INTAKE_READ, rows, ("passing", false));
+            let select = self.list_query(sql::INTAKE_READ, rows, ("passing", false));
             select.set("bytes_max", bytes_max).each(session, take).await?;
         }
         Ok(found)
@@ -290,7 +292,7 @@ impl Layout {
     }
 
     /// Decodes a row of `intake_read.sql`.
-    pub(super) fn found(&self, row: &Row) -> Result<Found, sqlx::Error> {
+    pub(super) fn decode_row(&self, row: &Row) -> Result<Found, sqlx::Error> {
         let optional = |column| if row.has(column) { row.get::<Option<i64>>(column) } else { Ok(None) };
         let (id, payload) = (self.id(row)?, row.get::<Option<Vec<u8>>>("payload")?);
         let measured = row.get::<Option<i64>>("payload_bytes")?.map(count);
@@ -316,7 +318,7 @@ impl Layout {
     fn event(&self, mut stored: StoredRow, mut texts: Vec<Option<Vec<u8>>>) -> Result<Event, String> {
         stored.unread.take().map_or(Ok(()), Err)?;
         if self.ids.key(&stored.event_id).is_none() {
-            return Err(format!("the id is not {}: correct it", self.ids.kind().meaning()));
+            return Err(format!("the id is not {}: correct it", self.ids.kind().describe_type()));
         }
         if let Some(place) =
             texts.iter().position(|text| text.as_ref().is_some_and(|text| text.len() >= TEXT_CUT))

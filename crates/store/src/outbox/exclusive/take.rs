@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consign_core::leader::{Held, Taken, Taking};
+use consign_core::leader::{FetchMode, Held, Taken};
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
 use consign_failpoint as failpoint;
@@ -18,7 +18,7 @@ use crate::driver::database::{Backend, Purpose};
 use crate::driver::session::{Bind, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::bookmark::Bookmark;
-use crate::outbox::claim::{Due, find, fitting, into_claims, mark};
+use crate::outbox::claim::{Due, find, into_claims, mark, rows_that_fit};
 use crate::outbox::duplicate_ids;
 use crate::outbox::leader_lease::hex;
 use crate::outbox::rejected_rows::{NO_ROW, Skipped};
@@ -66,8 +66,11 @@ pub(super) async fn take<D: Backend>(
             let unit = Arc::clone(&unit);
             store.transact(purpose, move |session| async move { unit.read(session, &skipped).await }.boxed())
         };
-        if let Some(taken) =
-            prepared.rejected_rows.around(attempt).await.inspect_err(|_| unit.bookmark.clear())?
+        if let Some(taken) = prepared
+            .rejected_rows
+            .run_without_rejected(attempt)
+            .await
+            .inspect_err(|_| unit.bookmark.clear())?
         {
             return Ok(shared.leader().receive(shared.now(), leader_token, taken));
         }
@@ -78,7 +81,8 @@ pub(super) async fn take<D: Backend>(
         store
             .transact(Purpose::Claim, move |session| async move { unit.run(session, &skipped).await }.boxed())
     };
-    let taken = prepared.rejected_rows.around(attempt).await.inspect_err(|_| unit.bookmark.clear())?;
+    let taken =
+        prepared.rejected_rows.run_without_rejected(attempt).await.inspect_err(|_| unit.bookmark.clear())?;
     Ok(shared.leader().receive(shared.now(), leader_token, taken))
 }
 
@@ -88,7 +92,8 @@ impl Unit {
         let (Self { shared, table, request, .. }, prepared) = (self, &*self.table.prepared);
         let excluded: Vec<_> = {
             let (mut leader, now) = (shared.leader(), shared.now());
-            if leader.sweep(now) + skipped.len() >= EXCLUDED_MAX || leader.taking(now) != Taking::Read {
+            if leader.sweep(now) + skipped.len() >= EXCLUDED_MAX || leader.fetch_mode(now) != FetchMode::Read
+            {
                 return Ok(None);
             }
             let ids = leader.excluded().chain(skipped.iter().map(String::as_str)).chain([NO_ROW]);
@@ -109,7 +114,7 @@ impl Unit {
             checksums.push(row.get("checksum")?);
         }
         let listed = due.len();
-        self.hold(session, (due, checksums), listed, Taking::Read).await.map(Some)
+        self.hold(session, (due, checksums), listed, FetchMode::Read).await.map(Some)
     }
 
     async fn run(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Taken, UnitError> {
@@ -120,7 +125,7 @@ impl Unit {
         // Postponed rows are no longer due, so the lock leaves them out.
         duplicate_ids::postpone(session, &self.table.prepared, ids.iter()).await?;
         let rows = self.lock(session, &ids).await?;
-        let taking = self.shared.leader().taking(self.shared.now());
+        let taking = self.shared.leader().fetch_mode(self.shared.now());
         self.hold(session, rows, ids.len(), taking).await
     }
 
@@ -130,13 +135,13 @@ impl Unit {
         session: &mut Session<'_>,
         (mut due, checksums): (Vec<Due>, Vec<i64>),
         listed: usize,
-        taking: Taking,
+        taking: FetchMode,
     ) -> Result<Taken, UnitError> {
         let (Self { shared, request, .. }, prepared) = (self, &*self.table.prepared);
-        let (taken, short) = (fitting(&due, prepared, request), listed < request.limit as usize);
+        let (taken, short) = (rows_that_fit(&due, prepared, request), listed < request.limit as usize);
         let (more, deferred) = (taken < due.len() || !short, listed - due.len());
         due.truncate(taken);
-        self.bookmark.took(due.last().and_then(Due::place), short);
+        self.bookmark.record_last_row(due.last().and_then(Due::place), short);
         if due.is_empty() {
             return Ok((Claimed { more, deferred, ..Claimed::default() }, Vec::new()));
         }
@@ -148,7 +153,7 @@ impl Unit {
                 Held {
                     token,
                     until,
-                    checksum: (taking == Taking::Read && !row.needs_claim()).then_some(checksum),
+                    checksum: (taking == FetchMode::Read && !row.needs_claim()).then_some(checksum),
                 },
             )
         };
@@ -156,7 +161,7 @@ impl Unit {
         let marked: Vec<String> =
             held.iter().filter(|(_, held)| held.checksum.is_none()).map(|(id, _)| id.clone()).collect();
         mark(session, prepared, request, &marked, Some(self.leader_token)).await?;
-        let claimed = into_claims(session, prepared, request, due, taking == Taking::Inherit).await?;
+        let claimed = into_claims(session, prepared, request, due, taking == FetchMode::Inherit).await?;
         Ok((Claimed { more, deferred, ..claimed }, held))
     }
 

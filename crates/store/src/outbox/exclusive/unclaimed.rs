@@ -54,10 +54,10 @@ impl Unclaimed {
         let mut sent: Vec<(&str, i64)> =
             direct.iter().map(|(place, order)| (&*order.id, self.checksums[place])).collect();
         sent.sort_unstable();
-        let update = self.table.prepared.log.signed(&self.table.sent);
+        let update = self.table.prepared.log.attempt_query(&self.table.sent);
         let changed = self.bind(update, &sent).execute(session).await?;
         self.claim(session, &rest, false).await?;
-        if changed != sent.len() as u64 || !self.owns(session).await? {
+        if changed != sent.len() as u64 || !self.is_leader(session).await? {
             return Err(StoreError::Mismatch(
                 "a row or the leader lease has changed since it was read".into(),
             )
@@ -67,7 +67,7 @@ impl Unclaimed {
     }
 
     /// Returns whether this relay is still the leader. Call it after locking the rows.
-    pub(crate) async fn owns(&self, session: &mut Session<'_>) -> Result<bool, UnitError> {
+    pub(crate) async fn is_leader(&self, session: &mut Session<'_>) -> Result<bool, UnitError> {
         let lease = self.table.leader_lease.lease(session).await?;
         Ok(lease.live && lease.token == Some(hex(self.leader_token)))
     }

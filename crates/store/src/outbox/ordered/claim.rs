@@ -15,7 +15,7 @@ use super::{ChainTexts, Texts};
 use crate::driver::database::{Database, Purpose};
 use crate::driver::session::{Row, Session, query};
 use crate::driver::unit::UnitError;
-use crate::outbox::claim::{SUSPECT_ATTEMPTS, delay, mark, stored};
+use crate::outbox::claim::{SUSPECT_ATTEMPTS, decode_row, delay, mark};
 use crate::outbox::duplicate_ids::{self, POSTPONEMENT};
 use crate::outbox::order::plan::{Limits, Planned, Waiting, chains_wanted, plan, unbroken};
 use crate::outbox::order::{DEAD_DELAY, OrderSettings};
@@ -50,7 +50,7 @@ impl Claiming {
                     async move { claiming.claim(session, &skipped, &request).await }.boxed()
                 })
             };
-            claiming.prepared.rejected_rows.around(unit).await
+            claiming.prepared.rejected_rows.run_without_rejected(unit).await
         })
     }
 
@@ -62,7 +62,7 @@ impl Claiming {
     ) -> Result<Claimed, UnitError> {
         let partitions = match &self.fence {
             None => None,
-            Some(fence) => match fence.held(session).await? {
+            Some(fence) => match fence.lock_held_partitions(session).await? {
                 held if held.is_empty() => return Ok(Claimed::default()),
                 held => fence.restriction(&held),
             },
@@ -89,7 +89,7 @@ impl Claiming {
             let row = rows.remove(&planned.id)?;
             Some((StoredRow { suspect: plan.suspect, ..row }, planned.head.clone()))
         });
-        let mut claimed = self.settings.deal(rows, request, plan.more || full);
+        let mut claimed = self.settings.into_claims(rows, request, plan.more || full);
         let delayed = |claim: Claim| {
             let delay = delays.get(claim.event().id.as_str()).copied().unwrap_or_default();
             claim.delayed(delay)
@@ -133,7 +133,10 @@ impl Claiming {
             query(text).set("partition_count", self.settings.partitions).set("partitions", partitions);
         let limit = i64::try_from(limit).unwrap_or(i64::MAX);
         let rows = select.set("limit", limit).fetch_all(session).await?;
-        Ok(rows.iter().filter_map(|row| self.waiting(row).transpose()).collect::<Result<_, _>>()?)
+        Ok(rows
+            .iter()
+            .filter_map(|row| self.decode_waiting_row(row).transpose())
+            .collect::<Result<_, _>>()?)
     }
 
     /// Reads the requested number of earliest rows for each head's aggregate.
@@ -168,7 +171,7 @@ impl Claiming {
         let mut chains: BTreeMap<String, Vec<Waiting>> = BTreeMap::new();
         for select in selects {
             for row in select.fetch_all(session).await? {
-                let Some(row) = self.waiting(&row)? else { continue };
+                let Some(row) = self.decode_waiting_row(&row)? else { continue };
                 chains.entry(row.head.clone()).or_default().push(row);
             }
         }
@@ -194,7 +197,7 @@ impl Claiming {
         }
         let select = query(&self.texts.lock).list("ids", short.iter().map(|row| ids.bind(&row.id)));
         let add = &mut |row| {
-            let (delay, row) = (delay(&row, &self.prepared)?, stored(&row, &self.prepared)?);
+            let (delay, row) = (delay(&row, &self.prepared)?, decode_row(&row, &self.prepared)?);
             if !delay.is_zero() {
                 delays.insert(row.event_id.clone(), delay);
             }
@@ -222,7 +225,7 @@ impl Claiming {
     }
 
     /// Reads a waiting row; `None` if its id or its head's id is unusable.
-    fn waiting(&self, row: &Row) -> Result<Option<Waiting>, sqlx::Error> {
+    fn decode_waiting_row(&self, row: &Row) -> Result<Option<Waiting>, sqlx::Error> {
         let ids = &self.prepared.ids;
         let (Some(id), Some(head)) = (ids.find(row, 0)?, ids.find(row, 1)?) else {
             return Ok(None);

@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::{Held, OrderedOutbox};
 use crate::driver::database::{Backend, Purpose};
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Query, Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::order::share::{Holder, Rebalance, Slot, rebalance};
@@ -80,7 +80,7 @@ impl<D: Backend> OrderedOutbox<D> {
         let known = if before.relay == relay { before.clone() } else { Held::default() };
         let held = Held { relay: relay.into(), ..known };
         let work = self.outbox.store().transact(Purpose::Settle, move |session| {
-            async move { key.rebalance(session, held, lease).await.map_err(migrated) }.boxed()
+            async move { key.rebalance(session, held, lease).await.map_err(with_migration_advice) }.boxed()
         });
         let (held, relays, taken) = work.await?;
         let gone = before.tokens.keys().filter(|number| !held.tokens.contains_key(number)).count();
@@ -105,9 +105,12 @@ impl<D: Backend> OrderedOutbox<D> {
         let leaving = self.outbox.store().transact(Purpose::Settle, move |session| {
             async move {
                 let give = key.query(session, PARTITION_GIVE).set("relay", &held.relay);
-                give.list("numbers", held.tokens.keys()).execute(session).await.map_err(migrated)?;
+                give.list("numbers", held.tokens.keys())
+                    .execute(session)
+                    .await
+                    .map_err(with_migration_advice)?;
                 let leave = key.query(session, RELAY_LEAVE).set("relay", &held.relay);
-                leave.execute(session).await.map(drop).map_err(migrated)
+                leave.execute(session).await.map(drop).map_err(with_migration_advice)
             }
             .boxed()
         });
@@ -202,9 +205,12 @@ impl Fence {
     }
 
     /// Returns the partitions that the relay still holds, and locks them until the claim ends.
-    pub(super) async fn held(&self, session: &mut Session<'_>) -> Result<Vec<u16>, UnitError> {
+    pub(super) async fn lock_held_partitions(
+        &self,
+        session: &mut Session<'_>,
+    ) -> Result<Vec<u16>, UnitError> {
         let select = self.key.query(session, PARTITION_HELD).set("relay", &self.held.relay);
-        let rows = select.fetch_all(session).await.map_err(migrated)?;
+        let rows = select.fetch_all(session).await.map_err(with_migration_advice)?;
         let mut held = Vec::with_capacity(rows.len());
         for row in &rows {
             let number = u16::try_from(count(row.get(0)?)).unwrap_or(u16::MAX);

@@ -5,7 +5,7 @@ use futures_util::FutureExt;
 
 use super::OrderedOutbox;
 use crate::driver::database::Backend;
-use crate::driver::failure::migrated;
+use crate::driver::failure::with_migration_advice;
 use crate::driver::session::{Session, query};
 use crate::driver::unit::UnitError;
 use crate::outbox::order::{BLOCKED_MAX, BlockedAggregate, OrderStatus, RelayShare};
@@ -25,7 +25,7 @@ impl<D: Backend> OrderedOutbox<D> {
             async move {
                 let mut status = OrderStatus::default();
                 if partitions > 0 {
-                    spread(session, &table, partitions, &mut status).await?;
+                    read_partition_owners(session, &table, partitions, &mut status).await?;
                 }
                 for row in query(&blocked).set("limit", BLOCKED_MAX).fetch_all(session).await? {
                     status.blocked.push(BlockedAggregate {
@@ -43,7 +43,7 @@ impl<D: Backend> OrderedOutbox<D> {
     }
 }
 
-async fn spread(
+async fn read_partition_owners(
     session: &mut Session<'_>,
     table: &str,
     partitions: u16,
@@ -51,7 +51,7 @@ async fn spread(
 ) -> Result<(), UnitError> {
     let select =
         query(&session.own(PARTITION_STATUS)).set("outbox", table).set("partition_count", partitions);
-    for row in select.fetch_all(session).await.map_err(migrated)? {
+    for row in select.fetch_all(session).await.map_err(with_migration_advice)? {
         let partitions = count(row.get(1)?);
         match row.get(0)? {
             Some(relay) => status.relays.push(RelayShare { relay, partitions }),

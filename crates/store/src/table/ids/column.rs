@@ -125,7 +125,7 @@ impl Ids {
         column: impl Into<ColumnKey<'n>>,
     ) -> Result<String, sqlx::Error> {
         let unreadable =
-            || sqlx::Error::Decode(format!("a stored event id is not {}", self.kind.meaning()).into());
+            || sqlx::Error::Decode(format!("a stored event id is not {}", self.kind.describe_type()).into());
         self.find(row, column)?.ok_or_else(unreadable)
     }
 
@@ -158,7 +158,7 @@ impl Ids {
     }
 
     /// Validates the event's id, or generates one. The event keeps no id if the column is auto-increment.
-    pub(crate) fn give(&self, event: NewEvent, shape: &TableShape) -> Result<NewEvent, AppendError> {
+    pub(crate) fn assign_id(&self, event: NewEvent, shape: &TableShape) -> Result<NewEvent, AppendError> {
         let unfit = |problem| AppendError::Unfit { field: "event_id", problem };
         let column = &shape.columns["event_id"];
         let id = match (event.id.clone(), self.kind) {
@@ -182,7 +182,11 @@ impl Ids {
                 format!("{:?} followed by ", self.prefix)
             };
             let storable = if self.storable_max.is_some() { " that the column can store" } else { "" };
-            return Err(unfit(format!("{:?} is not {before}{}{storable}", id.as_str(), self.kind.meaning())));
+            return Err(unfit(format!(
+                "{:?} is not {before}{}{storable}",
+                id.as_str(),
+                self.kind.describe_type()
+            )));
         };
         if let Key::Text(text) = key
             && let Some(length) = column.excess(text)
@@ -194,14 +198,14 @@ impl Ids {
     }
 
     /// Returns the event id for an auto-increment value.
-    pub(crate) fn numbered(&self, number: i128) -> EventId {
+    pub(crate) fn id_of_number(&self, number: i128) -> EventId {
         EventId::stored(self.named(number.to_string()))
     }
 }
 
 impl IdKind {
     /// Describes this id type for error messages.
-    pub(crate) const fn meaning(self) -> &'static str {
+    pub(crate) const fn describe_type(self) -> &'static str {
         match self {
             Self::Text => "text",
             Self::Uuid => "a UUID in lower case",
@@ -227,7 +231,7 @@ impl IdKind {
 impl UuidBytes {
     /// Returns the byte order that fits the sampled `ids` if `self` does not. In the right order, all ids
     /// from one producer have the same UUID version.
-    pub(crate) fn corrected(self, ids: &[Uuid]) -> Option<Self> {
+    pub(crate) fn corrected_byte_order(self, ids: &[Uuid]) -> Option<Self> {
         // Versions 2 and 8 are not generated in practice (RFC 9562, 5.2 and 5.8).
         const VERSIONS: [usize; 6] = [1, 3, 4, 5, 6, 7];
         let version = |order: Self, id: &Uuid| order.read(self.write(*id)).get_version_num();
@@ -292,9 +296,9 @@ mod tests {
             // Read the stored bytes as if they were in text order.
             let misread = time.map(|id| Uuid::from_bytes(order.write(id)));
             let wanted = (order != UuidBytes::InOrder).then_some(order);
-            assert_eq!(UuidBytes::InOrder.corrected(&misread), wanted);
+            assert_eq!(UuidBytes::InOrder.corrected_byte_order(&misread), wanted);
         }
-        assert_eq!(UuidBytes::InOrder.corrected(&[]), None);
+        assert_eq!(UuidBytes::InOrder.corrected_byte_order(&[]), None);
     }
 
     #[test]

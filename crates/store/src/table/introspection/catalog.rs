@@ -179,7 +179,7 @@ pub(crate) async fn has_unique_id(
 }
 
 /// Returns the template flag `keyed`, which is set if these standard columns are the table's primary key.
-pub(crate) async fn keyed(
+pub(crate) async fn primary_key_flag(
     session: &mut Session<'_>,
     table: &Identifier,
     shape: &TableShape,
@@ -192,7 +192,7 @@ pub(crate) async fn keyed(
 }
 
 /// Runs an introspection query, which gets the table as `:schema` and `:name`, and quoted as `:table`.
-pub(crate) async fn about(
+pub(crate) async fn introspect_table(
     session: &mut Session<'_>,
     file: File,
     table: &Identifier,
@@ -206,7 +206,9 @@ pub(crate) async fn server_name(
     session: &mut Session<'_>,
     table: &Identifier,
 ) -> Result<Identifier, UnitError> {
-    let Some(row) = about(session, INTROSPECT_TABLE, table).await?.pop() else { return Ok(table.clone()) };
+    let Some(row) = introspect_table(session, INTROSPECT_TABLE, table).await?.pop() else {
+        return Ok(table.clone());
+    };
     let schema: Option<String> = row.get("other_schema")?;
     Ok(Identifier::joined(schema.as_deref(), &row.get::<String>("name")?))
 }
@@ -222,9 +224,12 @@ pub(crate) struct Automatic {
     pub(crate) unstored: Vec<String>,
 }
 
-pub(crate) async fn automatic(session: &mut Session<'_>, table: &Identifier) -> Result<Automatic, UnitError> {
+pub(crate) async fn automatic_columns(
+    session: &mut Session<'_>,
+    table: &Identifier,
+) -> Result<Automatic, UnitError> {
     let mut automatic = Automatic::default();
-    for row in about(session, INTROSPECT_AUTOMATIC, table).await? {
+    for row in introspect_table(session, INTROSPECT_AUTOMATIC, table).await? {
         let (name, extra, expression): (String, String, String) =
             (row.get("name")?, row.get("extra")?, row.get("expression")?);
         if extra.contains("virtual") {

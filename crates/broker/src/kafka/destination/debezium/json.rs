@@ -170,9 +170,9 @@ impl Expansion {
             Some(Kind::Boolean) => scalars("boolean", &|value| Some(value.to_owned())),
             Some(Kind::Int) => scalars("int32", &integer),
             Some(Kind::Long) => scalars("int64", &integer),
-            Some(Kind::Double) => {
-                scalars("double", &|value| value.parse().ok().filter(|it: &f64| it.is_finite()).map(double))
-            }
+            Some(Kind::Double) => scalars("double", &|value| {
+                value.parse().ok().filter(|it: &f64| it.is_finite()).map(format_double)
+            }),
             Some(Kind::Text) => {
                 scalars("string", &|value| Some(quote(&serde_json::from_str::<String>(value).ok()?)))
             }
@@ -239,7 +239,7 @@ fn write_each(values: &[&str], mut write: impl FnMut(usize, &str) -> Option<Stri
 }
 
 /// Java's `Double.toString`.
-fn double(number: f64) -> String {
+fn format_double(number: f64) -> String {
     let text = if has_exponent(number) { format!("{number:E}") } else { number.to_string() };
     let (digits, exponent) = text.split_at(text.find('E').unwrap_or(text.len()));
     [digits, if digits.contains('.') { "" } else { ".0" }, exponent].concat()

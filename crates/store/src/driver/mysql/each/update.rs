@@ -88,9 +88,9 @@ impl UpdatePlan {
             })
             .collect::<Option<_>>()?;
         let text = Text::written(DIALECT, self.sql(&encodings));
-        let runs = self.waves(values)?.into_iter().flat_map(|wave| {
+        let runs = self.group_into_waves(values)?.into_iter().flat_map(|wave| {
             let rows: Vec<(usize, String)> = wave.into_iter().map(|at| (at, json_row(values[at]))).collect();
-            let pieces = packet::pieces(&rows, fitting).map(|piece| {
+            let pieces = packet::pieces(&rows, rows_that_fit).map(|piece| {
                 let array: Vec<&str> = piece.iter().map(|(_, row)| row.as_str()).collect();
                 let statement = query(&text).bind(format!("[{}]", array.join(",")));
                 Run { members: piece.iter().map(|(at, _)| *at).collect(), statement }
@@ -102,11 +102,11 @@ impl UpdatePlan {
 
     /// Groups the operations into waves, so that wave N holds the Nth operation on each row. The first wave
     /// locks all rows in key order, which prevents deadlocks between transactions of the same consumer.
-    fn waves(&self, values: &[&[Value]]) -> Option<Vec<Vec<usize>>> {
+    fn group_into_waves(&self, values: &[&[Value]]) -> Option<Vec<Vec<usize>>> {
         let mut waves: Vec<Vec<(i64, usize)>> = Vec::new();
         let mut seen: HashMap<i64, usize> = HashMap::with_capacity(values.len());
         for (at, values) in values.iter().enumerate() {
-            let key = whole(values.get(self.shape.key_parameter)?)?;
+            let key = as_integer(values.get(self.shape.key_parameter)?)?;
             let wave = seen.entry(key).and_modify(|wave| *wave += 1).or_insert(0);
             if *wave == waves.len() {
                 waves.push(Vec::new());
@@ -154,7 +154,7 @@ impl UpdatePlan {
 }
 
 /// Returns how many of the JSON rows fit the next statement.
-fn fitting(rows: &[(usize, String)]) -> usize {
+fn rows_that_fit(rows: &[(usize, String)]) -> usize {
     let mut bytes = 0;
     rows.iter()
         .take_while(|(_, row)| {
@@ -174,7 +174,7 @@ fn encoding(placeholder: Accepted, value: &Value) -> Option<Encoding> {
     };
     match (placeholder, value) {
         (_, Value::Integer(_) | Value::Boolean(_)) if takes_numbers => {
-            whole(value).map(|_| Encoding::Integer)
+            as_integer(value).map(|_| Encoding::Integer)
         }
         (
             Accepted::Assigned(ColumnKind::Text | ColumnKind::DateTime),
@@ -188,7 +188,7 @@ fn encoding(placeholder: Accepted, value: &Value) -> Option<Encoding> {
     }
 }
 
-fn whole(value: &Value) -> Option<i64> {
+fn as_integer(value: &Value) -> Option<i64> {
     match value {
         Value::Integer(number) => i64::try_from(*number).ok(),
         Value::Boolean(truth) => Some(i64::from(*truth)),
@@ -206,7 +206,7 @@ fn fits_decimal(digits: &str) -> bool {
 fn json_row(values: &[Value]) -> String {
     let cells: Vec<String> = values
         .iter()
-        .map(|value| match whole(value) {
+        .map(|value| match as_integer(value) {
             Some(number) => number.to_string(),
             None => Json::Text(value.text()).canonical(),
         })

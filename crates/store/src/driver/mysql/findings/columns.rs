@@ -13,15 +13,15 @@ use crate::table::mapping::{Identifier, OutboxMapping};
 const QUOTE: char = '`';
 
 /// Reports the status values that the column cannot store.
-pub(super) fn lacking(mapping: &OutboxMapping, shape: &TableShape) -> Option<Finding> {
+pub(super) fn missing_status_finding(mapping: &OutboxMapping, shape: &TableShape) -> Option<Finding> {
     let column = shape.column("status")?;
     let words = mapping.statuses().words();
-    let lacking: Vec<&str> = words.into_iter().filter(|word| !holds(column, word)).collect();
+    let lacking: Vec<&str> = words.into_iter().filter(|word| !can_store_status(column, word)).collect();
     if lacking.is_empty() {
         return None;
     }
     let list = lacking.join(", ");
-    let alter = |to: &str| modified(mapping.table(), column, to);
+    let alter = |to: &str| modify_type(mapping.table(), column, to);
     let longest = mapping.statuses().longest();
     let (code, text, fix) = if declared(column).is_some() {
         let all = column.declared.strip_suffix(')').unwrap_or(&column.declared);
@@ -42,7 +42,7 @@ pub(super) fn lacking(mapping: &OutboxMapping, shape: &TableShape) -> Option<Fin
 
 /// Returns an error text if the status column is numeric but some status values are not. MySQL compares such
 /// a value equal to 0, so every statement would match the rows with status 0.
-pub(super) fn misread(mapping: &OutboxMapping, shape: &TableShape) -> Option<String> {
+pub(super) fn numeric_status_error(mapping: &OutboxMapping, shape: &TableShape) -> Option<String> {
     let column = shape.column("status")?;
     let numeric = matches!(column.kind, ColumnKind::Integer | ColumnKind::Decimal | ColumnKind::Float);
     let is_number = |word: &str| word.parse::<i64>().is_ok();
@@ -50,7 +50,7 @@ pub(super) fn misread(mapping: &OutboxMapping, shape: &TableShape) -> Option<Str
         .then(|| format!("{} has type {}: {}", subject(mapping.table(), column), column.declared, numbers()))
 }
 
-fn holds(column: &Column, word: &str) -> bool {
+fn can_store_status(column: &Column, word: &str) -> bool {
     if let Some(words) = declared(column) {
         // Most collations ignore case, and an ENUM cannot have two values that differ only in case.
         return words.iter().any(|declared| declared.to_lowercase() == word.to_lowercase());
@@ -78,8 +78,8 @@ fn numbers_of(declared: &str) -> RangeInclusive<i128> {
 }
 
 /// Returns the statement that redeclares a timestamp column with microseconds and without ON UPDATE.
-pub(super) fn redeclared(table: &Identifier, column: &Column) -> String {
-    modified(
+pub(super) fn redeclare_timestamp(table: &Identifier, column: &Column) -> String {
+    modify_type(
         table,
         column,
         if column.declared.starts_with("timestamp") { "TIMESTAMP(6)" } else { "DATETIME(6)" },
@@ -87,7 +87,7 @@ pub(super) fn redeclared(table: &Identifier, column: &Column) -> String {
 }
 
 /// Returns the statement that changes only a column's type. A `CURRENT_TIMESTAMP` default gains microseconds.
-pub(super) fn modified(table: &Identifier, column: &Column, to: &str) -> String {
+pub(super) fn modify_type(table: &Identifier, column: &Column, to: &str) -> String {
     let collation = column.collation.as_ref().map(|name| format!(" COLLATE {name}")).unwrap_or_default();
     let nullable = if column.nullable { " NULL" } else { " NOT NULL" };
     let default = column.default.as_ref().map(|text| {

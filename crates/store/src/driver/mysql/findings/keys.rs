@@ -39,9 +39,14 @@ pub(super) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[In
                 "the unique key {} treats different business keys as equal and rejects their messages, \
                  because it covers only {}",
                 index.name,
-                index.covered()
+                index.covered_columns()
             ),
-            alter(format!("{}{}, ADD {}", widened(shape, index), index.dropped(), index.whole())),
+            alter(format!(
+                "{}{}, ADD {}",
+                widening_clauses(shape, index),
+                index.drop_clause(),
+                index.full_definition()
+            )),
         ),
         (None, None) => Finding::error(
             "marker-key",
@@ -61,10 +66,14 @@ pub(super) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[In
             format!(
                 "the extra unique key {} on {} can reject messages that have a new business key",
                 index.name,
-                index.covered()
+                index.covered_columns()
             ),
             alter(
-                [Some(index.dropped()), index.plain()].into_iter().flatten().collect::<Vec<_>>().join(", "),
+                [Some(index.drop_clause()), index.non_unique_clause()]
+                    .into_iter()
+                    .flatten()
+                    .collect::<Vec<_>>()
+                    .join(", "),
             ),
         )
     }));
@@ -72,7 +81,7 @@ pub(super) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[In
 }
 
 /// Returns the clauses that change key columns to VARCHAR if they are too long to be indexed in full.
-fn widened(shape: &TableShape, index: &Index) -> String {
+fn widening_clauses(shape: &TableShape, index: &Index) -> String {
     let columns = index.parts.iter().filter_map(|part| {
         shape.columns.values().find(|column| column.name.eq_ignore_ascii_case(&part.column))
     });
@@ -96,7 +105,7 @@ impl Index {
         self.parts.iter().any(|part| part.column == column && part.characters == 0)
     }
 
-    fn covered(&self) -> String {
+    fn covered_columns(&self) -> String {
         let parts = self.parts.iter().map(|part| match (part.column.as_str(), part.characters) {
             ("", _) => "an expression".to_owned(),
             (column, 0) => column.to_owned(),
@@ -109,12 +118,12 @@ impl Index {
         self.name == "PRIMARY"
     }
 
-    fn dropped(&self) -> String {
+    fn drop_clause(&self) -> String {
         if self.is_primary() { "DROP PRIMARY KEY".into() } else { format!("DROP KEY {}", quoted(&self.name)) }
     }
 
     /// Returns the definition of this key on its full columns.
-    fn whole(&self) -> String {
+    fn full_definition(&self) -> String {
         let columns: Vec<String> = self.parts.iter().map(|part| quoted(&part.column)).collect();
         let key = if self.is_primary() {
             "PRIMARY KEY".into()
@@ -125,7 +134,7 @@ impl Index {
     }
 
     /// Returns the clause that recreates this index as non-unique, since queries or foreign keys may need it.
-    fn plain(&self) -> Option<String> {
+    fn non_unique_clause(&self) -> Option<String> {
         if self.is_primary() || self.has("") {
             return None;
         }

@@ -32,7 +32,7 @@ const KEY_TYPES: [&str; 6] = ["smallint", "integer", "bigint", "numeric", "text"
 struct InLoop;
 
 /// Returns whether the operations ran and matched one row each. If not, the transaction is unchanged.
-pub(super) async fn merged(
+pub(super) async fn run_merged(
     session: &mut Session<'_>,
     plans: &Plans,
     statement: &Statement,

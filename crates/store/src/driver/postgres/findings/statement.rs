@@ -8,7 +8,7 @@ use super::run;
 use crate::driver::Statements;
 use crate::driver::failure::store_error;
 use crate::driver::postgres::DIALECT;
-use crate::driver::postgres::parameters::{can_prepare, numbered};
+use crate::driver::postgres::parameters::{can_prepare, replace_placeholders};
 use crate::driver::postgres::statements::Link;
 use crate::driver::session::query;
 use crate::driver::unit::UnitError;
@@ -39,8 +39,10 @@ pub(super) async fn check(
         return Ok(findings);
     }
     // Planning checks the privileges, and locks every table that the statement uses.
-    let explain =
-        format!("EXPLAIN {}", numbered(sql, |number| format!("CAST(NULL AS {})", types[number - 1])));
+    let explain = format!(
+        "EXPLAIN {}",
+        replace_placeholders(sql, |number| format!("CAST(NULL AS {})", types[number - 1]))
+    );
     if let Err(error) = link.script(&explain).await {
         match error.as_database_error() {
             Some(refusal) if refusal.code().as_deref() == Some(INSUFFICIENT_PRIVILEGE) => {
