@@ -48,6 +48,7 @@ pub mod parts;
 mod problem;
 pub mod reconcile;
 mod relay;
+mod renamed;
 mod retry;
 mod route;
 mod schema;

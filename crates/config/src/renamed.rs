@@ -1,0 +1,38 @@
+//! Keys that had another name in an earlier release. A config may use either name.
+
+use toml::Spanned;
+use toml::de::DeValue;
+
+use super::shape::Shape;
+
+/// Each old name with its new one. `docs/reference/names.md` lists them too.
+pub const KEYS: [(&str, &str); 3] =
+    [("external", "declared_elsewhere"), ("second_copy", "duplicates"), ("stray_seconds", "unhandled_seconds")];
+
+/// Gives old keys their new names. Values at or beyond the offset `text_end` come from variables, and override the
+/// file's. If the file has both names, the old one stays, and is reported as unknown.
+pub fn apply(value: &mut Spanned<DeValue<'_>>, shape: &Shape, text_end: usize) {
+    match (shape, value.get_mut()) {
+        (Shape::List(entry), DeValue::Array(items)) => items.iter_mut().for_each(|item| apply(item, entry, text_end)),
+        (_, DeValue::Table(table)) => {
+            // A consumer's `external` is another key, and so is a name that the user chooses, such as a header's.
+            for (old, new) in KEYS.into_iter().filter(|(old, new)| shape.under(old).is_none() && shape.under(new).is_some()) {
+                let is_variable = |key: &str| table.get(key).map(|value| value.span().start >= text_end);
+                match (is_variable(old), is_variable(new)) {
+                    (None, _) | (Some(false), Some(false)) => {}
+                    (Some(false), Some(true)) => drop(table.remove(old)),
+                    (Some(true), _) | (Some(false), None) => {
+                        let Some((key, value)) = table.remove_entry(old) else { continue };
+                        table.insert(Spanned::new(key.span(), new.into()), value);
+                    }
+                }
+            }
+            for (key, inner) in table.iter_mut() {
+                if let Some(shape) = shape.under(key.get_ref()) {
+                    apply(inner, shape, text_end);
+                }
+            }
+        }
+        _ => {}
+    }
+}
