@@ -14,11 +14,9 @@ use std::path::PathBuf;
 
 use consign_amqp::Channel;
 use serde_json::Value;
-use tempfile::TempDir;
 
-use crate::commands::json;
-use crate::harness::{environment, random_name};
-use crate::post::{Ended, run};
+use crate::harness::command::{CommandOutput, run_command};
+use crate::harness::{Broker, Deployment};
 
 /// The environment variables that hold the URLs of the RabbitMQ servers.
 const V3: &str = "CONSIGN_TEST_RABBITMQ_URL";
@@ -37,78 +35,49 @@ const CONSUMER: &str = r#"
     statement = [{ sql = "UPDATE task SET done = 1 WHERE id = :id" }]
 "#;
 
-/// A unique name on a broker, and a folder for configs. No database is needed.
-struct Site {
-    name: String,
-    /// The type of the destination.
-    kind: &'static str,
-    url: String,
-    folder: TempDir,
+/// Writes a config with `text` as its destination, replacing the placeholders NAME, URL and CONSUMER.
+fn write_destination(deployment: &Deployment, text: &str) -> PathBuf {
+    let needs_url = !text.contains("url = ") && deployment.broker != Broker::Embedded;
+    let url = if needs_url { "url = \"URL\"\n" } else { "" };
+    let kind = deployment.broker.destination_type();
+    let text =
+        format!("store.url = \"sqlite:unused.db\"\n[destination.main]\ntype = \"{kind}\"\n{url}{text}\n");
+    let text = text.replace("CONSUMER", CONSUMER).replace("NAME", &deployment.name);
+    deployment.write_file("consign.toml", &text.replace("URL", &deployment.broker.url()))
 }
 
-impl Site {
-    /// Uses the broker whose URL is in the environment variable `server`.
-    fn on(server: &str) -> Self {
-        let name = format!("advice_{}", random_name());
-        let kind = if server.contains("ROCKETMQ") { "rocketmq" } else { "rabbitmq" };
-        Self { name, kind, url: environment(server), folder: tempfile::tempdir().unwrap() }
-    }
+fn check_topology(deployment: &Deployment, text: &str) -> Checked {
+    Checked::of(&run_command(&["topology", "check", "--json"], &write_destination(deployment, text)))
+}
 
-    /// Uses the embedded queue.
-    fn embedded() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        Self { name: String::new(), kind: "embedded", url: String::new(), folder }
-    }
+/// Runs `consign doctor`, which also checks the config.
+fn run_doctor(deployment: &Deployment, text: &str) -> Checked {
+    Checked::of(&run_command(&["doctor", "--json"], &write_destination(deployment, text)))
+}
 
-    /// Writes a config with `text` as its destination, replacing the placeholders NAME, URL and CONSUMER.
-    fn config(&self, text: &str) -> PathBuf {
-        let url = if text.contains("url = ") || self.url.is_empty() { "" } else { "url = \"URL\"\n" };
-        let text = format!(
-            "store.url = \"sqlite:unused.db\"\n[destination.main]\ntype = \"{}\"\n{url}{text}\n",
-            self.kind
-        );
-        let path = self.folder.path().join("consign.toml");
-        std::fs::write(
-            &path,
-            text.replace("CONSUMER", CONSUMER).replace("NAME", &self.name).replace("URL", &self.url),
-        )
-        .unwrap();
-        path
-    }
+fn apply_topology(deployment: &Deployment, text: &str) -> CommandOutput {
+    run_command(&["topology", "apply"], &write_destination(deployment, text))
+}
 
-    fn check(&self, text: &str) -> Checked {
-        Checked::of(&run(&["topology", "check", "--json"], &self.config(text)))
-    }
+/// Applies a topology that has errors, as an earlier release or another tool may have.
+fn force_topology(deployment: &Deployment, text: &str) -> CommandOutput {
+    run_command(&["topology", "apply", "--force"], &write_destination(deployment, text))
+}
 
-    /// Runs `consign doctor`, which also checks the config.
-    fn doctor(&self, text: &str) -> Checked {
-        Checked::of(&run(&["doctor", "--json"], &self.config(text)))
-    }
+async fn open_channel(deployment: &Deployment) -> Channel {
+    let connection = consign_amqp::Connection::open(&deployment.broker.url().parse().unwrap()).await.unwrap();
+    connection.open_channel().await.unwrap()
+}
 
-    fn apply(&self, text: &str) -> Ended {
-        run(&["topology", "apply"], &self.config(text))
+/// Deletes the exchange or queue with this name, if it exists. A queue must be empty, as the fixes require.
+async fn delete_object(deployment: &Deployment, name: &str) {
+    let name = name.replace("NAME", &deployment.name);
+    if let Ok(queue) = open_channel(deployment).await.queue_declare_passive(&name).await {
+        assert_eq!(queue.messages, 0, "{name} is not empty");
     }
-
-    /// Applies a topology that has errors, as an earlier release or another tool may have.
-    fn force(&self, text: &str) -> Ended {
-        run(&["topology", "apply", "--force"], &self.config(text))
-    }
-
-    async fn channel(&self) -> Channel {
-        let connection = consign_amqp::Connection::open(&self.url.parse().unwrap()).await.unwrap();
-        connection.open_channel().await.unwrap()
-    }
-
-    /// Deletes the exchange or queue with this name, if it exists. A queue must be empty, as the fixes require.
-    async fn delete(&self, name: &str) {
-        let name = name.replace("NAME", &self.name);
-        if let Ok(queue) = self.channel().await.queue_declare_passive(&name).await {
-            assert_eq!(queue.messages, 0, "{name} is not empty");
-        }
-        let channel = self.channel().await;
-        channel.queue_delete(&name, false, false).await.unwrap();
-        channel.exchange_delete(&name, false).await.unwrap();
-    }
+    let channel = open_channel(deployment).await;
+    channel.queue_delete(&name, false, false).await.unwrap();
+    channel.exchange_delete(&name, false).await.unwrap();
 }
 
 /// The result of `topology check` or `doctor`.
@@ -120,12 +89,12 @@ struct Checked {
 }
 
 impl Checked {
-    fn of(output: &Ended) -> Self {
+    fn of(output: &CommandOutput) -> Self {
         const INVALID_CONFIG: i32 = 2;
         if output.code == INVALID_CONFIG {
             return Self { problems: Vec::new(), refusal: output.stderr.clone() };
         }
-        let mut problems = json(output)["findings"].as_array().unwrap().clone();
+        let mut problems = output.json()["findings"].as_array().unwrap().clone();
         problems.retain(|finding| finding["severity"] != "fine");
         Self { problems, refusal: String::new() }
     }

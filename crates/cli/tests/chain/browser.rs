@@ -4,9 +4,10 @@ mod driver;
 
 use serde_json::json;
 
-use crate::harness::Child;
+use crate::harness::child::{DEBUG_LOG, drain};
+use crate::harness::command::run_command;
+use crate::harness::{Child, Deployment, WAIT_LIMIT};
 use crate::metrics::LISTEN;
-use crate::operations::site::{Site, drain};
 use crate::web::Client;
 use driver::Browser;
 
@@ -16,21 +17,21 @@ const TOKEN: &str = "the-token-of-mei";
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Chromium"]
 async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escapes_html() {
-    let site = Site::on_sqlite_and_embedded().await;
-    site.config_with("mei.token", |_| TOKEN.into());
-    site.configure(&format!(
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.copy_config("mei.token", |_| TOKEN.into());
+    deployment.append_config(&format!(
         "{LISTEN}token = [{{ name = \"mei\", file = \"mei.token\", role = \"operator\" }}]\n[reconcile]\nwork_folder = \"work\""
     ));
-    site.history(60).await;
+    deployment.insert_history(60).await;
     // 42 events a second, from 10 to 20 minutes ago.
-    site.run(
+    deployment.run(
         "INSERT INTO consign_history SELECT 10000000, began % 3600000000, began, 420, 0, 0, 0, 0, 0, 0, 0, 0, NULL, NULL
          FROM (SELECT (unixepoch() / 10 - 60 - n) * 10000000 AS began FROM numbers)",
     )
     .await;
-    let program = site.start();
-    site.pay("e-42-again", 42, 7, 100).await;
-    site.kill_deliveries(77..=79).await;
+    let program = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.insert_payment("e-42-again", 42, 7, 100).await;
+    deployment.dead_letter_orders(77..=79).await;
     let address = Client::of(&program).await.address;
     let (browser, home) = (Browser::start().await, format!("http://{address}"));
     browser.resize(1200, 720).await;
@@ -39,9 +40,9 @@ async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escap
     browser.shows("delivery:3").await;
     filter_by_form(&browser).await;
     navigate_by_keyboard(&browser).await;
-    check_live_updates_in_the_seventh_tab(&browser, &site, &home).await;
+    check_live_updates_in_the_seventh_tab(&browser, &deployment, &home).await;
     check_charts(&browser, &home).await;
-    pause_resume_and_retry(&browser, &site, &home).await;
+    pause_resume_and_retry(&browser, &deployment, &home).await;
     check_saved_settings_and_phone_layout(&browser, &home).await;
 
     // Over plain HTTP to a host name, `Origin` is the only header that identifies the source of a form.
@@ -49,12 +50,12 @@ async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escap
     let home = format!("{}/ops", home.replace("127.0.0.1", "consign.test"));
     let program = Child::start(
         "run",
-        &site.config,
+        &deployment.config,
         &[("CONSIGN__DASHBOARD__LISTEN", &address), ("CONSIGN__DASHBOARD__URL", &home)],
     );
     Client::of(&program).await;
-    requeue_without_javascript(&browser, &site, &home).await;
-    check_html_escaping(&browser, &site, &home).await;
+    requeue_without_javascript(&browser, &deployment, &home).await;
+    check_html_escaping(&browser, &deployment, &home).await;
     drop(program);
     browser.shows("These numbers are out of date").await;
 }
@@ -88,7 +89,7 @@ async fn navigate_by_keyboard(browser: &Browser) {
     browser.photograph("event").await;
 }
 
-async fn check_live_updates_in_the_seventh_tab(browser: &Browser, site: &Site, home: &str) {
+async fn check_live_updates_in_the_seventh_tab(browser: &Browser, deployment: &Deployment, home: &str) {
     let mut tabs = Vec::new();
     for _ in 0..6 {
         tabs.push(browser.devtools("Target.createTarget", json!({ "url": home, "newWindow": true })).await);
@@ -100,7 +101,8 @@ async fn check_live_updates_in_the_seventh_tab(browser: &Browser, site: &Site, h
     browser.open(&format!("{home}/audit")).await;
     browser.until("window.isSamePage = true").await;
 
-    site.run("UPDATE outbox_event SET status = 'DEAD', last_error = 'too large' WHERE event_id = 'e-7'")
+    deployment
+        .run("UPDATE outbox_event SET status = 'DEAD', last_error = 'too large' WHERE event_id = 'e-7'")
         .await;
 
     browser
@@ -131,7 +133,7 @@ async fn check_charts(browser: &Browser, home: &str) {
     );
 }
 
-async fn pause_resume_and_retry(browser: &Browser, site: &Site, home: &str) {
+async fn pause_resume_and_retry(browser: &Browser, deployment: &Deployment, home: &str) {
     const FORM: &str = "form[action$='consumer=points-award']";
     browser.open(&format!("{home}/flow")).await;
     browser.click(&format!("{FORM} [name=note]")).await;
@@ -140,9 +142,9 @@ async fn pause_resume_and_retry(browser: &Browser, site: &Site, home: &str) {
     browser.shows("UTC: new release").await;
     browser.photograph("pause").await;
     browser.click("[value=resume]").await;
-    site.until("SELECT COUNT(*) FROM consign_pause", 0).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_pause", 0).await;
 
-    site.run(
+    deployment.run(
         "UPDATE outbox_event SET status = 'NEW', attempts = 1, last_error = 'nack', available_at = '2037-01-01 00:00:00.000000'
          WHERE event_id IN ('e-1', 'e-2')",
     )
@@ -151,14 +153,16 @@ async fn pause_resume_and_retry(browser: &Browser, site: &Site, home: &str) {
         browser.open(&format!("{home}/{page}")).await;
         browser.photograph(button).await;
         browser.click(&format!("[value={button}]")).await;
-        site.until(
-            "SELECT COUNT(*) FROM outbox_event WHERE status <> 'SENT' AND event_id IN ('e-1', 'e-2')",
-            waiting,
-        )
-        .await;
+        deployment
+            .until(
+                WAIT_LIMIT,
+                "SELECT COUNT(*) FROM outbox_event WHERE status <> 'SENT' AND event_id IN ('e-1', 'e-2')",
+                waiting,
+            )
+            .await;
     }
     browser.shows("Events that are due now: 1").await;
-    site.run("DELETE FROM consign_audit").await;
+    deployment.run("DELETE FROM consign_audit").await;
 }
 
 async fn check_saved_settings_and_phone_layout(browser: &Browser, home: &str) {
@@ -179,7 +183,7 @@ async fn check_saved_settings_and_phone_layout(browser: &Browser, home: &str) {
     browser.resize(1200, 720).await;
 }
 
-async fn requeue_without_javascript(browser: &Browser, site: &Site, home: &str) {
+async fn requeue_without_javascript(browser: &Browser, deployment: &Deployment, home: &str) {
     browser.devtools("Emulation.setScriptExecutionDisabled", json!({ "value": true })).await;
     sign_in(browser, &format!("{home}/dead")).await;
     assert_eq!(
@@ -187,7 +191,7 @@ async fn requeue_without_javascript(browser: &Browser, site: &Site, home: &str) 
         json!([true]),
         "no script has run"
     );
-    site.run("INSERT INTO points_account VALUES (55, 0)").await;
+    deployment.run("INSERT INTO points_account VALUES (55, 0)").await;
 
     browser.click("[value=try]").await;
     browser.shows("the message would be applied").await;
@@ -198,14 +202,14 @@ async fn requeue_without_javascript(browser: &Browser, site: &Site, home: &str) 
 
     browser.shows("Finished").await;
     assert_eq!(
-        (site.points(55).await, site.audit().await.len()),
+        (deployment.points(55).await, deployment.audit_log().await.len()),
         (30, 4),
         "expected one dry run, three requeues, and no action from the Enter key"
     );
     browser.devtools("Emulation.setScriptExecutionDisabled", json!({ "value": false })).await;
 }
 
-async fn check_html_escaping(browser: &Browser, site: &Site, home: &str) {
+async fn check_html_escaping(browser: &Browser, deployment: &Deployment, home: &str) {
     const MARKUP: &str =
         "\"'></title></pre><img class=x src=//x.test onerror=alert(1)><script class=x>alert(1)</script>";
     let sql = |text: &str| format!("'{}'", text.replace('\'', "''"));
@@ -213,7 +217,7 @@ async fn check_html_escaping(browser: &Browser, site: &Site, home: &str) {
     let all = |columns: &str| {
         columns.split(' ').map(|column| format!("{column} = {text}")).collect::<Vec<_>>().join(", ")
     };
-    site.run(&format!(
+    deployment.run(&format!(
         "UPDATE outbox_event SET {}, payload = {object}, headers = {object} WHERE event_id = 'e-7';
          UPDATE consumed_operation SET {} WHERE event_id = 'e-8';
          UPDATE consign_conflict SET {}, payload = {object}, headers = {object};
@@ -230,7 +234,7 @@ async fn check_html_escaping(browser: &Browser, site: &Site, home: &str) {
             "levels": { "consign_outbox_failing_events <i/class=x> a": 1 }, "causes": { "consign_outbox_failing_events <i/class=x> a": MARKUP } }).to_string()),
     ))
     .await;
-    assert_eq!(site.call(&["reconcile"]).code, 3);
+    assert_eq!(run_command(&["reconcile"], &deployment.config).code, 3);
     browser.call("/se/log", json!({ "type": "browser" })).await;
     let client = Client::at(&home.replace("http://consign.test", "127.0.0.1").replace("/ops", ""));
     client.with("authorization", &format!("Bearer {TOKEN}")).until("/flow", "onerror").await;

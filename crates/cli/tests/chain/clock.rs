@@ -6,18 +6,19 @@ use std::time::Duration;
 
 use consign_conformance::proxy::{Direction, Flow};
 
-use crate::harness::audit::repeats;
-use crate::harness::{Child, Config, World, text};
+use crate::harness::audit::count_duplicates;
+use crate::harness::config::Config;
+use crate::harness::{Child, Deployment, path_text};
 
 const DEADLINE: Duration = Duration::from_mins(1);
 const HOUR: i64 = 3_600;
 
 /// Compiles the preload library that shifts a process's clock. `cc` is available because Rust links with it.
-fn shifted_clock(world: &World) -> PathBuf {
+fn shifted_clock(deployment: &Deployment) -> PathBuf {
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/chain/shifted_clock.c");
-    let library = world.folder.path().join("shifted_clock.so");
+    let library = deployment.folder.path().join("shifted_clock.so");
     let mut compiler = Command::new("cc");
-    compiler.args(["-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-o", text(&library), source, "-ldl"]);
+    compiler.args(["-shared", "-fPIC", "-O1", "-Wall", "-Werror", "-o", path_text(&library), source, "-ldl"]);
     let output = compiler.output().expect("cc can be run");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     library
@@ -31,11 +32,11 @@ struct Shifted {
 }
 
 impl Shifted {
-    fn start(world: &World, library: &Path, name: &'static str, config: Config) -> Self {
-        let shift = world.folder.path().join(format!("{name}.shift"));
+    fn start(deployment: &Deployment, library: &Path, name: &'static str, config: Config) -> Self {
+        let shift = deployment.folder.path().join(format!("{name}.shift"));
         std::fs::write(&shift, "0").unwrap();
         let config = config.set("relay.name", &format!("{name:?}")).write(&format!("{name}.toml"));
-        let environment = [("LD_PRELOAD", text(library)), ("CLOCK_SHIFT_FILE", text(&shift))];
+        let environment = [("LD_PRELOAD", path_text(library)), ("CLOCK_SHIFT_FILE", path_text(&shift))];
         Self { relay: Child::monitored("relay", &config, &environment), name, shift, seconds: 0 }
     }
 
@@ -44,19 +45,20 @@ impl Shifted {
         std::fs::write(&self.shift, seconds.to_string()).unwrap();
     }
 
-    async fn ended(&self, world: &World, outcome: &str) -> i64 {
+    async fn ended(&self, deployment: &Deployment, outcome: &str) -> i64 {
         let query = "SELECT COUNT(*) FROM (SELECT relay, outcome FROM consign_attempt
                      UNION ALL SELECT consign_sent_by, 'confirmed' FROM outbox_event) AS ended WHERE relay LIKE";
-        world.number(&format!("{query} '{}%' AND outcome = '{outcome}'", self.name)).await
+        deployment.number(&format!("{query} '{}%' AND outcome = '{outcome}'", self.name)).await
     }
 
     /// Stops the relay, and checks the clock shift against the timestamp of its last log line.
-    async fn end(mut self, world: &World) {
+    async fn end(mut self, deployment: &Deployment) {
         self.relay.drain(DEADLINE).await;
         let log = self.relay.log();
         let last = log.lines().last().expect("the relay logs its drain");
         let moment = last.get(.."2026-01-31T23:59:59".len()).expect("a line begins with the time");
-        let ahead = world.number(&format!("SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), '{moment}')")).await;
+        let ahead =
+            deployment.number(&format!("SELECT TIMESTAMPDIFF(SECOND, UTC_TIMESTAMP(), '{moment}')")).await;
         assert!(
             (ahead - self.seconds).abs() < HOUR / 4,
             "{ahead} s ahead instead of {}: {last}",
@@ -66,15 +68,15 @@ impl Shifted {
 }
 
 /// Returns a config that sweeps every second, with leases long enough for a slow machine.
-fn unhurried(world: &World) -> Config {
-    world.config().lease(180, 150).set("relay.margin_seconds", "5").without_consumer_queues()
+fn unhurried(deployment: &Deployment) -> Config {
+    deployment.config_builder().lease(180, 150).set("relay.margin_seconds", "5").without_consumer_queues()
 }
 
 /// Inserts rows with expired leases, one at a time, until each relay has recovered at least one.
-async fn sweep_by_both(world: &World, relays: [&Shifted; 2], first: u32) -> u32 {
+async fn sweep_by_both(deployment: &Deployment, relays: [&Shifted; 2], first: u32) -> u32 {
     let mut next = first;
     let swept = async || {
-        world
+        deployment
             .run(&format!(
                 "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at,
                                            attempts, lease_token, locked_until)
@@ -83,9 +85,9 @@ async fn sweep_by_both(world: &World, relays: [&Shifted; 2], first: u32) -> u32 
             ))
             .await;
         next += 1;
-        relays[0].ended(world, "swept").await > 0 && relays[1].ended(world, "swept").await > 0
+        relays[0].ended(deployment, "swept").await > 0 && relays[1].ended(deployment, "swept").await > 0
     };
-    world.eventually(DEADLINE, "both relays swept", swept).await;
+    deployment.eventually(DEADLINE, "both relays swept", swept).await;
     next
 }
 
@@ -97,38 +99,38 @@ async fn sweep_by_both(world: &World, relays: [&Shifted; 2], first: u32) -> u32 
 async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_is_right() {
     const HELD: u32 = 20;
     const SHARE: i64 = 50;
-    let world = World::migrated().await;
-    let library = shifted_clock(&world);
-    let (proxy, through) = world.proxy().await;
-    world.prepare(unhurried(&world));
+    let deployment = Deployment::migrated().await;
+    let library = shifted_clock(&deployment);
+    let (proxy, through) = deployment.start_broker_proxy().await;
+    deployment.prepare(unhurried(&deployment));
 
     // The proxy withholds confirms and heartbeats, so the first relay keeps its leases.
     let through = format!("{through}?heartbeat=60");
-    let right = Shifted::start(&world, &library, "right", unhurried(&world).broker(through));
+    let right = Shifted::start(&deployment, &library, "right", unhurried(&deployment).broker(through));
     right.relay.until_destination_available().await;
     proxy.set(Direction::ToClient, Flow::Hold);
-    world.insert_many(HELD).await;
-    world.until_status(DEADLINE, "SENDING", HELD).await;
+    deployment.insert_paid_events(HELD).await;
+    deployment.until_status(DEADLINE, "SENDING", HELD).await;
     let held = format!(
         "SELECT SUM(CRC32(CONCAT(event_id, lease_token, locked_until))) FROM outbox_event
          WHERE status = 'SENDING' AND event_id <= 'e-{HELD:06}'"
     );
-    let before = world.number(&held).await;
+    let before = deployment.number(&held).await;
 
-    let mut ahead = Shifted::start(&world, &library, "ahead", unhurried(&world));
-    let mut behind = Shifted::start(&world, &library, "behind", unhurried(&world));
+    let mut ahead = Shifted::start(&deployment, &library, "ahead", unhurried(&deployment));
+    let mut behind = Shifted::start(&deployment, &library, "behind", unhurried(&deployment));
     ahead.relay.until_started().await;
     behind.relay.until_started().await;
     ahead.set(HOUR);
     behind.set(-HOUR);
-    let next = sweep_by_both(&world, [&ahead, &behind], HELD + 1).await;
-    assert_eq!(world.number(&held).await, before, "valid leases must not change");
+    let next = sweep_by_both(&deployment, [&ahead, &behind], HELD + 1).await;
+    assert_eq!(deployment.number(&held).await, before, "valid leases must not change");
     proxy.heal();
 
     // All three relays now publish. Some of the events are scheduled for later.
     let mut orders = next - 1;
     let shared = async || {
-        world
+        deployment
             .run(&format!(
                 "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
                  VALUES ('e-{:06}', 1, 'OrderPaid', '{{}}', 'NEW', NOW(6) + INTERVAL 2 SECOND, NOW(6) + INTERVAL 2 SECOND)",
@@ -138,29 +140,29 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
         orders += 1;
         for _ in 0..30 {
             orders += 1;
-            world.purchase(orders).await.unwrap();
+            deployment.purchase(orders).await.unwrap();
         }
         for relay in [&right, &ahead, &behind] {
-            if relay.ended(&world, "confirmed").await < SHARE {
+            if relay.ended(&deployment, "confirmed").await < SHARE {
                 return false;
             }
         }
         true
     };
-    world.eventually(DEADLINE, "every relay sends its share", shared).await;
-    world.until_sent(DEADLINE, orders).await;
+    deployment.eventually(DEADLINE, "every relay sends its share", shared).await;
+    deployment.until_sent(DEADLINE, orders).await;
 
-    let copies = world.assert_sent(orders).await;
-    assert_eq!(repeats(&copies), 0, "no event may be published twice");
+    let copies = deployment.assert_sent(orders).await;
+    assert_eq!(count_duplicates(&copies), 0, "no event may be published twice");
     let swept = next - 1 - HELD;
     for (attempts, rows) in [(1, orders - swept), (2, swept)] {
         let query = format!("SELECT COUNT(*) FROM outbox_event WHERE attempts = {attempts}");
-        assert_eq!(world.number(&query).await, i64::from(rows), "rows of {attempts} attempts");
+        assert_eq!(deployment.number(&query).await, i64::from(rows), "rows of {attempts} attempts");
     }
     let outside = "SELECT COUNT(*) FROM outbox_event WHERE consign_claimed_at IS NULL
                    OR consign_claimed_at < created_at OR consign_claimed_at > sent_at OR sent_at > NOW(6)";
-    assert_eq!(world.number(outside).await, 0, "attempts before their event was due, or in the future");
+    assert_eq!(deployment.number(outside).await, 0, "attempts before their event was due, or in the future");
     for relay in [right, ahead, behind] {
-        relay.end(&world).await;
+        relay.end(&deployment).await;
     }
 }

@@ -5,10 +5,9 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use sqlx::AssertSqlSafe;
 
-use crate::harness::{Broker, Child, World, assert_contains, url};
-use crate::post::{
-    BY_ORDER, Ended, SOON, beginning, call, catch_all, cell, must, points_consumer, run, write,
-};
+use crate::harness::command::{run_command, run_without_config};
+use crate::harness::config::{BY_ORDER, base_config, catch_all_config, points_consumer};
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains};
 
 mod advice;
 mod checks;
@@ -19,25 +18,20 @@ mod one_sided;
 mod topologies;
 mod unavailable;
 
-/// Returns a minimal config of the points example, with the world's names.
-fn points(world: &World, broker: &str) -> String {
-    let name = &world.name;
+/// Returns a minimal config of the points example, with the deployment's names.
+fn points(deployment: &Deployment, broker: &str) -> String {
+    let name = &deployment.name;
     format!(
         "{}\n[[destination.main.queue]]\nname = \"{name}-points\"\ntype = \"quorum\"\ndelivery_limit = 50\n\
          dead_letter_exchange = \"{name}\"\ndead_letter_key = \"dead\"\nbindings = [\"OrderPaid\"]\n{}",
-        catch_all(world, broker, ""),
+        catch_all_config(deployment, broker, ""),
         points_consumer(&format!("{name}-points"), BY_ORDER)
     )
 }
 
 /// Writes [`points`] for the default broker, and returns its path.
-fn points_config(world: &World) -> PathBuf {
-    write(world, "points.toml", &points(world, &url(Broker::RabbitMq)))
-}
-
-pub fn json(output: &Ended) -> Value {
-    serde_json::from_str(&output.stdout)
-        .unwrap_or_else(|error| panic!("{error}: {}{}", output.stdout, output.stderr))
+fn points_config(deployment: &Deployment) -> PathBuf {
+    deployment.write_file("points.toml", &points(deployment, &Broker::RabbitMq.url()))
 }
 
 fn findings(document: &Value, code: &str) -> Vec<Value> {
@@ -50,8 +44,8 @@ fn findings(document: &Value, code: &str) -> Vec<Value> {
 async fn config_errors_are_reported_with_line_key_value_and_fix() {
     const SPANS: &str = "lease_seconds = 60\npublish_deadline_seconds = 40";
     const SHORT_LEASE: &str = "lease_seconds = 6\npublish_deadline_seconds = 5";
-    let world = World::unmigrated().await;
-    let good = points(&world, &url(Broker::RabbitMq));
+    let deployment = Deployment::unmigrated().await;
+    let good = points(&deployment, &Broker::RabbitMq.url());
     // Each case has the edit that breaks the config, the location of the error, and the expected text.
     let cases: [(&str, &str, &str, &[&str]); 6] = [
         (
@@ -95,7 +89,7 @@ async fn config_errors_are_reported_with_line_key_value_and_fix() {
         assert_eq!(good.matches(right).count(), 1, "{right}");
         let bad = good.replace(right, wrong);
         let line = bad[..bad.find(wrong).unwrap()].matches('\n').count() + 1;
-        let config = write(&world, "bad.toml", &bad);
+        let config = deployment.write_file("bad.toml", &bad);
         for command in [
             &["relay"] as &[&str],
             &["consume"],
@@ -105,46 +99,46 @@ async fn config_errors_are_reported_with_line_key_value_and_fix() {
             &["topology", "check"],
         ] {
             let place = format!("bad.toml:{line}: {key}: ");
-            run(command, &config).assert_rejected(2, &[&[place.as_str()], words].concat());
+            run_command(command, &config).assert_rejected(2, &[&[place.as_str()], words].concat());
         }
     }
     // All errors are reported in one run.
     let both =
         good.replace(SPANS, SHORT_LEASE).replace("destination = \"main\"\n", "destination = \"mian\"\n");
-    run(&["relay"], &write(&world, "both.toml", &both))
+    run_command(&["relay"], &deployment.write_file("both.toml", &both))
         .assert_stderr(2, &["2 problems", "lease of 6 s", "mian"]);
-    call(&["status", "--config", "nowhere.toml"]).assert_stderr(2, &["nowhere.toml"]);
+    run_without_config(&["status", "--config", "nowhere.toml"]).assert_stderr(2, &["nowhere.toml"]);
 }
 
-async fn schema(world: &World) -> Vec<String> {
+async fn schema(deployment: &Deployment) -> Vec<String> {
     let columns = "SELECT CAST(CONCAT_WS(' ', table_name, column_name, column_type, is_nullable, collation_name) AS CHAR) \
                    FROM information_schema.columns WHERE table_schema = DATABASE() ORDER BY table_name, ordinal_position";
     let indexes = "SELECT CAST(CONCAT_WS(' ', table_name, index_name, seq_in_index, column_name) AS CHAR) \
                    FROM information_schema.statistics WHERE table_schema = DATABASE() ORDER BY 1";
-    [world.lines(columns).await, world.lines(indexes).await].concat()
+    [deployment.lines(columns).await, deployment.lines(indexes).await].concat()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn migrate_prints_what_it_would_run_and_changes_nothing() {
-    let world = World::unmigrated().await;
-    let config = points_config(&world);
+    let deployment = Deployment::unmigrated().await;
+    let config = points_config(&deployment);
 
     // The minimal tables exist, so the migration only adds nullable columns.
-    let before = schema(&world).await;
-    let output = run(&["migrate", "--print"], &config);
+    let before = schema(&deployment).await;
+    let output = run_command(&["migrate", "--print"], &config);
     assert_eq!(output.code, 0, "{}", output.stderr);
-    assert_eq!(schema(&world).await, before);
+    assert_eq!(schema(&deployment).await, before);
     assert_contains(&output.stdout, &["ALTER TABLE `outbox_event`", "`last_error`"]);
     assert!(!output.stdout.contains("NOT NULL DEFAULT 'NEW'"), "the table exists: {}", output.stdout);
 
     // Without the tables, the migration creates everything, including the comparison columns.
-    world.run("DROP TABLE outbox_event").await;
-    world.run("DROP TABLE consumed_operation").await;
-    let before = schema(&world).await;
-    let output = run(&["migrate", "--print"], &config);
+    deployment.run("DROP TABLE outbox_event").await;
+    deployment.run("DROP TABLE consumed_operation").await;
+    let before = schema(&deployment).await;
+    let output = run_command(&["migrate", "--print"], &config);
     assert_eq!(output.code, 0, "{}", output.stderr);
-    assert_eq!(schema(&world).await, before);
+    assert_eq!(schema(&deployment).await, before);
     assert_contains(
         &output.stdout,
         &[
@@ -162,30 +156,30 @@ async fn migrate_prints_what_it_would_run_and_changes_nothing() {
     }
 
     // The printed SQL must run unchanged.
-    sqlx::raw_sql(AssertSqlSafe(output.stdout)).execute(&world.pool).await.unwrap();
-    let again = run(&["migrate", "--print"], &config);
+    sqlx::raw_sql(AssertSqlSafe(output.stdout)).execute(deployment.mysql_pool()).await.unwrap();
+    let again = run_command(&["migrate", "--print"], &config);
     assert_eq!((again.code, again.stdout.as_str()), (0, ""), "{}", again.stderr);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn migrate_may_be_repeated_and_keeps_rows() {
-    let world = World::unmigrated().await;
-    let config = points_config(&world);
-    world.insert("e-1", "OrderPaid", "{\"orderId\": 1}").await;
-    world
+    let deployment = Deployment::unmigrated().await;
+    let config = points_config(&deployment);
+    deployment.insert_event("e-1", "OrderPaid", "{\"orderId\": 1}").await;
+    deployment
         .run("INSERT INTO consumed_operation (consumer_name, business_key, event_id) VALUES ('c', 'k', 'e')")
         .await;
 
-    let first = run(&["migrate"], &config);
-    let migrated = schema(&world).await;
-    let second = run(&["migrate"], &config);
+    let first = run_command(&["migrate"], &config);
+    let migrated = schema(&deployment).await;
+    let second = run_command(&["migrate"], &config);
 
     assert_eq!((first.code, second.code), (0, 0), "{}{}", first.stderr, second.stderr);
     assert!(second.stderr.contains("everything is in place"), "{}", second.stderr);
-    assert_eq!(schema(&world).await, migrated);
-    assert_eq!(world.count("NEW").await, 1);
-    assert_eq!(world.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
+    assert_eq!(schema(&deployment).await, migrated);
+    assert_eq!(deployment.count_status("NEW").await, 1);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
 }
 
 /// Returns the indented block after `START TRANSACTION;` in a README, without its indentation.
@@ -202,30 +196,32 @@ pub fn statements_of(readme: &str) -> String {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn the_readme_sql_works_on_unmigrated_tables() {
     // Only the minimal tables exist, because no migration has run.
-    let world = World::unmigrated().await;
-    let config = points_config(&world);
-    must(&["topology", "apply"], &config);
-    world.run("REPLACE INTO points_account (user_id, points) VALUES (7, 0)").await;
+    let deployment = Deployment::unmigrated().await;
+    let config = points_config(&deployment);
+    run_command(&["topology", "apply"], &config).assert_success();
+    deployment.run("REPLACE INTO points_account (user_id, points) VALUES (7, 0)").await;
 
     let everything = Child::start("run", &config, &[]);
     for readme in ["docs/guides/producers.md", "examples/points/README.md"] {
-        world.run("DELETE FROM outbox_event").await;
-        world.run("DELETE FROM consumed_operation; DELETE FROM purchase_order").await;
-        let before = world.number("SELECT points FROM points_account WHERE user_id = 7").await;
+        deployment.run("DELETE FROM outbox_event").await;
+        deployment.run("DELETE FROM consumed_operation; DELETE FROM purchase_order").await;
+        let before = deployment.number("SELECT points FROM points_account WHERE user_id = 7").await;
 
-        sqlx::raw_sql(AssertSqlSafe(statements_of(readme))).execute(&world.pool).await.unwrap();
+        sqlx::raw_sql(AssertSqlSafe(statements_of(readme))).execute(deployment.mysql_pool()).await.unwrap();
 
-        world.until(SOON, "SELECT points FROM points_account WHERE user_id = 7", before + 100).await;
-        world.until_sent(SOON, 1).await;
-        let marker = cell(&world, "SELECT CONCAT_WS('|', m.consumer_name, m.user_id, m.amount) FROM consumed_operation m JOIN outbox_event e USING (event_id)").await;
+        deployment
+            .until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", before + 100)
+            .await;
+        deployment.until_sent(WAIT_LIMIT, 1).await;
+        let marker = deployment.first_value("SELECT CONCAT_WS('|', m.consumer_name, m.user_id, m.amount) FROM consumed_operation m JOIN outbox_event e USING (event_id)").await;
         assert_eq!(marker, "points-award|7|100", "{readme}");
         assert_eq!(
-            world
+            deployment
                 .number("SELECT COUNT(*) FROM outbox_event WHERE attempts = 1 AND lease_token IS NULL")
                 .await,
             1
         );
-        assert_eq!(cell(&world, "SELECT status FROM purchase_order").await, "PAID", "{readme}");
+        assert_eq!(deployment.first_value("SELECT status FROM purchase_order").await, "PAID", "{readme}");
     }
     drop(everything);
 }
@@ -233,40 +229,42 @@ async fn the_readme_sql_works_on_unmigrated_tables() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn status_counts_what_is_in_the_tables() {
-    let world = World::migrated().await;
-    let config = points_config(&world);
-    must(&["migrate"], &config);
+    let deployment = Deployment::migrated().await;
+    let config = points_config(&deployment);
+    run_command(&["migrate"], &config).assert_success();
     let rows = [("NEW", 3), ("SENDING", 2), ("SENT", 5), ("DEAD", 1), ("DISCARDED", 4)];
     for (status, count) in rows {
         for row in 0..count {
             let id = format!("{status}-{row}");
-            world.insert(&id, "OrderPaid", "{}").await;
+            deployment.insert_event(&id, "OrderPaid", "{}").await;
             let locked = if row == 0 { "NOW(6) - INTERVAL 1 MINUTE" } else { "NOW(6) + INTERVAL 1 HOUR" };
             let lease = if status == "SENDING" {
                 format!(", lease_token = 't', locked_until = {locked}")
             } else {
                 String::new()
             };
-            world
+            deployment
                 .run(&format!("UPDATE outbox_event SET status = '{status}'{lease} WHERE event_id = '{id}'"))
                 .await;
         }
     }
-    world
+    deployment
         .run("UPDATE outbox_event SET created_at = NOW(6) - INTERVAL 100 SECOND, available_at = created_at WHERE event_id = 'NEW-1'")
         .await;
     // Neither a scheduled event nor an old sent event counts as pending.
-    world.run("UPDATE outbox_event SET created_at = NOW(6) - INTERVAL 1 DAY, available_at = NOW(6) + INTERVAL 1 DAY WHERE event_id = 'NEW-2'").await;
-    world.run("UPDATE outbox_event SET created_at = NOW(6) - INTERVAL 2 DAY WHERE status = 'SENT'").await;
-    world.run("INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome) VALUES ('e', 't', 'r', NOW(6), 'fenced'), ('f', 't', 'r', NOW(6), 'fenced')").await;
-    world
+    deployment.run("UPDATE outbox_event SET created_at = NOW(6) - INTERVAL 1 DAY, available_at = NOW(6) + INTERVAL 1 DAY WHERE event_id = 'NEW-2'").await;
+    deployment
+        .run("UPDATE outbox_event SET created_at = NOW(6) - INTERVAL 2 DAY WHERE status = 'SENT'")
+        .await;
+    deployment.run("INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome) VALUES ('e', 't', 'r', NOW(6), 'fenced'), ('f', 't', 'r', NOW(6), 'fenced')").await;
+    deployment
         .run("INSERT INTO consumed_operation (consumer_name, business_key, event_id) VALUES ('c', 'k', 'e')")
         .await;
 
-    let output = run(&["status", "--json"], &config);
+    let output = run_command(&["status", "--json"], &config);
 
     assert_eq!(output.code, 0, "{}", output.stderr);
-    let document = json(&output);
+    let document = output.json();
     let outbox = &document["outbox"][0];
     let counts =
         ["new", "sending", "sent", "dead", "discarded", "expired", "fenced"].map(|key| outbox[key].as_u64());
@@ -279,11 +277,11 @@ async fn status_counts_what_is_in_the_tables() {
         serde_json::json!({ "markers": 1, "conflicts": 0, "dead_deliveries": 0, "parked_deliveries": 0, "held_deliveries": [] })
     );
 
-    let plain = run(&["status"], &config).stdout;
+    let plain = run_command(&["status"], &config).stdout;
     assert_contains(&plain, &["oldest_pending_seconds", "outbox"]);
-    world.run("DELETE FROM outbox_event WHERE status IN ('NEW', 'SENDING')").await;
+    deployment.run("DELETE FROM outbox_event WHERE status IN ('NEW', 'SENDING')").await;
     assert_eq!(
-        json(&run(&["status", "--json"], &config))["outbox"][0]["oldest_pending_seconds"],
+        run_command(&["status", "--json"], &config).json()["outbox"][0]["oldest_pending_seconds"],
         Value::Null
     );
 }
@@ -292,18 +290,18 @@ async fn status_counts_what_is_in_the_tables() {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn usage_errors_exit_with_2_and_help_with_0() {
     for wrong in [&["publish"] as &[&str], &["status", "--jsno"], &["topology"], &["demo", "--events", "1"]] {
-        call(wrong).assert_rejected(2, &["error"]);
+        run_without_config(wrong).assert_rejected(2, &["error"]);
     }
     for help in [&["--help"] as &[&str], &["status", "--help"], &["--version"]] {
-        let output = call(help);
+        let output = run_without_config(help);
         assert_eq!(output.code, 0, "{help:?}");
         assert!(!output.stdout.is_empty() && output.stderr.is_empty(), "{help:?}: {}", output.stderr);
     }
     // The config has no destination for `relay` and no consumer for `consume`.
-    let world = World::unmigrated().await;
-    let bare = write(&world, "bare.toml", &beginning(&world.store_url()));
+    let deployment = Deployment::unmigrated().await;
+    let bare = deployment.write_file("bare.toml", &base_config(&deployment.store_url()));
     for (command, fix) in [("relay", "[destination.NAME]"), ("consume", "[[consumer]]")] {
-        let output = run(&[command], &bare);
+        let output = run_command(&[command], &bare);
         assert_eq!(output.code, 1, "{command}: {}", output.stderr);
         assert!(output.stderr.contains(fix), "{command}: {}", output.stderr);
     }

@@ -1,19 +1,19 @@
 //! The outcomes of a configured consumer: applied, duplicate, conflict or dead-lettered.
 
-use std::path::PathBuf;
-
-use consign_testkit::mysql::{Server, TestDatabase};
 use consign_testkit::waiting::wait_for;
 
-use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, SOON, beginning, cell, must, set_up, write};
+use crate::harness::child::drain;
+use crate::harness::command::{run_command, set_up};
+use crate::harness::config::base_config;
+use crate::harness::rabbitmq::RabbitMqClient;
+use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 
 const DEAD_LETTER: &str = "dead_letter = { destination = \"main\", key = \"dead\" }\n";
 
 /// Returns a config with the consumers `points-award` and `sms`, their queues, and a dead-letter queue.
-fn story_config(world: &World, store: &str, comparison: &str, dead_letter: &str) -> String {
-    let name = &world.name;
-    let broker = url(Broker::RabbitMq);
+fn two_consumers_config(deployment: &Deployment, store: &str, comparison: &str, dead_letter: &str) -> String {
+    let name = &deployment.name;
+    let broker = Broker::RabbitMq.url();
     let queue = |queue: &str, binding: &str| {
         format!(
             "[[destination.main.queue]]\nname = \"{name}-{queue}\"\ntype = \"quorum\"\ndead_letter_exchange = \"{name}\"\ndead_letter_key = \"dead\"\nbindings = [\"{binding}\"]\n\n"
@@ -33,7 +33,7 @@ fn story_config(world: &World, store: &str, comparison: &str, dead_letter: &str)
     let message =
         "INSERT INTO sms_message (order_id, user_id, event_type) VALUES (:order_id, :user_id, :event_type)";
     [
-        beginning(store),
+        base_config(store),
         format!("[destination.main]\ntype = \"rabbitmq\"\nurl = \"{broker}\"\nexchange = {{ name = \"{name}\" }}\n\n"),
         queue("points", "OrderPaid"),
         queue("sms", "OrderPaid"),
@@ -45,54 +45,36 @@ fn story_config(world: &World, store: &str, comparison: &str, dead_letter: &str)
     .concat()
 }
 
-/// The points example's tables, queues and accounts, and a client for the queues.
-struct Story {
-    world: World,
-    config: PathBuf,
-    post: Post,
+/// Sets up [`two_consumers_config`] and the accounts. Also returns a client for the queues.
+async fn deploy(comparison: &str, dead_letter: &str) -> (Deployment, RabbitMqClient) {
+    let deployment = Deployment::unmigrated().await;
+    deployment.write_config(&two_consumers_config(
+        &deployment,
+        &deployment.store_url(),
+        comparison,
+        dead_letter,
+    ));
+    deployment.run("REPLACE INTO points_account (user_id, points) VALUES (7, 0), (9007199254740992, 0), (9007199254740993, 0)").await;
+    set_up(&deployment.config);
+    (deployment, RabbitMqClient::open(Broker::RabbitMq).await)
 }
 
-impl Story {
-    async fn new(comparison: &str, dead_letter: &str) -> Self {
-        let world = World::unmigrated().await;
-        let config =
-            write(&world, "story.toml", &story_config(&world, &world.store_url(), comparison, dead_letter));
-        world.run("REPLACE INTO points_account (user_id, points) VALUES (7, 0), (9007199254740992, 0), (9007199254740993, 0)").await;
-        set_up(&config);
-        Self { world, config, post: Post::open(Broker::RabbitMq).await }
-    }
+/// Waits until `count` deliveries are parked. They are dead-lettered only after another delivery has been applied.
+async fn until_parked(deployment: &Deployment, count: usize) {
+    let parked = "SELECT COUNT(*) FROM consign_parked_delivery";
+    deployment.until_at_least(WAIT_LIMIT, parked, i64::try_from(count).unwrap()).await;
+}
 
-    fn consume(&self) -> Child {
-        Child::monitored("consume", &self.config, &[])
+/// Drains the consumers and asserts that every delivery was acknowledged.
+async fn drain_and_assert_acked(deployment: &Deployment, rabbitmq: &RabbitMqClient, consumers: Vec<Child>) {
+    for consumer in consumers {
+        drain(consumer).await;
     }
-
-    fn queue(&self, queue: &str) -> String {
-        format!("{}-{queue}", self.world.name)
-    }
-
-    async fn send(&self, id: &str, body: &str) {
-        self.post.send(&self.queue("points"), id, "OrderPaid", body).await;
-    }
-
-    async fn points(&self, user: i64) -> i64 {
-        self.world.number(&format!("SELECT points FROM points_account WHERE user_id = {user}")).await
-    }
-
-    /// Waits until `count` deliveries are parked. They are dead-lettered only after another delivery has been
-    /// applied.
-    async fn refused(&self, count: usize) {
-        let parked = "SELECT COUNT(*) FROM consign_parked_delivery";
-        self.world.until_at_least(SOON, parked, i64::try_from(count).unwrap()).await;
-    }
-
-    /// Drains the consumers and asserts that every delivery was acknowledged.
-    async fn end(self, mut consumers: Vec<Child>) {
-        for consumer in &mut consumers {
-            consumer.drain(SOON).await;
-        }
-        drop(consumers);
-        assert_eq!(self.post.ready(&self.queue("points")).await, 0, "a delivery was not acknowledged");
-    }
+    assert_eq!(
+        rabbitmq.count_ready(&deployment.queue_name("points")).await,
+        0,
+        "a delivery was not acknowledged"
+    );
 }
 
 fn mentions(log: &str, word: &str) -> usize {
@@ -108,38 +90,38 @@ const COLUMNS: &str = "compare = [\"user_id\", \"amount\"]";
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn the_same_key_with_another_amount_is_one_recorded_conflict_whose_count_grows() {
-    let story = Story::new(COLUMNS, "").await;
-    let consumer = story.consume();
-    story.send("e-1", &paid(1, 7, 100)).await;
+    let (deployment, rabbitmq) = deploy(COLUMNS, "").await;
+    let consumer = Child::monitored("consume", &deployment.config, &[]);
+    rabbitmq.send_paid(&deployment, "e-1", &paid(1, 7, 100)).await;
     consumer.until_deliveries("applied", 1).await;
 
-    story.send("e-2", &paid(1, 7, 999)).await;
+    rabbitmq.send_paid(&deployment, "e-2", &paid(1, 7, 999)).await;
     consumer.until_deliveries("conflict", 1).await;
-    story.send("e-3", &paid(1, 7, 999)).await;
+    rabbitmq.send_paid(&deployment, "e-3", &paid(1, 7, 999)).await;
     consumer.until_deliveries("conflict", 2).await;
-    story.send("e-4", &paid(1, 7, 5)).await;
+    rabbitmq.send_paid(&deployment, "e-4", &paid(1, 7, 5)).await;
     consumer.until_deliveries("conflict", 3).await;
     // The marker still holds the first content.
-    story.send("e-5", &paid(1, 7, 100)).await;
+    rabbitmq.send_paid(&deployment, "e-5", &paid(1, 7, 100)).await;
     consumer.until_deliveries("duplicate", 1).await;
 
     let rows = "SELECT GROUP_CONCAT(CONCAT_WS('|', consumer_name, business_key, existing, comparison, existing_event_id, event_id, \
                 count) ORDER BY comparison SEPARATOR '\\n') FROM consign_conflict";
-    let rows = cell(&story.world, rows).await;
+    let rows = deployment.first_value(rows).await;
     let key = "points-award|order:1:paid|user_id=7, amount=100";
     assert_eq!(rows, format!("{key}|user_id=7, amount=5|e-1|e-4|1\n{key}|user_id=7, amount=999|e-1|e-3|2"));
-    assert_eq!(story.points(7).await, 100);
-    assert_eq!(story.world.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
+    assert_eq!(deployment.points(7).await, 100);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
     assert!(consumer.log().contains("was recorded and not applied"), "a conflict must be logged");
-    story.end(vec![consumer]).await;
+    drain_and_assert_acked(&deployment, &rabbitmq, vec![consumer]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn the_same_content_with_a_new_id_or_formatting_is_a_duplicate() {
-    let story = Story::new(COLUMNS, "").await;
-    let consumer = story.consume();
-    story.send("e-1", &paid(1, 7, 100)).await;
+    let (deployment, rabbitmq) = deploy(COLUMNS, "").await;
+    let consumer = Child::monitored("consume", &deployment.config, &[]);
+    rabbitmq.send_paid(&deployment, "e-1", &paid(1, 7, 100)).await;
     consumer.until_deliveries("applied", 1).await;
 
     let spellings = [
@@ -149,36 +131,36 @@ async fn the_same_content_with_a_new_id_or_formatting_is_a_duplicate() {
         "{\"orderId\": 1, \"userId\": 7, \"amount\": 100, \"note\": \"sent again\"}".into(),
     ];
     for (copy, body) in spellings.iter().enumerate() {
-        story.send(&format!("copy-{copy}"), body).await;
+        rabbitmq.send_paid(&deployment, &format!("copy-{copy}"), body).await;
     }
     consumer.until_deliveries("duplicate", spellings.len()).await;
 
-    assert_eq!(story.points(7).await, 100);
-    assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_conflict").await, 0);
-    assert_eq!(cell(&story.world, "SELECT event_id FROM consumed_operation").await, "e-1");
-    story.end(vec![consumer]).await;
+    assert_eq!(deployment.points(7).await, 100);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consign_conflict").await, 0);
+    assert_eq!(deployment.first_value("SELECT event_id FROM consumed_operation").await, "e-1");
+    drain_and_assert_acked(&deployment, &rabbitmq, vec![consumer]).await;
 }
 
 /// Both ids round to the same double, so a JSON parser that uses doubles cannot distinguish them.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn ids_above_two_to_the_53_that_differ_by_one_are_a_conflict() {
-    let story = Story::new(COLUMNS, "").await;
-    let consumer = story.consume();
-    story.send("e-1", &paid(1, 9_007_199_254_740_993, 100)).await;
+    let (deployment, rabbitmq) = deploy(COLUMNS, "").await;
+    let consumer = Child::monitored("consume", &deployment.config, &[]);
+    rabbitmq.send_paid(&deployment, "e-1", &paid(1, 9_007_199_254_740_993, 100)).await;
     consumer.until_deliveries("applied", 1).await;
 
-    story.send("e-2", &paid(1, 9_007_199_254_740_992, 100)).await;
+    rabbitmq.send_paid(&deployment, "e-2", &paid(1, 9_007_199_254_740_992, 100)).await;
     consumer.until_deliveries("conflict", 1).await;
     // As business keys, the two ids identify two orders.
-    story.send("e-3", &paid(9_007_199_254_740_992, 7, 1)).await;
-    story.send("e-4", &paid(9_007_199_254_740_993, 7, 1)).await;
+    rabbitmq.send_paid(&deployment, "e-3", &paid(9_007_199_254_740_992, 7, 1)).await;
+    rabbitmq.send_paid(&deployment, "e-4", &paid(9_007_199_254_740_993, 7, 1)).await;
     consumer.until_deliveries("applied", 3).await;
 
-    assert_eq!(story.points(9_007_199_254_740_993).await, 100);
-    assert_eq!(story.points(9_007_199_254_740_992).await, 0);
-    assert_eq!(story.points(7).await, 2);
-    story.end(vec![consumer]).await;
+    assert_eq!(deployment.points(9_007_199_254_740_993).await, 100);
+    assert_eq!(deployment.points(9_007_199_254_740_992).await, 0);
+    assert_eq!(deployment.points(7).await, 2);
+    drain_and_assert_acked(&deployment, &rabbitmq, vec![consumer]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -186,13 +168,16 @@ async fn ids_above_two_to_the_53_that_differ_by_one_are_a_conflict() {
 async fn two_consumer_processes_apply_many_duplicates_once() {
     const ORDERS: usize = 40;
     const COPIES: usize = 5;
-    let story = Story::new(COLUMNS, "").await;
+    let (deployment, rabbitmq) = deploy(COLUMNS, "").await;
     // Both processes subscribe before the first message is sent.
-    let consumers = [story.consume(), story.consume()];
+    let consumers = [
+        Child::monitored("consume", &deployment.config, &[]),
+        Child::monitored("consume", &deployment.config, &[]),
+    ];
     consumers[0].until_metric("consign_queue_consumers", "points-award", |subscribed| subscribed == 2).await;
     for order in 0..ORDERS {
         for copy in 0..COPIES {
-            story.send(&format!("e-{order}-{copy}"), &paid(order as u64, 7, 3)).await;
+            rabbitmq.send_paid(&deployment, &format!("e-{order}-{copy}"), &paid(order as u64, 7, 3)).await;
         }
     }
     let count = async |result| [consumers[0].deliveries(result).await, consumers[1].deliveries(result).await];
@@ -208,57 +193,60 @@ async fn two_consumer_processes_apply_many_duplicates_once() {
     for (applied, duplicates) in applied.into_iter().zip(duplicates) {
         assert!(applied + duplicates > 0, "one process handled every message, so there was no race");
     }
-    assert_eq!(story.points(7).await, i64::try_from(ORDERS).unwrap() * 3);
-    assert_eq!(story.world.number("SELECT COUNT(*) FROM consumed_operation").await, 40);
-    story.end(consumers.into()).await;
+    assert_eq!(deployment.points(7).await, i64::try_from(ORDERS).unwrap() * 3);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consumed_operation").await, 40);
+    drain_and_assert_acked(&deployment, &rabbitmq, consumers.into()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn an_operation_that_changes_no_row_is_rolled_back_retried_and_dead_lettered() {
-    let story = Story::new(COLUMNS, "").await;
-    let consumer = story.consume();
+    let (deployment, rabbitmq) = deploy(COLUMNS, "").await;
+    let consumer = Child::monitored("consume", &deployment.config, &[]);
 
-    story.send("e-1", &paid(1, 77, 100)).await;
-    story.refused(1).await;
-    story.send("e-2", &paid(2, 7, 100)).await;
+    rabbitmq.send_paid(&deployment, "e-1", &paid(1, 77, 100)).await;
+    until_parked(&deployment, 1).await;
+    rabbitmq.send_paid(&deployment, "e-2", &paid(2, 7, 100)).await;
 
     consumer.until_deliveries("applied", 1).await;
-    story.world.until(SOON, "SELECT COUNT(*) FROM consign_dead_delivery", 1).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_dead_delivery", 1).await;
     assert_eq!(
         mentions(&consumer.log(), "failed and will be retried"),
         2,
         "expected three attempts in total: {}",
         consumer.log()
     );
-    let row = cell(&story.world, "SELECT CONCAT_WS('|', consumer_name, business_key, message_id, message_type, count, source, reason) FROM consign_dead_delivery").await;
+    let row = deployment.first_value("SELECT CONCAT_WS('|', consumer_name, business_key, message_id, message_type, count, source, reason) FROM consign_dead_delivery").await;
     assert!(
-        row.starts_with(&format!("points-award|order:1:paid|e-1|OrderPaid|1|{}|", story.queue("points"))),
+        row.starts_with(&format!(
+            "points-award|order:1:paid|e-1|OrderPaid|1|{}|",
+            deployment.queue_name("points")
+        )),
         "{row}"
     );
     assert!(row.contains('0') && row.contains("row"), "the reason names the count: {row}");
     assert_eq!(
-        cell(&story.world, "SELECT CAST(payload AS CHAR) FROM consign_dead_delivery").await,
+        deployment.first_value("SELECT CAST(payload AS CHAR) FROM consign_dead_delivery").await,
         paid(1, 77, 100)
     );
     assert_eq!(
-        cell(&story.world, "SELECT GROUP_CONCAT(business_key) FROM consumed_operation").await,
+        deployment.first_value("SELECT GROUP_CONCAT(business_key) FROM consumed_operation").await,
         "order:2:paid"
     );
 
     // Once the account exists, the same message can be sent again and is applied.
-    story.world.run("INSERT INTO points_account (user_id, points) VALUES (77, 0)").await;
-    story.send("e-1", &paid(1, 77, 100)).await;
+    deployment.run("INSERT INTO points_account (user_id, points) VALUES (77, 0)").await;
+    rabbitmq.send_paid(&deployment, "e-1", &paid(1, 77, 100)).await;
     consumer.until_deliveries("applied", 2).await;
-    assert_eq!(story.points(77).await, 100);
-    story.end(vec![consumer]).await;
+    assert_eq!(deployment.points(77).await, 100);
+    drain_and_assert_acked(&deployment, &rabbitmq, vec![consumer]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn dead_letters_reach_their_queue_with_reason_and_consumer_name() {
-    let story = Story::new(COLUMNS, DEAD_LETTER).await;
-    let consumer = story.consume();
+    let (deployment, rabbitmq) = deploy(COLUMNS, DEAD_LETTER).await;
+    let consumer = Child::monitored("consume", &deployment.config, &[]);
 
     let spoiled = [
         ("broken", "{\"orderId\": 1,"),
@@ -271,21 +259,25 @@ async fn dead_letters_reach_their_queue_with_reason_and_consumer_name() {
         ("poor", "{\"orderId\": 4, \"userId\": 404, \"amount\": 1}"),
     ];
     for (id, body) in spoiled {
-        story.send(id, body).await;
+        rabbitmq.send_paid(&deployment, id, body).await;
     }
-    story.refused(spoiled.len()).await;
-    story.send("good", &paid(5, 7, 100)).await;
+    until_parked(&deployment, spoiled.len()).await;
+    rabbitmq.send_paid(&deployment, "good", &paid(5, 7, 100)).await;
     consumer.until_deliveries("applied", 1).await;
     consumer.until_deliveries("dead", spoiled.len()).await;
 
-    let dead = story.post.take_all(&story.queue("dead")).await;
+    let dead = rabbitmq.take_all(&deployment.queue_name("dead")).await;
     assert_eq!(dead.len(), spoiled.len());
     for (id, body) in spoiled {
         let letter = dead.iter().find(|letter| letter.id == id).unwrap_or_else(|| panic!("{id} is missing"));
         assert_eq!(&letter.body[..], body.as_bytes(), "{id}");
         assert_eq!(letter.kind.as_deref(), Some("OrderPaid"), "{id}");
         assert_eq!(letter.header("consign-dead-consumer"), Some("points-award"), "{id}");
-        assert_eq!(letter.header("consign-dead-source"), Some(story.queue("points").as_str()), "{id}");
+        assert_eq!(
+            letter.header("consign-dead-source"),
+            Some(deployment.queue_name("points").as_str()),
+            "{id}"
+        );
         let reason = letter.header("consign-dead-reason").unwrap();
         let wanted = match id {
             "broken" | "empty" | "latin" => "JSON",
@@ -295,92 +287,86 @@ async fn dead_letters_reach_their_queue_with_reason_and_consumer_name() {
         };
         assert!(reason.contains(wanted), "{id}: {reason}");
     }
-    assert_eq!(story.points(7).await, 100);
-    assert_eq!(story.world.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
-    assert_eq!(story.world.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
-    story.end(vec![consumer]).await;
+    assert_eq!(deployment.points(7).await, 100);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
+    drain_and_assert_acked(&deployment, &rabbitmq, vec![consumer]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn invalid_json_is_stored_in_the_table_without_a_dead_letter_queue() {
-    let story = Story::new(COLUMNS, "").await;
-    let consumer = story.consume();
-    story.send("broken", "{\"orderId\": 1,").await;
-    story.send("empty", "").await;
-    story.refused(2).await;
-    story.send("good", &paid(5, 7, 100)).await;
+    let (deployment, rabbitmq) = deploy(COLUMNS, "").await;
+    let consumer = Child::monitored("consume", &deployment.config, &[]);
+    rabbitmq.send_paid(&deployment, "broken", "{\"orderId\": 1,").await;
+    rabbitmq.send_paid(&deployment, "empty", "").await;
+    until_parked(&deployment, 2).await;
+    rabbitmq.send_paid(&deployment, "good", &paid(5, 7, 100)).await;
 
     consumer.until_deliveries("applied", 1).await;
     consumer.until_deliveries("dead", 2).await;
 
     let rows = "SELECT GROUP_CONCAT(CONCAT_WS('|', message_id, payload_bytes, IFNULL(business_key, '-')) ORDER BY message_id) FROM consign_dead_delivery";
-    assert_eq!(cell(&story.world, rows).await, "broken|14|-,empty|0|-");
-    let reasons = cell(&story.world, "SELECT GROUP_CONCAT(reason) FROM consign_dead_delivery").await;
+    assert_eq!(deployment.first_value(rows).await, "broken|14|-,empty|0|-");
+    let reasons = deployment.first_value("SELECT GROUP_CONCAT(reason) FROM consign_dead_delivery").await;
     assert_eq!(reasons.matches("JSON").count(), 2, "{reasons}");
-    story.end(vec![consumer]).await;
+    drain_and_assert_acked(&deployment, &rabbitmq, vec![consumer]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_fingerprint_detects_changed_content_and_ignores_formatting() {
-    let story = Story::new("fingerprint = [\"user_id\", \"amount\"]", "").await;
-    let consumer = story.consume();
-    story.send("e-1", &paid(1, 7, 100)).await;
+    let (deployment, rabbitmq) = deploy("fingerprint = [\"user_id\", \"amount\"]", "").await;
+    let consumer = Child::monitored("consume", &deployment.config, &[]);
+    rabbitmq.send_paid(&deployment, "e-1", &paid(1, 7, 100)).await;
     consumer.until_deliveries("applied", 1).await;
 
-    story.send("e-2", "{\"amount\":1.00e2,  \"userId\":7.0,\"orderId\":1}").await;
+    rabbitmq.send_paid(&deployment, "e-2", "{\"amount\":1.00e2,  \"userId\":7.0,\"orderId\":1}").await;
     consumer.until_deliveries("duplicate", 1).await;
-    story.send("e-3", &paid(1, 7, 101)).await;
+    rabbitmq.send_paid(&deployment, "e-3", &paid(1, 7, 101)).await;
     consumer.until_deliveries("conflict", 1).await;
-    story.send("e-4", &paid(1, 9_007_199_254_740_993, 100)).await;
+    rabbitmq.send_paid(&deployment, "e-4", &paid(1, 9_007_199_254_740_993, 100)).await;
     consumer.until_deliveries("conflict", 2).await;
 
-    assert_eq!(story.points(7).await, 100);
-    let marker = cell(
-        &story.world,
-        "SELECT CONCAT_WS('|', event_id, LENGTH(fingerprint), user_id) FROM consumed_operation",
-    )
-    .await;
+    assert_eq!(deployment.points(7).await, 100);
+    let marker = deployment
+        .first_value("SELECT CONCAT_WS('|', event_id, LENGTH(fingerprint), user_id) FROM consumed_operation")
+        .await;
     assert_eq!(marker, "e-1|64", "the columns of other consumers stay NULL");
     assert_eq!(
-        story.world.number("SELECT COUNT(*) FROM consign_conflict WHERE existing LIKE 'fingerprint=%'").await,
+        deployment.number("SELECT COUNT(*) FROM consign_conflict WHERE existing LIKE 'fingerprint=%'").await,
         2
     );
-    story.end(vec![consumer]).await;
+    drain_and_assert_acked(&deployment, &rabbitmq, vec![consumer]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn each_consumer_has_its_own_markers_and_outcomes() {
-    let story = Story::new(COLUMNS, "").await;
-    let world = &story.world;
-    let everything = Child::monitored("run", &story.config, &[]);
+    let (deployment, rabbitmq) = deploy(COLUMNS, "").await;
+    let everything = Child::monitored("run", &deployment.config, &[]);
     // Order 1 succeeds in both consumers. Order 2 has no account, so it gets an SMS but no points. Order 1
     // with another amount is a conflict for `points-award` and a duplicate for `sms`.
-    world.insert("e-1", "OrderPaid", &paid(1, 7, 100)).await;
+    deployment.insert_event("e-1", "OrderPaid", &paid(1, 7, 100)).await;
     everything.until_deliveries("applied", 2).await;
-    world.insert("e-2", "OrderPaid", &paid(2, 77, 100)).await;
-    world.insert("e-3", "OrderPaid", &paid(1, 7, 5)).await;
+    deployment.insert_event("e-2", "OrderPaid", &paid(2, 77, 100)).await;
+    deployment.insert_event("e-3", "OrderPaid", &paid(1, 7, 5)).await;
     everything.until_deliveries("applied", 3).await;
     everything.until_deliveries("conflict", 1).await;
     everything.until_deliveries("duplicate", 1).await;
     // Once another order is applied, the failure is attributed to order 2 itself.
-    everything.until_lines(SOON, &["is not dead-lettered until another"], 1).await;
-    world.insert("e-4", "OrderPaid", &paid(3, 7, 1)).await;
+    everything.until_lines(WAIT_LIMIT, &["is not dead-lettered until another"], 1).await;
+    deployment.insert_event("e-4", "OrderPaid", &paid(3, 7, 1)).await;
     everything.until_deliveries("dead", 1).await;
     // The other consumer and the relay may still be working.
     everything.until_deliveries("applied", 5).await;
-    world.until_sent(SOON, 4).await;
+    deployment.until_sent(WAIT_LIMIT, 4).await;
 
-    assert_eq!(world.count("SENT").await, 4);
-    assert_eq!(story.points(7).await, 101);
-    let messages = cell(world, "SELECT GROUP_CONCAT(CONCAT_WS('|', order_id, user_id, event_type) ORDER BY order_id) FROM sms_message").await;
+    assert_eq!(deployment.count_status("SENT").await, 4);
+    assert_eq!(deployment.points(7).await, 101);
+    let messages = deployment.first_value("SELECT GROUP_CONCAT(CONCAT_WS('|', order_id, user_id, event_type) ORDER BY order_id) FROM sms_message").await;
     assert_eq!(messages, "1|7|OrderPaid,2|77|OrderPaid,3|7|OrderPaid");
-    let markers = cell(
-        world,
-        "SELECT GROUP_CONCAT(CONCAT_WS('|', consumer_name, business_key) ORDER BY 1) FROM consumed_operation",
-    )
+    let markers = deployment.first_value("SELECT GROUP_CONCAT(CONCAT_WS('|', consumer_name, business_key) ORDER BY 1) FROM consumed_operation")
     .await;
     let mut markers: Vec<&str> = markers.split(',').collect();
     markers.sort_unstable();
@@ -394,29 +380,30 @@ async fn each_consumer_has_its_own_markers_and_outcomes() {
             "sms|order:3:OrderPaid"
         ]
     );
-    assert_eq!(cell(world, "SELECT GROUP_CONCAT(consumer_name) FROM consign_conflict").await, "points-award");
     assert_eq!(
-        cell(world, "SELECT GROUP_CONCAT(consumer_name) FROM consign_dead_delivery").await,
+        deployment.first_value("SELECT GROUP_CONCAT(consumer_name) FROM consign_conflict").await,
         "points-award"
     );
-    story.end(vec![everything]).await;
+    assert_eq!(
+        deployment.first_value("SELECT GROUP_CONCAT(consumer_name) FROM consign_dead_delivery").await,
+        "points-award"
+    );
+    drain_and_assert_acked(&deployment, &rabbitmq, vec![everything]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL, MariaDB and RabbitMQ"]
 async fn the_points_example_runs_on_mariadb() {
-    let mariadb = TestDatabase::new(Server::MariaDb).await;
-    // The world provides the name, the folder and the queues. The tables are on MariaDB.
-    let world = World::unmigrated().await;
-    let store = mariadb.url().replacen("mysql://", "mariadb://", 1);
+    let mariadb = Deployment::new(Database::MariaDb, Broker::RabbitMq).await;
+    let store = mariadb.store_url().replacen("mysql://", "mariadb://", 1);
     let tables = "CREATE TABLE points_account (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL);
         CREATE TABLE sms_message (order_id BIGINT NOT NULL, user_id BIGINT NOT NULL, event_type VARCHAR(64) NOT NULL);
         INSERT INTO points_account VALUES (7, 0)";
     mariadb.run(tables).await;
-    let config = write(&world, "mariadb.toml", &story_config(&world, &store, COLUMNS, ""));
-    must(&["migrate"], &config);
+    let config = mariadb.write_file("mariadb.toml", &two_consumers_config(&mariadb, &store, COLUMNS, ""));
+    run_command(&["migrate"], &config).assert_success();
     set_up(&config);
-    must(&["doctor"], &config);
+    run_command(&["doctor"], &config).assert_success();
 
     let mut everything = Child::start("run", &config, &[]);
     for (id, order, amount) in [("a", 1, 100), ("A", 2, 100), ("b", 1, 100), ("c", 1, 999)] {
@@ -427,15 +414,15 @@ async fn the_points_example_runs_on_mariadb() {
         );
         mariadb.run(&insert).await;
         // Wait for the first event, so that its amount is the one that is applied.
-        mariadb.until(SOON, "SELECT COUNT(*) FROM outbox_event WHERE status <> 'SENT'", 0).await;
+        mariadb.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status <> 'SENT'", 0).await;
         if id == "a" {
-            mariadb.until(SOON, "SELECT COUNT(*) FROM consumed_operation", 2).await;
+            mariadb.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consumed_operation", 2).await;
         }
         if id == "c" {
-            mariadb.until(SOON, "SELECT COUNT(*) FROM consign_conflict", 1).await;
-            mariadb.until(SOON, "SELECT points FROM points_account", 200).await;
-            mariadb.until(SOON, "SELECT COUNT(*) FROM sms_message", 2).await;
+            mariadb.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_conflict", 1).await;
+            mariadb.until(WAIT_LIMIT, "SELECT points FROM points_account", 200).await;
+            mariadb.until(WAIT_LIMIT, "SELECT COUNT(*) FROM sms_message", 2).await;
         }
     }
-    everything.drain(SOON).await;
+    everything.drain(WAIT_LIMIT).await;
 }

@@ -8,8 +8,10 @@ use consign_testkit::random::Random;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::harness::{Broker, Child, World, url};
-use crate::post::{BY_ORDER, Post, beginning, points_consumer, set_up, write};
+use crate::harness::command::set_up;
+use crate::harness::config::{BY_ORDER, base_config, points_consumer};
+use crate::harness::rabbitmq::RabbitMqClient;
+use crate::harness::{Broker, Child, Deployment};
 
 const DEADLINE: Duration = Duration::from_mins(5);
 const CONSUMERS: usize = 4;
@@ -82,11 +84,11 @@ fn order(order: u64, amount: u64) -> String {
     format!(r#"{{"orderId":{order},"userId":{},"amount":{amount}}}"#, account(order))
 }
 
-fn config(world: &World, extra: &str) -> String {
-    let name = &world.name;
-    let broker = url(Broker::RabbitMq);
+fn config(deployment: &Deployment, extra: &str) -> String {
+    let name = &deployment.name;
+    let broker = Broker::RabbitMq.url();
     [
-        beginning(&world.store_url()),
+        base_config(&deployment.store_url()),
         format!(
             r#"
 {extra}
@@ -122,24 +124,28 @@ fn deliveries() -> u64 {
     std::env::var("CONSIGN_TEST_DELIVERIES").ok().and_then(|text| text.parse().ok()).unwrap_or(12_000)
 }
 
-async fn open_accounts(world: &World) {
+async fn open_accounts(deployment: &Deployment) {
     let accounts: Vec<String> = (100..100 + ACCOUNTS).map(|user| format!("({user}, 0)")).collect();
-    world.run(&format!("INSERT INTO points_account (user_id, points) VALUES {}", accounts.join(", "))).await;
+    deployment
+        .run(&format!("INSERT INTO points_account (user_id, points) VALUES {}", accounts.join(", ")))
+        .await;
 }
 
 /// Expires the one-minute leases that killed consumers hold on parked messages. Updates one row at a time, to
 /// avoid deadlocks with the running consumers.
-async fn end_leases(world: &World) {
+async fn end_leases(deployment: &Deployment) {
     let leased = "SELECT id FROM consign_parked_delivery WHERE locked_until > NOW(6)";
-    for id in sqlx::query_scalar::<_, i64>(leased).fetch_all(&world.pool).await.unwrap() {
-        world.run(&format!("UPDATE consign_parked_delivery SET locked_until = NOW(6) WHERE id = {id}")).await;
+    for id in sqlx::query_scalar::<_, i64>(leased).fetch_all(deployment.mysql_pool()).await.unwrap() {
+        deployment
+            .run(&format!("UPDATE consign_parked_delivery SET locked_until = NOW(6) WHERE id = {id}"))
+            .await;
     }
 }
 
-async fn assert_exact(world: &World, traffic: &Traffic) {
+async fn assert_exact(deployment: &Deployment, traffic: &Traffic) {
     let rows: Vec<(u64, i64)> =
         sqlx::query_as("SELECT CAST(user_id AS UNSIGNED), points FROM points_account WHERE user_id >= 100")
-            .fetch_all(&world.pool)
+            .fetch_all(deployment.mysql_pool())
             .await
             .unwrap();
     let wrong: Vec<_> = rows
@@ -154,31 +160,31 @@ async fn assert_exact(world: &World, traffic: &Traffic) {
         ("dead deliveries", "SELECT COUNT(*) FROM consign_dead_delivery", traffic.poison),
         ("parked deliveries", "SELECT COUNT(*) FROM consign_parked_delivery", 0),
     ] {
-        assert_eq!(world.number(query).await, i64::try_from(expected).unwrap(), "{what}");
+        assert_eq!(deployment.number(query).await, i64::try_from(expected).unwrap(), "{what}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn randomly_killed_consumers_apply_each_order_once() {
-    let world = World::migrated().await;
-    let config = write(&world, "storm.toml", &config(&world, ""));
+    let deployment = Deployment::migrated().await;
+    let config = deployment.write_file("storm.toml", &config(&deployment, ""));
     set_up(&config);
-    open_accounts(&world).await;
+    open_accounts(&deployment).await;
     let mut traffic = Traffic::new(deliveries());
-    let queue = format!("{}-points", world.name);
-    let post = Post::open(Broker::RabbitMq).await;
+    let queue = format!("{}-points", deployment.name);
+    let rabbitmq = RabbitMqClient::open(Broker::RabbitMq).await;
     let quiet = [("CONSIGN_LOG", "off")];
     let mut consumers: Vec<Child> =
         (0..CONSUMERS).map(|_| Child::start("consume", &config, &quiet)).collect();
 
     let (mut kills, mut sequence) = (0_u32, Random::new(7));
-    let sending = post.send_all(&queue, "OrderPaid", traffic.messages.iter().cloned());
+    let sending = rabbitmq.send_all(&queue, "OrderPaid", traffic.messages.iter().cloned());
     let storm = async {
         let mut seen = 0;
-        world
+        deployment
             .eventually(DEADLINE, "everything is processed in spite of the kills", async || {
-                let markers = world.number("SELECT COUNT(*) FROM consumed_operation").await;
+                let markers = deployment.number("SELECT COUNT(*) FROM consumed_operation").await;
                 // Kill by progress rather than by time, so that the machine's speed does not matter.
                 if markers >= seen + 1000 {
                     seen = markers;
@@ -188,28 +194,28 @@ async fn randomly_killed_consumers_apply_each_order_once() {
                     kills += 1;
                 }
                 markers >= i64::try_from(traffic.orders).unwrap()
-                    && world.number("SELECT COUNT(*) FROM consign_conflict").await
+                    && deployment.number("SELECT COUNT(*) FROM consign_conflict").await
                         >= i64::try_from(traffic.conflicts).unwrap()
-                    && post.ready(&queue).await == 0
+                    && rabbitmq.count_ready(&queue).await == 0
             })
             .await;
     };
     tokio::join!(sending, storm);
     let planned = traffic.orders;
-    end_leases(&world).await;
+    end_leases(&deployment).await;
     // A consumer dead-letters a poison message only after it has applied other messages, so send more orders.
-    while world.number("SELECT COUNT(*) FROM consign_parked_delivery").await > 0 {
+    while deployment.number("SELECT COUNT(*) FROM consign_parked_delivery").await > 0 {
         assert!(traffic.orders < planned + 1000, "the poison messages were never dead-lettered");
         let next = traffic.another();
-        post.send_all(&queue, "OrderPaid", [next]).await;
+        rabbitmq.send_all(&queue, "OrderPaid", [next]).await;
         let orders = i64::try_from(traffic.orders).unwrap();
-        world.until_at_least(DEADLINE, "SELECT COUNT(*) FROM consumed_operation", orders).await;
+        deployment.until_at_least(DEADLINE, "SELECT COUNT(*) FROM consumed_operation", orders).await;
     }
     for consumer in &mut consumers {
         consumer.drain(DEADLINE).await;
     }
 
     assert!(kills >= 3, "only {kills} consumers were killed: send more deliveries");
-    assert_eq!(post.ready(&queue).await, 0, "a delivery was not acknowledged");
-    assert_exact(&world, &traffic).await;
+    assert_eq!(rabbitmq.count_ready(&queue).await, 0, "a delivery was not acknowledged");
+    assert_exact(&deployment, &traffic).await;
 }

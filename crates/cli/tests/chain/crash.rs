@@ -2,39 +2,40 @@
 
 use consign_testkit::random::{Random, random_bytes};
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
-use crate::harness::audit::{by_event, repeats};
-use crate::harness::{Child, Copy, World};
+use crate::harness::audit::{AuditedMessage, count_duplicates, group_by_event};
+use crate::harness::child::{DEBUG_LOG, drain};
+use crate::harness::{Child, Deployment, WAIT_LIMIT};
 use crate::operations::on_both;
-use crate::operations::site::{Site, drain};
 
 on_both! { recovers_from_every_store_failpoint }
 
 const ORDERS: u32 = 30;
 const DEADLINE: Duration = Duration::from_mins(1);
 
-async fn world_with_orders() -> (World, PathBuf) {
-    let (world, config) = World::prepared().await;
-    world.insert_many(ORDERS).await;
-    (world, config)
+async fn deploy_with_orders() -> Deployment {
+    let deployment = Deployment::prepared().await;
+    deployment.insert_paid_events(ORDERS).await;
+    deployment
 }
 
-/// Like [`world_with_orders`], after a relay has aborted at the failpoint `point`.
-async fn crashed_relay(point: &str) -> (World, PathBuf) {
-    let (world, config) = world_with_orders().await;
-    Child::crash("relay", &config, &format!("{point}=abort"), DEADLINE).await;
-    (world, config)
+/// Like [`deploy_with_orders`], after a relay has aborted at the failpoint `point`.
+async fn crashed_relay(point: &str) -> Deployment {
+    let deployment = deploy_with_orders().await;
+    Child::crash("relay", &deployment.config, &format!("{point}=abort"), DEADLINE).await;
+    deployment
 }
 
-/// Expires the leases, runs new processes until the work is done, and returns [`World::assert_whole`].
-async fn recover(world: &World, config: &Path) -> BTreeMap<String, Vec<Copy>> {
-    world.pass_leases().await;
+/// Expires the leases, runs new processes until the work is done, and audits the result. Returns the published
+/// messages by event id.
+async fn recover(deployment: &Deployment, config: &Path) -> BTreeMap<String, Vec<AuditedMessage>> {
+    deployment.expire_leases().await;
     let processes = ["relay", "consume"].map(|command| Child::start(command, config, &[]));
-    world.eventually_finished(DEADLINE, ORDERS).await;
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
     drop(processes);
-    world.assert_whole(ORDERS).await
+    deployment.assert_sent_and_applied_once(ORDERS).await
 }
 
 /// The rows are claimed, but no byte has reached the broker. Each event is published once after its lease
@@ -43,11 +44,11 @@ async fn recover(world: &World, config: &Path) -> BTreeMap<String, Vec<Copy>> {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn relay_crash_before_publishing_causes_no_loss_or_duplicate() {
     let crash_at = async |point| {
-        let (world, config) = crashed_relay(point).await;
+        let deployment = crashed_relay(point).await;
 
-        assert_eq!(world.count("SENDING").await, i64::from(ORDERS), "{point}");
-        assert_eq!(world.audit().await, [], "{point}");
-        assert_eq!(repeats(&recover(&world, &config).await), 0, "{point}");
+        assert_eq!(deployment.count_status("SENDING").await, i64::from(ORDERS), "{point}");
+        assert_eq!(deployment.read_audit_queue().await, [], "{point}");
+        assert_eq!(count_duplicates(&recover(&deployment, &deployment.config).await), 0, "{point}");
     };
     tokio::join!(crash_at("claim.after_commit"), crash_at("publish.before_first_byte"));
 }
@@ -58,12 +59,12 @@ async fn relay_crash_before_publishing_causes_no_loss_or_duplicate() {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn relay_crash_before_settling_republishes_the_same_events() {
     let crash_at = async |point| {
-        let (world, config) = crashed_relay(point).await;
+        let deployment = crashed_relay(point).await;
 
-        assert_eq!(world.count("SENT").await, 0, "{point}");
-        let published = by_event(world.audit().await);
+        assert_eq!(deployment.count_status("SENT").await, 0, "{point}");
+        let published = group_by_event(deployment.read_audit_queue().await);
         assert!(!published.is_empty(), "{point}: a confirmed message is in its queues");
-        let copies = recover(&world, &config).await;
+        let copies = recover(&deployment, &deployment.config).await;
         for id in published.keys() {
             assert!(copies[id].len() > 1, "{point}: {id} was never settled and is sent again");
         }
@@ -75,11 +76,11 @@ async fn relay_crash_before_settling_republishes_the_same_events() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn relay_crash_after_settling_does_not_republish_settled_events() {
-    let (world, config) = crashed_relay("settle.after_commit").await;
+    let deployment = crashed_relay("settle.after_commit").await;
 
-    let settled = world.lines("SELECT event_id FROM outbox_event WHERE status = 'SENT'").await;
+    let settled = deployment.lines("SELECT event_id FROM outbox_event WHERE status = 'SENT'").await;
     assert!(!settled.is_empty(), "the settle committed");
-    let copies = recover(&world, &config).await;
+    let copies = recover(&deployment, &deployment.config).await;
     for id in settled {
         assert_eq!(copies[&id].len(), 1, "{id} was settled");
     }
@@ -89,15 +90,15 @@ async fn relay_crash_after_settling_does_not_republish_settled_events() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn consumer_crash_between_commit_and_ack_applies_each_effect_once() {
-    let (world, config) = world_with_orders().await;
-    let _relay = Child::start("relay", &config, &[]);
+    let deployment = deploy_with_orders().await;
+    let _relay = Child::start("relay", &deployment.config, &[]);
 
-    Child::crash("consume", &config, "consume.after_commit=abort@5", DEADLINE).await;
+    Child::crash("consume", &deployment.config, "consume.after_commit=abort@5", DEADLINE).await;
 
-    let committed = world.number("SELECT COUNT(*) FROM consumed_operation").await;
+    let committed = deployment.number("SELECT COUNT(*) FROM consumed_operation").await;
     assert!(committed >= 5, "five operations committed before the crash, but there are {committed} markers");
-    let mut second = Child::monitored("consume", &config, &[]);
-    world.eventually_finished(DEADLINE, ORDERS).await;
+    let mut second = Child::monitored("consume", &deployment.config, &[]);
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
     // Wait for the metric, because a duplicate changes no table and may arrive after the tables are complete.
     second.until_deliveries_at_least("duplicate", 1).await;
     second.drain(DEADLINE).await;
@@ -106,8 +107,8 @@ async fn consumer_crash_between_commit_and_ack_applies_each_effect_once() {
         "a committed message must be redelivered:\n{}",
         second.log()
     );
-    let copies = world.assert_whole(ORDERS).await;
-    assert_eq!(repeats(&copies), 0);
+    let copies = deployment.assert_sent_and_applied_once(ORDERS).await;
+    assert_eq!(count_duplicates(&copies), 0);
 }
 
 /// Returns the sum of one counter over the consumers' final log lines.
@@ -118,30 +119,30 @@ fn total(log: &str, name: &str) -> u64 {
 }
 
 /// After a crash at any store failpoint, the next process must send every event and apply each one once.
-async fn recovers_from_every_store_failpoint(site: Site) {
+async fn recovers_from_every_store_failpoint(deployment: Deployment) {
     let expire = "UPDATE outbox_event SET locked_until = {long_ago} WHERE status = 'SENDING'";
     let mut orders = 0;
     for point in consign_failpoint::POINTS.iter().filter(|point| !point.starts_with("publish.")) {
         for _ in 0..3 {
             orders += 1;
-            site.pay(&format!("event-{orders}"), orders, 7, 10).await;
+            deployment.insert_payment(&format!("event-{orders}"), orders, 7, 10).await;
         }
         // Simulate the lease of a crashed relay, so that the sweep has a row to recover.
         let had = format!(
             "UPDATE outbox_event SET status = 'SENDING', lease_token = 'gone' WHERE event_id = 'event-{orders}'"
         );
-        site.run(&had).await;
-        site.run(expire).await;
-        Child::crash("run", &site.config, &format!("{point}=abort"), DEADLINE).await;
+        deployment.run(&had).await;
+        deployment.run(expire).await;
+        Child::crash("run", &deployment.config, &format!("{point}=abort"), DEADLINE).await;
     }
-    site.run(expire).await;
+    deployment.run(expire).await;
 
-    let running = site.start();
+    let running = Child::start("run", &deployment.config, DEBUG_LOG);
 
     let orders = i64::from(orders);
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", orders).await;
-    site.until("SELECT COUNT(*) FROM consumed_operation", orders).await;
-    assert_eq!(site.points(7).await, orders * 10);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", orders).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consumed_operation", orders).await;
+    assert_eq!(deployment.points(7).await, orders * 10);
     drain(running).await;
 }
 
@@ -161,30 +162,30 @@ async fn five_hundred_purchases_survive_relays_and_consumers_that_are_killed_at_
     let seed = seed();
     println!("CONSIGN_TEST_SEED={seed}");
     let mut random = Random::new(seed);
-    let (world, config) = World::prepared().await;
+    let deployment = Deployment::prepared().await;
     let commands = ["relay", "relay", "consume", "consume"];
-    let mut children = commands.map(|command| Child::monitored(command, &config, &[]));
+    let mut children = commands.map(|command| Child::monitored(command, &deployment.config, &[]));
     for child in &children {
         child.until_started().await;
     }
 
     let mut kills = 0;
     for order in 1..=PURCHASES {
-        world.purchase(order).await.unwrap();
+        deployment.purchase(order).await.unwrap();
         if random.below(KILL_ONE_IN) == 0 {
             let victim = usize::try_from(random.below(4)).unwrap();
             children[victim].kill();
             if commands[victim] == "relay" {
-                world.pass_leases().await;
+                deployment.expire_leases().await;
             }
-            children[victim] = Child::start(commands[victim], &config, &[]);
+            children[victim] = Child::start(commands[victim], &deployment.config, &[]);
             kills += 1;
         }
     }
 
-    world.eventually_finished(DEADLINE, PURCHASES).await;
-    let copies = world.assert_whole(PURCHASES).await;
-    println!("{kills} kills, {} duplicates", repeats(&copies));
+    deployment.until_sent_and_consumed(DEADLINE, PURCHASES).await;
+    let copies = deployment.assert_sent_and_applied_once(PURCHASES).await;
+    println!("{kills} kills, {} duplicates", count_duplicates(&copies));
     assert!(kills > 0, "seed {seed} killed no process");
-    assert_eq!(world.number("SELECT COUNT(*) FROM purchase_order").await, i64::from(PURCHASES));
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM purchase_order").await, i64::from(PURCHASES));
 }

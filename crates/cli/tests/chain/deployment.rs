@@ -2,31 +2,33 @@
 
 use std::collections::BTreeMap;
 
-use crate::harness::{Broker, Child, World, url};
-use crate::operations::site::drain;
-use crate::post::{SOON, catch_all, run, set_up, write};
+use crate::harness::child::drain;
+use crate::harness::command::{run_command, set_up};
+use crate::harness::config::catch_all_config;
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
 
 const EVENTS: usize = 300;
 
 /// The old relay starts first, so it holds the partitions or is the leader. It also polls more often.
 async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec<(i64, i64)> {
-    let world = World::unmigrated().await;
-    let new = catch_all(&world, &url(Broker::RabbitMq), "");
+    let deployment = Deployment::unmigrated().await;
+    let new = catch_all_config(&deployment, &Broker::RabbitMq.url(), "");
     let new = new.replace("[relay]\n", &format!("[relay]\nmode = \"{mode}\"\n"));
     let old = new.replace("event_type = \"*\"", "event_type = \"OrderCreated\"");
     assert_ne!(old, new);
-    let (old, new) = (write(&world, "old.toml", &old), write(&world, "new.toml", &new));
+    let old = deployment.write_file("old.toml", &old);
+    let new = deployment.write_file("new.toml", &new);
     set_up(&new);
     let old_relay = Child::monitored("relay", &old, &[]);
-    world.insert("created", "OrderCreated", "{}").await;
-    world.until_sent(SOON, 1).await;
+    deployment.insert_event("created", "OrderCreated", "{}").await;
+    deployment.until_sent(WAIT_LIMIT, 1).await;
 
     for step in 0..EVENTS / 30 {
         let row =
             |order| format!("('e-{order}-{step}', {order}, 'OrderPaid', '{{}}', 'NEW', NOW(6), NOW(6))");
         let rows: Vec<String> = (0..30).map(row).collect();
         let columns = "event_id, aggregate_id, event_type, payload, status, available_at, created_at";
-        world.run(&format!("INSERT INTO outbox_event ({columns}) VALUES {}", rows.join(", "))).await;
+        deployment.run(&format!("INSERT INTO outbox_event ({columns}) VALUES {}", rows.join(", "))).await;
     }
 
     old_relay.until_event_released().await;
@@ -34,18 +36,19 @@ async fn the_old_relay_leaves_a_new_event_type_to_the_new_one(mode: &str) -> Vec
         .map(|key| (key, "700"));
     let new_relay = Child::start("relay", &new, &seldom);
 
-    let handed_over = async || old_relay.log().contains("standing by") && world.count("SENT").await == 301;
-    world.eventually(2 * SOON, "the new relay has sent all events", handed_over).await;
-    let status = run(&["status", "--json"], &new);
+    let handed_over =
+        async || old_relay.log().contains("standing by") && deployment.count_status("SENT").await == 301;
+    deployment.eventually(2 * WAIT_LIMIT, "the new relay has sent all events", handed_over).await;
+    let status = run_command(&["status", "--json"], &new);
     assert!(status.code == 0 && !status.stdout.contains("wanted"), "{}{}", status.stdout, status.stderr);
 
     // Roll back the deployment, which leaves only the old relay.
     drain(new_relay).await;
-    world.insert("created-later", "OrderCreated", "{}").await;
-    world.until_sent(SOON, 302).await;
+    deployment.insert_event("created-later", "OrderCreated", "{}").await;
+    deployment.until_sent(WAIT_LIMIT, 302).await;
     drain(old_relay).await;
 
-    let copies = world.audit().await;
+    let copies = deployment.read_audit_queue().await;
     let paid = copies.iter().filter_map(|copy| copy.event_id.strip_prefix("e-")?.split_once('-'));
     let paid: Vec<_> = paid.map(|(order, step)| (order.parse().unwrap(), step.parse().unwrap())).collect();
     assert_eq!(paid.len(), EVENTS);

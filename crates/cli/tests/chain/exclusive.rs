@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::harness::{Child, World};
-use crate::operations::site::drain;
-use crate::post::{SOON, run, write};
+use crate::harness::child::drain;
+use crate::harness::command::run_command;
+use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 const HELD_ROWS: usize = 40;
 
@@ -20,10 +20,10 @@ fn exclusive() -> Vec<(&'static str, &'static str)> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_rolling_change_to_exclusive_mode_and_back_causes_no_duplicates() {
-    let world = World::migrated().await;
+    let deployment = Deployment::migrated().await;
     // Allow a long drain, because a drain that times out causes duplicates.
-    let config = world.prepare(world.config().set("relay.drain_seconds", "30"));
-    let warns = || run(&["doctor", "--json"], &config).stdout.contains("mode-differs");
+    let config = deployment.prepare(deployment.config_builder().set("relay.drain_seconds", "30"));
+    let warns = || run_command(&["doctor", "--json"], &config).stdout.contains("mode-differs");
     let mut relays =
         [Child::monitored("relay", &config, &exclusive()), Child::monitored("relay", &config, &exclusive())];
     let competing = Child::monitored("relay", &config, &[]);
@@ -31,48 +31,58 @@ async fn a_rolling_change_to_exclusive_mode_and_back_causes_no_duplicates() {
         relay.until_started().await;
     }
     competing.until_started().await;
-    world
-        .eventually(SOON, "a relay is the leader", async || {
-            run(&["status"], &config).stdout.contains("is the leader;")
+    deployment
+        .eventually(WAIT_LIMIT, "a relay is the leader", async || {
+            run_command(&["status"], &config).stdout.contains("is the leader;")
         })
         .await;
     assert!(warns());
     relays.sort_by_key(|relay| !relay.log().contains("is now the leader"));
 
-    world.insert_many(2000).await;
+    deployment.insert_paid_events(2000).await;
     for (relay, sent) in relays.into_iter().zip([200, 800]) {
-        world.eventually(SOON, "some events are SENT", async || world.count("SENT").await >= sent).await;
+        deployment
+            .eventually(WAIT_LIMIT, "some events are SENT", async || {
+                deployment.count_status("SENT").await >= sent
+            })
+            .await;
         drain(relay).await;
     }
 
-    world.until_sent(2 * SOON, 2000).await;
+    deployment.until_sent(2 * WAIT_LIMIT, 2000).await;
     drain(competing).await;
-    assert_eq!(world.audit().await.len(), 2000);
+    assert_eq!(deployment.read_audit_queue().await.len(), 2000);
     assert!(!warns());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn events_of_a_killed_leader_are_republished_as_duplicates() {
-    let (world, config) = World::prepared().await;
-    world.insert_many(300).await;
+    let deployment = Deployment::prepared().await;
+    deployment.insert_paid_events(300).await;
     let dying =
         [exclusive(), vec![("CONSIGN_FAILPOINTS", "settle.after_update_before_commit=abort@3")]].concat();
-    assert!(!Child::start("relay", &config, &dying).wait(SOON).await.success());
-    assert_eq!(world.count("SENDING").await, 0);
-    world.insert("e-late", "OrderPaid", "{}").await;
-    let text =
-        std::fs::read_to_string(&config).unwrap().replacen("[relay]\n", "[relay]\nmode = 'exclusive'\n", 1);
-    let owning = write(&world, "owning.toml", &text);
-    assert!(run(&["trace", "e-late"], &owning).stdout.contains("whether the event is being published"));
-    world.run("DELETE FROM outbox_event WHERE event_id = 'e-late'").await;
+    assert!(!Child::start("relay", &deployment.config, &dying).wait(WAIT_LIMIT).await.success());
+    assert_eq!(deployment.count_status("SENDING").await, 0);
+    deployment.insert_event("e-late", "OrderPaid", "{}").await;
+    let text = std::fs::read_to_string(&deployment.config).unwrap().replacen(
+        "[relay]\n",
+        "[relay]\nmode = 'exclusive'\n",
+        1,
+    );
+    let owning = deployment.write_file("owning.toml", &text);
+    assert!(
+        run_command(&["trace", "e-late"], &owning).stdout.contains("whether the event is being published")
+    );
+    deployment.run("DELETE FROM outbox_event WHERE event_id = 'e-late'").await;
 
-    let next = Child::start("relay", &config, &exclusive());
-    world.run("UPDATE consign_partition SET lease_until = NOW(6)").await;
+    let next = Child::start("relay", &deployment.config, &exclusive());
+    deployment.run("UPDATE consign_partition SET lease_until = NOW(6)").await;
 
-    world.until_sent(SOON, 300).await;
+    deployment.until_sent(WAIT_LIMIT, 300).await;
     drain(next).await;
-    let (copies, mut seen) = (world.audit().await, BTreeSet::new());
+    let copies = deployment.read_audit_queue().await;
+    let mut seen = BTreeSet::new();
     assert!(copies.iter().all(|copy| seen.insert(&copy.event_id) || copy.is_marked_as_repeat()));
     assert_eq!(seen.len(), 300);
     assert!((301..=300 + HELD_ROWS).contains(&copies.len()), "{}", copies.len());

@@ -8,13 +8,15 @@ use consign_testkit::postgres;
 use consign_testkit::servers::closed_port;
 use consign_testkit::sql::Sql;
 
-use crate::harness::{Broker, Child, World, assert_contains, url};
-use crate::post::{Post, SOON, document, set_up};
+use crate::harness::command::{run_json, set_up};
+use crate::harness::rabbitmq::RabbitMqClient;
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains};
 
 /// Runs a shell script in `folder`. Returns its exit code, and its output followed by the config.
 fn shell(script: &str, folder: &Path, database: &str) -> (i64, String) {
     let script = format!("exec 2>&1; consign() {{ '{}' \"$@\"; }}; {script}", env!("CARGO_BIN_EXE_consign"));
-    let (broker, closed) = (url(Broker::RabbitMq), closed_port().to_string());
+    let broker = Broker::RabbitMq.url();
+    let closed = closed_port().to_string();
     let variables = [("DATABASE", database), ("BROKER", &broker), ("CLOSED", &closed)];
     let mut command = Command::new("sh");
     command.args(["-c", &script]).env_clear().envs(variables).current_dir(folder).stdin(Stdio::null());
@@ -26,7 +28,7 @@ fn shell(script: &str, folder: &Path, database: &str) -> (i64, String) {
 /// Returns the codes of `doctor`'s errors and warnings after the setup, except those about the test servers.
 fn complaints(config: &Path) -> Vec<String> {
     set_up(config);
-    let findings = document(&["doctor"], config, 0)["findings"].as_array().unwrap().clone();
+    let findings = run_json(&["doctor"], config, 0)["findings"].as_array().unwrap().clone();
     let loud = findings.iter().filter(|it| it["severity"] != "fine").map(|it| it["code"].as_str().unwrap());
     loud.filter(|code| !["account-rights", "server-durability"].contains(code)).map(str::to_owned).collect()
 }
@@ -79,21 +81,22 @@ async fn each_case_gets_a_working_config_or_an_error_that_says_what_to_do() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn the_first_event_of_a_new_outbox_reaches_a_queue_and_doctor_has_no_warning() {
-    let world = World::unmigrated().await.on(Broker::RabbitMq4);
-    world.run("DROP TABLE outbox_event").await;
-    let (folder, name) = (world.folder.path(), &world.name);
+    let deployment = Deployment::unmigrated().await.with_broker(Broker::RabbitMq4);
+    deployment.run("DROP TABLE outbox_event").await;
+    let folder = deployment.folder.path();
+    let name = &deployment.name;
     let script =
-        format!("consign init --database $DATABASE --broker {} --name {name} --yes", url(world.broker));
+        format!("consign init --database $DATABASE --broker {} --name {name} --yes", deployment.broker.url());
 
-    let (code, output) = shell(&script, folder, &world.store_url());
+    let (code, output) = shell(&script, folder, &deployment.store_url());
 
     assert!(code == 0 && !output.contains("guest"), "{output}");
     assert_eq!(complaints(&folder.join("consign.toml")), [""; 0]);
-    world.insert("first", "OrderPaid", r#"{"z":1,"a":2}"#).await;
+    deployment.insert_event("first", "OrderPaid", r#"{"z":1,"a":2}"#).await;
     let _relay = Child::start("relay", &folder.join("consign.toml"), &[]);
-    world.until_sent(SOON, 1).await;
-    let post = Post::open(world.broker).await;
-    let taken = post.take(name).await;
-    post.delete(std::slice::from_ref(name), &[]).await;
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+    let rabbitmq = RabbitMqClient::open(deployment.broker).await;
+    let taken = rabbitmq.take(name).await;
+    rabbitmq.delete(std::slice::from_ref(name), &[]).await;
     assert_eq!(taken.unwrap().body, br#"{"z":1,"a":2}"#);
 }

@@ -7,13 +7,13 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::harness::{Broker, environment, url};
+use crate::harness::{Broker, environment};
 
 fn lab(flag: &str, variable: &str, only: &[&str]) -> (Vec<Value>, bool) {
     let output = Command::new(env!("CARGO_BIN_EXE_consign"))
         .args(["lab", "--json", "--only", "rabbitmq"])
         .args(only.iter().flat_map(|only| ["--only", only]))
-        .args([flag, &environment(variable), "--rabbitmq", &url(Broker::RabbitMq4)])
+        .args([flag, &environment(variable), "--rabbitmq", &Broker::RabbitMq4.url()])
         .args(["--redis", &environment("CONSIGN_TEST_REDIS_URL")])
         .output()
         .expect("consign starts");

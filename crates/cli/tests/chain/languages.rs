@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 use consign::once::{Answer, Begun, Call, Fingerprint, Once, OnceSettings};
 use consign_config::ConnectionUrl;
 
-use crate::harness::World;
-use crate::post::{must, run};
+use crate::harness::Deployment;
+use crate::harness::command::run_command;
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/idempotency");
 const VECTORS: &str = include_str!("../../../../examples/idempotency/vectors.tsv");
@@ -75,15 +75,16 @@ fn ask(toolchain: &str, url: &str, requests: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn each_language_runs_a_request_once_and_replays_what_the_others_answered() {
-    let world = World::unmigrated().await;
-    let (config, url) = (world.folder.path().join("api.toml"), world.store_url());
+    let deployment = Deployment::unmigrated().await;
+    let config = deployment.folder.path().join("api.toml");
+    let url = deployment.store_url();
     std::fs::write(&config, format!("[store]\nurl = \"{url}\"\n[api]\n")).unwrap();
-    let is_missed = || run(&["doctor", "--json"], &config).stdout.contains("effect-table-missing");
+    let is_missed = || run_command(&["doctor", "--json"], &config).stdout.contains("effect-table-missing");
     assert!(is_missed());
-    must(&["migrate"], &config);
+    run_command(&["migrate"], &config).assert_success();
     assert!(!is_missed());
-    world.run("CREATE TABLE api_order (id SERIAL, caller TEXT)").await;
-    let once = Once::new(consign::mysql::Database::beside(&world.pool), OnceSettings::default());
+    deployment.run("CREATE TABLE api_order (id SERIAL, caller TEXT)").await;
+    let once = Once::new(consign::mysql::Database::beside(deployment.mysql_pool()), OnceSettings::default());
     let first = vectors().next().unwrap();
     let request = |key: &str, vector: &[&str]| format!("ada\t{key}\t{}\n", vector[..4].join("\t"));
     let mut known = Vec::new();
@@ -112,11 +113,17 @@ async fn each_language_runs_a_request_once_and_replays_what_the_others_answered(
         run.finish(Answer { status: 200, headers: Vec::new(), body: "k".into() }).await.unwrap();
         known.push((request("k", &first).replacen("ada", &caller, 1), "200 k replayed\n".into()));
     }
-    world
+    deployment
         .run("UPDATE consign_idempotency SET created_at = created_at - INTERVAL 2 DAY WHERE token = 'old'")
         .await;
-    assert_eq!(run(&["purge", "--answers"], &config).stdout, "--yes would purge 1 answer and 0 markers\n");
-    assert_eq!(run(&["purge", "--answers", "--yes"], &config).stdout, "purged 1 answer and 0 markers\n");
+    assert_eq!(
+        run_command(&["purge", "--answers"], &config).stdout,
+        "--yes would purge 1 answer and 0 markers\n"
+    );
+    assert_eq!(
+        run_command(&["purge", "--answers", "--yes"], &config).stdout,
+        "purged 1 answer and 0 markers\n"
+    );
 
     let toolchains = std::env::var("CONSIGN_TEST_LANGUAGES").unwrap_or_else(|_| "php java go python3".into());
     for (order, toolchain) in (1..).zip(toolchains.split_whitespace()) {
@@ -126,7 +133,7 @@ async fn each_language_runs_a_request_once_and_replays_what_the_others_answered(
 
         assert_eq!(ask(toolchain, &url, &(own + &requests)), format!("201 {body}\n{answers}"), "{toolchain}");
 
-        assert_eq!(world.number("SELECT COUNT(*) FROM api_order").await, order);
+        assert_eq!(deployment.number("SELECT COUNT(*) FROM api_order").await, order);
         let again = once.begin(Call::new("ada", toolchain, fingerprint(&first)).unwrap()).await;
         assert!(matches!(again, Ok(Begun::Replayed(answer)) if answer.body == body), "{toolchain}");
     }

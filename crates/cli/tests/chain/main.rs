@@ -11,7 +11,7 @@
 //! - PostgreSQL: `postgres` (poolers, TLS and notifications)
 //! - Brokers: `brokers` (the fixes of topology findings), `kafka`, `rocketmq`
 //! - Documentation: `manual` (the README and the tutorial)
-//! - Fixtures: `harness`, `post` (queue access and configs), `web` (an HTTP client)
+//! - Support: `harness` (the fixture `Deployment`), `web` (an HTTP client)
 
 mod append_only;
 mod brokers;
@@ -40,7 +40,6 @@ mod metrics;
 mod migrate;
 mod operations;
 mod ordered;
-mod post;
 mod postgres;
 mod recovery;
 mod reloading;

@@ -6,8 +6,7 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-use crate::harness::{Broker, Child, World, url};
-use crate::post::SOON;
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
 
 const README: &str = include_str!("../../../../README.md");
 const TUTORIAL: &str = include_str!("../../../../docs/tutorial.md");
@@ -27,9 +26,9 @@ fn shows(output: &str, expected: &str) -> bool {
     rest.is_some()
 }
 
-/// Follows a page in the world's folder, and returns the number of outputs that it checked.
-async fn follow(page: &str, world: &World, environment: &[(&str, &str)]) -> usize {
-    let folder = world.folder.path();
+/// Follows a page in the deployment's folder, and returns the number of outputs that it checked.
+async fn follow(page: &str, deployment: &Deployment, environment: &[(&str, &str)]) -> usize {
+    let folder = deployment.folder.path();
     let programs = Path::new(env!("CARGO_BIN_EXE_consign")).parent().unwrap();
     let path = format!("{}:{}", programs.display(), std::env::var("PATH").unwrap());
     let shell = |script: &str| -> Output {
@@ -41,7 +40,7 @@ async fn follow(page: &str, world: &World, environment: &[(&str, &str)]) -> usiz
     for (language, code) in blocks(page) {
         match language {
             "toml" => std::fs::write(folder.join("consign.toml"), code).unwrap(),
-            "sql" => world.run(code).await,
+            "sql" => deployment.run(code).await,
             "sh" => {
                 let before_run = code.strip_suffix("consign run\n");
                 let output = shell(before_run.unwrap_or(code));
@@ -56,7 +55,9 @@ async fn follow(page: &str, world: &World, environment: &[(&str, &str)]) -> usiz
                 for session in format!("\n{code}").split("\n$ ").skip(1) {
                     let (command, expected) = session.split_once('\n').unwrap();
                     let prints = async || shows(&String::from_utf8_lossy(&shell(command).stdout), expected);
-                    world.eventually(SOON, &format!("`{command}` prints\n{expected}"), prints).await;
+                    deployment
+                        .eventually(WAIT_LIMIT, &format!("`{command}` prints\n{expected}"), prints)
+                        .await;
                     checked += 1;
                 }
             }
@@ -70,9 +71,9 @@ async fn follow(page: &str, world: &World, environment: &[(&str, &str)]) -> usiz
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn the_tutorial_prints_what_it_shows() {
-    let world = World::unmigrated().await;
+    let deployment = Deployment::unmigrated().await;
 
-    let checked = follow(TUTORIAL, &world, &[("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0")]).await;
+    let checked = follow(TUTORIAL, &deployment, &[("CONSIGN__DASHBOARD__LISTEN", "127.0.0.1:0")]).await;
 
     assert_eq!(checked, TUTORIAL.matches("\n$ ").count());
 }
@@ -80,16 +81,18 @@ async fn the_tutorial_prints_what_it_shows() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn the_readme_publishes_an_event_from_an_empty_database() {
-    let world = World::unmigrated().await;
-    world.run("DROP TABLE outbox_event").await;
+    let deployment = Deployment::unmigrated().await;
+    deployment.run("DROP TABLE outbox_event").await;
     // Tests share the broker, so the exchange and the queue need names of their own.
-    let page =
-        README.replace("shop-events", &world.name).replace("shop-billing", &format!("{}-points", world.name));
-    let (database, broker) = (world.store_url(), url(Broker::RabbitMq));
+    let page = README
+        .replace("shop-events", &deployment.name)
+        .replace("shop-billing", &format!("{}-points", deployment.name));
+    let database = deployment.store_url();
+    let broker = Broker::RabbitMq.url();
 
-    follow(&page, &world, &[("DATABASE_URL", &database), ("AMQP_URL", &broker)]).await;
+    follow(&page, &deployment, &[("DATABASE_URL", &database), ("AMQP_URL", &broker)]).await;
 
-    assert_eq!(world.count("SENT").await, 1);
+    assert_eq!(deployment.count_status("SENT").await, 1);
 }
 
 #[test]

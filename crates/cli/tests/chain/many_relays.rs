@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use consign_conformance::proxy::{Cut, Direction, Flow};
 
-use crate::harness::audit::{by_event, repeats};
-use crate::harness::{Child, World};
-use crate::post::document;
+use crate::harness::audit::{count_duplicates, group_by_event};
+use crate::harness::command::run_json;
+use crate::harness::{Child, Deployment};
 
 const DEADLINE: Duration = Duration::from_mins(1);
 
@@ -16,21 +16,24 @@ const DEADLINE: Duration = Duration::from_mins(1);
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn three_relays_send_twenty_thousand_rows_once_each() {
     const ROWS: u32 = 20_000;
-    let world = World::migrated().await;
-    let config = world.prepare(world.config().without_consumer_queues());
-    world.insert_many(ROWS).await;
+    let deployment = Deployment::migrated().await;
+    let config = deployment.prepare(deployment.config_builder().without_consumer_queues());
+    deployment.insert_paid_events(ROWS).await;
 
     let relays = [(); 3].map(|()| Child::start("relay", &config, &[]));
 
-    world.until_sent(2 * DEADLINE, ROWS).await;
-    assert_eq!(world.number("SELECT COUNT(*) FROM outbox_event WHERE attempts = 1").await, i64::from(ROWS));
-    let copies = world.assert_sent(ROWS).await;
-    assert_eq!(repeats(&copies), 0);
+    deployment.until_sent(2 * DEADLINE, ROWS).await;
+    assert_eq!(
+        deployment.number("SELECT COUNT(*) FROM outbox_event WHERE attempts = 1").await,
+        i64::from(ROWS)
+    );
+    let copies = deployment.assert_sent(ROWS).await;
+    assert_eq!(count_duplicates(&copies), 0);
     drop(relays);
 }
 
 fn fenced(config: &Path) -> i64 {
-    document(&["status"], config, 0)["outbox"][0]["fenced"].as_i64().unwrap()
+    run_json(&["status"], config, 0)["outbox"][0]["fenced"].as_i64().unwrap()
 }
 
 /// xavierjohn/Trellis#644, aasmanj/altarwed#615. A relay is frozen with an unconfirmed publish until its
@@ -40,83 +43,87 @@ fn fenced(config: &Path) -> i64 {
 async fn relay_that_was_frozen_past_its_lease_is_fenced() {
     /// More bytes than a minute of heartbeats, and fewer than one message.
     const SOME_BYTES: u64 = 150;
-    let world = World::migrated().await;
-    let (proxy, through) = world.proxy().await;
-    let direct = world.prepare(world.config());
-    let proxied = world.config().lease(8, 6).broker(through).write("proxied.toml");
+    let deployment = Deployment::migrated().await;
+    let (proxy, through) = deployment.start_broker_proxy().await;
+    let direct = deployment.prepare(deployment.config_builder());
+    let proxied = deployment.config_builder().lease(8, 6).broker(through).write("proxied.toml");
     let mut first = Child::monitored("relay", &proxied, &[]);
     first.until_destination_available().await;
 
     proxy.set(Direction::ToClient, Flow::Swallow);
     let before = proxy.bytes(Direction::ToServer);
-    world.insert_many(1).await;
+    deployment.insert_paid_events(1).await;
     // The relay must be frozen before its publish deadline, so avoid slow server queries until then.
     let written = async || proxy.bytes(Direction::ToServer) > before + SOME_BYTES;
-    world.eventually(DEADLINE, "the relay has written the message", written).await;
-    first.stop();
-    let published = async || world.audit().await.len() == 1;
-    world.eventually(DEADLINE, "the broker has the message", published).await;
-    assert_eq!(world.count("SENDING").await, 1, "the confirm is withheld");
+    deployment.eventually(DEADLINE, "the relay has written the message", written).await;
+    first.freeze();
+    let published = async || deployment.read_audit_queue().await.len() == 1;
+    deployment.eventually(DEADLINE, "the broker has the message", published).await;
+    assert_eq!(deployment.count_status("SENDING").await, 1, "the confirm is withheld");
     let _second = Child::start("relay", &direct, &[]);
-    world.until_sent(DEADLINE, 1).await;
+    deployment.until_sent(DEADLINE, 1).await;
     let row = "SELECT CONCAT(status, attempts, available_at, sent_at) FROM outbox_event";
-    let left: String = sqlx::query_scalar(row).fetch_one(&world.pool).await.unwrap();
+    let left: String = sqlx::query_scalar(row).fetch_one(deployment.mysql_pool()).await.unwrap();
     proxy.heal();
-    first.go_on();
+    first.resume();
 
     let fenced = async || fenced(&direct) == 1;
-    world.eventually(DEADLINE, "the status counts the fenced settle", fenced).await;
+    deployment.eventually(DEADLINE, "the status counts the fenced settle", fenced).await;
     first.drain(DEADLINE).await;
-    let found: String = sqlx::query_scalar(row).fetch_one(&world.pool).await.unwrap();
+    let found: String = sqlx::query_scalar(row).fetch_one(deployment.mysql_pool()).await.unwrap();
     assert_eq!(found, left, "the row stays as the second relay left it");
-    let copies = world.assert_sent(1).await;
-    assert_eq!(repeats(&copies), 1, "expected one publish by each relay, and none after the freeze");
+    let copies = deployment.assert_sent(1).await;
+    assert_eq!(count_duplicates(&copies), 1, "expected one publish by each relay, and none after the freeze");
 }
 
 /// The second relay still awaits its confirm, so the row is SENDING again with another lease token.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
-    let world = World::migrated().await;
-    let (first_proxy, first_url) = world.proxy().await;
-    let (second_proxy, second_url) = world.proxy().await;
-    let direct = world.prepare(world.config());
+    let deployment = Deployment::migrated().await;
+    let (first_proxy, first_url) = deployment.start_broker_proxy().await;
+    let (second_proxy, second_url) = deployment.start_broker_proxy().await;
+    let direct = deployment.prepare(deployment.config_builder());
     // The proxy also drops heartbeats, so a long interval keeps the connection open.
     let [first_url, second_url] = [first_url, second_url].map(|url| format!("{url}?heartbeat=60"));
-    let first_config = world.config().lease(60, 40).broker(first_url).write("first.toml");
-    let second_config = world.config().lease(120, 100).broker(second_url).write("second.toml");
+    let first_config = deployment.config_builder().lease(60, 40).broker(first_url).write("first.toml");
+    let second_config = deployment.config_builder().lease(120, 100).broker(second_url).write("second.toml");
     let first = Child::monitored("relay", &first_config, &[]);
     let mut second = Child::monitored("relay", &second_config, &[]);
     first.until_destination_available().await;
     second.until_destination_available().await;
-    second.stop();
+    second.freeze();
     first_proxy.set(Direction::ToClient, Flow::Swallow);
     second_proxy.set(Direction::ToClient, Flow::Swallow);
 
-    world.insert_many(1).await;
-    let copies = async |wanted| world.audit().await.len() == wanted;
-    world.eventually(DEADLINE, "the broker has the first relay's message", async || copies(1).await).await;
-    first.stop();
-    world.pass_leases().await;
-    second.go_on();
-    world.eventually(DEADLINE, "the broker has the second relay's message", async || copies(2).await).await;
+    deployment.insert_paid_events(1).await;
+    let copies = async |wanted| deployment.read_audit_queue().await.len() == wanted;
+    deployment
+        .eventually(DEADLINE, "the broker has the first relay's message", async || copies(1).await)
+        .await;
+    first.freeze();
+    deployment.expire_leases().await;
+    second.resume();
+    deployment
+        .eventually(DEADLINE, "the broker has the second relay's message", async || copies(2).await)
+        .await;
     let lease = "SELECT CONCAT_WS(' ', status, attempts, lease_token, locked_until) FROM outbox_event";
-    let held: String = sqlx::query_scalar(lease).fetch_one(&world.pool).await.unwrap();
+    let held: String = sqlx::query_scalar(lease).fetch_one(deployment.mysql_pool()).await.unwrap();
     assert!(held.starts_with("SENDING 2 "), "the second relay holds the row: {held}");
     // The frozen relay's publish ends with an unknown outcome, which that relay then tries to record.
     first_proxy.cut(Cut::Reset);
-    first.go_on();
+    first.resume();
 
     let fenced = async || fenced(&direct) == 1;
-    world.eventually(DEADLINE, "the status counts the fenced settle", fenced).await;
-    let found: String = sqlx::query_scalar(lease).fetch_one(&world.pool).await.unwrap();
+    deployment.eventually(DEADLINE, "the status counts the fenced settle", fenced).await;
+    let found: String = sqlx::query_scalar(lease).fetch_one(deployment.mysql_pool()).await.unwrap();
     assert_eq!(found, held, "the second relay must keep its lease");
     drop(first);
     second_proxy.heal();
     second_proxy.cut(Cut::Reset);
-    world.until_sent(DEADLINE, 1).await;
+    deployment.until_sent(DEADLINE, 1).await;
     second.drain(DEADLINE).await;
-    world.assert_sent(1).await;
+    deployment.assert_sent(1).await;
 }
 
 /// On SIGTERM, the relay settles its in-flight publishes and releases its other rows.
@@ -124,22 +131,24 @@ async fn frozen_relay_does_not_change_the_lease_of_its_successor() {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn drained_relay_releases_its_rows_and_causes_no_duplicates() {
     const ROWS: u32 = 5_000;
-    let world = World::migrated().await;
-    let config = world.prepare(world.config().without_consumer_queues().set("relay.drain_seconds", "50"));
-    world.insert_many(ROWS).await;
+    let deployment = Deployment::migrated().await;
+    let config = deployment
+        .prepare(deployment.config_builder().without_consumer_queues().set("relay.drain_seconds", "50"));
+    deployment.insert_paid_events(ROWS).await;
     let mut relay = Child::start("relay", &config, &[]);
-    world.until_sent_beyond(DEADLINE, 300).await;
+    deployment.until_sent_beyond(DEADLINE, 300).await;
 
     relay.drain(DEADLINE).await;
-    let (sent, left) = (world.count("SENT").await, world.count("NEW").await);
+    let sent = deployment.count_status("SENT").await;
+    let left = deployment.count_status("NEW").await;
     assert!(left > 0, "the relay was stopped in the middle of its work");
     assert_eq!(sent + left, i64::from(ROWS), "every row is SENT or NEW");
-    let published = by_event(world.audit().await).len();
+    let published = group_by_event(deployment.read_audit_queue().await).len();
     assert_eq!(i64::try_from(published).unwrap(), sent, "what was published was settled");
     let _next = Child::start("relay", &config, &[]);
-    world.until_sent(DEADLINE, ROWS).await;
-    let copies = world.assert_sent(ROWS).await;
-    assert_eq!(repeats(&copies), 0);
+    deployment.until_sent(DEADLINE, ROWS).await;
+    let copies = deployment.assert_sent(ROWS).await;
+    assert_eq!(count_duplicates(&copies), 0);
 }
 
 /// The relay exits without draining. Its rows are recovered when their leases expire.
@@ -148,32 +157,33 @@ async fn drained_relay_releases_its_rows_and_causes_no_duplicates() {
 async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
     const ROWS: u32 = 50;
     const AT_ONCE: Duration = Duration::from_secs(3);
-    let world = World::migrated().await;
-    let (proxy, through) = world.proxy().await;
-    let direct = world.prepare(world.config());
+    let deployment = Deployment::migrated().await;
+    let (proxy, through) = deployment.start_broker_proxy().await;
+    let direct = deployment.prepare(deployment.config_builder());
     // The proxy also drops heartbeats, so a long interval keeps the connection open.
     let through = format!("{through}?heartbeat=60");
-    let proxied = world.config().set("relay.drain_seconds", "50").broker(through).write("proxied.toml");
+    let proxied =
+        deployment.config_builder().set("relay.drain_seconds", "50").broker(through).write("proxied.toml");
     let mut relay = Child::monitored("relay", &proxied, &[("CONSIGN_LOG", "info,consign::signals=debug")]);
     relay.until_destination_available().await;
     proxy.set(Direction::ToClient, Flow::Swallow);
-    world.insert_many(ROWS).await;
-    let published = async || !world.audit().await.is_empty();
-    world.eventually(DEADLINE, "the broker has a message", published).await;
+    deployment.insert_paid_events(ROWS).await;
+    let published = async || !deployment.read_audit_queue().await.is_empty();
+    deployment.eventually(DEADLINE, "the broker has a message", published).await;
 
     relay.terminate();
     // Two signals within 100 ms count as one, so wait before sending the second.
     let draining = async || ["draining", "force an exit"].iter().all(|words| relay.log().contains(words));
-    world.eventually(DEADLINE, "the relay drains", draining).await;
+    deployment.eventually(DEADLINE, "the relay drains", draining).await;
     relay.terminate();
 
     let status = relay.wait(AT_ONCE).await;
     assert_eq!(status.code(), Some(1), "{}", relay.log());
-    assert!(world.count("SENDING").await > 0, "the relay did not wait for its confirms");
-    world.pass_leases().await;
+    assert!(deployment.count_status("SENDING").await > 0, "the relay did not wait for its confirms");
+    deployment.expire_leases().await;
     let _next = Child::start("run", &direct, &[]);
-    world.eventually_finished(DEADLINE, ROWS).await;
-    world.assert_whole(ROWS).await;
+    deployment.until_sent_and_consumed(DEADLINE, ROWS).await;
+    deployment.assert_sent_and_applied_once(ROWS).await;
 }
 
 /// The payloads of the backlog exceed the memory limit, so the relay must not load them all.
@@ -189,9 +199,9 @@ async fn a_large_backlog_needs_less_than_18_mebibytes_of_heap() {
         u64::from(ROWS * PAYLOAD_BYTES) > LIMIT_KIB * 1024,
         "the backlog must be larger than the memory limit"
     );
-    let world = World::migrated().await;
-    let config = world.prepare(world.config().without_consumer_queues());
-    world
+    let deployment = Deployment::migrated().await;
+    let config = deployment.prepare(deployment.config_builder().without_consumer_queues());
+    deployment
         .run(&format!(
             "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
              WITH RECURSIVE ten (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM ten WHERE n < 9)
@@ -204,11 +214,12 @@ async fn a_large_backlog_needs_less_than_18_mebibytes_of_heap() {
     let mut relay = Child::start("relay", &config, &[]);
 
     let sent = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
-    let peak = relay.peak_heap_kib(world.until_at_least(2 * DEADLINE, sent, SENT)).await;
+    let peak = relay.peak_heap_kib(deployment.until_at_least(2 * DEADLINE, sent, SENT)).await;
 
-    println!("{} of {ROWS} rows sent, {peak} KiB at most", world.number(sent).await);
+    println!("{} of {ROWS} rows sent, {peak} KiB at most", deployment.number(sent).await);
     assert!(peak < LIMIT_KIB, "the relay used {peak} KiB");
     relay.drain(DEADLINE).await;
-    let (sent, left) = (world.count("SENT").await, world.count("NEW").await);
+    let sent = deployment.count_status("SENT").await;
+    let left = deployment.count_status("NEW").await;
     assert_eq!(sent + left, i64::from(ROWS), "every row is SENT or NEW");
 }

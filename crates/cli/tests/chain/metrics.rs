@@ -3,8 +3,8 @@
 use consign_conformance::proxy::{Cut, Direction, Flow};
 use tokio::net::UnixDatagram;
 
-use crate::harness::{Child, World, assert_contains, consign, proxied, text};
-use crate::post::SOON;
+use crate::harness::command::run_command;
+use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains, path_text, proxied};
 use crate::web::Client;
 
 /// Config that makes the program listen on a free port.
@@ -24,22 +24,23 @@ pub fn number(metrics: &str, series: &str) -> Option<f64> {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn metrics_count_sent_applied_and_dead_lettered_events() {
     const ORDERS: u32 = 120;
-    let world = World::migrated().await;
-    let config = world.prepare(world.config().raw(LISTEN).set("consumer.0.attempts_max", "1"));
+    let deployment = Deployment::migrated().await;
+    let config =
+        deployment.prepare(deployment.config_builder().raw(LISTEN).set("consumer.0.attempts_max", "1"));
     // This user has no account, so the order fails and is dead-lettered after other orders are applied.
     let lost = r#"{"orderId":5000,"userId":1,"amount":10}"#;
-    world.insert("orphan", "OrderPaid", lost).await;
+    deployment.insert_event("orphan", "OrderPaid", lost).await;
     // This event is scheduled for next year.
-    world.insert("later", "OrderPaid", lost).await;
-    world
+    deployment.insert_event("later", "OrderPaid", lost).await;
+    deployment
         .run("UPDATE outbox_event SET available_at = NOW(6) + INTERVAL 1 YEAR WHERE event_id = 'later'")
         .await;
 
     let program = Child::start("run", &config, &[]);
 
     // A failure counts against a message only if others succeed afterwards, so wait until it is parked.
-    world.until(SOON, "SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
-    world.insert_many(ORDERS).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
+    deployment.insert_paid_events(ORDERS).await;
     let address = Client::of(&program).await.address;
     let (sent, all) = (f64::from(ORDERS) + 1.0, f64::from(ORDERS));
     let expected = [
@@ -68,8 +69,8 @@ async fn metrics_count_sent_applied_and_dead_lettered_events() {
     ];
     let mut metrics = String::new();
     for (series, value) in expected {
-        world
-            .eventually(4 * SOON, &format!("{series} is {value}"), async || {
+        deployment
+            .eventually(4 * WAIT_LIMIT, &format!("{series} is {value}"), async || {
                 metrics = get(&address, "/metrics").await.1;
                 number(&metrics, series) == Some(value)
             })
@@ -87,10 +88,11 @@ async fn metrics_count_sent_applied_and_dead_lettered_events() {
 async fn a_database_outage_fails_readiness_but_not_liveness() {
     const OLDEST: &str = "consign_outbox_oldest_pending_seconds{outbox=\"outbox\"}";
     const UP: &str = "consign_store_up{store=\"store\"}";
-    let world = World::migrated().await;
-    let (database, url) = proxied(&world.store_url()).await;
-    world.prepare(world.config());
-    let config = world.config().raw(LISTEN).set("store.url", &format!("{url:?}")).write("consign.toml");
+    let deployment = Deployment::migrated().await;
+    let (database, url) = proxied(&deployment.store_url()).await;
+    deployment.prepare(deployment.config_builder());
+    let config =
+        deployment.config_builder().raw(LISTEN).set("store.url", &format!("{url:?}")).write("consign.toml");
     database.refuse();
 
     let program = Child::start("run", &config, &[]);
@@ -100,13 +102,15 @@ async fn a_database_outage_fails_readiness_but_not_liveness() {
         let (status, metrics) = get(&address, "/metrics").await;
         status == 200 && number(&metrics, UP) == Some(0.0) && number(&metrics, OLDEST).is_none()
     };
-    world.eventually(SOON, "the database is reported as unavailable at startup", is_unavailable).await;
+    deployment
+        .eventually(WAIT_LIMIT, "the database is reported as unavailable at startup", is_unavailable)
+        .await;
     assert_eq!(get(&address, "/healthz").await, (200, "alive\n".into()));
     assert_eq!(get(&address, "/readyz").await, (503, "process: starting\nstore: is unavailable\n".into()));
 
     database.heal();
-    world
-        .eventually(SOON, "the process is ready", async || {
+    deployment
+        .eventually(WAIT_LIMIT, "the process is ready", async || {
             get(&address, "/readyz").await == (200, "ready\n".into())
         })
         .await;
@@ -116,26 +120,30 @@ async fn a_database_outage_fails_readiness_but_not_liveness() {
     // Make the database hang: connections stay open but get no response.
     database.set(Direction::ToClient, Flow::Hold);
     // The sampler pauses for 100 times its query time, and its next query must then time out.
-    world.eventually(4 * SOON, "the database is reported as unavailable again", is_unavailable).await;
+    deployment
+        .eventually(4 * WAIT_LIMIT, "the database is reported as unavailable again", is_unavailable)
+        .await;
     assert_eq!(get(&address, "/healthz").await, (200, "alive\n".into()));
     let (status, unready) = get(&address, "/readyz").await;
     assert!(status == 503 && unready.contains("store: is unavailable\n"), "{unready}");
 
     database.heal();
-    world
-        .eventually(SOON, "the process is ready again", async || get(&address, "/readyz").await.0 == 200)
+    deployment
+        .eventually(WAIT_LIMIT, "the process is ready again", async || {
+            get(&address, "/readyz").await.0 == 200
+        })
         .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_consumer_without_its_broker_or_queue_is_not_ready() {
-    let world = World::migrated().await;
-    let (broker, url) = world.proxy().await;
-    world.prepare(world.config());
-    let queue = format!("{}-nowhere", world.name);
+    let deployment = Deployment::migrated().await;
+    let (broker, url) = deployment.start_broker_proxy().await;
+    deployment.prepare(deployment.config_builder());
+    let queue = format!("{}-nowhere", deployment.name);
     let declared = format!("\n[[destination.main.queue]]\nname = {queue:?}\nbindings = [\"OrderPaid\"]\n");
-    let config = world.config().raw(LISTEN).raw(&declared).broker(url);
+    let config = deployment.config_builder().raw(LISTEN).raw(&declared).broker(url);
     let config = config.set("consumer.1.queue", &format!("{queue:?}")).write("consign.toml");
 
     let program = Child::start("consume", &config, &[]);
@@ -144,7 +152,7 @@ async fn a_consumer_without_its_broker_or_queue_is_not_ready() {
     let unready = async |text: &str| {
         let what = format!("unready for {text:?}");
         let expected = (503, text.to_owned());
-        world.eventually(SOON, &what, async || get(&address, "/readyz").await == expected).await;
+        deployment.eventually(WAIT_LIMIT, &what, async || get(&address, "/readyz").await == expected).await;
     };
     unready("queue of sms: does not exist\n").await;
     broker.refuse();
@@ -161,35 +169,35 @@ async fn a_consumer_without_its_broker_or_queue_is_not_ready() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn the_health_command_reports_the_state_of_a_running_process() {
-    let world = World::migrated().await;
-    let config = world.prepare(world.config().raw(LISTEN));
+    let deployment = Deployment::migrated().await;
+    let config = deployment.prepare(deployment.config_builder().raw(LISTEN));
     let program = Child::start("run", &config, &[]);
     let address = Client::of(&program).await.address;
-    let config =
-        world.config().raw(LISTEN).set("dashboard.listen", &format!("{address:?}")).write("health.toml");
-    let ask = || consign(&["health", "--config", text(&config)]);
+    let config = deployment
+        .config_builder()
+        .raw(LISTEN)
+        .set("dashboard.listen", &format!("{address:?}"))
+        .write("health.toml");
+    let ask = || run_command(&["health"], &config);
 
     let mut asked = ask();
-    world
-        .eventually(SOON, "the process is ready", async || {
+    deployment
+        .eventually(WAIT_LIMIT, "the process is ready", async || {
             asked = ask();
-            asked.status.success()
+            asked.code == 0
         })
         .await;
-    assert_eq!(String::from_utf8_lossy(&asked.stdout), "alive\nready\n");
+    assert_eq!(asked.stdout, "alive\nready\n");
     drop(program);
 
-    let asked = ask();
-    assert_eq!(asked.status.code(), Some(1));
-    let error = String::from_utf8_lossy(&asked.stderr);
-    assert!(error.contains(&format!("no response from {address}/healthz")), "{error}");
+    ask().assert_stderr(1, &[&format!("no response from {address}/healthz")]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn systemd_is_notified_of_startup_reloads_and_shutdown() {
-    let (world, config) = World::prepared().await;
-    let path = world.folder.path().join("notify.sock");
+    let deployment = Deployment::prepared().await;
+    let path = deployment.folder.path().join("notify.sock");
     let systemd = UnixDatagram::bind(&path).unwrap();
     let hear = async |wanted: &str| {
         let listen = async {
@@ -202,22 +210,25 @@ async fn systemd_is_notified_of_startup_reloads_and_shutdown() {
                 }
             }
         };
-        tokio::time::timeout(SOON, listen)
+        tokio::time::timeout(WAIT_LIMIT, listen)
             .await
             .unwrap_or_else(|_| panic!("systemd did not receive {wanted}"))
     };
 
-    let mut program =
-        Child::start("run", &config, &[("NOTIFY_SOCKET", text(&path)), ("WATCHDOG_USEC", "300000")]);
+    let mut program = Child::start(
+        "run",
+        &deployment.config,
+        &[("NOTIFY_SOCKET", path_text(&path)), ("WATCHDOG_USEC", "300000")],
+    );
 
     assert!(hear("READY=1").await.contains("WATCHDOG=1"));
     hear("STATUS=ready").await;
-    program.hang_up();
+    program.send_sighup();
     assert!(hear("RELOADING=1").await.contains("\nMONOTONIC_USEC="));
     hear("READY=1").await;
     program.terminate();
     hear("STOPPING=1").await;
-    assert!(program.wait(SOON).await.success());
+    assert!(program.wait(WAIT_LIMIT).await.success());
 }
 
 #[cfg(target_os = "linux")]
@@ -225,32 +236,32 @@ async fn systemd_is_notified_of_startup_reloads_and_shutdown() {
 async fn systemd_is_notified_at_an_abstract_socket() {
     use std::os::linux::net::SocketAddrExt;
 
-    let site = crate::operations::site::Site::on_sqlite_and_embedded().await;
-    let name = text(&site.config);
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let name = path_text(&deployment.config);
     let address = std::os::unix::net::SocketAddr::from_abstract_name(name).unwrap();
     let systemd = std::os::unix::net::UnixDatagram::bind_addr(&address).unwrap();
     systemd.set_nonblocking(true).unwrap();
     let systemd = UnixDatagram::from_std(systemd).unwrap();
 
-    let _program = Child::start("relay", &site.config, &[("NOTIFY_SOCKET", &format!("@{name}"))]);
+    let _program = Child::start("relay", &deployment.config, &[("NOTIFY_SOCKET", &format!("@{name}"))]);
 
     let mut state = [0; 1024];
-    tokio::time::timeout(SOON, systemd.recv(&mut state)).await.expect("a notification").unwrap();
+    tokio::time::timeout(WAIT_LIMIT, systemd.recv(&mut state)).await.expect("a notification").unwrap();
     assert!(state.starts_with(b"STATUS="));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn an_address_in_use_is_reported_with_a_fix() {
-    let world = World::migrated().await;
-    let config = world.prepare(world.config().raw(LISTEN));
+    let deployment = Deployment::migrated().await;
+    let config = deployment.prepare(deployment.config_builder().raw(LISTEN));
     let first = Child::start("relay", &config, &[]);
     let taken = Client::of(&first).await.address;
 
     let mut second = Child::start("relay", &config, &[("CONSIGN__DASHBOARD__LISTEN", &taken)]);
 
-    assert_eq!(second.wait(SOON).await.code(), Some(1));
+    assert_eq!(second.wait(WAIT_LIMIT).await.code(), Some(1));
     let log = second.log();
     assert_contains(&log, &[&taken, "CONSIGN__DASHBOARD__LISTEN"]);
-    assert_eq!(world.count("SENDING").await, 0, "the process must not claim any row");
+    assert_eq!(deployment.count_status("SENDING").await, 0, "the process must not claim any row");
 }

@@ -14,7 +14,6 @@ pub mod reconcile;
 mod reconcile_values;
 mod replay;
 mod search;
-pub mod site;
 mod status;
 mod stuck;
 mod trace;
@@ -27,14 +26,14 @@ macro_rules! on_both {
             $(#[tokio::test(flavor = "multi_thread")]
             #[ignore = "needs MySQL and RabbitMQ"]
             async fn $name() {
-                super::$name(crate::operations::site::Site::on_mysql_and_rabbitmq().await).await;
+                super::$name(crate::harness::Deployment::on_mysql_and_rabbitmq().await).await;
             })*
         }
 
         mod on_sqlite_and_embedded {
             $(#[tokio::test(flavor = "multi_thread")]
             async fn $name() {
-                super::$name(crate::operations::site::Site::on_sqlite_and_embedded().await).await;
+                super::$name(crate::harness::Deployment::on_sqlite_and_embedded().await).await;
             })*
         }
     };
@@ -47,7 +46,7 @@ macro_rules! on_postgres {
             $(#[tokio::test(flavor = "multi_thread")]
             #[ignore = "needs PostgreSQL"]
             async fn $name() {
-                super::$name(crate::operations::site::Site::on_postgres_and_embedded().await).await;
+                super::$name(crate::harness::Deployment::on_postgres_and_embedded().await).await;
             })*
         }
     };

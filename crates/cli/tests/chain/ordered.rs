@@ -4,13 +4,16 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::harness::{Child, Config, Copy, World, succeed, text};
+use crate::harness::audit::AuditedMessage;
+use crate::harness::command::run_command;
+use crate::harness::config::Config;
+use crate::harness::{Child, Deployment};
 
 const DEADLINE: Duration = Duration::from_mins(2);
 
-fn ordered(world: &World) -> Config {
-    world
-        .config()
+fn ordered(deployment: &Deployment) -> Config {
+    deployment
+        .config_builder()
         .set("relay.mode", "\"ordered\"")
         .set("relay.partition_lease_seconds", "3")
         .set("relay.sweep_delay_seconds", "0")
@@ -18,15 +21,15 @@ fn ordered(world: &World) -> Config {
 }
 
 /// Prepares a config and creates the index that keeps ordered claims from scanning the whole table.
-fn indexed(world: &World, config: Config) -> PathBuf {
-    let config = world.prepare(config);
-    succeed(&["migrate", "--config", text(&config)]);
+fn indexed(deployment: &Deployment, config: Config) -> PathBuf {
+    let config = deployment.prepare(config);
+    run_command(&["migrate"], &config).assert_success();
     config
 }
 
 /// Inserts steps 1 to `steps` for each aggregate, interleaved by step.
-async fn insert_steps(world: &World, aggregates: u32, steps: u32) {
-    world
+async fn insert_steps(deployment: &Deployment, aggregates: u32, steps: u32) {
+    deployment
         .run(&format!(
             "SET SESSION cte_max_recursion_depth = 1000000;
              INSERT INTO outbox_event (event_id, aggregate_type, aggregate_id, aggregate_version, event_type, payload,
@@ -41,7 +44,7 @@ async fn insert_steps(world: &World, aggregates: u32, steps: u32) {
 }
 
 /// Asserts that each message is its aggregate's next step or a duplicate of an earlier step.
-fn assert_in_order(copies: &[Copy]) {
+fn assert_in_order(copies: &[AuditedMessage]) {
     let mut last: HashMap<&str, u32> = HashMap::new();
     for copy in copies {
         let (aggregate, step) = copy.event_id.rsplit_once('-').expect("ids end with the step");
@@ -53,7 +56,7 @@ fn assert_in_order(copies: &[Copy]) {
 }
 
 /// Asserts that every duplicate is marked as one. This needs the `last_outcome` column.
-fn assert_duplicates_are_marked(copies: &[Copy]) {
+fn assert_duplicates_are_marked(copies: &[AuditedMessage]) {
     let mut last: HashMap<&str, u32> = HashMap::new();
     for copy in copies {
         let (aggregate, step) = copy.event_id.rsplit_once('-').expect("ids end with the step");
@@ -73,30 +76,30 @@ fn assert_duplicates_are_marked(copies: &[Copy]) {
 async fn order_survives_killed_relays() {
     const AGGREGATES: u32 = 40;
     const STEPS: u32 = 50;
-    let world = World::migrated().await;
+    let deployment = Deployment::migrated().await;
     // Rows that two kills hit are suspected poison messages, which are claimed one at a time. Small batches
     // limit their number.
-    let short = ordered(&world).lease(5, 3).set("relay.batch_rows", "50").set("relay.held_rows", "100");
-    let config = indexed(&world, short);
-    insert_steps(&world, AGGREGATES, STEPS).await;
+    let short = ordered(&deployment).lease(5, 3).set("relay.batch_rows", "50").set("relay.held_rows", "100");
+    let config = indexed(&deployment, short);
+    insert_steps(&deployment, AGGREGATES, STEPS).await;
     let mut relays = start(&config, 2);
 
     for killed in 1..=3_i64 {
-        world.until_sent_beyond(DEADLINE, killed * 300).await;
+        deployment.until_sent_beyond(DEADLINE, killed * 300).await;
         let mut victim = relays.remove(0);
         victim.kill();
         relays.push(Child::start("relay", &config, &[]));
     }
 
-    world.until_sent(DEADLINE, AGGREGATES * STEPS).await;
-    let copies = world.audit().await;
+    deployment.until_sent(DEADLINE, AGGREGATES * STEPS).await;
+    let copies = deployment.read_audit_queue().await;
     assert_in_order(&copies);
     assert_duplicates_are_marked(&copies);
     assert!(copies.len() >= (AGGREGATES * STEPS) as usize);
 
-    succeed(&["replay", "--aggregate", "7", "--rate", "100000", "--config", text(&config)]);
-    world.until_sent(DEADLINE, AGGREGATES * STEPS).await;
-    let with_replay = world.audit().await;
+    run_command(&["replay", "--aggregate", "7", "--rate", "100000"], &config).assert_success();
+    deployment.until_sent(DEADLINE, AGGREGATES * STEPS).await;
+    let with_replay = deployment.read_audit_queue().await;
     assert!(with_replay.len() >= copies.len() + STEPS as usize, "the replay is published");
     assert_duplicates_are_marked(&with_replay);
 }
@@ -107,14 +110,14 @@ async fn order_survives_killed_relays() {
 async fn order_survives_scaling_up_and_down() {
     const AGGREGATES: u32 = 60;
     const STEPS: u32 = 50;
-    let world = World::migrated().await;
-    let config = indexed(&world, ordered(&world).set("relay.drain_seconds", "50"));
-    insert_steps(&world, AGGREGATES, STEPS).await;
+    let deployment = Deployment::migrated().await;
+    let config = indexed(&deployment, ordered(&deployment).set("relay.drain_seconds", "50"));
+    insert_steps(&deployment, AGGREGATES, STEPS).await;
 
     let mut relays = start(&config, 2);
-    world.until_sent_beyond(DEADLINE, 300).await;
+    deployment.until_sent_beyond(DEADLINE, 300).await;
     relays.extend(start(&config, 2));
-    world.until_sent_beyond(DEADLINE, 900).await;
+    deployment.until_sent_beyond(DEADLINE, 900).await;
     // Wait for startup, because SIGTERM kills a process that has not yet installed its signal handler.
     for relay in &relays {
         relay.until_started().await;
@@ -123,8 +126,8 @@ async fn order_survives_scaling_up_and_down() {
         relay.drain(DEADLINE).await;
     }
 
-    world.until_sent(DEADLINE, AGGREGATES * STEPS).await;
-    let copies = world.audit().await;
+    deployment.until_sent(DEADLINE, AGGREGATES * STEPS).await;
+    let copies = deployment.read_audit_queue().await;
     assert_in_order(&copies);
     assert_eq!(
         copies.len(),
@@ -147,9 +150,9 @@ fn start(config: &Path, relays: usize) -> Vec<Child> {
 async fn a_dead_event_holds_up_its_own_aggregate_until_it_is_discarded() {
     const HEALTHY: u32 = 1_000;
     const BEHIND: i64 = 600;
-    let world = World::migrated().await;
-    let config = indexed(&world, ordered(&world).set("destination.main.message_bytes_max", "1000"));
-    world
+    let deployment = Deployment::migrated().await;
+    let config = indexed(&deployment, ordered(&deployment).set("destination.main.message_bytes_max", "1000"));
+    deployment
         .run(&format!(
             "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
              VALUES ('e-poison-1', 'poison', 'OrderChanged', JSON_OBJECT('note', REPEAT('x', 2000)), 'NEW', NOW(6), NOW(6));
@@ -159,34 +162,39 @@ async fn a_dead_event_holds_up_its_own_aggregate_until_it_is_discarded() {
              FROM number ORDER BY n"
         ))
         .await;
-    insert_steps(&world, HEALTHY, 2).await;
+    insert_steps(&deployment, HEALTHY, 2).await;
 
     let _relay = Child::start("relay", &config, &[]);
 
-    world.until_sent(DEADLINE, 2 * HEALTHY).await;
+    deployment.until_sent(DEADLINE, 2 * HEALTHY).await;
     // The poison event is marked DEAD at its second attempt. The healthy aggregates do not wait for that.
-    let given_up = async || world.count("DEAD").await > 0 && world.count("SENDING").await == 0;
-    world.eventually(DEADLINE, "the poison event is DEAD", given_up).await;
-    assert_eq!((world.count("DEAD").await, world.count("NEW").await), (1, BEHIND));
-    let status = succeed(&["status", "--json", "--config", text(&config)]);
+    let given_up =
+        async || deployment.count_status("DEAD").await > 0 && deployment.count_status("SENDING").await == 0;
+    deployment.eventually(DEADLINE, "the poison event is DEAD", given_up).await;
+    assert_eq!((deployment.count_status("DEAD").await, deployment.count_status("NEW").await), (1, BEHIND));
+    let status = run_command(&["status", "--json"], &config);
+    status.assert_success();
+    let status = status.stdout;
     assert!(status.contains("poison"), "status must name the blocked aggregate: {status}");
-    let plain = succeed(&["status", "--config", text(&config)]);
+    let plain = run_command(&["status"], &config);
+    plain.assert_success();
+    let plain = plain.stdout;
     let held_up =
         plain.lines().find(|line| line.contains("poison")).expect("the text output names the aggregate");
     assert!(held_up.starts_with("outbox "), "the line must name the outbox: {plain}");
-    succeed(&["dead", "discard", "outbox:e-poison-1", "--note", "test", "--config", text(&config)]);
+    run_command(&["dead", "discard", "outbox:e-poison-1", "--note", "test"], &config).assert_success();
     // Skip the half minute for which rows behind a DEAD event are postponed. This can lose a deadlock, and
     // the test then merely takes longer.
     let skip_delay =
         "UPDATE outbox_event SET available_at = available_at - INTERVAL 30 SECOND WHERE status = 'NEW'";
-    let _ = sqlx::query(skip_delay).execute(&world.pool).await;
-    world.until_sent(DEADLINE, 2 * HEALTHY + u32::try_from(BEHIND).unwrap()).await;
-    assert_in_order(&without_poison_head(world.audit().await));
+    let _ = sqlx::query(skip_delay).execute(deployment.mysql_pool()).await;
+    deployment.until_sent(DEADLINE, 2 * HEALTHY + u32::try_from(BEHIND).unwrap()).await;
+    assert_in_order(&without_poison_head(deployment.read_audit_queue().await));
 }
 
 /// Renumbers the poison aggregate's steps to close the gap that the discarded event leaves.
-fn without_poison_head(copies: Vec<Copy>) -> Vec<Copy> {
-    let shift = |mut copy: Copy| {
+fn without_poison_head(copies: Vec<AuditedMessage>) -> Vec<AuditedMessage> {
+    let shift = |mut copy: AuditedMessage| {
         if let Some(step) = copy.event_id.strip_prefix("e-poison-") {
             copy.event_id = format!("e-poison-{}", step.parse::<u32>().unwrap() - 1);
         }
@@ -199,9 +207,9 @@ fn without_poison_head(copies: Vec<Copy>) -> Vec<Copy> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn the_unmigrated_table_is_ordered_by_creation() {
-    let world = World::unmigrated().await;
-    let config = world.prepare(ordered(&world));
-    world
+    let deployment = Deployment::unmigrated().await;
+    let config = deployment.prepare(ordered(&deployment));
+    deployment
         .run(
             "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
              WITH RECURSIVE number (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM number WHERE n < 599)
@@ -213,8 +221,8 @@ async fn the_unmigrated_table_is_ordered_by_creation() {
 
     let _relays = start(&config, 2);
 
-    world.until_sent(DEADLINE, 600).await;
-    assert_in_order(&world.audit().await);
+    deployment.until_sent(DEADLINE, 600).await;
+    assert_in_order(&deployment.read_audit_queue().await);
 }
 
 /// Adds a column, drops it and rebuilds an index while the relay runs.
@@ -222,21 +230,24 @@ async fn the_unmigrated_table_is_ordered_by_creation() {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn an_alter_table_in_the_middle_loses_nothing() {
     const ROWS: u32 = 10_000;
-    let world = World::migrated().await;
-    let config = world.prepare(world.config().without_consumer_queues());
-    world.insert_many(ROWS).await;
+    let deployment = Deployment::migrated().await;
+    let config = deployment.prepare(deployment.config_builder().without_consumer_queues());
+    deployment.insert_paid_events(ROWS).await;
     let mut relay = Child::start("relay", &config, &[]);
 
-    world.until_sent_beyond(DEADLINE, 500).await;
-    world.run("ALTER TABLE outbox_event ADD COLUMN note VARCHAR(10) NULL, ALGORITHM = COPY").await;
-    world.until_sent_beyond(DEADLINE, 2_000).await;
-    world.run("ALTER TABLE outbox_event DROP COLUMN note, ALGORITHM = COPY").await;
-    world.until_sent_beyond(DEADLINE, 4_000).await;
+    deployment.until_sent_beyond(DEADLINE, 500).await;
+    deployment.run("ALTER TABLE outbox_event ADD COLUMN note VARCHAR(10) NULL, ALGORITHM = COPY").await;
+    deployment.until_sent_beyond(DEADLINE, 2_000).await;
+    deployment.run("ALTER TABLE outbox_event DROP COLUMN note, ALGORITHM = COPY").await;
+    deployment.until_sent_beyond(DEADLINE, 4_000).await;
     let rebuild = "DROP KEY idx_pending, ADD KEY idx_pending (status, available_at, event_id)";
-    assert!(world.count("SENT").await < i64::from(ROWS), "the relay finished before the index was rebuilt");
-    world.run(&format!("ALTER TABLE outbox_event {rebuild}")).await;
+    assert!(
+        deployment.count_status("SENT").await < i64::from(ROWS),
+        "the relay finished before the index was rebuilt"
+    );
+    deployment.run(&format!("ALTER TABLE outbox_event {rebuild}")).await;
 
-    world.until_sent(DEADLINE, ROWS).await;
+    deployment.until_sent(DEADLINE, ROWS).await;
     assert!(relay.is_running());
-    world.assert_sent(ROWS).await;
+    deployment.assert_sent(ROWS).await;
 }

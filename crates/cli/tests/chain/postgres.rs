@@ -6,18 +6,20 @@ use consign_testkit::postgres::{KILL_SESSIONS, TestDatabase};
 use consign_testkit::servers::with_database;
 
 use crate::commands::statements_of;
-use crate::harness::{Broker, Child, World, environment, url};
+use crate::harness::child::drain;
+use crate::harness::command::{run_command, run_json};
+use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, environment};
 use crate::operations::reconcile::counts;
-use crate::operations::site::{Site, drain};
-use crate::post::{SOON, document, run, write};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL, PostgreSQL, PgBouncer and RabbitMQ"]
 async fn the_example_runs_through_a_pooler_in_its_own_schema_and_reconciles_with_mysql() {
-    let (database, world) = (TestDatabase::new().await, World::unmigrated().await);
-    let (name, folder) = (&world.name, concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/points"));
+    let database = TestDatabase::new().await;
+    let deployment = Deployment::unmigrated().await;
+    let name = &deployment.name;
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/points");
     let mut text = std::fs::read_to_string(format!("{folder}/consign.postgres.toml")).unwrap();
-    // Tests share the broker, so the exchange and the queues get the names that `World` deletes.
+    // Tests share the broker, so the exchange and the queues get the names that `Deployment` deletes.
     for (old, own) in [("points-award", "-points"), ("sms", "-sms"), ("points-dead", "-dead"), ("points", "")]
     {
         for key in ["name", "queue", "_exchange"] {
@@ -30,26 +32,26 @@ async fn the_example_runs_through_a_pooler_in_its_own_schema_and_reconciles_with
             "postgres://postgres@127.0.0.1:23032/points?",
             &format!("{}?pgbouncer=true&schema=Shop&", database.pooled_url()),
         )
-        .replace("amqp://guest:guest@127.0.0.1:23072/%2f", &url(Broker::RabbitMq))
+        .replace("amqp://guest:guest@127.0.0.1:23072/%2f", &Broker::RabbitMq.url())
         .replace("schema = \"", &format!("schema = \"{folder}/"))
         .replace("sql_file = \"", &format!("sql_file = \"{folder}/"))
         .replace(":9185", ":0");
     let check = format!(
         "[database.erp]\nurl = \"{}\"\n[reconcile]\nwork_folder = \"work\"\n\
          check = [{{ name = \"balances\", left = {{ {side} }}, right = {{ database = \"erp\", {side} }} }}]",
-        world.store_url()
+        deployment.store_url()
     );
-    let config = write(&world, "consign.toml", &(text + &check));
+    let config = deployment.write_file("consign.toml", &(text + &check));
     let program = Child::monitored("run", &config, &[]);
     program.until_started().await;
 
     let order = statements_of("examples/points/README.md");
     database.run(&format!("SET search_path = \"Shop\"; {order}")).await;
 
-    database.until(SOON, "SELECT points FROM \"Shop\".points_account WHERE user_id = 7", 100).await;
+    database.until(WAIT_LIMIT, "SELECT points FROM \"Shop\".points_account WHERE user_id = 7", 100).await;
     drain(program).await;
     assert_eq!(database.number("SELECT COUNT(*) FROM pg_tables WHERE schemaname = 'public'").await, 0);
-    let reconciled = document(&["reconcile", "--check", "balances"], &config, 3);
+    let reconciled = run_json(&["reconcile", "--check", "balances"], &config, 3);
     assert_eq!(counts(&reconciled["checks"][0]), [3, 3, 0, 0, 1, 0]);
 }
 
@@ -57,22 +59,19 @@ async fn the_example_runs_through_a_pooler_in_its_own_schema_and_reconciles_with
 #[ignore = "needs PostgreSQL"]
 async fn the_server_is_verified_and_the_password_is_checked_but_never_shown() {
     const PASSWORD: &str = "s3cr3t @/?#%+&é";
-    let (database, folder) = (TestDatabase::new().await, tempfile::tempdir().unwrap());
-    let (role, config) = (&database.name, folder.path().join("consign.toml"));
-    database.run(&format!("CREATE ROLE {role} LOGIN SUPERUSER PASSWORD '{PASSWORD}'")).await;
+    let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    let role = &deployment.name;
+    deployment.run(&format!("CREATE ROLE {role} LOGIN SUPERUSER PASSWORD '{PASSWORD}'")).await;
     let url = with_database(&environment("CONSIGN_TEST_POSTGRES_TLS_URL"), role).replacen(
         "postgres@",
         &format!("{role}@"),
         1,
     );
     let plan = |password: &str, query: &str, keys: &str| {
-        std::fs::write(folder.path().join("password"), password).unwrap();
-        std::fs::write(
-            &config,
-            format!("[store]\nurl = '{url}?{query}'\npassword_file = 'password'\n{keys}"),
-        )
-        .unwrap();
-        run(&["migrate", "--print"], &config)
+        deployment.write_file("password", password);
+        deployment
+            .write_config(&format!("[store]\nurl = '{url}?{query}'\npassword_file = 'password'\n{keys}"));
+        run_command(&["migrate", "--print"], &deployment.config)
     };
     let authority = format!("tls_ca_file = '{}'", environment("CONSIGN_TEST_POSTGRES_TLS_CA"));
 
@@ -85,7 +84,7 @@ async fn the_server_is_verified_and_the_password_is_checked_but_never_shown() {
         (plan(PASSWORD, "sslrootcert=system", ""), 1, "invalid peer certificate"),
     ];
 
-    database.run(&format!("DROP ROLE {role}")).await;
+    deployment.run(&format!("DROP ROLE {role}")).await;
     for (ended, code, message) in ended {
         ended.assert_stderr(code, &[message]);
         assert!(!(ended.stdout + &ended.stderr).contains("s3cr3t"));
@@ -97,29 +96,32 @@ async fn the_server_is_verified_and_the_password_is_checked_but_never_shown() {
 async fn a_notification_publishes_before_the_next_poll_also_after_the_listener_was_killed() {
     const POLLING: &str =
         "poll_min_milliseconds = 30000\npoll_max_milliseconds = 30000\nlisten_channel = 'consign'";
-    let site = Site::on_postgres_and_embedded().await;
-    site.run(
+    let deployment = Deployment::on_postgres_and_embedded().await;
+    deployment.run(
         "CREATE FUNCTION consign_notify() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NOTIFY consign; RETURN NULL; END $$;
          CREATE TRIGGER consign_notify AFTER INSERT ON outbox_event FOR EACH STATEMENT EXECUTE FUNCTION consign_notify()",
     )
     .await;
-    let config = site.config_with("listen.toml", |text| text.replace("poll_max_milliseconds = 50", POLLING));
+    let config =
+        deployment.copy_config("listen.toml", |text| text.replace("poll_max_milliseconds = 50", POLLING));
     let relay = Child::start("relay", &config, &[]);
 
     // The claim that follows each connect could find the first event of a pair, but not the second.
     for (event, connects) in [(1, 1), (2, 1), (3, 2), (4, 2)] {
         if event == 3 {
             assert!(
-                site.number(&format!(
-                    "{KILL_SESSIONS} AND application_name = 'consign' AND query ~ '^(LISTEN|SELECT 1$)'"
-                ))
-                .await
+                deployment
+                    .number(&format!(
+                        "{KILL_SESSIONS} AND application_name = 'consign' AND query ~ '^(LISTEN|SELECT 1$)'"
+                    ))
+                    .await
                     > 0
             );
         }
-        relay.until_lines(SOON, &["listening for notifications"], connects).await;
-        site.event(&format!("e-{event}"), "OrderCreated", "{}").await;
-        let sent = site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", event);
+        relay.until_lines(WAIT_LIMIT, &["listening for notifications"], connects).await;
+        deployment.insert_event(&format!("e-{event}"), "OrderCreated", "{}").await;
+        let sent =
+            deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", event);
         tokio::time::timeout(Duration::from_secs(20), sent).await.expect("the relay waited for its poll");
     }
     drain(relay).await;

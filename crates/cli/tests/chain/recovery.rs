@@ -7,52 +7,53 @@ use std::time::Duration;
 use consign_conformance::proxy::{Cut, Direction, Flow};
 use sqlx::{AssertSqlSafe, MySql, Transaction};
 
-use crate::harness::audit::{by_event, repeats};
-use crate::harness::{Broker, Child, Config, World, assert_contains, url};
-use crate::post::Post;
+use crate::harness::audit::{count_duplicates, group_by_event};
+use crate::harness::config::Config;
+use crate::harness::rabbitmq::RabbitMqClient;
+use crate::harness::{Broker, Child, Deployment, assert_contains};
 
 const DEADLINE: Duration = Duration::from_mins(1);
 const DEBUG_LOG: &[(&str, &str)] = &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")];
 
 /// Locks all accounts, so that consumer transactions block between the marker insert and the commit.
-async fn hold_accounts(world: &World) -> Transaction<'static, MySql> {
-    let mut tx = world.pool.begin().await.unwrap();
+async fn hold_accounts(deployment: &Deployment) -> Transaction<'static, MySql> {
+    let mut tx = deployment.mysql_pool().begin().await.unwrap();
     sqlx::query("SELECT points FROM points_account FOR UPDATE").fetch_all(&mut *tx).await.unwrap();
     tx
 }
 
 /// Locks the markers of these orders, so that the points consumer blocks when it reaches them.
-async fn hold_markers(world: &World, orders: RangeInclusive<u32>) -> Transaction<'static, MySql> {
+async fn hold_markers(deployment: &Deployment, orders: RangeInclusive<u32>) -> Transaction<'static, MySql> {
     let rows: Vec<String> =
         orders.map(|order| format!("('points-award', 'order:{order}:paid', 'held', 0, 0)")).collect();
     let insert = format!(
         "INSERT INTO consumed_operation (consumer_name, business_key, event_id, user_id, amount) VALUES {}",
         rows.join(", ")
     );
-    let mut tx = world.pool.begin().await.unwrap();
+    let mut tx = deployment.mysql_pool().begin().await.unwrap();
     sqlx::raw_sql(AssertSqlSafe(insert)).execute(&mut *tx).await.unwrap();
     tx
 }
 
-async fn wait_until_blocked(world: &World) {
+async fn wait_until_blocked(deployment: &Deployment) {
     // InnoDB's transaction view is not refreshed while it is polled. On MySQL,
     // `information_schema.processlist` fails with error 3854 if any statement contains binary values.
-    let mariadb = world.lines("SELECT VERSION()").await[0].contains("MariaDB");
+    let mariadb = deployment.lines("SELECT VERSION()").await[0].contains("MariaDB");
     let schema = if mariadb { "information_schema" } else { "performance_schema" };
     let waiting = format!(
         "SELECT COUNT(*) FROM {schema}.processlist
          WHERE db = '{}' AND info LIKE 'UPDATE %points_account%'",
-        world.name
+        deployment.name
     );
-    world.until_at_least(DEADLINE, &waiting, 1).await;
+    deployment.until_at_least(DEADLINE, &waiting, 1).await;
 }
 
-async fn points(world: &World, user: u32) -> i64 {
-    world.number(&format!("SELECT points FROM points_account WHERE user_id = {user}")).await
+async fn points(deployment: &Deployment, user: u32) -> i64 {
+    deployment.number(&format!("SELECT points FROM points_account WHERE user_id = {user}")).await
 }
 
-async fn markers(world: &World) -> i64 {
-    world.number("SELECT COUNT(*) FROM consumed_operation WHERE consumer_name = 'points-award'").await
+async fn markers(deployment: &Deployment) -> i64 {
+    deployment.number("SELECT COUNT(*) FROM consumed_operation WHERE consumer_name = 'points-award'").await
 }
 
 fn drain_summary(consumer: &Child) -> String {
@@ -66,49 +67,53 @@ fn drain_summary(consumer: &Child) -> String {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn consumer_crash_before_the_commit_leaves_no_marker_and_is_retried() {
-    let (world, config) = World::prepared().await;
-    let _relay = Child::start("relay", &config, &[]);
-    let mut consumer = Child::start("consume", &config, &[]);
-    let accounts = hold_accounts(&world).await;
-    world.purchase(1).await.unwrap();
-    wait_until_blocked(&world).await;
+    let deployment = Deployment::prepared().await;
+    let _relay = Child::start("relay", &deployment.config, &[]);
+    let mut consumer = Child::start("consume", &deployment.config, &[]);
+    let accounts = hold_accounts(&deployment).await;
+    deployment.purchase(1).await.unwrap();
+    wait_until_blocked(&deployment).await;
 
     consumer.kill();
-    assert_eq!(markers(&world).await, 0, "the marker must be rolled back with its transaction");
+    assert_eq!(markers(&deployment).await, 0, "the marker must be rolled back with its transaction");
     accounts.rollback().await.unwrap();
-    let _next = Child::start("consume", &config, &[]);
+    let _next = Child::start("consume", &deployment.config, &[]);
 
-    world.eventually_finished(DEADLINE, 1).await;
-    world.assert_whole(1).await;
+    deployment.until_sent_and_consumed(DEADLINE, 1).await;
+    deployment.assert_sent_and_applied_once(1).await;
 }
 
 /// ruby-amqp/hutch#364. A failed ack after the commit is not a handler failure.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn lost_ack_after_the_commit_causes_only_a_duplicate() {
-    let world = World::migrated().await;
-    let (proxy, through) = world.proxy().await;
-    let direct = world.prepare(world.config());
-    let proxied = world.config().broker(through).write("proxied.toml");
+    let deployment = Deployment::migrated().await;
+    let (proxy, through) = deployment.start_broker_proxy().await;
+    let direct = deployment.prepare(deployment.config_builder());
+    let proxied = deployment.config_builder().broker(through).write("proxied.toml");
     let _relay = Child::start("relay", &direct, &[]);
     let mut consumer = Child::monitored("consume", &proxied, DEBUG_LOG);
-    let accounts = hold_accounts(&world).await;
-    world.purchase(1).await.unwrap();
-    wait_until_blocked(&world).await;
+    let accounts = hold_accounts(&deployment).await;
+    deployment.purchase(1).await.unwrap();
+    wait_until_blocked(&deployment).await;
 
     proxy.cut(Cut::Reset);
     consumer.until_logged(DEADLINE, "cannot consume").await;
     accounts.rollback().await.unwrap();
 
     consumer.until_deliveries_at_least("duplicate", 1).await;
-    world.purchase(2).await.unwrap();
-    world.eventually_finished(DEADLINE, 2).await;
+    deployment.purchase(2).await.unwrap();
+    deployment.until_sent_and_consumed(DEADLINE, 2).await;
     consumer.drain(DEADLINE).await;
     let drain_summary = drain_summary(&consumer);
     assert_contains(&drain_summary, &["receipts_lost: 1", "retried: 0", "dead: 0"]);
-    world.assert_whole(2).await;
-    let post = Post::open(Broker::RabbitMq).await;
-    assert_eq!(post.ready(&format!("{}-points", world.name)).await, 0, "every delivery was acknowledged");
+    deployment.assert_sent_and_applied_once(2).await;
+    let rabbitmq = RabbitMqClient::open(Broker::RabbitMq).await;
+    assert_eq!(
+        rabbitmq.count_ready(&format!("{}-points", deployment.name)).await,
+        0,
+        "every delivery was acknowledged"
+    );
 }
 
 /// ThreeDotsLabs/watermill#311, SQLStreamStore/SQLStreamStore#121, NEventStore/NEventStore#425. Ids are
@@ -116,9 +121,9 @@ async fn lost_ack_after_the_commit_causes_only_a_duplicate() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn row_that_is_committed_after_later_ones_were_sent_is_sent_too() {
-    let (world, config) = World::prepared().await;
-    let _chain = Child::start("run", &config, &[]);
-    let mut late = world.pool.begin().await.unwrap();
+    let deployment = Deployment::prepared().await;
+    let _chain = Child::start("run", &deployment.config, &[]);
+    let mut late = deployment.mysql_pool().begin().await.unwrap();
     sqlx::raw_sql(
         "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
          VALUES ('e-000001', 1, 'OrderPaid', '{\"orderId\": 1, \"userId\": 8, \"amount\": 10}', 'NEW', NOW(6), NOW(6))",
@@ -126,15 +131,15 @@ async fn row_that_is_committed_after_later_ones_were_sent_is_sent_too() {
     .execute(&mut *late)
     .await
     .unwrap();
-    world.purchase_all(2..=20).await;
-    world.until_sent(DEADLINE, 19).await;
+    deployment.purchase_all(2..=20).await;
+    deployment.until_sent(DEADLINE, 19).await;
 
     late.commit().await.unwrap();
 
-    world.eventually_finished(DEADLINE, 20).await;
+    deployment.until_sent_and_consumed(DEADLINE, 20).await;
     let first = "SELECT event_id = 'e-000001' FROM outbox_event ORDER BY sequence LIMIT 1";
-    assert_eq!(world.number(first).await, 1, "the late row has the lowest number");
-    world.assert_whole(20).await;
+    assert_eq!(deployment.number(first).await, 1, "the late row has the lowest number");
+    deployment.assert_sent_and_applied_once(20).await;
 }
 
 /// MassTransit/MassTransit#1478, redpanda-data/connect#173.
@@ -143,18 +148,18 @@ async fn row_that_is_committed_after_later_ones_were_sent_is_sent_too() {
 async fn drain_waits_for_confirms_that_come_late() {
     const ROWS: u32 = 200;
     const LATE: Duration = Duration::from_secs(3);
-    let world = World::migrated().await;
-    let (proxy, through) = world.proxy().await;
-    let slow = world.config().lease(40, 30).set("relay.drain_seconds", "30");
-    world.prepare(slow.clone());
+    let deployment = Deployment::migrated().await;
+    let (proxy, through) = deployment.start_broker_proxy().await;
+    let slow = deployment.config_builder().lease(40, 30).set("relay.drain_seconds", "30");
+    deployment.prepare(slow.clone());
     let proxied = slow.broker(format!("{through}?heartbeat=60")).write("proxied.toml");
     let mut relay = Child::monitored("relay", &proxied, &[]);
     relay.until_destination_available().await;
     proxy.set(Direction::ToClient, Flow::Hold);
-    world.insert_many(ROWS).await;
-    let published = async || !world.audit().await.is_empty();
-    world.eventually(DEADLINE, "the broker has messages", published).await;
-    assert_eq!(world.count("SENT").await, 0, "no confirm has come yet");
+    deployment.insert_paid_events(ROWS).await;
+    let published = async || !deployment.read_audit_queue().await.is_empty();
+    deployment.eventually(DEADLINE, "the broker has messages", published).await;
+    assert_eq!(deployment.count_status("SENT").await, 0, "no confirm has come yet");
 
     relay.terminate();
     relay.until_draining().await;
@@ -164,12 +169,13 @@ async fn drain_waits_for_confirms_that_come_late() {
 
     let status = relay.wait(DEADLINE).await;
     assert_eq!(status.code(), Some(0), "{}", relay.log());
-    let (sent, left) = (world.count("SENT").await, world.count("NEW").await);
+    let sent = deployment.count_status("SENT").await;
+    let left = deployment.count_status("NEW").await;
     assert!(sent > 0, "the drain must wait for in-flight confirms");
     assert_eq!(sent + left, i64::from(ROWS), "no row is left SENDING");
-    let published = by_event(world.audit().await);
+    let published = group_by_event(deployment.read_audit_queue().await);
     assert_eq!(i64::try_from(published.len()).unwrap(), sent, "what was published was settled");
-    assert_eq!(repeats(&published), 0);
+    assert_eq!(count_duplicates(&published), 0);
 }
 
 /// rabbitmq/rabbitmq-server#1399, ruby-amqp/bunny#350. A row must not be marked SENT without a confirm.
@@ -177,24 +183,32 @@ async fn drain_waits_for_confirms_that_come_late() {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn drain_releases_unconfirmed_rows_at_its_deadline() {
     const ROWS: u32 = 50;
-    let world = World::migrated().await;
-    let (proxy, through) = world.proxy().await;
-    let patient = world.config().lease(60, 50).set("relay.drain_seconds", "1");
-    let direct = world.prepare(patient.clone());
+    let deployment = Deployment::migrated().await;
+    let (proxy, through) = deployment.start_broker_proxy().await;
+    let patient = deployment.config_builder().lease(60, 50).set("relay.drain_seconds", "1");
+    let direct = deployment.prepare(patient.clone());
     let proxied = patient.broker(through).write("proxied.toml");
     let mut relay = Child::monitored("relay", &proxied, &[]);
     relay.until_destination_available().await;
     proxy.set(Direction::ToClient, Flow::Swallow);
-    world.insert_many(ROWS).await;
-    let published = async || world.audit().await.len() == ROWS as usize;
-    world.eventually(DEADLINE, "the broker has the messages", published).await;
+    deployment.insert_paid_events(ROWS).await;
+    let published = async || deployment.read_audit_queue().await.len() == ROWS as usize;
+    deployment.eventually(DEADLINE, "the broker has the messages", published).await;
 
     relay.drain(DEADLINE).await;
-    assert_eq!(world.count("NEW").await, i64::from(ROWS), "every row must be released, and none SENT");
+    assert_eq!(
+        deployment.count_status("NEW").await,
+        i64::from(ROWS),
+        "every row must be released, and none SENT"
+    );
     let _next = Child::start("run", &direct, &[]);
-    world.eventually_finished(DEADLINE, ROWS).await;
-    let copies = world.assert_whole(ROWS).await;
-    assert_eq!(repeats(&copies), ROWS as usize, "every row was published once more, under its own id");
+    deployment.until_sent_and_consumed(DEADLINE, ROWS).await;
+    let copies = deployment.assert_sent_and_applied_once(ROWS).await;
+    assert_eq!(
+        count_duplicates(&copies),
+        ROWS as usize,
+        "every row was published once more, under its own id"
+    );
 }
 
 /// dapr/dapr#7653, ag2ai/faststream#1648. Deliveries that were not started go back to the queue.
@@ -202,12 +216,12 @@ async fn drain_releases_unconfirmed_rows_at_its_deadline() {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn consumer_that_drains_commits_and_acknowledges_what_it_has_begun() {
     const ORDERS: u32 = 30;
-    let (world, config) = World::prepared().await;
-    let mut consumer = Child::monitored("consume", &config, DEBUG_LOG);
-    let accounts = hold_accounts(&world).await;
-    world.insert_many(ORDERS).await;
-    let _relay = Child::start("relay", &config, &[]);
-    wait_until_blocked(&world).await;
+    let deployment = Deployment::prepared().await;
+    let mut consumer = Child::monitored("consume", &deployment.config, DEBUG_LOG);
+    let accounts = hold_accounts(&deployment).await;
+    deployment.insert_paid_events(ORDERS).await;
+    let _relay = Child::start("relay", &deployment.config, &[]);
+    wait_until_blocked(&deployment).await;
 
     consumer.terminate();
     consumer.until_draining().await;
@@ -216,17 +230,17 @@ async fn consumer_that_drains_commits_and_acknowledges_what_it_has_begun() {
 
     let status = consumer.wait(DEADLINE).await;
     assert_eq!(status.code(), Some(0), "{}", consumer.log());
-    world.until_sent(DEADLINE, ORDERS).await;
-    let post = Post::open(Broker::RabbitMq).await;
-    let done = markers(&world).await;
-    let queue = format!("{}-points", world.name);
-    let whole = async || done + i64::from(post.ready(&queue).await) == i64::from(ORDERS);
-    world.eventually(DEADLINE, "every delivery is either done or back in the queue", whole).await;
-    let awarded = points(&world, 7).await + points(&world, 8).await + points(&world, 9).await;
+    deployment.until_sent(DEADLINE, ORDERS).await;
+    let rabbitmq = RabbitMqClient::open(Broker::RabbitMq).await;
+    let done = markers(&deployment).await;
+    let queue = format!("{}-points", deployment.name);
+    let whole = async || done + i64::from(rabbitmq.count_ready(&queue).await) == i64::from(ORDERS);
+    deployment.eventually(DEADLINE, "every delivery is either done or back in the queue", whole).await;
+    let awarded = points(&deployment, 7).await + points(&deployment, 8).await + points(&deployment, 9).await;
     assert_eq!(awarded, 10 * done, "points and markers were committed together");
-    let _next = Child::start("consume", &config, &[]);
-    world.eventually_finished(DEADLINE, ORDERS).await;
-    world.assert_whole(ORDERS).await;
+    let _next = Child::start("consume", &deployment.config, &[]);
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
+    deployment.assert_sent_and_applied_once(ORDERS).await;
 }
 
 /// When its channel closes, a quorum queue can lose acks that follow a burst of requeues.
@@ -237,44 +251,47 @@ async fn consumers_that_drain_under_load_cause_no_duplicates() {
     const DRAINS: u32 = 5;
     /// Maximum number of orders that each consumer can apply, however late its signal arrives.
     const SHARE: u32 = 190;
-    let world = World::migrated().await;
+    let deployment = Deployment::migrated().await;
     // Use small batches, so that some deliveries have not been started when the drain begins.
-    let config = world.config().set("consumer.0.batch", "4").set("consumer.1.batch", "4");
-    let config = world.prepare(config);
-    world.insert_many(ORDERS).await;
+    let config = deployment.config_builder().set("consumer.0.batch", "4").set("consumer.1.batch", "4");
+    let config = deployment.prepare(config);
+    deployment.insert_paid_events(ORDERS).await;
     let _relay = Child::start("relay", &config, &[]);
-    world.until_sent(DEADLINE, ORDERS).await;
-    let post = Post::open(Broker::RabbitMq).await;
-    let queue = format!("{}-points", world.name);
+    deployment.until_sent(DEADLINE, ORDERS).await;
+    let rabbitmq = RabbitMqClient::open(Broker::RabbitMq).await;
+    let queue = format!("{}-points", deployment.name);
 
     for drain in 1..=DRAINS {
-        let before = markers(&world).await;
-        let rest = hold_markers(&world, drain * SHARE + 1..=ORDERS).await;
+        let before = markers(&deployment).await;
+        let rest = hold_markers(&deployment, drain * SHARE + 1..=ORDERS).await;
         let mut consumer = Child::monitored("consume", &config, DEBUG_LOG);
-        let busy = async || markers(&world).await > before + 8;
-        world.eventually(DEADLINE, "the consumer is busy", busy).await;
+        let busy = async || markers(&deployment).await > before + 8;
+        deployment.eventually(DEADLINE, "the consumer is busy", busy).await;
         consumer.terminate();
         consumer.until_draining().await;
         rest.rollback().await.unwrap();
         assert!(consumer.wait(DEADLINE).await.success(), "{}", consumer.log());
 
-        let done = markers(&world).await;
-        let whole = async || done + i64::from(post.ready(&queue).await) == i64::from(ORDERS);
-        world
+        let done = markers(&deployment).await;
+        let whole = async || done + i64::from(rabbitmq.count_ready(&queue).await) == i64::from(ORDERS);
+        deployment
             .eventually(DEADLINE, &format!("drain {drain} has requeued the unprocessed deliveries"), whole)
             .await;
         assert!(!consumer.log().contains("processed=Duplicate"), "{}", consumer.log());
     }
-    assert!(markers(&world).await < i64::from(ORDERS), "every drain must happen before the work is finished");
+    assert!(
+        markers(&deployment).await < i64::from(ORDERS),
+        "every drain must happen before the work is finished"
+    );
     let _last = Child::start("consume", &config, &[]);
-    world.eventually_finished(DEADLINE, ORDERS).await;
-    world.assert_whole(ORDERS).await;
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
+    deployment.assert_sent_and_applied_once(ORDERS).await;
 }
 
-/// The world's config with a second broker, which gets `OrderCreated`.
-fn two_brokers(world: &World) -> Config {
-    let name = &world.name;
-    world.config().set("route.0.event_type", "\"OrderPaid\"").raw(&format!(
+/// The deployment's config with a second broker, which gets `OrderCreated`.
+fn two_brokers(deployment: &Deployment) -> Config {
+    let name = &deployment.name;
+    deployment.config_builder().set("route.0.event_type", "\"OrderPaid\"").raw(&format!(
         "
 [destination.second]
 type = \"rabbitmq\"
@@ -289,7 +306,7 @@ bindings = [\"#\"]
 event_type = \"OrderCreated\"
 destination = \"second\"
 ",
-        url(Broker::RabbitMq4)
+        Broker::RabbitMq4.url()
     ))
 }
 
@@ -298,39 +315,41 @@ destination = \"second\"
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn outage_of_one_broker_does_not_hold_up_the_rows_of_another() {
     const EACH: u32 = 40;
-    let world = World::migrated().await;
-    let (proxy, through) = world.proxy().await;
-    world.prepare(two_brokers(&world));
-    let proxied: PathBuf = two_brokers(&world).broker(through).write("proxied.toml");
+    let deployment = Deployment::migrated().await;
+    let (proxy, through) = deployment.start_broker_proxy().await;
+    deployment.prepare(two_brokers(&deployment));
+    let proxied: PathBuf = two_brokers(&deployment).broker(through).write("proxied.toml");
     proxy.refuse();
     let relay = Child::start("relay", &proxied, &[]);
 
-    world.insert_many(EACH).await;
+    deployment.insert_paid_events(EACH).await;
     for order in 1..=EACH {
-        world.insert(&format!("c-{order:06}"), "OrderCreated", &format!("{{\"orderId\": {order}}}")).await;
+        deployment
+            .insert_event(&format!("c-{order:06}"), "OrderCreated", &format!("{{\"orderId\": {order}}}"))
+            .await;
     }
 
     let created = "SELECT COUNT(*) FROM outbox_event WHERE event_type = 'OrderCreated' AND status = 'SENT'";
-    world.until(DEADLINE, created, EACH).await;
+    deployment.until(DEADLINE, created, EACH).await;
     assert_eq!(
-        world.count("SENT").await,
+        deployment.count_status("SENT").await,
         i64::from(EACH),
         "the first broker must not have confirmed anything"
     );
     assert!(proxy.refused() > 0, "the relay tries to connect to the first broker");
     proxy.heal();
-    world.until_sent(DEADLINE, 2 * EACH).await;
+    deployment.until_sent(DEADLINE, 2 * EACH).await;
     assert_eq!(
-        world.number("SELECT MAX(attempts) FROM outbox_event").await,
+        deployment.number("SELECT MAX(attempts) FROM outbox_event").await,
         1,
         "an outage must not count as an attempt"
     );
-    let audited = by_event(world.audit().await);
+    let audited = group_by_event(deployment.read_audit_queue().await);
     assert!(audited.keys().all(|id| id.starts_with("e-")) && audited.len() == EACH as usize, "{audited:?}");
-    let post = Post::open(Broker::RabbitMq4).await;
-    let second = post.take_all(&format!("{}-second", world.name)).await;
+    let rabbitmq = RabbitMqClient::open(Broker::RabbitMq4).await;
+    let second = rabbitmq.take_all(&format!("{}-second", deployment.name)).await;
     assert!(second.iter().all(|message| message.id.starts_with("c-")) && second.len() == EACH as usize);
     drop(relay);
-    let names = [format!("{}-second", world.name)];
-    post.delete(&names, &names).await;
+    let names = [format!("{}-second", deployment.name)];
+    rabbitmq.delete(&names, &names).await;
 }

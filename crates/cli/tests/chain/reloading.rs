@@ -5,38 +5,38 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::harness::{Child, World, assert_contains, succeed, text};
-use crate::post::SOON;
+use crate::harness::command::run_command;
+use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_new_route_takes_effect_without_a_restart_and_nothing_is_lost_meanwhile() {
     const ORDERS: u32 = 400;
     const RELOADS: u32 = 20;
-    let world = World::migrated().await;
-    let config = world.prepare(world.config().set("route.0.event_type", "\"OrderPaid\""));
+    let deployment = Deployment::migrated().await;
+    let config = deployment.prepare(deployment.config_builder().set("route.0.event_type", "\"OrderPaid\""));
     let mut relay = Child::monitored("relay", &config, &[]);
     relay.until_started().await;
-    world.insert("n-1", "OrderCreated", r#"{"orderId":1,"userId":7}"#).await;
+    deployment.insert_event("n-1", "OrderCreated", r#"{"orderId":1,"userId":7}"#).await;
     relay.until_event_released().await;
 
     for reload in 0..RELOADS {
         for order in 0..ORDERS / RELOADS {
-            world.purchase(reload * ORDERS / RELOADS + order).await.unwrap();
+            deployment.purchase(reload * ORDERS / RELOADS + order).await.unwrap();
         }
         let window = 100 + reload;
-        world.config().set("relay.window", &window.to_string()).write("consign.toml");
-        relay.hang_up();
-        relay.until_logged(SOON, &format!("-> {window}")).await;
+        deployment.config_builder().set("relay.window", &window.to_string()).write("consign.toml");
+        relay.send_sighup();
+        relay.until_logged(WAIT_LIMIT, &format!("-> {window}")).await;
     }
-    world.insert("n-2", "OrderCreated", r#"{"orderId":2,"userId":7}"#).await;
+    deployment.insert_event("n-2", "OrderCreated", r#"{"orderId":2,"userId":7}"#).await;
 
-    world.until_sent(SOON, i64::from(ORDERS) + 2).await;
+    deployment.until_sent(WAIT_LIMIT, i64::from(ORDERS) + 2).await;
     assert_contains(
         &relay.log(),
         &["reloaded: relay.window 256 -> 100, route[0].event_type \"OrderPaid\" -> \"*\""],
     );
-    let audit = world.audit().await;
+    let audit = deployment.read_audit_queue().await;
     let ids: std::collections::BTreeSet<&str> = audit.iter().map(|copy| copy.event_id.as_str()).collect();
     assert_eq!(ids.len(), ORDERS as usize + 2);
     assert!(ids.contains("n-1") && ids.contains("n-2"), "events that waited for a route must be sent");
@@ -46,23 +46,23 @@ async fn a_new_route_takes_effect_without_a_restart_and_nothing_is_lost_meanwhil
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_running_relay_uses_what_a_migration_added_after_a_hangup() {
-    let world = World::unmigrated().await;
-    let config = world.prepare(world.config());
+    let deployment = Deployment::unmigrated().await;
+    let config = deployment.prepare(deployment.config_builder());
     let relay = Child::monitored("relay", &config, &[]);
     relay.until_started().await;
-    world.insert("e-1", "OrderPaid", r#"{"orderId":1,"userId":7}"#).await;
-    world.until_sent(SOON, 1).await;
+    deployment.insert_event("e-1", "OrderPaid", r#"{"orderId":1,"userId":7}"#).await;
+    deployment.until_sent(WAIT_LIMIT, 1).await;
 
-    succeed(&["migrate", "--config", text(&config)]);
-    relay.hang_up();
-    relay.until_logged(SOON, "reloaded: nothing changed").await;
-    world.insert("e-2", "OrderPaid", r#"{"orderId":2,"userId":7}"#).await;
-    world.until_sent(SOON, 2).await;
+    run_command(&["migrate"], &config).assert_success();
+    relay.send_sighup();
+    relay.until_logged(WAIT_LIMIT, "reloaded: nothing changed").await;
+    deployment.insert_event("e-2", "OrderPaid", r#"{"orderId":2,"userId":7}"#).await;
+    deployment.until_sent(WAIT_LIMIT, 2).await;
 
     let dated = "SELECT COUNT(*) FROM outbox_event WHERE event_id = 'e-2' AND sent_at IS NOT NULL";
-    assert_eq!(world.number(dated).await, 1);
+    assert_eq!(deployment.number(dated).await, 1);
     assert_eq!(
-        world.number("SELECT COUNT(consign_sent_by) FROM outbox_event WHERE event_id = 'e-2'").await,
+        deployment.number("SELECT COUNT(consign_sent_by) FROM outbox_event WHERE event_id = 'e-2'").await,
         1
     );
 }
@@ -70,29 +70,35 @@ async fn a_running_relay_uses_what_a_migration_added_after_a_hangup() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_rejected_reload_keeps_the_old_config() {
-    let (world, config) = World::prepared().await;
-    let mut relay = Child::monitored("relay", &config, &[]);
+    let deployment = Deployment::prepared().await;
+    let mut relay = Child::monitored("relay", &deployment.config, &[]);
     relay.until_started().await;
 
-    world.config().set("relay.window", "0").set("route.0.destination", "\"nowhere\"").write("consign.toml");
-    relay.hang_up();
-    relay.until_logged(SOON, "reload rejected; keeping the old config").await;
+    deployment
+        .config_builder()
+        .set("relay.window", "0")
+        .set("route.0.destination", "\"nowhere\"")
+        .write("consign.toml");
+    relay.send_sighup();
+    relay.until_logged(WAIT_LIMIT, "reload rejected; keeping the old config").await;
     let log = relay.log();
     assert!(log.contains("relay.window: 0 is out of range: use 1 to 100000"), "{log}");
     assert!(log.contains("route[0].destination: unknown name \"nowhere\""), "{log}");
 
-    let elsewhere = world.config().set("relay.window", "9").set("relay.name", "\"other\"");
+    let elsewhere = deployment.config_builder().set("relay.window", "9").set("relay.name", "\"other\"");
     elsewhere.broker("amqp://guest:s3cr3t@127.0.0.1:1/%2f").write("consign.toml");
-    relay.hang_up();
-    relay.until_logged(SOON, "destination.main.url, relay.name cannot change while the process runs").await;
+    relay.send_sighup();
+    relay
+        .until_logged(WAIT_LIMIT, "destination.main.url, relay.name cannot change while the process runs")
+        .await;
     assert!(!relay.log().contains("s3cr3t") && !relay.log().contains("reloaded:"), "{}", relay.log());
 
-    world.purchase(1).await.unwrap();
-    world.until_sent(SOON, 1).await;
+    deployment.purchase(1).await.unwrap();
+    deployment.until_sent(WAIT_LIMIT, 1).await;
 
-    world.config().write("consign.toml");
-    relay.hang_up();
-    relay.until_logged(SOON, "reloaded: nothing changed").await;
+    deployment.config_builder().write("consign.toml");
+    relay.send_sighup();
+    relay.until_logged(WAIT_LIMIT, "reloaded: nothing changed").await;
     assert!(relay.is_running());
 }
 
@@ -100,26 +106,26 @@ async fn a_rejected_reload_keeps_the_old_config() {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_datagram_wakes_an_idle_relay() {
     const PAUSE: &str = "30000";
-    let world = World::migrated().await;
-    let config = world.prepare(
-        world
-            .config()
+    let deployment = Deployment::migrated().await;
+    let config = deployment.prepare(
+        deployment
+            .config_builder()
             .set("relay.poll_min_milliseconds", PAUSE)
             .set("relay.poll_max_milliseconds", PAUSE)
             .set("relay.wakeup", "\"unix:wakeup.sock\""),
     );
     let mut relay = Child::monitored("relay", &config, &[]);
     relay.until_started().await;
-    world.purchase(1).await.unwrap();
+    deployment.purchase(1).await.unwrap();
     let started = Instant::now();
 
     let socket = UnixDatagram::unbound().unwrap();
     let path = config.with_file_name("wakeup.sock");
     // The first datagram may arrive while the relay is still connecting or claiming, so send it repeatedly.
-    world
-        .eventually(SOON, "the event is SENT", async || {
+    deployment
+        .eventually(WAIT_LIMIT, "the event is SENT", async || {
             socket.send_to(b"", &path).unwrap();
-            world.count("SENT").await == 1
+            deployment.count_status("SENT").await == 1
         })
         .await;
 
@@ -128,15 +134,15 @@ async fn a_datagram_wakes_an_idle_relay() {
         "the wake-up did not work; sent after {:?}",
         started.elapsed()
     );
-    world.purchase(2).await.unwrap();
+    deployment.purchase(2).await.unwrap();
     let again = Instant::now();
     socket.send_to(b"outbox\n", &path).unwrap();
-    world.until_sent(SOON, 2).await;
+    deployment.until_sent(WAIT_LIMIT, 2).await;
     assert!(
         again.elapsed() < Duration::from_secs(20),
         "the wake-up did not work; sent after {:?}",
         again.elapsed()
     );
-    relay.drain(SOON).await;
+    relay.drain(WAIT_LIMIT).await;
     assert!(!path.exists(), "the relay must remove its socket on exit");
 }

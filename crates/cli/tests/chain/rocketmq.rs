@@ -5,9 +5,9 @@ use std::time::Duration;
 use consign_conformance::proxy::{Cut, Direction, Flow};
 use serde_json::Value as Json;
 
-use crate::harness::rocketmq::{Site, entry};
-use crate::harness::{Child, assert_contains, environment, proxied};
-use crate::post::run;
+use crate::harness::command::run_command;
+use crate::harness::config::section_mut;
+use crate::harness::{Child, Deployment, assert_contains, environment, proxied};
 
 mod benches;
 mod permission;
@@ -29,71 +29,68 @@ fn event(order: u32) -> String {
 async fn purchases_over_rocketmq_survive_relays_and_consumers_that_are_killed() {
     const PURCHASES: u32 = 200;
     const KILL_EVERY: u32 = 20;
-    let site = Site::prepared().await;
+    let deployment = Deployment::prepared_on_rocketmq().await;
     let commands = ["relay", "consume", "relay", "consume"];
-    let mut children = commands.map(|command| Child::monitored(command, &site.config, &SOON_AGAIN));
+    let mut children = commands.map(|command| Child::monitored(command, &deployment.config, &SOON_AGAIN));
     for child in &children {
         child.until_started().await;
     }
 
     for order in 1..=PURCHASES {
-        site.world.purchase(order).await.unwrap();
+        deployment.purchase(order).await.unwrap();
         if order % KILL_EVERY == 0 {
             let victim = (order / KILL_EVERY) as usize % commands.len();
             children[victim].kill();
-            children[victim] = Child::start(commands[victim], &site.config, &SOON_AGAIN);
+            children[victim] = Child::start(commands[victim], &deployment.config, &SOON_AGAIN);
         }
     }
-    site.world.pass_leases().await;
+    deployment.expire_leases().await;
 
-    site.world.eventually_finished(DEADLINE, PURCHASES).await;
-    site.assert_whole(PURCHASES).await;
+    deployment.until_sent_and_consumed(DEADLINE, PURCHASES).await;
+    deployment.assert_in_topic_and_applied_once(PURCHASES).await;
     for child in &mut children {
         child.drain(DEADLINE).await;
     }
-    site.clean().await;
 }
 
 /// RocketMQ can look up a message by its id only after a short indexing delay.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn an_event_is_traced_to_its_place_in_the_topic_and_to_its_effects() {
-    let site = Site::prepared().await;
-    site.world.purchase(1).await.unwrap();
-    let mut relay = Child::start("relay", &site.config, &[]);
-    site.world.until_sent(DEADLINE, 1).await;
+    let deployment = Deployment::prepared_on_rocketmq().await;
+    deployment.purchase(1).await.unwrap();
+    let mut relay = Child::start("relay", &deployment.config, &[]);
+    deployment.until_sent(DEADLINE, 1).await;
     relay.drain(DEADLINE).await;
-    let trace = || run(&["trace", &event(1)], &site.config);
+    let trace = || run_command(&["trace", &event(1)], &deployment.config);
 
     let is_found = async || trace().stdout.matches("and the group has not reached it yet").count() == 2;
-    site.world.eventually(DEADLINE, "the trace shows the message waiting for both groups", is_found).await;
+    deployment.eventually(DEADLINE, "the trace shows the message waiting for both groups", is_found).await;
     let waiting = trace();
-    let _consumers = Child::start("consume", &site.config, &[]);
-    site.world.eventually_finished(DEADLINE, 1).await;
+    let _consumers = Child::start("consume", &deployment.config, &[]);
+    deployment.until_sent_and_consumed(DEADLINE, 1).await;
     let done = trace();
 
     assert_eq!((waiting.code, done.code), (3, 0), "{}{}", waiting.stdout, done.stdout);
     assert_eq!(done.stdout.matches("applied by this event").count(), 2, "{}", done.stdout);
-    site.clean().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_relay_crash_after_a_confirm_resends_the_same_message_ids() {
     const ORDERS: u32 = 30;
-    let site = Site::prepared().await;
-    site.world.insert_many(ORDERS).await;
+    let deployment = Deployment::prepared_on_rocketmq().await;
+    deployment.insert_paid_events(ORDERS).await;
 
-    Child::crash("relay", &site.config, "publish.after_outcome=abort", DEADLINE).await;
+    Child::crash("relay", &deployment.config, "publish.after_outcome=abort", DEADLINE).await;
 
-    assert_eq!(site.world.count("SENT").await, 0);
-    site.world.pass_leases().await;
-    let _relay = Child::start("relay", &site.config, &SOON_AGAIN);
-    let _consumers = Child::start("consume", &site.config, &[]);
-    site.world.eventually_finished(DEADLINE, ORDERS).await;
-    let repeats = site.assert_whole(ORDERS).await;
+    assert_eq!(deployment.count_status("SENT").await, 0);
+    deployment.expire_leases().await;
+    let _relay = Child::start("relay", &deployment.config, &SOON_AGAIN);
+    let _consumers = Child::start("consume", &deployment.config, &[]);
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
+    let repeats = deployment.assert_in_topic_and_applied_once(ORDERS).await;
     assert!(repeats > 0, "a confirmed event without a recorded result must be sent again");
-    site.clean().await;
 }
 
 /// The transaction commits but the ack is never sent. The redelivery must change nothing.
@@ -101,18 +98,17 @@ async fn a_relay_crash_after_a_confirm_resends_the_same_message_ids() {
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_consumer_crash_between_commit_and_ack_applies_each_effect_once() {
     const ORDERS: u32 = 30;
-    let site = Site::prepared().await;
-    let _relay = Child::start("relay", &site.config, &[]);
-    site.world.insert_many(ORDERS).await;
+    let deployment = Deployment::prepared_on_rocketmq().await;
+    let _relay = Child::start("relay", &deployment.config, &[]);
+    deployment.insert_paid_events(ORDERS).await;
 
-    Child::crash("consume", &site.config, "consume.after_commit=abort@5", DEADLINE).await;
+    Child::crash("consume", &deployment.config, "consume.after_commit=abort@5", DEADLINE).await;
 
-    let committed = site.world.number("SELECT COUNT(*) FROM consumed_operation").await;
+    let committed = deployment.number("SELECT COUNT(*) FROM consumed_operation").await;
     assert!(committed >= 5, "expected five commits before the crash, found {committed}");
-    let _second = Child::monitored("consume", &site.config, &[]);
-    site.world.eventually_finished(DEADLINE, ORDERS).await;
-    site.assert_whole(ORDERS).await;
-    site.clean().await;
+    let _second = Child::monitored("consume", &deployment.config, &[]);
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
+    deployment.assert_in_topic_and_applied_once(ORDERS).await;
 }
 
 /// One process runs the relay, the consumers and the transaction checker.
@@ -120,30 +116,29 @@ async fn a_consumer_crash_between_commit_and_ack_applies_each_effect_once() {
 #[ignore = "needs MySQL and RocketMQ"]
 async fn one_process_runs_the_whole_chain_over_rocketmq() {
     const ORDERS: u32 = 30;
-    let site = Site::prepared().await;
-    let mut whole = Child::start("run", &site.config, &[]);
+    let deployment = Deployment::prepared_on_rocketmq().await;
+    let mut whole = Child::start("run", &deployment.config, &[]);
 
-    site.world.insert_many(ORDERS).await;
+    deployment.insert_paid_events(ORDERS).await;
 
-    site.world.eventually_finished(DEADLINE, ORDERS).await;
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
     whole.drain(DEADLINE).await;
     assert_contains(
         &whole.log(),
         &["relay drained", "consumer drained", "stopped answering transaction checks"],
     );
-    site.assert_whole(ORDERS).await;
-    site.clean().await;
+    deployment.assert_in_topic_and_applied_once(ORDERS).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn the_topology_is_checked_and_created() {
-    let site = Site::new().await;
+    let deployment = Deployment::rocketmq_example(|_| {}).await;
 
-    let before = run(&["topology", "check", "--json"], &site.config);
-    let first = run(&["topology", "apply"], &site.config);
-    let second = run(&["topology", "apply"], &site.config);
-    let after = run(&["topology", "check", "--json"], &site.config);
+    let before = run_command(&["topology", "check", "--json"], &deployment.config);
+    let first = run_command(&["topology", "apply"], &deployment.config);
+    let second = run_command(&["topology", "apply"], &deployment.config);
+    let after = run_command(&["topology", "check", "--json"], &deployment.config);
 
     let codes = |text: &str| -> Vec<String> {
         let document: Json = serde_json::from_str(text).unwrap();
@@ -161,19 +156,18 @@ async fn the_topology_is_checked_and_created() {
     );
     assert!(second.stderr.contains("newly created: 0 topics and 0 groups"), "{}", second.stderr);
     assert!(!made.iter().any(|code| code.ends_with("-missing")), "{made:?}");
-    site.clean().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn topology_commands_report_a_missing_name_server() {
-    let site = Site::changed(|table| {
-        entry(entry(table, "destination"), "points").remove("name_servers");
+    let deployment = Deployment::rocketmq_example(|table| {
+        section_mut(section_mut(table, "destination"), "points").remove("name_servers");
     })
     .await;
 
-    let check = run(&["topology", "check"], &site.config);
-    let apply = run(&["topology", "apply"], &site.config);
+    let check = run_command(&["topology", "check"], &deployment.config);
+    let apply = run_command(&["topology", "apply"], &deployment.config);
 
     check.assert_stdout(0, &["no name server is configured"]);
     apply.assert_stderr(1, &["destination points has no name_servers: add them"]);
@@ -185,14 +179,15 @@ async fn topology_commands_report_a_missing_name_server() {
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_member_with_other_tags_does_not_join_its_group() {
     const CODE: &str = "group-subscription-differs";
-    let site = Site::prepared().await;
-    let mut first = Child::start("consume", &site.config, &[]);
-    let other = site.rewritten("other.toml", |table| {
-        let groups = entry(entry(table, "destination"), "points")["group"].as_array_mut().unwrap();
+    let deployment = Deployment::prepared_on_rocketmq().await;
+    let mut first = Child::start("consume", &deployment.config, &[]);
+    let other = deployment.copy_parsed_config("other.toml", |table| {
+        let groups =
+            section_mut(section_mut(table, "destination"), "points")["group"].as_array_mut().unwrap();
         groups[0].as_table_mut().unwrap().insert("tags".into(), vec!["OrderCreated"].into());
     });
-    let reported = async || run(&["topology", "check", "--json"], &other).stdout.contains(CODE);
-    site.world.eventually(DEADLINE, "the broker knows the first member", reported).await;
+    let reported = async || run_command(&["topology", "check", "--json"], &other).stdout.contains(CODE);
+    deployment.eventually(DEADLINE, "the broker knows the first member", reported).await;
 
     let mut second = Child::start("consume", &other, &[]);
     let ended = second.wait(DEADLINE).await;
@@ -200,17 +195,16 @@ async fn a_member_with_other_tags_does_not_join_its_group() {
     assert_eq!(ended.code(), Some(1), "{}", second.log());
     let log = second.log();
     assert_contains(&log, &["cannot join group", "OrderPaid", "give this consumer a group of its own"]);
-    assert!(!run(&["topology", "check", "--json"], &site.config).stdout.contains(CODE));
+    assert!(!run_command(&["topology", "check", "--json"], &deployment.config).stdout.contains(CODE));
 
     // Follow the fix: after the first member stops, the second may join.
     first.drain(DEADLINE).await;
-    site.world
+    deployment
         .eventually(DEADLINE, "the broker has removed the first member", async || !reported().await)
         .await;
     let mut second = Child::monitored("consume", &other, &[]);
     second.until_started().await;
     second.drain(DEADLINE).await;
-    site.clean().await;
 }
 
 /// The broker stores every event, but its responses are dropped.
@@ -219,39 +213,38 @@ async fn a_member_with_other_tags_does_not_join_its_group() {
 async fn sends_with_lost_responses_are_retried_and_applied_once() {
     const ORDERS: u32 = 20;
     let (proxy, through) = proxied(&environment("CONSIGN_TEST_ROCKETMQ_URL")).await;
-    let site = Site::prepared().await;
-    let direct = site.config.clone();
-    let relayed = site.rewritten("relayed.toml", |table| {
-        entry(entry(table, "destination"), "points")
+    let deployment = Deployment::prepared_on_rocketmq().await;
+    let direct = deployment.config.clone();
+    let relayed = deployment.copy_parsed_config("relayed.toml", |table| {
+        section_mut(section_mut(table, "destination"), "points")
             .insert("url".into(), format!("{through}?access_points_only=true").into());
     });
     let relay = Child::monitored("relay", &relayed, &[]);
     relay.until_destination_available().await;
 
     proxy.set(Direction::ToClient, Flow::Swallow);
-    site.world.insert_many(ORDERS).await;
+    deployment.insert_paid_events(ORDERS).await;
     let stored = async || {
         for order in 1..=ORDERS {
-            if site.copies_in(&site.topic(), &event(order)).await == 0 {
+            if deployment.count_copies(&deployment.topic(), &event(order)).await == 0 {
                 return false;
             }
         }
         true
     };
-    site.world.eventually(DEADLINE, "the broker has all events", stored).await;
-    assert_eq!(site.world.count("SENT").await, 0, "no row may be SENT without a response");
+    deployment.eventually(DEADLINE, "the broker has all events", stored).await;
+    assert_eq!(deployment.count_status("SENT").await, 0, "no row may be SENT without a response");
     proxy.heal();
     // The dropped bytes have corrupted the stream, so reset the connection.
     proxy.cut(Cut::Reset);
 
     let _consumers = Child::start("consume", &direct, &[]);
-    site.world.eventually_finished(DEADLINE, ORDERS).await;
-    site.assert_whole(ORDERS).await;
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
+    deployment.assert_in_topic_and_applied_once(ORDERS).await;
     for order in 1..=ORDERS {
-        let copies = site.copies_in(&site.topic(), &event(order)).await;
+        let copies = deployment.count_copies(&deployment.topic(), &event(order)).await;
         assert!(copies > 1, "order {order} was sent again, there are {copies} copies");
     }
-    site.clean().await;
 }
 
 /// A consumer is frozen in a transaction for longer than the invisibility timeout. A second consumer receives
@@ -260,49 +253,48 @@ async fn sends_with_lost_responses_are_retried_and_applied_once() {
 #[ignore = "needs MySQL and RocketMQ"]
 async fn messages_are_applied_once_when_receipt_handles_expire() {
     const ORDERS: u32 = 12;
-    let site = Site::prepared().await;
+    let deployment = Deployment::prepared_on_rocketmq().await;
     // Remove the example's setup step, which would block on the frozen consumer's locks.
-    let consuming = site.rewritten("consuming.toml", |table| {
+    let consuming = deployment.copy_parsed_config("consuming.toml", |table| {
         table.remove("setup");
     });
     let waits = |table: &str| {
         format!(
             "SELECT COUNT(*) FROM performance_schema.data_locks
              WHERE lock_status = 'WAITING' AND object_schema = '{}' AND object_name = '{table}'",
-            site.world.name
+            deployment.name
         )
     };
-    let mut frozen = Child::monitored("consume", &site.config, &[]);
-    let relay = Child::monitored("relay", &site.config, &[]);
+    let mut frozen = Child::monitored("consume", &deployment.config, &[]);
+    let relay = Child::monitored("relay", &deployment.config, &[]);
     frozen.until_started().await;
     relay.until_started().await;
-    let mut accounts = site.world.pool.begin().await.unwrap();
+    let mut accounts = deployment.mysql_pool().begin().await.unwrap();
     sqlx::query("SELECT points FROM points_account FOR UPDATE").fetch_all(&mut *accounts).await.unwrap();
-    site.world.insert_many(ORDERS).await;
-    let working = async || site.world.number(&waits("points_account")).await > 0;
+    deployment.insert_paid_events(ORDERS).await;
+    let working = async || deployment.number(&waits("points_account")).await > 0;
     // The consumer retries after a lock wait of two seconds, so check its state again once it is frozen.
     let caught = async || {
         if !working().await {
             return false;
         }
-        frozen.stop();
+        frozen.freeze();
         let caught = working().await;
         if !caught {
-            frozen.go_on();
+            frozen.resume();
         }
         caught
     };
-    site.world.eventually(DEADLINE, "the first consumer is in a transaction", caught).await;
+    deployment.eventually(DEADLINE, "the first consumer is in a transaction", caught).await;
     accounts.rollback().await.unwrap();
 
     let _second = Child::start("consume", &consuming, &[]);
     // A lock wait on a marker proves that both consumers have the same order.
-    site.world.until_at_least(DEADLINE, &waits("consumed_operation"), 1).await;
-    frozen.go_on();
+    deployment.until_at_least(DEADLINE, &waits("consumed_operation"), 1).await;
+    frozen.resume();
 
-    site.world.eventually_finished(DEADLINE, ORDERS).await;
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
     // An expired handle must not be an error.
     frozen.drain(DEADLINE).await;
-    site.assert_whole(ORDERS).await;
-    site.clean().await;
+    deployment.assert_in_topic_and_applied_once(ORDERS).await;
 }

@@ -4,8 +4,10 @@ use std::path::PathBuf;
 
 use serde_json::Value;
 
-use crate::harness::{Broker, Child, World, url};
-use crate::post::{Post, SOON, catch_all, must, prepare_relay, run, write};
+use crate::harness::command::run_command;
+use crate::harness::config::catch_all_config;
+use crate::harness::rabbitmq::RabbitMqClient;
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
 
 const EVENTS: u32 = 300;
 
@@ -16,15 +18,16 @@ fn hasty(config: &str) -> String {
 }
 
 /// Writes a config whose exchange has no bindings.
-fn unbound(world: &World) -> PathBuf {
-    let text = catch_all(world, &url(Broker::RabbitMq), "").replace("bindings = [\"#\"]", "bindings = []");
-    let config = write(world, "unbound.toml", &hasty(&text));
-    must(&["topology", "apply"], &config);
+fn unbound(deployment: &Deployment) -> PathBuf {
+    let text = catch_all_config(deployment, &Broker::RabbitMq.url(), "")
+        .replace("bindings = [\"#\"]", "bindings = []");
+    let config = deployment.write_file("unbound.toml", &hasty(&text));
+    run_command(&["topology", "apply"], &config).assert_success();
     config
 }
 
 fn stuck(config: &std::path::Path) -> Vec<Value> {
-    let status: Value = serde_json::from_str(&run(&["status", "--json"], config).stdout).unwrap();
+    let status: Value = serde_json::from_str(&run_command(&["status", "--json"], config).stdout).unwrap();
     status["stuck"].as_array().expect("a list").clone()
 }
 
@@ -33,61 +36,61 @@ fn stuck(config: &std::path::Path) -> Vec<Value> {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn events_wait_for_a_missing_binding_and_none_goes_dead() {
     const LASTS: i64 = 10;
-    let world = World::migrated().await;
-    let config = unbound(&world);
-    world.insert_many(EVENTS).await;
+    let deployment = Deployment::migrated().await;
+    let config = unbound(&deployment);
+    deployment.insert_paid_events(EVENTS).await;
     let short = [("CONSIGN__RELAY__LEASE_SECONDS", "10"), ("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "5")];
     let mut doomed = Child::start("relay", &config, &short);
     let _other = Child::start("relay", &config, &[]);
-    doomed.until_logged(SOON, "events of many aggregates are failing").await;
+    doomed.until_logged(WAIT_LIMIT, "events of many aggregates are failing").await;
 
     doomed.kill();
     let _again = Child::start("relay", &config, &[]);
     let age = "SELECT TIMESTAMPDIFF(SECOND, MIN(began_at), UTC_TIMESTAMP(6)) FROM consign_trouble";
-    world.until_at_least(SOON, age, LASTS).await;
+    deployment.until_at_least(WAIT_LIMIT, age, LASTS).await;
     // Wait for the killed relay's leases to expire. Keep the result: a second query could see a new claim.
     let mut stuck_now = Vec::new();
     let back = async || {
         stuck_now = stuck(&config);
         stuck_now.iter().any(|route| route["waiting"].as_u64() > Some(200))
     };
-    world.eventually(SOON, "most events are waiting", back).await;
+    deployment.eventually(WAIT_LIMIT, "most events are waiting", back).await;
 
-    assert_eq!((world.count("DEAD").await, world.count("SENT").await), (0, 0));
+    assert_eq!((deployment.count_status("DEAD").await, deployment.count_status("SENT").await), (0, 0));
     assert_eq!(stuck_now.len(), 1, "{stuck_now:?}");
     assert!(stuck_now[0]["paused"] == true && stuck_now[0]["waiting"].as_u64() > Some(200), "{stuck_now:?}");
     assert!(stuck_now[0]["reason"].as_str().unwrap().contains("312"), "{stuck_now:?}");
-    run(&["doctor"], &config).assert_stdout(1, &["[way-paused]"]);
+    run_command(&["doctor"], &config).assert_stdout(1, &["[way-paused]"]);
 
-    let name = &world.name;
-    Post::open(Broker::RabbitMq).await.bind(&format!("{name}-audit"), name, "OrderPaid").await;
+    let name = &deployment.name;
+    RabbitMqClient::open(Broker::RabbitMq).await.bind(&format!("{name}-audit"), name, "OrderPaid").await;
 
-    world.until_sent(SOON, EVENTS).await;
+    deployment.until_sent(WAIT_LIMIT, EVENTS).await;
     // A relay closes the shared circuit separately from settling the row, so wait.
-    world.eventually(SOON, "no event is stuck", async || stuck(&config).is_empty()).await;
-    assert!(!run(&["doctor"], &config).stdout.contains("way-paused"));
+    deployment.eventually(WAIT_LIMIT, "no event is stuck", async || stuck(&config).is_empty()).await;
+    assert!(!run_command(&["doctor"], &config).stdout.contains("way-paused"));
 }
 
 /// Either the event or its route could cause a single failure, so an operator has to decide.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_single_failing_event_is_reported_until_it_is_discarded() {
-    let world = World::migrated().await;
-    let config = unbound(&world);
-    world.insert("e-1", "OrderPaid", "{}").await;
+    let deployment = Deployment::migrated().await;
+    let config = unbound(&deployment);
+    deployment.insert_event("e-1", "OrderPaid", "{}").await;
     let _relay = Child::start("relay", &config, &[]);
-    let doctor = || run(&["doctor"], &config).stdout;
+    let doctor = || run_command(&["doctor"], &config).stdout;
     let mut said = String::new();
     let reported = async || {
         said = doctor();
         said.contains("[event-unjudged]")
     };
-    world.eventually(SOON, "the stuck event is reported", reported).await;
+    deployment.eventually(WAIT_LIMIT, "the stuck event is reported", reported).await;
     assert!(said.contains("`consign dead discard outbox:EVENT_ID`"), "{said}");
 
     // The relay keeps retrying the event, and may hold its lease right now.
-    let discarded = async || run(&["dead", "discard", "outbox:e-1"], &config).code == 0;
-    world.eventually(SOON, "the event is discarded", discarded).await;
+    let discarded = async || run_command(&["dead", "discard", "outbox:e-1"], &config).code == 0;
+    deployment.eventually(WAIT_LIMIT, "the event is discarded", discarded).await;
 
     let said = doctor();
     assert!(!said.contains("event-unjudged"), "{said}");
@@ -97,50 +100,52 @@ async fn a_single_failing_event_is_reported_until_it_is_discarded() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn each_relay_opens_its_own_circuit_on_unmigrated_tables() {
-    let world = World::unmigrated().await;
-    let config = unbound(&world);
-    world.insert_many(EVENTS).await;
+    let deployment = Deployment::unmigrated().await;
+    let config = unbound(&deployment);
+    deployment.insert_paid_events(EVENTS).await;
     let relays = [(); 2].map(|()| Child::start("relay", &config, &[]));
     let reported = async || relays.iter().all(|relay| relay.log().contains("route paused"));
-    world.eventually(SOON, "both relays log the open circuit", reported).await;
+    deployment.eventually(WAIT_LIMIT, "both relays log the open circuit", reported).await;
 
-    let name = &world.name;
-    assert_eq!(world.count("DEAD").await, 0);
-    Post::open(Broker::RabbitMq).await.bind(&format!("{name}-audit"), name, "OrderPaid").await;
+    let name = &deployment.name;
+    assert_eq!(deployment.count_status("DEAD").await, 0);
+    RabbitMqClient::open(Broker::RabbitMq).await.bind(&format!("{name}-audit"), name, "OrderPaid").await;
 
-    world.until_sent(SOON, EVENTS).await;
+    deployment.until_sent(WAIT_LIMIT, EVENTS).await;
 }
 
 /// Two releases run side by side, and the old release's route key no longer has a binding.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_relay_with_an_old_route_leaves_its_events_to_the_one_with_the_new_route() {
-    let world = World::migrated().await;
-    let new = hasty(&catch_all(&world, &url(Broker::RabbitMq), "").replace("\"#\"", "\"v2.*\""));
+    let deployment = Deployment::migrated().await;
+    let new = hasty(&catch_all_config(&deployment, &Broker::RabbitMq.url(), "").replace("\"#\"", "\"v2.*\""));
     let [old, new] = ["v1", "v2"].map(|version| {
         let text = format!("{new}key = \"{version}.{{event_type}}\"\n");
-        write(&world, &format!("{version}.toml"), &text)
+        deployment.write_file(&format!("{version}.toml"), &text)
     });
-    must(&["topology", "apply"], &new);
+    run_command(&["topology", "apply"], &new).assert_success();
     let _old = Child::start("relay", &old, &[]);
-    world.insert_many(EVENTS / 2).await;
-    world.until(SOON, "SELECT COUNT(*) FROM consign_trouble WHERE paused_until IS NOT NULL", 1).await;
+    deployment.insert_paid_events(EVENTS / 2).await;
+    deployment
+        .until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_trouble WHERE paused_until IS NOT NULL", 1)
+        .await;
 
     let _new = Child::start("relay", &new, &[]);
     // Either relay may claim a released event, and the old relay may win many times in a row.
-    world.until_sent(3 * SOON, EVENTS / 2).await;
+    deployment.until_sent(3 * WAIT_LIMIT, EVENTS / 2).await;
 
-    assert_eq!(world.count("DEAD").await, 0);
+    assert_eq!(deployment.count_status("DEAD").await, 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn invalid_events_go_dead_while_the_others_are_sent() {
     const AT_FAULT: i64 = 20;
-    let world = World::migrated().await;
-    let config = prepare_relay(&world, "message_bytes_max = 1000");
-    world.insert_many(EVENTS).await;
-    world
+    let deployment = Deployment::migrated().await;
+    let config = deployment.prepare_relay("message_bytes_max = 1000");
+    deployment.insert_paid_events(EVENTS).await;
+    deployment
         .run(&format!(
             "UPDATE outbox_event SET payload = JSON_OBJECT('filler', REPEAT('x', 2000)) WHERE aggregate_id <= {AT_FAULT}"
         ))
@@ -148,9 +153,10 @@ async fn invalid_events_go_dead_while_the_others_are_sent() {
 
     let _relay = Child::start("relay", &config, &[]);
 
-    world
-        .eventually(SOON, "every event is SENT or DEAD", async || {
-            world.count("DEAD").await == AT_FAULT && world.count("SENT").await == i64::from(EVENTS) - AT_FAULT
+    deployment
+        .eventually(WAIT_LIMIT, "every event is SENT or DEAD", async || {
+            deployment.count_status("DEAD").await == AT_FAULT
+                && deployment.count_status("SENT").await == i64::from(EVENTS) - AT_FAULT
         })
         .await;
 }

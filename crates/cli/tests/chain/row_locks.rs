@@ -7,32 +7,35 @@ use consign_conformance::proxy::{Direction, Flow, Proxy};
 use sqlx::mysql::MySqlDatabaseError;
 use sqlx::{MySqlTransaction, query};
 
-use crate::harness::audit::repeats;
-use crate::harness::{Child, World};
+use crate::harness::audit::count_duplicates;
+use crate::harness::{Child, Deployment};
 
 const DEADLINE: Duration = Duration::from_mins(1);
 const ROWS: u32 = 60;
 const DEADLOCK: u16 = 1213;
 
 /// A relay behind a proxy that can withhold confirms, so that rows stay SENDING.
-struct Held {
+struct HeldRelay<'a> {
     relay: Child,
     proxy: Proxy,
-    world: World,
+    deployment: &'a Deployment,
     rows: u32,
 }
 
-impl Held {
-    async fn new() -> Self {
-        let world = World::migrated().await;
-        let (proxy, through) = world.proxy().await;
+impl<'a> HeldRelay<'a> {
+    async fn start(deployment: &'a Deployment) -> Self {
+        let (proxy, through) = deployment.start_broker_proxy().await;
         // Use long leases, because an expired lease would cause a second attempt.
-        let config = world.config().lease(90, 60).set("relay.margin_seconds", "5").without_consumer_queues();
-        world.prepare(config.clone());
+        let config = deployment
+            .config_builder()
+            .lease(90, 60)
+            .set("relay.margin_seconds", "5")
+            .without_consumer_queues();
+        deployment.prepare(config.clone());
         // The proxy also withholds heartbeats, so a long interval keeps the connection open.
         let through = format!("{through}?heartbeat=60");
         let proxied: PathBuf = config.broker(through).write("proxied.toml");
-        world
+        deployment
             .run(
                 "CREATE TABLE ballast (id INT PRIMARY KEY, touched INT NOT NULL) ENGINE = InnoDB;
                  INSERT INTO ballast WITH RECURSIVE number (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM number WHERE n < 900)
@@ -41,7 +44,7 @@ impl Held {
             .await;
         let relay = Child::monitored("relay", &proxied, &[]);
         relay.until_destination_available().await;
-        Self { relay, proxy, world, rows: 0 }
+        Self { relay, proxy, deployment, rows: 0 }
     }
 
     /// Inserts rows, waits until they are published but unconfirmed, and returns their ids, highest first.
@@ -50,50 +53,50 @@ impl Held {
         let first = self.rows + 1;
         self.rows += ROWS;
         let mut ids: Vec<String> = (first..=self.rows).map(id).collect();
-        self.world.purchase_all(first..=self.rows).await;
-        self.world.until_status(DEADLINE, "SENDING", ROWS).await;
-        let published = async || self.world.audit().await.len() == self.rows as usize;
-        self.world.eventually(DEADLINE, "every new row is published", published).await;
+        self.deployment.purchase_all(first..=self.rows).await;
+        self.deployment.until_status(DEADLINE, "SENDING", ROWS).await;
+        let published = async || self.deployment.read_audit_queue().await.len() == self.rows as usize;
+        self.deployment.eventually(DEADLINE, "every new row is published", published).await;
         ids.reverse();
         ids
     }
 
-    async fn relay_waits(&self) {
+    async fn until_waiting_for_lock(&self) {
         let waits = format!(
             "SELECT COUNT(*) FROM performance_schema.data_locks WHERE lock_status = 'WAITING' AND object_schema = '{}'",
-            self.world.name
+            self.deployment.name
         );
-        self.world.until_at_least(DEADLINE, &waits, 1).await;
+        self.deployment.until_at_least(DEADLINE, &waits, 1).await;
     }
 
-    async fn relay_met(&self, error: u16, times: usize) {
-        let met = async || self.met(error) >= times;
-        self.world.eventually(DEADLINE, &format!("the relay logs error {error}"), met).await;
+    async fn until_error_logged(&self, error: u16, times: usize) {
+        let logged = async || self.count_errors(error) >= times;
+        self.deployment.eventually(DEADLINE, &format!("the relay logs error {error}"), logged).await;
     }
 
-    fn met(&self, error: u16) -> usize {
+    fn count_errors(&self, error: u16) -> usize {
         self.relay.log().matches(&format!("({error})")).count()
     }
 
-    async fn all_sent(&self) {
-        self.world.until_sent(DEADLINE, self.rows).await;
+    async fn until_all_sent(&self) {
+        self.deployment.until_sent(DEADLINE, self.rows).await;
     }
 
     /// Asserts that every event was published once, at its first attempt, and that the relay still runs.
     async fn assert_sent_at_first_attempt(&mut self) {
-        self.all_sent().await;
-        let copies = self.world.assert_sent(self.rows).await;
-        assert_eq!(repeats(&copies), 0);
+        self.until_all_sent().await;
+        let copies = self.deployment.assert_sent(self.rows).await;
+        assert_eq!(count_duplicates(&copies), 0);
         let spent = "SELECT COUNT(*) FROM outbox_event WHERE attempts <> 1";
-        assert_eq!(self.world.number(spent).await, 0, "no row may have a second attempt");
+        assert_eq!(self.deployment.number(spent).await, 0, "no row may have a second attempt");
         let recorded = "SELECT COUNT(consign_sent_by) FROM outbox_event";
         assert_eq!(
-            self.world.number(recorded).await,
+            self.deployment.number(recorded).await,
             i64::from(self.rows),
             "every row must record its successful attempt"
         );
         assert_eq!(
-            self.world.number("SELECT COUNT(*) FROM consign_attempt").await,
+            self.deployment.number("SELECT COUNT(*) FROM consign_attempt").await,
             0,
             "no failed attempt may be logged"
         );
@@ -124,21 +127,22 @@ fn is_deadlock(error: &sqlx::Error) -> bool {
 async fn deadlocks_lose_no_event_and_count_no_attempt() {
     const EACH: usize = 3;
     const ROUNDS_MAX: usize = 40;
-    let mut held = Held::new().await;
+    let deployment = Deployment::migrated().await;
+    let mut held = HeldRelay::start(&deployment).await;
     let mut lost_by_client = 0;
 
     let mut rounds = 0;
-    while lost_by_client < EACH || held.met(DEADLOCK) < EACH {
+    while lost_by_client < EACH || held.count_errors(DEADLOCK) < EACH {
         rounds += 1;
         assert!(rounds <= ROUNDS_MAX, "{lost_by_client} deadlocks lost by the client: {}", held.relay.log());
         let ids = held.publish().await;
-        let mut client = held.world.pool.begin().await.unwrap();
-        if held.met(DEADLOCK) < EACH {
+        let mut client = deployment.mysql_pool().begin().await.unwrap();
+        if held.count_errors(DEADLOCK) < EACH {
             query("UPDATE ballast SET touched = touched + 1").execute(&mut *client).await.unwrap();
         }
         touch(&mut client, &ids[0]).await.unwrap();
         held.proxy.heal();
-        held.relay_waits().await;
+        held.until_waiting_for_lock().await;
         let mut outcome = Ok(());
         for id in &ids[1..] {
             outcome = touch(&mut client, id).await;
@@ -154,10 +158,10 @@ async fn deadlocks_lose_no_event_and_count_no_attempt() {
             }
             Err(error) => panic!("the client failed: {error}"),
         }
-        held.all_sent().await;
+        held.until_all_sent().await;
     }
 
-    println!("{rounds} rounds: the client lost {lost_by_client}, the relay {}", held.met(DEADLOCK));
+    println!("{rounds} rounds: the client lost {lost_by_client}, the relay {}", held.count_errors(DEADLOCK));
     held.assert_sent_at_first_attempt().await;
 }
 
@@ -167,14 +171,15 @@ async fn deadlocks_lose_no_event_and_count_no_attempt() {
 async fn settling_is_retried_after_a_lock_wait_timeout() {
     const LOCK_WAIT: u16 = 1205;
     const TIMES: usize = 3;
-    let mut held = Held::new().await;
+    let deployment = Deployment::migrated().await;
+    let mut held = HeldRelay::start(&deployment).await;
     let ids = held.publish().await;
-    let mut client = held.world.pool.begin().await.unwrap();
+    let mut client = deployment.mysql_pool().begin().await.unwrap();
     touch(&mut client, &ids[ids.len() / 2]).await.unwrap();
 
     held.proxy.heal();
-    held.relay_met(LOCK_WAIT, TIMES).await;
-    assert!(held.world.count("SENDING").await > 0, "the locked row must stay SENDING");
+    held.until_error_logged(LOCK_WAIT, TIMES).await;
+    assert!(deployment.count_status("SENDING").await > 0, "the locked row must stay SENDING");
     client.commit().await.unwrap();
 
     held.assert_sent_at_first_attempt().await;
@@ -185,19 +190,20 @@ async fn settling_is_retried_after_a_lock_wait_timeout() {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn locked_rows_do_not_block_other_rows() {
     const FREE: u32 = 2_000;
-    let mut held = Held::new().await;
-    let mut client = held.world.pool.begin().await.unwrap();
+    let deployment = Deployment::migrated().await;
+    let mut held = HeldRelay::start(&deployment).await;
+    let mut client = deployment.mysql_pool().begin().await.unwrap();
     // The locked rows come first in claim order, and stay locked until all other rows are sent.
-    held.relay.stop();
-    held.world.insert_many(FREE + ROWS).await;
+    held.relay.freeze();
+    deployment.insert_paid_events(FREE + ROWS).await;
     held.rows = FREE + ROWS;
     for order in (1..=ROWS).rev() {
         touch(&mut client, &id(order)).await.unwrap();
     }
-    held.relay.go_on();
+    held.relay.resume();
 
-    held.world.until_sent(DEADLINE, FREE).await;
-    assert_eq!(held.world.count("NEW").await, i64::from(ROWS), "the locked rows must stay NEW");
+    deployment.until_sent(DEADLINE, FREE).await;
+    assert_eq!(deployment.count_status("NEW").await, i64::from(ROWS), "the locked rows must stay NEW");
     client.commit().await.unwrap();
 
     held.assert_sent_at_first_attempt().await;

@@ -7,13 +7,14 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use crate::commands::json;
-use crate::harness::{AMOUNT, Broker, Child, World, environment, text, url};
+use crate::harness::command::run_command;
+use crate::harness::events::AMOUNT;
+use crate::harness::rabbitmq::RabbitMqClient;
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, environment, path_text};
 use crate::metrics::{LISTEN, get, number};
-use crate::post::{Post, SOON, must, run};
 
 fn finding(config: &Path, code: &str) -> Option<Value> {
-    let document = json(&run(&["doctor", "--json"], config));
+    let document = run_command(&["doctor", "--json"], config).json();
     let findings = document["findings"].as_array().unwrap();
     findings.iter().find(|finding| finding["code"] == code).cloned()
 }
@@ -27,11 +28,12 @@ fn severity(config: &Path, code: &str) -> Option<String> {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn an_unverified_server_is_reported_until_the_fix_is_applied() {
     const COMPLAINT: &str = "is not secure";
-    let world = World::migrated().await;
+    let deployment = Deployment::migrated().await;
     let server = environment("CONSIGN_TEST_MYSQL_TLS_URL").replacen("localhost", "0.0.0.0", 1);
     let (server, _) = server.rsplit_once('/').unwrap();
-    let elsewhere = world.config().set("store.url", &format!("\"{server}/{}\"", world.name));
-    let config = world.prepare(elsewhere.clone());
+    let elsewhere =
+        deployment.config_builder().set("store.url", &format!("\"{server}/{}\"", deployment.name));
+    let config = deployment.prepare(elsewhere.clone());
 
     assert_eq!(severity(&config, "session-encryption").as_deref(), Some("error"));
     let mut relay = Child::monitored("relay", &config, &[]);
@@ -51,13 +53,13 @@ async fn an_unverified_server_is_reported_until_the_fix_is_applied() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn row_content_cannot_inject_log_lines_or_terminal_escapes() {
-    let world = World::migrated().await;
-    let config = world.prepare(world.config().set("route.0.event_type", "\"OrderPaid\""));
+    let deployment = Deployment::migrated().await;
+    let config = deployment.prepare(deployment.config_builder().set("route.0.event_type", "\"OrderPaid\""));
     let id = "e-1\n2026-01-01T00:00:00Z ERROR consign: forged\u{1b}[2J\u{9b}2J\u{202e}";
-    world.insert(id, "Nowhere", "{}").await;
+    deployment.insert_event(id, "Nowhere", "{}").await;
 
     let relay = Child::start("relay", &config, &[]);
-    relay.until_logged(SOON, "no route").await;
+    relay.until_logged(WAIT_LIMIT, "no route").await;
 
     let log = relay.log();
     let hidden =
@@ -70,13 +72,13 @@ async fn row_content_cannot_inject_log_lines_or_terminal_escapes() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_world_readable_password_is_reported_until_the_file_mode_is_fixed() {
-    let world = World::migrated().await;
-    let file = world.folder.path().join("password");
+    let deployment = Deployment::migrated().await;
+    let file = deployment.folder.path().join("password");
     write(&file, "word").unwrap();
     set_permissions(&file, Permissions::from_mode(0o644)).unwrap();
-    set_permissions(world.folder.path(), Permissions::from_mode(0o755)).unwrap();
-    let password = format!("{:?}", text(&file));
-    let config = world.config().set("store.password_file", &password).write("consign.toml");
+    set_permissions(deployment.folder.path(), Permissions::from_mode(0o755)).unwrap();
+    let password = format!("{:?}", path_text(&file));
+    let config = deployment.config_builder().set("store.password_file", &password).write("consign.toml");
 
     let found = finding(&config, "secret-readable").expect("doctor reports the finding");
 
@@ -92,55 +94,57 @@ async fn a_world_readable_password_is_reported_until_the_file_mode_is_fixed() {
 async fn a_backlog_of_long_messages_fits_into_the_memory() {
     const MESSAGES: u32 = 75;
     const MIB: usize = 1 << 20;
-    let world = World::migrated().await;
-    let limited = world.config().set("consumer.0.held_bytes", &(4 * MIB).to_string());
-    let config = world.prepare(limited);
+    let deployment = Deployment::migrated().await;
+    let limited = deployment.config_builder().set("consumer.0.held_bytes", &(4 * MIB).to_string());
+    let config = deployment.prepare(limited);
     let padding = "x".repeat(MIB);
     let messages = (1..=MESSAGES).map(|order| {
         let body = format!(r#"{{"orderId":{order},"userId":7,"amount":{AMOUNT},"padding":"{padding}"}}"#);
         (format!("e-{order}"), body)
     });
-    let queue = format!("{}-points", world.name);
-    Post::open(Broker::RabbitMq).await.send_all(&queue, "OrderPaid", messages).await;
+    let queue = format!("{}-points", deployment.name);
+    RabbitMqClient::open(Broker::RabbitMq).await.send_all(&queue, "OrderPaid", messages).await;
 
     let consumer = Child::start("consume", &config, &[]);
     let points = i64::from(MESSAGES) * AMOUNT;
-    let applied = world.until(3 * SOON, "SELECT points FROM points_account WHERE user_id = 7", points);
+    let applied =
+        deployment.until(3 * WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", points);
 
     let peak = consumer.peak_heap_kib(applied).await / 1024;
     assert!(peak < 40, "{peak} MiB for a backlog of {MESSAGES} MiB");
 }
 
-/// Returns the statements of one SQL block of the security guide, with this world's database and account
+/// Returns the statements of one SQL block of the security guide, with this deployment's database and account
 /// names.
-fn grants(page: &str, block: &str, world: &World) -> Vec<String> {
+fn grants(page: &str, block: &str, deployment: &Deployment) -> Vec<String> {
     let (_, rest) = page.split_once(&format!("```sql {block}\n")).expect("the page has the block");
     let (statements, _) = rest.split_once("```").unwrap();
     let own = |line: &str| {
-        line.replace(" shop.", &format!(" {}.", world.name))
-            .replace("'consign_", &format!("'{}_", account(world)))
+        line.replace(" shop.", &format!(" {}.", deployment.name))
+            .replace("'consign_", &format!("'{}_", account(deployment)))
     };
     statements.lines().map(own).collect()
 }
 
 /// Returns a short prefix for account names, which MySQL limits to 32 characters.
-fn account(world: &World) -> &str {
-    &world.name[8..]
+fn account(deployment: &Deployment) -> &str {
+    &deployment.name[8..]
 }
 
-/// Returns the RabbitMQ permission patterns that the security guide lists for `who`, with this world's
+/// Returns the RabbitMQ permission patterns that the security guide lists for `who`, with this deployment's
 /// names.
-fn patterns(page: &str, who: &str, world: &World) -> [String; 3] {
+fn patterns(page: &str, who: &str, deployment: &Deployment) -> [String; 3] {
     let (_, rest) = page.split_once("\n## RabbitMQ\n").unwrap();
     let row =
         rest.lines().find(|line| line.starts_with(&format!("| `{who}` |"))).expect("the page has the row");
     let cells: Vec<&str> = row.split('|').collect();
-    [cells[2], cells[3], cells[4]].map(|cell| cell.split('`').nth(1).unwrap().replace("points", &world.name))
+    [cells[2], cells[3], cells[4]]
+        .map(|cell| cell.split('`').nth(1).unwrap().replace("points", &deployment.name))
 }
 
 /// Runs `rabbitmqctl` on the broker.
 pub fn control(broker: Broker, arguments: &[&str]) {
-    let node = if url(broker) == url(Broker::RabbitMq4) { "rabbitmq4" } else { "rabbitmq" };
+    let node = if broker.url() == Broker::RabbitMq4.url() { "rabbitmq4" } else { "rabbitmq" };
     consign_testkit::servers::services(&[&["ctl", node], arguments].concat(), &[]).unwrap();
 }
 
@@ -166,14 +170,14 @@ impl Drop for Account {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn the_documented_privileges_are_sufficient() {
     let page = include_str!("../../../../docs/operations/security.md");
-    let world = World::unmigrated().await;
-    let name = account(&world).to_owned();
-    let broker = url(Broker::RabbitMq);
+    let deployment = Deployment::unmigrated().await;
+    let name = account(&deployment).to_owned();
+    let broker = Broker::RabbitMq.url();
     let config = |role: &str| {
-        let store = world.store_url().replacen("root", &format!("{name}_{role}"), 1);
+        let store = deployment.store_url().replacen("root", &format!("{name}_{role}"), 1);
         let broker = broker.replacen("guest:guest", &format!("{name}_{role}:word"), 1);
-        world
-            .config()
+        deployment
+            .config_builder()
             .raw(LISTEN)
             .set("store.url", &format!("{store:?}"))
             .broker(broker)
@@ -181,29 +185,29 @@ async fn the_documented_privileges_are_sufficient() {
     };
     let run_all = async |statements: Vec<String>| {
         for statement in statements {
-            world.run(&statement).await;
+            deployment.run(&statement).await;
         }
     };
-    world.prepare(world.config());
+    deployment.prepare(deployment.config_builder());
     for role in ["migrate", "relay", "consume"] {
         run_all(vec![format!("CREATE USER '{name}_{role}'@'%'")]).await;
     }
-    run_all(grants(page, "migrate", &world)).await;
-    must(&["migrate"], &config("migrate"));
-    run_all(grants(page, "relay", &world)).await;
-    run_all(grants(page, "consume", &world)).await;
+    run_all(grants(page, "migrate", &deployment)).await;
+    run_command(&["migrate"], &config("migrate")).assert_success();
+    run_all(grants(page, "relay", &deployment)).await;
+    run_all(grants(page, "consume", &deployment)).await;
     // Grant the privilege that the second consumer's statement needs.
-    run_all(vec![format!("GRANT INSERT ON {}.sms_message TO '{name}_consume'@'%'", world.name)]).await;
+    run_all(vec![format!("GRANT INSERT ON {}.sms_message TO '{name}_consume'@'%'", deployment.name)]).await;
     let _accounts = ["relay", "consume"].map(|role| {
-        let patterns = patterns(page, &format!("consign {role}"), &world);
+        let patterns = patterns(page, &format!("consign {role}"), &deployment);
         Account::add(Broker::RabbitMq, format!("{name}_{role}"), patterns.each_ref().map(String::as_str))
     });
 
     let mut relay = Child::start("relay", &config("relay"), &[]);
     let mut consumer = Child::start("consume", &config("consume"), &[]);
-    world.purchase_all(1..=20).await;
-    world.until(SOON, "SELECT SUM(points) FROM points_account", 20 * AMOUNT).await;
-    world.until_sent(SOON, 20).await;
+    deployment.purchase_all(1..=20).await;
+    deployment.until(WAIT_LIMIT, "SELECT SUM(points) FROM points_account", 20 * AMOUNT).await;
+    deployment.until_sent(WAIT_LIMIT, 20).await;
 
     for (process, series) in [
         (&relay, "consign_outbox_events{outbox=\"outbox\",status=\"new\"}"),
@@ -212,10 +216,10 @@ async fn the_documented_privileges_are_sufficient() {
     ] {
         let address = crate::web::Client::of(process).await.address;
         let known = async || number(&get(&address, "/metrics").await.1, series).is_some();
-        world.eventually(SOON, &format!("{series} is exported"), known).await;
+        deployment.eventually(WAIT_LIMIT, &format!("{series} is exported"), known).await;
     }
     for process in [&mut relay, &mut consumer] {
-        process.drain(SOON).await;
+        process.drain(WAIT_LIMIT).await;
         let log = process.log();
         assert!(!log.contains("denied") && !log.contains(" ERROR "), "{log}");
     }
@@ -232,27 +236,32 @@ async fn the_documented_privileges_are_sufficient() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn accounts_that_may_create_nothing_are_enough_and_doctor_has_no_error() {
-    let world = World::migrated_on(Broker::RabbitMq4).await;
-    world.prepare(world.config());
-    let (name, user) = (&world.name, format!("{}_run", account(&world)));
-    world
+    let deployment = Deployment::migrated_on(Broker::RabbitMq4).await;
+    deployment.prepare(deployment.config_builder());
+    let name = &deployment.name;
+    let user = format!("{}_run", account(&deployment));
+    deployment
         .run(&format!(
             "CREATE USER '{user}'@'%'; GRANT SELECT, INSERT, UPDATE, DELETE ON {name}.* TO '{user}'@'%'"
         ))
         .await;
     let own = format!("^{name}");
     let _account = Account::add(Broker::RabbitMq4, user.clone(), ["^$", &own, &own]);
-    let store = world.store_url().replacen("root", &user, 1);
-    let broker = url(Broker::RabbitMq4).replacen("guest:guest", &format!("{user}:word"), 1);
-    let config = world.config().set("store.url", &format!("{store:?}")).broker(broker).write("narrow.toml");
+    let store = deployment.store_url().replacen("root", &user, 1);
+    let broker = Broker::RabbitMq4.url().replacen("guest:guest", &format!("{user}:word"), 1);
+    let config = deployment
+        .config_builder()
+        .set("store.url", &format!("{store:?}"))
+        .broker(broker)
+        .write("narrow.toml");
 
-    let doctor = run(&["doctor"], &config);
+    let doctor = run_command(&["doctor"], &config);
     let mut everything = Child::start("run", &config, &[]);
-    world.purchase_all(1..=5).await;
+    deployment.purchase_all(1..=5).await;
 
-    world.until(SOON, "SELECT SUM(points) FROM points_account", 5 * AMOUNT).await;
-    world.until_sent(SOON, 5).await;
-    everything.drain(SOON).await;
-    world.run(&format!("DROP USER '{user}'@'%'")).await;
+    deployment.until(WAIT_LIMIT, "SELECT SUM(points) FROM points_account", 5 * AMOUNT).await;
+    deployment.until_sent(WAIT_LIMIT, 5).await;
+    everything.drain(WAIT_LIMIT).await;
+    deployment.run(&format!("DROP USER '{user}'@'%'")).await;
     assert_eq!(doctor.code, 0, "{}", doctor.stdout);
 }

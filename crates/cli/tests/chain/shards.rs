@@ -1,51 +1,31 @@
 //! One relay for outboxes in several databases: a MySQL server and a MariaDB server.
 
 use consign_conformance::proxy::Proxy;
-use consign_testkit::mysql::{Server, TestDatabase};
 use serde_json::Value;
 
-use crate::commands::json;
-use crate::harness::{Child, World, proxied, url};
-use crate::post::{SOON, catch_all, must, run, set_up, write};
+use crate::harness::command::{run_command, set_up};
+use crate::harness::config::catch_all_config;
+use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT, proxied};
 
-/// A second outbox on MariaDB, next to the world's outbox on MySQL.
-struct Shard {
-    database: TestDatabase,
-    proxy: Proxy,
-    /// The world's config, with the second outbox added.
-    config: String,
-}
-
-impl Shard {
-    async fn beside(world: &World) -> Self {
-        let database = TestDatabase::new(Server::MariaDb).await;
-        let (proxy, through) = proxied(&database.url()).await;
-        let config = format!(
-            "{}\n[[outbox]]\nname = \"orders\"\n\n[[outbox]]\nname = \"bills\"\nurl = \"{through}\"\n",
-            catch_all(world, &url(world.broker), "")
-        );
-        Self { database, proxy, config }
-    }
-
-    async fn insert(&self, id: &str) {
-        let insert = "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
-             VALUES (?, 1, 'BillPaid', '{}', 'NEW', NOW(6), NOW(6))";
-        sqlx::query(insert).bind(id).execute(&self.database.pool).await.unwrap();
-    }
-
-    async fn count(&self, status: &str) -> i64 {
-        let count = "SELECT COUNT(*) FROM outbox_event WHERE status = ?";
-        sqlx::query_scalar(count).bind(status).fetch_one(&self.database.pool).await.unwrap()
-    }
+/// Creates a database on MariaDB for a second outbox. Also returns a proxy in front of it, and a config with
+/// both outboxes.
+async fn add_shard(deployment: &Deployment) -> (Deployment, Proxy, String) {
+    let shard = Deployment::new(Database::MariaDb, Broker::Embedded).await;
+    let (proxy, through) = proxied(&shard.store_url()).await;
+    let config = format!(
+        "{}\n[[outbox]]\nname = \"orders\"\n\n[[outbox]]\nname = \"bills\"\nurl = \"{through}\"\n",
+        catch_all_config(deployment, &deployment.broker.url(), "")
+    );
+    (shard, proxy, config)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL, MariaDB and RabbitMQ"]
 async fn commands_and_one_relay_work_on_two_databases() {
-    let world = World::unmigrated().await;
-    let shard = Shard::beside(&world).await;
-    let config = write(&world, "shards.toml", &shard.config);
-    let plan = run(&["migrate", "--print"], &config).stdout;
+    let deployment = Deployment::unmigrated().await;
+    let (shard, _proxy, text) = add_shard(&deployment).await;
+    let config = deployment.write_file("shards.toml", &text);
+    let plan = run_command(&["migrate", "--print"], &config).stdout;
     let (home, elsewhere) = plan
         .split_once("-- In the database of outbox bills:\n")
         .expect("the plan has a section for each database");
@@ -56,23 +36,23 @@ async fn commands_and_one_relay_work_on_two_databases() {
     );
 
     set_up(&config);
-    must(&["doctor"], &config);
-    world.insert("order-1", "OrderPaid", "{}").await;
-    shard.insert("bill-1").await;
-    shard.insert("bill-2").await;
-    must(&["dead", "discard", "outbox/bills:bill-2"], &config);
+    run_command(&["doctor"], &config).assert_success();
+    deployment.insert_event("order-1", "OrderPaid", "{}").await;
+    shard.insert_event("bill-1", "BillPaid", "{}").await;
+    shard.insert_event("bill-2", "BillPaid", "{}").await;
+    run_command(&["dead", "discard", "outbox/bills:bill-2"], &config).assert_success();
 
     let relay = Child::start("relay", &config, &[]);
-    world
-        .eventually(SOON, "both events are SENT", async || {
-            world.count("SENT").await == 1 && shard.count("SENT").await == 1
+    deployment
+        .eventually(WAIT_LIMIT, "both events are SENT", async || {
+            deployment.count_status("SENT").await == 1 && shard.count_status("SENT").await == 1
         })
         .await;
     drop(relay);
 
-    let ids = world.audit().await.into_iter().map(|copy| copy.event_id).collect::<Vec<_>>();
+    let ids = deployment.read_audit_queue().await.into_iter().map(|copy| copy.event_id).collect::<Vec<_>>();
     assert!(ids.len() == 2 && ids.contains(&"order-1".into()) && ids.contains(&"bill-1".into()), "{ids:?}");
-    let status = json(&run(&["status", "--json"], &config));
+    let status = run_command(&["status", "--json"], &config).json();
     assert_eq!((&status["outbox"][0]["sent"], &status["outbox"][0]["discarded"]), (&1.into(), &0.into()));
     assert_eq!((&status["outbox"][1]["sent"], &status["outbox"][1]["discarded"]), (&1.into(), &1.into()));
 }
@@ -81,32 +61,34 @@ async fn commands_and_one_relay_work_on_two_databases() {
 #[ignore = "needs MySQL, MariaDB and RabbitMQ"]
 async fn an_unavailable_database_blocks_only_its_own_events() {
     for mode in ["", "mode = \"ordered\"\n"] {
-        let world = World::migrated().await;
-        let shard = Shard::beside(&world).await;
-        let text = shard.config.replace("[relay]\n", &format!("[relay]\n{mode}"));
-        let config = write(&world, "shards.toml", &text);
+        let deployment = Deployment::migrated().await;
+        let (shard, proxy, text) = add_shard(&deployment).await;
+        let text = text.replace("[relay]\n", &format!("[relay]\n{mode}"));
+        let config = deployment.write_file("shards.toml", &text);
         set_up(&config);
-        shard.insert("bill-1").await;
-        shard.proxy.refuse();
+        shard.insert_event("bill-1", "BillPaid", "{}").await;
+        proxy.refuse();
 
         let mut relay = Child::start("relay", &config, &[]);
-        world.insert("order-1", "OrderPaid", "{}").await;
-        world.until_sent(SOON, 1).await;
-        relay.until_logged(SOON, "the outbox's database is unavailable").await;
-        let printed = json(&run(&["status", "--json"], &config));
+        deployment.insert_event("order-1", "OrderPaid", "{}").await;
+        deployment.until_sent(WAIT_LIMIT, 1).await;
+        relay.until_logged(WAIT_LIMIT, "the outbox's database is unavailable").await;
+        let printed = run_command(&["status", "--json"], &config).json();
         assert_eq!((&printed["outbox"][0]["sent"], &printed["outbox"][1]["sent"]), (&1.into(), &Value::Null));
         assert!(
             printed["notes"][0].as_str().unwrap().contains("\"bills\": its database is unavailable"),
             "{printed}"
         );
-        let doctor = run(&["doctor"], &config);
+        let doctor = run_command(&["doctor"], &config);
         assert_eq!(doctor.code, 1, "{}", doctor.stdout);
         assert!(
             doctor.stdout.contains("outbox \"bills\": ") && doctor.stdout.contains("[store-unavailable]")
         );
 
-        shard.proxy.heal();
-        world.eventually(SOON, "the bill is SENT", async || shard.count("SENT").await == 1).await;
-        relay.drain(SOON).await;
+        proxy.heal();
+        deployment
+            .eventually(WAIT_LIMIT, "the bill is SENT", async || shard.count_status("SENT").await == 1)
+            .await;
+        relay.drain(WAIT_LIMIT).await;
     }
 }

@@ -6,8 +6,7 @@ use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
 
-use crate::harness::{Child, World};
-use crate::post::SOON;
+use crate::harness::{Child, Deployment, WAIT_LIMIT};
 use crate::web::Http;
 
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
@@ -39,12 +38,12 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
             })
             .collect()
     };
-    let (world, config) = World::prepared().await;
+    let deployment = Deployment::prepared().await;
     let contexts = [format!("00-{TRACE}-{SPAN}-01"), format!("00-{TRACE}-{SPAN}-00"), "not one".into()];
-    world.insert_many(3).await;
+    deployment.insert_paid_events(3).await;
     for (order, context) in (1..).zip(&contexts) {
         let headers = json!({ "traceparent": context, "tracestate": "a=b" });
-        world
+        deployment
             .run(&format!("UPDATE outbox_event SET headers = '{headers}' WHERE aggregate_id = {order}"))
             .await;
     }
@@ -55,9 +54,9 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
         ("OTEL_EXPORTER_OTLP_HEADERS", "key=se%20cret"),
         ("OTEL_METRIC_EXPORT_INTERVAL", "1000"),
     ];
-    let program = Child::start("run", &config, &environment);
+    let program = Child::start("run", &deployment.config, &environment);
 
-    world.eventually_finished(SOON, 3).await;
+    deployment.until_sent_and_consumed(WAIT_LIMIT, 3).await;
     let spans = || received("v1/traces", "/resourceSpans/0/scopeSpans/0/spans");
     let counts_all = |metric: &Value| {
         metric["name"] == "consign_event_delay_seconds"
@@ -69,7 +68,9 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
                 .iter()
                 .any(counts_all)
     };
-    world.eventually(SOON, "the collector receives data (needs the feature otel)", has_received).await;
+    deployment
+        .eventually(WAIT_LIMIT, "the collector receives data (needs the feature otel)", has_received)
+        .await;
     let mut names: Vec<String> =
         spans().iter().map(|span| span["name"].as_str().unwrap().to_owned()).collect();
     names.sort();
@@ -81,13 +82,13 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
     }
     let published = spans().into_iter().find(|span| span["name"] == "publish main").unwrap();
     for (key, value) in [
-        ("messaging.destination.name", format!("{}:OrderPaid", world.name)),
+        ("messaging.destination.name", format!("{}:OrderPaid", deployment.name)),
         ("messaging.rabbitmq.destination.routing_key", "OrderPaid".into()),
     ] {
         let attribute = json!({ "key": key, "value": { "stringValue": value } });
         assert!(published["attributes"].as_array().unwrap().contains(&attribute), "{published}");
     }
-    let mut copies = world.audit().await;
+    let mut copies = deployment.read_audit_queue().await;
     copies.sort_by(|one, other| one.event_id.cmp(&other.event_id));
     let header = |name: &str| {
         copies
@@ -98,6 +99,6 @@ async fn sampled_events_get_linked_spans_and_every_context_travels_unchanged() {
     assert_eq!(header("traceparent"), contexts);
     assert_eq!(header("tracestate"), ["a=b"; 3]);
     // Only one export failure is logged per minute, and on a slow machine the first may be a timeout.
-    program.until_logged(3 * SOON, "it answered 503").await;
+    program.until_logged(3 * WAIT_LIMIT, "it answered 503").await;
     assert!(!program.log().contains("cret"));
 }

@@ -6,8 +6,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::{Duration, Instant, sleep};
 
-use crate::harness::Child;
-use crate::post::SOON;
+use crate::harness::{Child, WAIT_LIMIT};
 
 /// The server address and the headers to send.
 #[derive(Clone)]
@@ -63,7 +62,7 @@ impl Client {
     pub async fn until(&self, path: &str, text: &str) -> String {
         const POLL_INTERVAL: Duration = Duration::from_millis(200);
         // The deadline is long because the dashboard's sampler pauses for 100 times as long as its last query took.
-        let end = Instant::now() + 4 * SOON;
+        let end = Instant::now() + 4 * WAIT_LIMIT;
         loop {
             let page = self.get(path).await.body;
             if page.contains(text) {

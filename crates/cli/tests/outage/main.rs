@@ -16,20 +16,49 @@ mod standby;
 
 use std::time::Duration;
 
-use harness::{Child, HURRIED, World};
-use servers::Scene;
+use crate::harness::config::SHORT_LEASE;
+use crate::harness::{Broker, Child, Deployment};
+use crate::servers::ServerGuard;
 
 const DEADLINE: Duration = Duration::from_secs(90);
 const MYSQL: &str = "mysql";
 const RABBITMQ: &str = "rabbitmq4";
 
+/// Takes control of the servers, and creates a migrated database for RabbitMQ 4.
+async fn deploy_on_rabbitmq() -> (ServerGuard, Deployment) {
+    let servers = ServerGuard::acquire(&[MYSQL, RABBITMQ, inbox::REDIS]).await;
+    (servers, Deployment::migrated_on(Broker::RabbitMq4).await)
+}
+
+/// Retries a purchase until it is committed. After an error, it first checks whether the commit succeeded anyway.
+async fn purchase_until_committed(deployment: &Deployment, order: u32) {
+    const PAUSE: Duration = Duration::from_millis(50);
+    while deployment.purchase(order).await.is_err() {
+        let bought = "SELECT COUNT(*) FROM purchase_order WHERE id = ?";
+        let found: i64 = loop {
+            match sqlx::query_scalar(bought).bind(order).fetch_one(deployment.mysql_pool()).await {
+                Ok(found) => break found,
+                Err(_) => tokio::time::sleep(PAUSE).await,
+            }
+        };
+        if found == 1 {
+            return;
+        }
+    }
+}
+
 /// Inserts a backlog of `orders`, starts a relay and consumers, and waits until more than `sent` rows are SENT.
-async fn under_load(world: &World, orders: u32, sent: i64, relay_environment: &[(&str, &str)]) -> [Child; 2] {
-    let config = world.prepare(world.config());
-    world.insert_many(orders).await;
+async fn start_under_load(
+    deployment: &Deployment,
+    orders: u32,
+    sent: i64,
+    relay_environment: &[(&str, &str)],
+) -> [Child; 2] {
+    let config = deployment.prepare(deployment.config_builder());
+    deployment.insert_paid_events(orders).await;
     let processes =
         [Child::monitored("relay", &config, relay_environment), Child::start("consume", &config, &[])];
-    world.until_sent_beyond(DEADLINE, sent).await;
+    deployment.until_sent_beyond(DEADLINE, sent).await;
     processes
 }
 
@@ -41,36 +70,35 @@ async fn memory_alarm_pauses_the_relay_and_counts_no_attempts() {
     const ORDERS: u32 = 150;
     const BEFORE: u32 = 50;
     const RESUMES_WITHIN: Duration = Duration::from_secs(15);
-    let scene = Scene::set().await;
-    let world = &scene.place;
-    let config = world.prepare(world.config());
+    let (servers, deployment) = deploy_on_rabbitmq().await;
+    let config = deployment.prepare(deployment.config_builder());
     // The test waits for one publish to time out. The deadline is long so that no other publish does.
     let mut chain = Child::monitored("run", &config, &[("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "10")]);
-    world.insert_many(BEFORE).await;
-    world.eventually_finished(DEADLINE, BEFORE).await;
+    deployment.insert_paid_events(BEFORE).await;
+    deployment.until_sent_and_consumed(DEADLINE, BEFORE).await;
 
-    scene.alarm();
+    servers.raise_memory_alarm();
     // The broker reports the alarm only after a publish. This single row could be taken for the cause.
-    world.purchase(BEFORE + 1).await.unwrap();
+    deployment.purchase(BEFORE + 1).await.unwrap();
     chain.until_destination_unavailable().await;
-    world.purchase_all(BEFORE + 2..ORDERS).await;
-    world.until_status(DEADLINE, "NEW", ORDERS - 1 - BEFORE).await;
+    deployment.purchase_all(BEFORE + 2..ORDERS).await;
+    deployment.until_status(DEADLINE, "NEW", ORDERS - 1 - BEFORE).await;
     let claimed = "SELECT SUM(attempts) FROM outbox_event";
-    let before = world.number(claimed).await;
+    let before = deployment.number(claimed).await;
     // Insert another row and give the relay time to claim it, which it must not do.
-    world.purchase(ORDERS).await.unwrap();
+    deployment.purchase(ORDERS).await.unwrap();
     let due = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND available_at < NOW(6) - INTERVAL 2 SECOND";
-    world.until(DEADLINE, due, ORDERS - BEFORE).await;
-    assert_eq!(world.number(claimed).await, before, "no row may be claimed during the alarm");
-    assert_eq!(world.count("SENT").await, i64::from(BEFORE));
+    deployment.until(DEADLINE, due, ORDERS - BEFORE).await;
+    assert_eq!(deployment.number(claimed).await, before, "no row may be claimed during the alarm");
+    assert_eq!(deployment.count_status("SENT").await, i64::from(BEFORE));
 
-    scene.calm();
+    servers.clear_memory_alarm();
 
-    world.until_sent(RESUMES_WITHIN, ORDERS).await;
-    world.eventually_finished(DEADLINE, ORDERS).await;
+    deployment.until_sent(RESUMES_WITHIN, ORDERS).await;
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
     assert!(chain.is_running());
-    assert_eq!(world.number("SELECT MAX(attempts) FROM outbox_event").await, 1);
-    world.assert_whole(ORDERS).await;
+    assert_eq!(deployment.number("SELECT MAX(attempts) FROM outbox_event").await, 1);
+    deployment.assert_sent_and_applied_once(ORDERS).await;
 }
 
 /// The broker is killed while publishes and acks are in flight.
@@ -79,29 +107,28 @@ async fn memory_alarm_pauses_the_relay_and_counts_no_attempts() {
 async fn broker_that_is_killed_under_load_loses_nothing() {
     const WAITING: u32 = 3_000;
     const ORDERS: u32 = WAITING + 50;
-    let scene = Scene::set().await;
-    let world = &scene.place;
-    let [mut relay, mut consumers] = under_load(world, WAITING, 300, &[]).await;
+    let (servers, deployment) = deploy_on_rabbitmq().await;
+    let [mut relay, mut consumers] = start_under_load(&deployment, WAITING, 300, &[]).await;
 
-    scene.control(&["kill", RABBITMQ]);
+    servers.control(&["kill", RABBITMQ]);
     assert!(
-        world.count("SENT").await < i64::from(WAITING),
+        deployment.count_status("SENT").await < i64::from(WAITING),
         "the broker must be killed before the work is finished"
     );
-    world.purchase_all(WAITING + 1..=ORDERS).await;
+    deployment.purchase_all(WAITING + 1..=ORDERS).await;
     relay.until_destination_unavailable().await;
-    scene.control(&["up", RABBITMQ]);
+    servers.control(&["up", RABBITMQ]);
 
-    world.eventually_finished(DEADLINE, ORDERS).await;
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
     assert!(relay.is_running() && consumers.is_running());
     // A lost connection does not count as an attempt, but a timeout during the broker's recovery does.
     let counted = "SELECT COUNT(*) FROM outbox_event e WHERE e.attempts > 1 + (
                    SELECT COUNT(*) FROM consign_attempt a WHERE a.event_id = e.event_id
                    AND a.detail LIKE '%no confirm before the publish deadline%')";
     let ends = "SELECT DISTINCT CONCAT_WS(': ', outcome, detail) FROM consign_attempt";
-    let ends: Vec<String> = sqlx::query_scalar(ends).fetch_all(&world.pool).await.unwrap();
-    assert_eq!(world.number(counted).await, 0, "attempts ended with {ends:?}");
-    world.assert_whole(ORDERS).await;
+    let ends: Vec<String> = sqlx::query_scalar(ends).fetch_all(deployment.mysql_pool()).await.unwrap();
+    assert_eq!(deployment.number(counted).await, 0, "attempts ended with {ends:?}");
+    deployment.assert_sent_and_applied_once(ORDERS).await;
 }
 
 /// The frozen broker keeps its sockets open, so only timeouts can detect the outage.
@@ -110,23 +137,23 @@ async fn broker_that_is_killed_under_load_loses_nothing() {
 async fn broker_that_is_frozen_past_the_publish_deadline_loses_nothing() {
     const WAITING: u32 = 2_000;
     const ORDERS: u32 = WAITING + 10;
-    let scene = Scene::set().await;
-    let world = &scene.place;
+    let (servers, deployment) = deploy_on_rabbitmq().await;
     // Keep the lease long, because rows whose lease expired twice are published one at a time.
-    let [_, short_deadline] = HURRIED;
-    let [mut relay, mut consumers] = under_load(world, WAITING, 200, &[short_deadline]).await;
+    let [_, short_deadline] = SHORT_LEASE;
+    let [mut relay, mut consumers] = start_under_load(&deployment, WAITING, 200, &[short_deadline]).await;
 
-    scene.control(&["pause", RABBITMQ]);
+    servers.control(&["pause", RABBITMQ]);
     // Ensure that the relay publishes to the frozen broker, even if it has finished the backlog.
-    world.purchase_all(WAITING + 1..=ORDERS).await;
+    deployment.purchase_all(WAITING + 1..=ORDERS).await;
     let in_doubt = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_error LIKE 'unknown%'";
-    let unknown = async || world.number(in_doubt).await > 0 && world.count("SENDING").await == 0;
-    world.eventually(DEADLINE, "the in-flight publishes have an unknown outcome", unknown).await;
-    scene.control(&["resume", RABBITMQ]);
+    let unknown =
+        async || deployment.number(in_doubt).await > 0 && deployment.count_status("SENDING").await == 0;
+    deployment.eventually(DEADLINE, "the in-flight publishes have an unknown outcome", unknown).await;
+    servers.control(&["resume", RABBITMQ]);
 
-    world.eventually_finished(DEADLINE, ORDERS).await;
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
     assert!(relay.is_running() && consumers.is_running());
-    world.assert_whole(ORDERS).await;
+    deployment.assert_sent_and_applied_once(ORDERS).await;
 }
 
 /// The database is killed while claims, results, markers and purchases are waiting for their COMMIT.
@@ -135,29 +162,28 @@ async fn broker_that_is_frozen_past_the_publish_deadline_loses_nothing() {
 async fn database_that_is_killed_under_load_loses_nothing() {
     const WAITING: u32 = 1_500;
     const ORDERS: u32 = WAITING + 300;
-    let scene = Scene::set().await;
-    let world = &scene.place;
-    let [mut relay, mut consumers] = under_load(world, WAITING, 200, &[]).await;
+    let (servers, deployment) = deploy_on_rabbitmq().await;
+    let [mut relay, mut consumers] = start_under_load(&deployment, WAITING, 200, &[]).await;
 
     let buyer = async {
         for order in WAITING + 1..=ORDERS {
-            scene.buy(order).await;
+            purchase_until_committed(&deployment, order).await;
         }
     };
     let outage = async {
         let bought = format!("SELECT COUNT(*) FROM purchase_order WHERE id > {WAITING}");
-        world.until_at_least(DEADLINE, &bought, 21).await;
-        scene.control_aside(&["kill", MYSQL]).await;
+        deployment.until_at_least(DEADLINE, &bought, 21).await;
+        servers.control_async(&["kill", MYSQL]).await;
         relay.until_metric("consign_store_up", "", |up| up == 0).await;
-        scene.control_aside(&["up", MYSQL]).await;
+        servers.control_async(&["up", MYSQL]).await;
         // If a claim's COMMIT got no response, its rows wait until their lease expires.
-        world.pass_leases().await;
+        deployment.expire_leases().await;
     };
     tokio::join!(buyer, outage);
 
-    world.eventually_finished(DEADLINE, ORDERS).await;
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
     assert!(relay.is_running() && consumers.is_running());
     let orders = "SELECT COUNT(*) FROM purchase_order";
-    assert_eq!(world.number(orders).await, i64::from(ORDERS - WAITING));
-    world.assert_whole(ORDERS).await;
+    assert_eq!(deployment.number(orders).await, i64::from(ORDERS - WAITING));
+    deployment.assert_sent_and_applied_once(ORDERS).await;
 }

@@ -10,25 +10,44 @@ use consign_rocketmq::{Message, Options, Producer, Readiness, Resolution};
 use tokio::time::{Instant, timeout};
 use toml::Table;
 
-use crate::harness::config::TIMES;
-use crate::harness::rocketmq::{Site, entry};
-use crate::harness::{Child, consign, environment, proxied, text};
-use crate::servers::Scene;
+use crate::MYSQL;
+use crate::harness::command::{run_command, set_up};
+use crate::harness::config::{SHORT_INTERVALS, section_mut};
+use crate::harness::rocketmq::STRICT_ROCKETMQ;
+use crate::harness::{Broker, Child, Deployment, environment, proxied, server_setting};
+use crate::servers::{FURTHER_PROXY, ServerGuard};
 
-pub const ROCKETMQ: &str = "rocketmq";
+const ROCKETMQ: &str = "rocketmq";
 /// On a busy machine a broker needs half a minute to start, and redelivers messages even later.
 const DEADLINE: Duration = Duration::from_mins(3);
 
+/// Takes control of the servers, and sets up the RocketMQ example with changes to its config.
+pub async fn deploy_on_rocketmq(change: impl FnOnce(&mut Table)) -> (ServerGuard, Deployment) {
+    let servers = ServerGuard::acquire(&[MYSQL, ROCKETMQ]).await;
+    let deployment = Deployment::rocketmq_example(change).await;
+    set_up(&deployment.config);
+    (servers, deployment)
+}
+
+/// Like [`deploy_on_rocketmq`], on [`STRICT_ROCKETMQ`]. That server stays up for later tests, because it takes 30
+/// seconds to start.
+pub async fn deploy_on_strict_rocketmq(change: impl FnOnce(&mut Table)) -> (ServerGuard, Deployment) {
+    let servers = ServerGuard::acquire(&[MYSQL, STRICT_ROCKETMQ]).await;
+    let deployment = Deployment::rocketmq_example_on(Broker::StrictRocketMq, change).await;
+    set_up(&deployment.config);
+    (servers, deployment)
+}
+
 /// Sets a short deadline but a long lease, because rows whose lease expired twice are sent one at a time.
-fn hurry(config: &mut Table) {
-    let mut times: Table = TIMES.parse().unwrap();
+fn use_short_deadline(config: &mut Table) {
+    let mut times: Table = SHORT_INTERVALS.parse().unwrap();
     times["relay"]["publish_deadline_seconds"] = 1.into();
     config.extend(times);
 }
 
 /// Sets a long publish deadline, because a newly started broker on a busy machine would miss a short one.
-fn patient(config: &mut Table) {
-    hurry(config);
+fn use_long_deadline(config: &mut Table) {
+    use_short_deadline(config);
     config["relay"]["lease_seconds"] = 40.into();
     config["relay"]["publish_deadline_seconds"] = 15.into();
 }
@@ -38,10 +57,10 @@ fn start(config: &Path) -> [Child; 2] {
 }
 
 /// Inserts a backlog, starts a relay and consumers, and waits until the relay is sending.
-async fn busy(site: &Site, waiting: u32) -> [Child; 2] {
-    site.world.insert_many(waiting).await;
-    let children = start(&site.config);
-    site.world.until_sent_beyond(DEADLINE, 100).await;
+async fn start_under_load(deployment: &Deployment, waiting: u32) -> [Child; 2] {
+    deployment.insert_paid_events(waiting).await;
+    let children = start(&deployment.config);
+    deployment.until_sent_beyond(DEADLINE, 100).await;
     children
 }
 
@@ -92,28 +111,26 @@ async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
     const WAITING: u32 = 3_000;
     const KILLED: u32 = WAITING + 50;
     const ORDERS: u32 = KILLED + 25;
-    let scene = Scene::over_rocketmq(patient).await;
-    let (site, world) = (&scene.place, &scene.place.world);
-    let [mut relay, mut consumers] = busy(site, WAITING).await;
+    let (servers, deployment) = deploy_on_rocketmq(use_long_deadline).await;
+    let [mut relay, mut consumers] = start_under_load(&deployment, WAITING).await;
 
-    scene.control(&["kill", ROCKETMQ]);
+    servers.control(&["kill", ROCKETMQ]);
     assert!(
-        world.count("SENT").await < i64::from(WAITING),
+        deployment.count_status("SENT").await < i64::from(WAITING),
         "RocketMQ must be killed before the work is finished"
     );
-    tear_a_record(&site.topic());
+    tear_a_record(&deployment.topic());
     relay.until_destination_unavailable().await;
-    world.purchase_all(WAITING + 1..=KILLED).await;
-    scene.control_aside(&["up", ROCKETMQ]).await;
-    world.eventually_finished(DEADLINE, KILLED).await;
-    scene.control_aside(&["down", ROCKETMQ]).await;
-    scene.control_aside(&["up", ROCKETMQ]).await;
-    world.purchase_all(KILLED + 1..=ORDERS).await;
+    deployment.purchase_all(WAITING + 1..=KILLED).await;
+    servers.control_async(&["up", ROCKETMQ]).await;
+    deployment.until_sent_and_consumed(DEADLINE, KILLED).await;
+    servers.control_async(&["down", ROCKETMQ]).await;
+    servers.control_async(&["up", ROCKETMQ]).await;
+    deployment.purchase_all(KILLED + 1..=ORDERS).await;
 
-    world.eventually_finished(DEADLINE, ORDERS).await;
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
     assert!(relay.is_running() && consumers.is_running());
-    site.assert_whole(ORDERS).await;
-    site.clean().await;
+    deployment.assert_in_topic_and_applied_once(ORDERS).await;
 }
 
 /// The frozen servers keep their sockets open, so only timeouts can detect the outage. In-flight sends have
@@ -123,29 +140,28 @@ async fn rocketmq_that_is_killed_under_load_and_then_restarted_loses_nothing() {
 async fn rocketmq_that_is_frozen_past_the_publish_deadline_loses_nothing() {
     const WAITING: u32 = 2_000;
     const ORDERS: u32 = WAITING + 10;
-    let scene = Scene::over_rocketmq(hurry).await;
-    let (site, world) = (&scene.place, &scene.place.world);
-    let [mut relay, mut consumers] = busy(site, WAITING).await;
+    let (servers, deployment) = deploy_on_rocketmq(use_short_deadline).await;
+    let [mut relay, mut consumers] = start_under_load(&deployment, WAITING).await;
 
-    scene.control(&["pause", ROCKETMQ]);
+    servers.control(&["pause", ROCKETMQ]);
     // Ensure that the relay sends to the frozen broker, even if it has finished the backlog.
-    world.purchase_all(WAITING + 1..=ORDERS).await;
+    deployment.purchase_all(WAITING + 1..=ORDERS).await;
     let in_doubt = "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND last_error LIKE 'unknown%'";
-    let unknown = async || world.number(in_doubt).await > 0 && world.count("SENDING").await == 0;
-    world.eventually(DEADLINE, "the in-flight sends have an unknown outcome", unknown).await;
-    scene.control(&["resume", ROCKETMQ]);
+    let unknown =
+        async || deployment.number(in_doubt).await > 0 && deployment.count_status("SENDING").await == 0;
+    deployment.eventually(DEADLINE, "the in-flight sends have an unknown outcome", unknown).await;
+    servers.control(&["resume", ROCKETMQ]);
 
-    world.eventually_finished(DEADLINE, ORDERS).await;
+    deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
     assert!(relay.is_running() && consumers.is_running());
-    site.assert_whole(ORDERS).await;
-    site.clean().await;
+    deployment.assert_in_topic_and_applied_once(ORDERS).await;
 }
 
 /// Writes a config with a changed destination, and without the setup that wrong credentials would fail.
-fn altered(site: &Site, file: &str, alter: impl FnOnce(&mut Table)) -> PathBuf {
-    site.rewritten(file, |table| {
-        entry(table, "setup").insert("on_start".into(), false.into());
-        alter(entry(entry(table, "destination"), "points"));
+fn copy_with_destination(deployment: &Deployment, file: &str, alter: impl FnOnce(&mut Table)) -> PathBuf {
+    deployment.copy_parsed_config(file, |table| {
+        section_mut(table, "setup").insert("on_start".into(), false.into());
+        alter(section_mut(section_mut(table, "destination"), "points"));
     })
 }
 
@@ -156,23 +172,22 @@ fn altered(site: &Site, file: &str, alter: impl FnOnce(&mut Table)) -> PathBuf {
 async fn wrong_credentials_are_rejected_and_unflushed_messages_are_resent_by_default() {
     const ORDERS: u32 = 30;
     const SECRET: &str = "mistaken-secret";
-    let scene = Scene::over_strict_rocketmq(hurry).await;
-    let (site, world) = (&scene.place, &scene.place.world);
-    let wrong_password = altered(site, "rejected.toml", |points| {
+    let (_servers, deployment) = deploy_on_strict_rocketmq(use_short_deadline).await;
+    let wrong_password = copy_with_destination(&deployment, "rejected.toml", |points| {
         let url = points["url"].as_str().unwrap();
         let (account, place) = url.split_once('@').unwrap();
         let (user, _) = account.rsplit_once(':').unwrap();
         points.insert("url".into(), format!("{user}:{SECRET}@{place}").into());
     });
-    let trusting = altered(site, "trusting.toml", |points| {
+    let trusting = copy_with_destination(&deployment, "trusting.toml", |points| {
         points.insert("accept_statuses".into(), vec!["MASTER_PERSISTENCE_TIMEOUT"].into());
     });
-    world.insert_many(ORDERS).await;
+    deployment.insert_paid_events(ORDERS).await;
 
     for (command, code) in [(&["topology", "check"][..], 3), (&["doctor"], 1)] {
-        let output = consign(&[command, &["--config", text(&wrong_password)]].concat());
-        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert_eq!(output.status.code(), Some(code), "{command:?}: {printed}");
+        let output = run_command(command, &wrong_password);
+        let printed = output.stdout + &output.stderr;
+        assert_eq!(output.code, code, "{command:?}: {printed}");
         assert!(
             printed.contains("rejected the request") && !printed.contains(SECRET),
             "{command:?}: {printed}"
@@ -181,36 +196,38 @@ async fn wrong_credentials_are_rejected_and_unflushed_messages_are_resent_by_def
     let [mut relay, mut consumers] = start(&wrong_password);
     let unauthorized = |child: &Child| child.log().contains("UNAUTHORIZED");
     let turned_away = async || unauthorized(&relay) && unauthorized(&consumers);
-    world.eventually(DEADLINE, "the relay and the consumers are rejected", turned_away).await;
+    deployment.eventually(DEADLINE, "the relay and the consumers are rejected", turned_away).await;
     assert!(relay.is_running() && consumers.is_running());
     assert!(!relay.log().contains(SECRET) && !consumers.log().contains(SECRET));
     assert_eq!(
-        (world.count("SENT").await, world.number("SELECT SUM(attempts) FROM outbox_event").await),
+        (
+            deployment.count_status("SENT").await,
+            deployment.number("SELECT SUM(attempts) FROM outbox_event").await
+        ),
         (0, 0)
     );
     drop((relay, consumers));
 
-    let [mut relay, _consumers] = start(&site.config);
+    let [mut relay, _consumers] = start(&deployment.config);
     let in_doubt = "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%MASTER_PERSISTENCE_TIMEOUT%'";
     let mut orders = ORDERS;
     // An idle disk may flush in time anyway. In that case, try again with another order.
     let doubt = async || {
-        let seen = world.number(in_doubt).await > 0;
+        let seen = deployment.number(in_doubt).await > 0;
         if !seen {
             orders += 1;
-            world.purchase(orders).await.unwrap();
+            deployment.purchase(orders).await.unwrap();
         }
         seen
     };
-    world.eventually(DEADLINE, "the broker does not wait for its disk", doubt).await;
+    deployment.eventually(DEADLINE, "the broker does not wait for its disk", doubt).await;
     relay.drain(DEADLINE).await;
     let _relay = Child::start("relay", &trusting, &[]);
-    world.eventually_finished(DEADLINE, orders).await;
+    deployment.until_sent_and_consumed(DEADLINE, orders).await;
     assert!(
-        site.assert_whole(orders).await > 0,
+        deployment.assert_in_topic_and_applied_once(orders).await > 0,
         "messages with an unknown outcome must have been stored and resent"
     );
-    site.clean().await;
 }
 
 /// apache/rocketmq#9431. A load balancer sends the end-transaction request to a proxy that did not accept the
@@ -219,9 +236,10 @@ async fn wrong_credentials_are_rejected_and_unflushed_messages_are_resent_by_def
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_check_back_commits_a_transaction_whose_end_reached_another_proxy() {
     const ANSWER: Duration = Duration::from_mins(1);
-    let (scene, other) = Scene::behind_two_proxies(hurry).await;
-    let site = &scene.place;
-    let topic = format!("{}-points-transaction", site.world.name);
+    let (mut servers, deployment) = deploy_on_rocketmq(use_short_deadline).await;
+    servers.start_temporary(FURTHER_PROXY);
+    let other = server_setting(FURTHER_PROXY, "URL");
+    let topic = format!("{}-points-transaction", deployment.name);
     let other: Options = other.parse().unwrap();
     let other = format!("{}:{}", other.addresses[0].host, other.addresses[0].port).parse().unwrap();
 
@@ -245,7 +263,7 @@ async fn a_check_back_commits_a_transaction_whose_end_reached_another_proxy() {
         balancer.lead_to(other);
         balancer.cut(Cut::Reset);
         let moved = async || balancer.connections() > connections;
-        site.world.eventually(DEADLINE, "the producer is routed to the other proxy", moved).await;
+        deployment.eventually(DEADLINE, "the producer is routed to the other proxy", moved).await;
         connected().await;
         let refused = producer.end(half, resolution, Instant::now() + ANSWER).await.unwrap_err();
         let orphans = producer.orphans();
@@ -268,8 +286,7 @@ async fn a_check_back_commits_a_transaction_whose_end_reached_another_proxy() {
         assert!(refused.to_string().contains("transaction data"), "{refused}");
     }
 
-    let kept = async || site.copies_in(&topic, "kept").await == 1;
-    site.world.eventually(DEADLINE, "the committed message is in its topic", kept).await;
-    assert_eq!(site.copies_in(&topic, "dropped").await, 0);
-    site.clean().await;
+    let kept = async || deployment.count_copies(&topic, "kept").await == 1;
+    deployment.eventually(DEADLINE, "the committed message is in its topic", kept).await;
+    assert_eq!(deployment.count_copies(&topic, "dropped").await, 0);
 }

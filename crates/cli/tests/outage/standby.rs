@@ -3,8 +3,9 @@
 use consign_testkit::servers::services;
 
 use crate::DEADLINE;
-use crate::harness::{Child, assert_contains, consign, succeed, text};
-use crate::servers::Scene;
+use crate::harness::command::{run_command, set_up};
+use crate::harness::{Broker, Child, Database, Deployment, assert_contains};
+use crate::servers::ServerGuard;
 
 const DESTINATION: &str = "[destination.main]\ntype = 'embedded'\npath = 'q.db'\nqueue = [{ name = 'all', bindings = ['*'] }]\n\
                            [[route]]\nevent_type = '*'\ndestination = 'main'\n[relay]\nlease_seconds = 20\n";
@@ -33,25 +34,23 @@ fn set_standby_names(names: &str) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL"]
 async fn an_absent_standby_is_reported_and_uses_up_no_connections() {
-    let scene = Scene::on_postgres().await;
-    let (database, folder) = (&scene.place, tempfile::tempdir().unwrap());
-    let config = folder.path().join("consign.toml");
-    std::fs::write(&config, format!("[store]\nurl = '{}'\n{DESTINATION}", database.url())).unwrap();
-    succeed(&["migrate", "--config", text(&config)]);
-    succeed(&["topology", "apply", "--config", text(&config)]);
-    database
+    let _servers = ServerGuard::acquire(&["postgres"]).await;
+    let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    deployment.write_config(&format!("[store]\nurl = '{}'\n{DESTINATION}", deployment.store_url()));
+    set_up(&deployment.config);
+    deployment
         .run("INSERT INTO outbox_event (event_id, event_type, payload) VALUES ('e-1', 'Paid', '{}')")
         .await;
-    database.run(&format!("ALTER DATABASE {} SET synchronous_commit = on", database.name)).await;
-    let doctor = || String::from_utf8(consign(&["doctor", "--config", text(&config)]).stdout).unwrap();
+    deployment.run(&format!("ALTER DATABASE {} SET synchronous_commit = on", deployment.name)).await;
+    let doctor = || run_command(&["doctor"], &deployment.config).stdout;
     let standby = AbsentStandby::require();
-    database.until(DEADLINE, "SELECT current_setting('synchronous_standby_names') = 'absent'", 1).await;
+    deployment.until(DEADLINE, "SELECT current_setting('synchronous_standby_names') = 'absent'", 1).await;
 
-    let relay = Child::start("relay", &config, &[]);
+    let relay = Child::start("relay", &deployment.config, &[]);
 
     relay.until_logged(DEADLINE, "opens no further connections").await;
     assert_contains(&doctor(), &["[server-standby]"]);
     drop(standby);
-    database.until(DEADLINE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+    deployment.until(DEADLINE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
     assert!(!doctor().contains("[server-standby]"));
 }

@@ -2,7 +2,8 @@
 
 use consign_testkit::servers::rabbitmq_variables;
 
-use super::{Site, V3, V4, V43};
+use super::{V3, V4, V43, apply_topology, check_topology, delete_object, force_topology};
+use crate::harness::{Broker, Deployment};
 
 pub const ALL: &[&str] = &[V3, V4, V43];
 pub const FROM_4: &[&str] = &[V4, V43];
@@ -61,20 +62,20 @@ impl Advice {
     }
 
     /// Runs the case on one server and returns the failures.
-    async fn follow(&self, server: &str) -> Vec<String> {
-        let site = Site::on(server);
+    async fn follow(&self, server: &'static str) -> Vec<String> {
+        let deployment = Deployment::on_sqlite(Broker::RabbitMqAt(server));
         let mut failures = Vec::new();
         let mut fail = |what: &str, seen: String| {
             failures.push(format!("{server} {} ({}): {what}: {seen}", self.code, self.says));
         };
         if !self.there.is_empty() {
-            let applied = site.force(&self.there);
+            let applied = force_topology(&deployment, &self.there);
             if applied.code != 0 {
                 fail("cannot create the initial topology", applied.stderr);
             }
         }
-        let before = site.check(&self.wrong);
-        let says = self.says.replace("NAME", &site.name);
+        let before = check_topology(&deployment, &self.wrong);
+        let says = self.says.replace("NAME", &deployment.name);
         let reported = if before.refusal.is_empty() {
             before.fixes(self.code).iter().any(|fix| fix.contains(&says))
         } else {
@@ -84,13 +85,13 @@ impl Advice {
             fail("the expected fix is not reported", format!("{:#?}{}", before.problems, before.refusal));
         }
         for name in self.delete {
-            site.delete(name).await;
+            delete_object(&deployment, name).await;
         }
-        let applied = site.apply(&self.right);
+        let applied = apply_topology(&deployment, &self.right);
         if applied.code != 0 {
             fail("cannot apply the fixed topology", applied.stderr);
         }
-        let after = site.check(&self.right);
+        let after = check_topology(&deployment, &self.right);
         let new = |code: &&str| {
             *code == self.code || !(before.codes().contains(code) || self.chosen.contains(code))
         };
@@ -98,7 +99,7 @@ impl Advice {
             fail("unexpected findings after the fix", format!("{:#?}{}", after.problems, after.refusal));
         }
         for name in ["NAME-tasks", "NAME-other", "NAME-orders", "NAME-dead"] {
-            site.delete(name).await;
+            delete_object(&deployment, name).await;
         }
         failures
     }

@@ -3,7 +3,8 @@
 use consign_testkit::servers::rabbitmq_variables;
 
 use super::topology::{exchange, tasks};
-use super::{Site, V3, V4};
+use super::{V3, V4, apply_topology, check_topology, delete_object};
+use crate::harness::{Broker, Deployment};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ"]
@@ -25,16 +26,16 @@ async fn a_topology_with_errors_is_refused_and_nothing_of_it_is_created() {
         ),
     ];
     for (server, topology, code) in cases.into_iter().filter(|case| rabbitmq_variables().contains(&case.0)) {
-        let site = Site::on(server);
+        let deployment = Deployment::on_sqlite(Broker::RabbitMqAt(server));
 
-        let refused = site.apply(&topology);
+        let refused = apply_topology(&deployment, &topology);
 
         assert!(
             refused.code == 1 && refused.stderr.contains(&format!("[{code}]")),
             "{code}: {}",
             refused.stderr
         );
-        let after = site.check(&topology);
+        let after = check_topology(&deployment, &topology);
         assert!(
             [code, "exchange-missing", "queue-missing"].iter().all(|it| after.codes().contains(it)),
             "{code}"
@@ -45,13 +46,13 @@ async fn a_topology_with_errors_is_refused_and_nothing_of_it_is_created() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ"]
 async fn a_dead_letter_exchange_that_another_destination_creates_is_no_error() {
-    let site = Site::on(V4);
+    let deployment = Deployment::on_sqlite(Broker::RabbitMqAt(V4));
     let topology = "url = 'URL'\nqueue = [{ name = 'NAME-tasks', dead_letter_exchange = 'NAME-dead' }]\n\
                     [destination.other]\ntype = 'rabbitmq'\nurl = 'URL'\nexchange = { name = 'NAME-dead' }";
 
-    let applied = site.apply(topology);
+    let applied = apply_topology(&deployment, topology);
 
     assert_eq!(applied.code, 0, "{}", applied.stderr);
-    site.delete("NAME-tasks").await;
-    site.delete("NAME-dead").await;
+    delete_object(&deployment, "NAME-tasks").await;
+    delete_object(&deployment, "NAME-dead").await;
 }

@@ -3,8 +3,8 @@
 use consign_amqp::{Connection, ExchangeDeclaration, FieldTable, QueueDeclaration};
 use consign_testkit::servers::{closed_port, rabbitmq_variables};
 
-use super::{Site, V3, V4};
-use crate::harness::environment;
+use super::{V3, V4, apply_topology, check_topology, delete_object, force_topology, open_channel};
+use crate::harness::{Broker, Deployment, environment};
 
 /// A topology without a finding.
 const PLAIN: &str = r#"queue = [{ name = "NAME-tasks", delivery_limit = -1 }]"#;
@@ -13,8 +13,9 @@ const PLAIN: &str = r#"queue = [{ name = "NAME-tasks", delivery_limit = -1 }]"#;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ"]
 async fn an_unreachable_broker_is_reached_after_the_fix() {
-    let site = Site::on(V4);
-    let (scheme_and_user, address) = site.url.split_once('@').unwrap();
+    let deployment = Deployment::on_sqlite(Broker::RabbitMqAt(V4));
+    let broker_url = deployment.broker.url();
+    let (scheme_and_user, address) = broker_url.split_once('@').unwrap();
     let (host, _) = address.split_once('/').unwrap();
     let closed = format!("{scheme_and_user}@127.0.0.1:{}/%2f", closed_port());
     let wrong_password = format!("amqp://guest:wrong@{host}/%2f");
@@ -23,28 +24,30 @@ async fn an_unreachable_broker_is_reached_after_the_fix() {
         (closed, "start the broker, or correct its address"),
         (wrong_password, "correct the user or the password"),
         (nowhere, "create the virtual host or correct its name"),
-        (site.url.replace("amqp://", "amqps://"), "or use the broker's TLS port"),
+        (deployment.broker.url().replace("amqp://", "amqps://"), "or use the broker's TLS port"),
     ];
     for (url, says) in cases {
         let wrong = format!("url = \"{url}\"\n{PLAIN}");
 
-        let (checked, applied) = (site.check(&wrong), site.apply(&wrong));
+        let checked = check_topology(&deployment, &wrong);
+        let applied = apply_topology(&deployment, &wrong);
 
         assert!(checked.fixes("broker-unreachable")[0].contains(says), "{:#?}", checked.problems);
         applied.assert_stderr(1, &[says]);
     }
-    assert_eq!(site.apply(PLAIN).code, 0);
-    assert_eq!(site.check(PLAIN).codes(), Vec::<&str>::new());
-    site.delete("NAME-tasks").await;
+    assert_eq!(apply_topology(&deployment, PLAIN).code, 0);
+    assert_eq!(check_topology(&deployment, PLAIN).codes(), Vec::<&str>::new());
+    delete_object(&deployment, "NAME-tasks").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ"]
 async fn a_broker_with_a_private_ca_is_reached_after_the_fix() {
-    let (site, authority) = (Site::on("CONSIGN_TEST_RABBITMQ4_TLS_URL"), environment("CONSIGN_TEST_TLS_CA"));
+    let deployment = Deployment::on_sqlite(Broker::RabbitMqAt("CONSIGN_TEST_RABBITMQ4_TLS_URL"));
+    let authority = environment("CONSIGN_TEST_TLS_CA");
 
-    let before = site.check("");
-    let after = site.check(&format!("tls_ca_file = \"{authority}\""));
+    let before = check_topology(&deployment, "");
+    let after = check_topology(&deployment, &format!("tls_ca_file = \"{authority}\""));
 
     let fix = before.fixes("broker-unreachable")[0];
     assert!(fix.starts_with("correct the certificates (tls_ca_file"), "{fix}");
@@ -55,10 +58,10 @@ async fn a_broker_with_a_private_ca_is_reached_after_the_fix() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ"]
 async fn the_fix_converts_a_timeout_from_milliseconds_to_seconds() {
-    let site = Site::on(V4);
+    let deployment = Deployment::on_sqlite(Broker::RabbitMqAt(V4));
     let checked = |timeout: &str| {
         let text = format!("url = \"URL?connection_timeout={timeout}\"");
-        site.check(&text)
+        check_topology(&deployment, &text)
     };
 
     assert!(checked("30000").fixes("connection-timeout-unit")[0].starts_with("write connection_timeout=30,"));
@@ -71,8 +74,8 @@ async fn the_fix_converts_a_timeout_from_milliseconds_to_seconds() {
 async fn queues_of_other_programs_can_be_used_after_the_fix() {
     const FIX: &str = "ask its owner to declare it without exclusive";
     for &server in rabbitmq_variables() {
-        let site = Site::on(server);
-        let owner = Connection::open(&site.url.parse().unwrap()).await.unwrap();
+        let deployment = Deployment::on_sqlite(Broker::RabbitMqAt(server));
+        let owner = Connection::open(&deployment.broker.url().parse().unwrap()).await.unwrap();
         let channel = owner.open_channel().await.unwrap();
         let theirs = |exclusive| QueueDeclaration {
             durable: true,
@@ -80,16 +83,16 @@ async fn queues_of_other_programs_can_be_used_after_the_fix() {
             auto_delete: true,
             arguments: FieldTable::new(),
         };
-        let tasks = format!("{}-tasks", site.name);
+        let tasks = format!("{}-tasks", deployment.name);
         let external = r#"queue = [{ name = "NAME-tasks", external = true }]"#;
 
         channel.queue_declare(&tasks, &theirs(true)).await.unwrap();
-        let exclusive = site.check(external);
-        let refused = site.apply(external);
+        let exclusive = check_topology(&deployment, external);
+        let refused = apply_topology(&deployment, external);
         channel.queue_delete(&tasks, false, true).await.unwrap();
         channel.queue_declare(&tasks, &theirs(false)).await.unwrap();
-        let shared = site.check(external);
-        let fleeting = site.check(r#"queue = [{ name = "NAME-tasks", type = "classic" }]"#);
+        let shared = check_topology(&deployment, external);
+        let fleeting = check_topology(&deployment, r#"queue = [{ name = "NAME-tasks", type = "classic" }]"#);
 
         assert!(exclusive.fixes("queue-exclusive")[0].contains(FIX), "{server}: {:#?}", exclusive.problems);
         assert!(refused.stderr.contains(FIX), "{server}: {}", refused.stderr);
@@ -97,13 +100,15 @@ async fn queues_of_other_programs_can_be_used_after_the_fix() {
         assert!(fleeting.fixes("queue-differs")[0].starts_with("set external = true"), "{server}");
 
         let named = channel.queue_declare("", &theirs(false)).await.unwrap().name;
-        let reserved = site.check(&format!("queue = [{{ name = \"{named}\", type = \"classic\" }}]"));
-        let theirs = site.check(&format!("queue = [{{ name = \"{named}\", external = true }}]"));
+        let reserved =
+            check_topology(&deployment, &format!("queue = [{{ name = \"{named}\", type = \"classic\" }}]"));
+        let theirs =
+            check_topology(&deployment, &format!("queue = [{{ name = \"{named}\", external = true }}]"));
 
         let fixes = reserved.fixes("not-comparable");
         assert!(fixes[0].contains("set external = true"), "{server}: {:#?}", reserved.problems);
         assert_eq!(theirs.codes(), Vec::<&str>::new(), "{server}");
-        site.delete("NAME-tasks").await;
+        delete_object(&deployment, "NAME-tasks").await;
         channel.queue_delete(&named, false, false).await.unwrap();
     }
 }
@@ -112,21 +117,21 @@ async fn queues_of_other_programs_can_be_used_after_the_fix() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ 3 (--full)"]
 async fn the_fix_replaces_a_queue_that_drops_requeued_messages() {
-    let site = Site::on(V3);
+    let deployment = Deployment::on_sqlite(Broker::RabbitMqAt(V3));
     let arguments = FieldTable::new().with("x-queue-type", "quorum").with("x-delivery-limit", -1);
     let declaration = QueueDeclaration::durable(arguments);
-    let channel = site.channel().await;
-    channel.queue_declare(&format!("{}-tasks", site.name), &declaration).await.unwrap();
+    let channel = open_channel(&deployment).await;
+    channel.queue_declare(&format!("{}-tasks", deployment.name), &declaration).await.unwrap();
 
-    let before = site.check(PLAIN);
-    site.delete("NAME-tasks").await;
-    assert_eq!(site.apply(PLAIN).code, 0);
-    let after = site.check(PLAIN);
+    let before = check_topology(&deployment, PLAIN);
+    delete_object(&deployment, "NAME-tasks").await;
+    assert_eq!(apply_topology(&deployment, PLAIN).code, 0);
+    let after = check_topology(&deployment, PLAIN);
 
     let fix = before.fixes("delivery-limit-drops")[0];
     assert!(fix.contains("delete it when it is empty, and run consign topology apply"), "{fix}");
     assert_eq!(after.codes(), Vec::<&str>::new());
-    site.delete("NAME-tasks").await;
+    delete_object(&deployment, "NAME-tasks").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -150,16 +155,16 @@ async fn a_rejected_topology_is_applied_after_the_fix() {
             ),
             (reserved, "give it another name", PLAIN.to_owned()),
         ] {
-            let site = Site::on(server);
+            let deployment = Deployment::on_sqlite(Broker::RabbitMqAt(server));
 
-            let refused = site.force(wrong);
-            let applied = site.apply(&right);
+            let refused = force_topology(&deployment, wrong);
+            let applied = apply_topology(&deployment, &right);
 
             assert!(refused.code == 1 && refused.stderr.contains(says), "{server}: {}", refused.stderr);
             assert_eq!(applied.code, 0, "{server}: {}", applied.stderr);
-            assert_eq!(site.check(&right).codes(), Vec::<&str>::new(), "{server}");
-            site.delete("NAME-tasks").await;
-            site.delete("NAME-other").await;
+            assert_eq!(check_topology(&deployment, &right).codes(), Vec::<&str>::new(), "{server}");
+            delete_object(&deployment, "NAME-tasks").await;
+            delete_object(&deployment, "NAME-other").await;
         }
     }
 }
@@ -169,15 +174,19 @@ async fn a_rejected_topology_is_applied_after_the_fix() {
 #[ignore = "needs RabbitMQ"]
 async fn the_fix_marks_an_auto_delete_exchange_as_external() {
     for &server in rabbitmq_variables() {
-        let site = Site::on(server);
+        let deployment = Deployment::on_sqlite(Broker::RabbitMqAt(server));
         let fleeting = ExchangeDeclaration { auto_delete: true, ..ExchangeDeclaration::durable("topic") };
-        site.channel().await.exchange_declare(&format!("{}-orders", site.name), &fleeting).await.unwrap();
+        open_channel(&deployment)
+            .await
+            .exchange_declare(&format!("{}-orders", deployment.name), &fleeting)
+            .await
+            .unwrap();
 
-        let before = site.check(r#"exchange = { name = "NAME-orders" }"#);
-        let after = site.check(r#"exchange = { name = "NAME-orders", external = true }"#);
+        let before = check_topology(&deployment, r#"exchange = { name = "NAME-orders" }"#);
+        let after = check_topology(&deployment, r#"exchange = { name = "NAME-orders", external = true }"#);
 
         assert!(before.fixes("exchange-differs")[0].starts_with("set external = true"), "{server}");
         assert_eq!(after.codes(), Vec::<&str>::new(), "{server}");
-        site.delete("NAME-orders").await;
+        delete_object(&deployment, "NAME-orders").await;
     }
 }

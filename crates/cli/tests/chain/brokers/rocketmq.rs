@@ -7,9 +7,8 @@ use consign_rocketmq::admin::{Admin, AdminOptions, GroupConfig, TopicConfig};
 use consign_testkit::servers::closed_port;
 use tokio::time::{Instant, sleep};
 
-use super::{Checked, Site};
-use crate::harness::environment;
-use crate::post::SOON;
+use super::{Checked, apply_topology, check_topology, run_doctor};
+use crate::harness::{Broker, Deployment, WAIT_LIMIT, environment};
 
 /// Findings about the test cluster itself, which do not depend on the topology.
 const OF_THE_CLUSTER: [&str; 7] = [
@@ -29,10 +28,6 @@ const FIFO: &str = r#"
     group = [{ name = "NAME", topic = "NAME", retries = 3 }]
 "#;
 
-fn site() -> Site {
-    Site::on("CONSIGN_TEST_ROCKETMQ_URL")
-}
-
 fn name_server() -> String {
     environment("CONSIGN_TEST_ROCKETMQ_NAMESRV")
 }
@@ -41,38 +36,32 @@ fn admin() -> Admin {
     Admin::new(AdminOptions::new(&name_server()).unwrap())
 }
 
-impl Site {
-    fn look(&self, text: &str) -> Checked {
-        self.check(&text.replace("NAMESRV", &name_server()))
-    }
+fn check_cluster(deployment: &Deployment, text: &str) -> Checked {
+    check_topology(deployment, &text.replace("NAMESRV", &name_server()))
+}
 
-    fn codes(&self, text: &str) -> Vec<String> {
-        let found = self.look(text);
-        assert_eq!(found.refusal, "");
-        let ours = found.codes().into_iter().filter(|code| !OF_THE_CLUSTER.contains(code));
-        ours.map(str::to_owned).collect()
-    }
+/// Returns the codes of the findings about the topology, without those about the test cluster.
+fn topology_codes(deployment: &Deployment, text: &str) -> Vec<String> {
+    let found = check_cluster(deployment, text);
+    assert_eq!(found.refusal, "");
+    let ours = found.codes().into_iter().filter(|code| !OF_THE_CLUSTER.contains(code));
+    ours.map(str::to_owned).collect()
+}
 
-    /// Waits until no finding is left. Name servers learn of new topics with a delay.
-    async fn settled(&self, text: &str) {
-        let end = Instant::now() + SOON;
-        while !self.codes(text).is_empty() {
-            assert!(Instant::now() < end, "{:#?}", self.look(text).problems);
-            sleep(std::time::Duration::from_millis(100)).await;
-        }
+/// Waits until no finding is left. Name servers learn of new topics with a delay.
+async fn until_no_finding(deployment: &Deployment, text: &str) {
+    let end = Instant::now() + WAIT_LIMIT;
+    while !topology_codes(deployment, text).is_empty() {
+        assert!(Instant::now() < end, "{:#?}", check_cluster(deployment, text).problems);
+        sleep(std::time::Duration::from_millis(100)).await;
     }
+}
 
-    /// Applies the topology and waits until it matches the config.
-    async fn made(&self, text: &str) {
-        let applied = self.apply(&text.replace("NAMESRV", &name_server()));
-        assert_eq!(applied.code, 0, "{}", applied.stderr);
-        self.settled(text).await;
-    }
-
-    async fn clean(&self) {
-        admin().delete_group(&self.name).await.unwrap();
-        admin().delete_topic(&self.name).await.unwrap();
-    }
+/// Applies the topology and waits until it matches the config.
+async fn create_topology(deployment: &Deployment, text: &str) {
+    let applied = apply_topology(deployment, &text.replace("NAMESRV", &name_server()));
+    assert_eq!(applied.code, 0, "{}", applied.stderr);
+    until_no_finding(deployment, text).await;
 }
 
 /// Emulates the `mqadmin` command in a fix. Omitted options get the defaults of apache/rocketmq 5.5.0
@@ -113,26 +102,25 @@ async fn mqadmin(fix: &str) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RocketMQ"]
 async fn topics_and_groups_are_made_as_the_fix_says() {
-    let site = site();
+    let deployment = Deployment::on_sqlite(Broker::RocketMq);
 
-    let before = site.look(FIFO);
-    site.made(FIFO).await;
+    let before = check_cluster(&deployment, FIFO);
+    create_topology(&deployment, FIFO).await;
 
     for code in ["topic-missing", "topic-not-routed", "group-missing"] {
         let fixes = before.fixes(code);
         assert!(fixes[0].starts_with("run consign topology apply"), "{code}: {:#?}", before.problems);
     }
-    site.clean().await;
 }
 
 /// `mqadmin` resets every omitted option to its default, so the fix must name all options that matter.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RocketMQ"]
 async fn a_group_is_as_configured_after_the_command_of_each_fix() {
-    let site = site();
-    site.made(FIFO).await;
+    let deployment = Deployment::on_sqlite(Broker::RocketMq);
+    create_topology(&deployment, FIFO).await;
     let master = admin().masters().await.unwrap()[0].address.clone();
-    let right = GroupConfig::new(site.name.as_str(), true, 3);
+    let right = GroupConfig::new(deployment.name.as_str(), true, 3);
     for (code, wrong) in [
         ("group-disabled", GroupConfig { enabled: false, ..right.clone() }),
         ("group-not-ordered", GroupConfig { ordered: false, ..right.clone() }),
@@ -140,95 +128,91 @@ async fn a_group_is_as_configured_after_the_command_of_each_fix() {
     ] {
         admin().put_group(&master, &wrong).await.unwrap();
 
-        let before = site.look(FIFO);
+        let before = check_cluster(&deployment, FIFO);
         mqadmin(before.fixes(code)[0]).await;
 
-        assert_eq!(site.codes(FIFO), Vec::<&str>::new(), "{code}");
+        assert_eq!(topology_codes(&deployment, FIFO), Vec::<&str>::new(), "{code}");
     }
 
     admin().put_group(&master, &GroupConfig { retries: 5, ..right.clone() }).await.unwrap();
-    let before = site.look(FIFO);
+    let before = check_cluster(&deployment, FIFO);
     assert!(before.fixes("group-retries-differ")[0].starts_with("write retries = 5 in the topology"));
-    assert_eq!(site.codes(&FIFO.replace("retries = 3", "retries = 5")), Vec::<&str>::new());
+    assert_eq!(topology_codes(&deployment, &FIFO.replace("retries = 3", "retries = 5")), Vec::<&str>::new());
 
     admin().put_group(&master, &right).await.unwrap();
     let unordered = FIFO.replace("retries = 3", "retries = 3, ordered = false");
-    let before = site.look(&unordered);
+    let before = check_cluster(&deployment, &unordered);
     mqadmin(before.fixes("group-ordered")[0]).await;
-    assert_eq!(site.codes(&unordered), Vec::<&str>::new());
-    site.clean().await;
+    assert_eq!(topology_codes(&deployment, &unordered), Vec::<&str>::new());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RocketMQ"]
 async fn a_topic_is_as_configured_after_the_command_of_each_fix() {
-    let site = site();
-    site.made(FIFO).await;
+    let deployment = Deployment::on_sqlite(Broker::RocketMq);
+    create_topology(&deployment, FIFO).await;
     let master = admin().masters().await.unwrap()[0].address.clone();
-    let right = TopicConfig::new(site.name.as_str(), &TopicKind::Fifo, 2);
+    let right = TopicConfig::new(deployment.name.as_str(), &TopicKind::Fifo, 2);
     for (code, wrong) in [
         ("topic-closed", TopicConfig { permission: 4, ..right.clone() }),
         ("topic-differs", TopicConfig { read_queues: 1, write_queues: 1, ..right.clone() }),
-        ("topic-differs", TopicConfig::new(site.name.as_str(), &TopicKind::Normal, 2)),
+        ("topic-differs", TopicConfig::new(deployment.name.as_str(), &TopicKind::Normal, 2)),
     ] {
         admin().put_topic(&master, &wrong).await.unwrap();
 
-        let before = site.look(FIFO);
+        let before = check_cluster(&deployment, FIFO);
         mqadmin(before.fixes(code)[0]).await;
 
-        site.settled(FIFO).await;
+        until_no_finding(&deployment, FIFO).await;
     }
 
     admin().put_topic(&master, &TopicConfig { read_queues: 4, write_queues: 4, ..right }).await.unwrap();
-    let before = site.look(FIFO);
+    let before = check_cluster(&deployment, FIFO);
     assert!(before.fixes("topic-differs")[0].starts_with("change type or queues in the topology"));
-    site.made(&FIFO.replace("queues = 2", "queues = 4")).await;
-    site.clean().await;
+    create_topology(&deployment, &FIFO.replace("queues = 2", "queues = 4")).await;
 }
 
 /// A broker accepts mixed-type topics only with `enableMixedMessageType`.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RocketMQ"]
 async fn a_rejected_topic_is_created_after_the_fix() {
-    let site = site();
+    let deployment = Deployment::on_sqlite(Broker::RocketMq);
     let mixed = FIFO.replace("fifo", "mixed");
 
-    let refused = site.apply(&mixed.replace("NAMESRV", &name_server()));
-    site.made(FIFO).await;
+    let refused = apply_topology(&deployment, &mixed.replace("NAMESRV", &name_server()));
+    create_topology(&deployment, FIFO).await;
 
     refused.assert_stderr(1, &["use a topic of another type, or set enableMixedMessageType=true"]);
-    site.clean().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a second RocketMQ proxy (--full)"]
 async fn fixes_make_the_cluster_visible_and_reachable() {
-    let site = site();
+    let deployment = Deployment::on_sqlite(Broker::RocketMq);
     let (proxy, closed) = (environment("CONSIGN_TEST_ROCKETMQPROXY_REMOTING"), closed_port());
     let seen = r#"name_servers = ["NAMESRV"]"#;
 
-    let unseen = site.look("");
-    let away = site.look(&format!("name_servers = [\"127.0.0.1:{closed}\"]"));
+    let unseen = check_cluster(&deployment, "");
+    let away = check_cluster(&deployment, &format!("name_servers = [\"127.0.0.1:{closed}\"]"));
 
     assert!(unseen.fixes("broker-not-visible")[0].starts_with("set name_servers to host:9876"));
     assert!(away.fixes("broker-unreachable")[0].contains("or correct name_servers"));
-    assert_eq!(site.codes(seen), Vec::<&str>::new());
+    assert_eq!(topology_codes(&deployment, seen), Vec::<&str>::new());
 
-    site.made(FIFO).await;
-    let hidden = site.look(FIFO);
-    let with_endpoint = site.look(&format!("remoting_endpoints = [\"{proxy}\"]\n{FIFO}"));
+    create_topology(&deployment, FIFO).await;
+    let hidden = check_cluster(&deployment, FIFO);
+    let with_endpoint = check_cluster(&deployment, &format!("remoting_endpoints = [\"{proxy}\"]\n{FIFO}"));
     let fix = hidden.fixes("group-members-hidden")[0];
     assert!(fix.starts_with("set remoting_endpoints to the remoting port of every proxy"), "{fix}");
     assert_eq!(with_endpoint.fixes("group-members-hidden"), Vec::<&str>::new());
-    site.clean().await;
 }
 
 /// These findings come from the config alone, without a request to the cluster.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RocketMQ"]
 async fn fixes_correct_rocketmq_config_errors() {
-    let site = site();
-    let plain = site.url.replace("rocketmq://", "");
+    let deployment = Deployment::on_sqlite(Broker::RocketMq);
+    let plain = deployment.broker.url().replace("rocketmq://", "");
     let ordered =
         "[relay]\nmode = \"ordered\"\n[[route]]\nevent_type = \"*\"\ndestination = \"main\"\nkey = \"NAME\"";
     let two = |name: &str| {
@@ -278,8 +262,9 @@ async fn fixes_correct_rocketmq_config_errors() {
         ),
     ];
     for (code, wrong, says, right) in cases {
-        let (before, after) =
-            [wrong, right].map(|text| site.doctor(&text.replace("NAMESRV", &name_server()))).into();
+        let (before, after) = [wrong, right]
+            .map(|text| run_doctor(&deployment, &text.replace("NAMESRV", &name_server())))
+            .into();
 
         let fixes = before.fixes(code);
         assert!(

@@ -1,15 +1,15 @@
 //! A process that starts before its topology exists logs the fix, and recovers without a restart.
 
-use crate::harness::rocketmq::{Site, entry};
-use crate::harness::{Child, World, succeed, text};
-use crate::post::{SOON, must};
+use crate::harness::command::run_command;
+use crate::harness::config::section_mut;
+use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_process_without_its_rabbitmq_topology_works_after_the_fix() {
-    let world = World::migrated().await;
-    let config = world.config().write("consign.toml");
-    world.purchase(1).await.unwrap();
+    let deployment = Deployment::migrated().await;
+    let config = deployment.config_builder().write("consign.toml");
+    deployment.purchase(1).await.unwrap();
 
     let process = Child::start("run", &config, &[]);
     let logged = async || {
@@ -17,10 +17,10 @@ async fn a_process_without_its_rabbitmq_topology_works_after_the_fix() {
         log.contains("add the binding or correct the route, then run `consign topology apply`")
             && log.contains("run consign topology apply, or let the queue's owner create it")
     };
-    world.eventually(SOON, "the relay and the consumer log the fix", logged).await;
-    must(&["topology", "apply"], &config);
+    deployment.eventually(WAIT_LIMIT, "the relay and the consumer log the fix", logged).await;
+    run_command(&["topology", "apply"], &config).assert_success();
 
-    world.until_sent(SOON, 1).await;
+    deployment.until_sent(WAIT_LIMIT, 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -28,22 +28,21 @@ async fn a_process_without_its_rabbitmq_topology_works_after_the_fix() {
 async fn a_process_without_its_rocketmq_topology_works_after_the_fix() {
     const FIX: &str = "if the topic or the group is missing, run consign topology apply";
     let on_start =
-        |table: &mut toml::Table| drop(entry(table, "setup").insert("on_start".into(), false.into()));
-    let site = Site::changed(on_start).await;
-    succeed(&["migrate", "--config", text(&site.config)]);
-    site.world.purchase(1).await.unwrap();
+        |table: &mut toml::Table| drop(section_mut(table, "setup").insert("on_start".into(), false.into()));
+    let deployment = Deployment::rocketmq_example(on_start).await;
+    run_command(&["migrate"], &deployment.config).assert_success();
+    deployment.purchase(1).await.unwrap();
 
-    let process = Child::start("run", &site.config, &[]);
+    let process = Child::start("run", &deployment.config, &[]);
     let logged = async || {
         let log = process.log();
         ["cannot receive messages", "destination is unavailable"]
             .iter()
             .all(|what| log.lines().any(|line| line.contains(what) && line.contains(FIX)))
     };
-    site.world.eventually(SOON, "the relay and the consumer log the fix", logged).await;
-    must(&["topology", "apply"], &site.config);
+    deployment.eventually(WAIT_LIMIT, "the relay and the consumer log the fix", logged).await;
+    run_command(&["topology", "apply"], &deployment.config).assert_success();
 
-    site.world.until_sent(SOON, 1).await;
+    deployment.until_sent(WAIT_LIMIT, 1).await;
     drop(process);
-    site.clean().await;
 }

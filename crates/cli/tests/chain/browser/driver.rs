@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::time::{Duration, Instant, sleep};
 
-use crate::post::SOON;
+use crate::harness::WAIT_LIMIT;
 use crate::web::Client;
 
 pub struct Browser {
@@ -47,7 +47,7 @@ impl Browser {
                     .to_owned(),
             )
         };
-        eventually(3 * SOON, || async { port().is_some() }).await;
+        eventually(3 * WAIT_LIMIT, || async { port().is_some() }).await;
         let client = Client::at(&format!("127.0.0.1:{}", port().unwrap()));
         let mut browser = Self { driver, client, session: "/session".into(), _folder: folder };
         let mut arguments = vec![
@@ -91,7 +91,7 @@ impl Browser {
     pub async fn until(&self, expression: &str) -> Value {
         const LOOK_EVERY: Duration = Duration::from_millis(200);
         let script = json!({ "script": format!("return document.readyState == 'complete' && ({expression})"), "args": [] });
-        let end = Instant::now() + 4 * SOON;
+        let end = Instant::now() + 4 * WAIT_LIMIT;
         loop {
             match self.attempt("/execute/sync", script.clone()).await {
                 Ok(value) if value != false && !value.is_null() => return value,

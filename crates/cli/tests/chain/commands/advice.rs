@@ -4,9 +4,9 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::{json, points};
-use crate::harness::{Broker, World, url};
-use crate::post::{must, run, set_up, write};
+use super::points;
+use crate::harness::command::{run_command, set_up};
+use crate::harness::{Broker, Deployment};
 
 /// Returns the fix of the finding with this code, at any depth of the JSON output.
 fn fix(command: &[&str], config: &Path, code: &str) -> Option<String> {
@@ -20,7 +20,7 @@ fn fix(command: &[&str], config: &Path, code: &str) -> Option<String> {
             _ => None,
         }
     }
-    search(&json(&run(command, config)), code).map(|fix| fix.as_str().unwrap().to_owned())
+    search(&run_command(command, config).json(), code).map(|fix| fix.as_str().unwrap().to_owned())
 }
 
 const DOCTOR: [&str; 2] = ["doctor", "--json"];
@@ -29,11 +29,11 @@ const CHECK: [&str; 3] = ["consume", "--check", "--json"];
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn config_findings_disappear_after_their_fix() {
-    let world = World::migrated().await;
-    let good = points(&world, &url(Broker::RabbitMq));
-    let config = write(&world, "good.toml", &good);
+    let deployment = Deployment::migrated().await;
+    let good = points(&deployment, &Broker::RabbitMq.url());
+    let config = deployment.write_file("good.toml", &good);
     set_up(&config);
-    let store = format!("{}\"\n\n", world.store_url());
+    let store = format!("{}\"\n\n", deployment.store_url());
     // Each case has an edit that breaks the config, the expected fix, and the corrected text.
     for (command, code, right, wrong, said, corrected) in [
         (
@@ -48,7 +48,7 @@ async fn config_findings_disappear_after_their_fix() {
             &DOCTOR,
             "store-unavailable",
             &store,
-            &store.replace(&world.name, "nowhere_at_all"),
+            &store.replace(&deployment.name, "nowhere_at_all"),
             "correct [store] url",
             &store,
         ),
@@ -72,11 +72,11 @@ async fn config_findings_disappear_after_their_fix() {
     ] {
         assert_eq!(good.matches(right).count(), 1, "{right}");
 
-        let found = fix(command, &write(&world, "wrong.toml", &good.replace(right, wrong)), code);
+        let found = fix(command, &deployment.write_file("wrong.toml", &good.replace(right, wrong)), code);
 
         let found = found.unwrap_or_else(|| panic!("{wrong} has no finding {code}"));
         assert!(found.contains(said), "{code}: {found}");
-        let corrected = write(&world, "mended.toml", &good.replace(right, corrected));
+        let corrected = deployment.write_file("mended.toml", &good.replace(right, corrected));
         assert_eq!(fix(command, &corrected, code), None, "{code}");
     }
 }
@@ -86,14 +86,14 @@ async fn config_findings_disappear_after_their_fix() {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_command_that_rejects_its_tables_works_after_the_fix() {
     const MIGRATE: &str = "run `consign migrate`";
-    let world = World::migrated().await;
+    let deployment = Deployment::migrated().await;
     // A second version of the comparison needs its own column.
     let compared =
         "\"amount\"]\ncompare_version = 2\ncompare_history = [{ version = 1, compare = [\"user_id\"] }]\n";
-    let text = points(&world, &url(Broker::RabbitMq)).replace("\"amount\"]\n", compared);
-    let config = write(&world, "points.toml", &text);
-    must(&["migrate"], &config);
-    let message = write(&world, "message.json", r#"{"orderId":42,"userId":7,"amount":10}"#);
+    let text = points(&deployment, &Broker::RabbitMq.url()).replace("\"amount\"]\n", compared);
+    let config = deployment.write_file("points.toml", &text);
+    run_command(&["migrate"], &config).assert_success();
+    let message = deployment.write_file("message.json", r#"{"orderId":42,"userId":7,"amount":10}"#);
     let (status, consume) = (&["status"][..], &["consume", "--dry-run", message.to_str().unwrap()][..]);
     let purge = &["purge", "--markers", "--older-than", "30d"][..];
     let dated = "ALTER TABLE consumed_operation MODIFY applied_at";
@@ -109,17 +109,17 @@ async fn a_command_that_rejects_its_tables_works_after_the_fix() {
         ("DROP TABLE consign_conflict", &["conflicts", "list"], MIGRATE),
         ("DROP TABLE consign_dead_delivery", &["dead", "list", "--side", "inbox"], MIGRATE),
     ] {
-        must(command, &config);
-        world.run(broken).await;
-        let refused = run(command, &config);
+        run_command(command, &config).assert_success();
+        deployment.run(broken).await;
+        let refused = run_command(command, &config);
         assert!(refused.code != 0 && refused.stderr.contains(said), "{broken}: {}", refused.stderr);
 
         if said == MIGRATE {
-            must(&["migrate"], &config);
+            run_command(&["migrate"], &config).assert_success();
         } else {
-            world.run(&format!("{dated} DATETIME(6)")).await;
+            deployment.run(&format!("{dated} DATETIME(6)")).await;
         }
 
-        must(command, &config);
+        run_command(command, &config).assert_success();
     }
 }

@@ -10,9 +10,8 @@ use consign_testkit::waiting::{PATIENCE, wait_for, wait_until};
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
 use tokio::task::spawn_blocking;
 
-use super::json;
-use crate::harness::{assert_contains, text};
-use crate::post::call;
+use crate::harness::command::run_without_config;
+use crate::harness::{assert_contains, path_text};
 use crate::web::Client;
 
 /// Makes the queue's leases run out five times as fast. Those of a killed consumer would last half a minute.
@@ -33,14 +32,16 @@ async fn the_demo_applies_each_event_once_while_its_processes_are_killed() {
     let path = folder.path().join("demo");
     let queue = path.join("queue.db");
 
-    let demo = spawn_blocking(move || call(&["demo", "--events", "300", "--json", "--dir", text(&path)]));
+    let demo = spawn_blocking(move || {
+        run_without_config(&["demo", "--events", "300", "--json", "--dir", path_text(&path)])
+    });
     let output = tokio::select! {
         output = demo => output.unwrap(),
         never = shorten_leases(&queue) => match never {},
     };
 
     assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
-    let document = json(&output);
+    let document = output.json();
     for (key, wanted) in [("lost", 0), ("doubled", 0), ("events", 300), ("sent", 300)] {
         assert_eq!(document[key], wanted, "{key}: {document}");
     }
@@ -68,7 +69,8 @@ async fn the_serving_demo_shows_dead_letters_purges_old_orders_and_leaves_no_pro
         let folder = tempfile::tempdir().unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_consign"));
         command.args(["demo", "--serve", "--listen", "127.0.0.1:0", "--events", "20"]);
-        command.envs([("TMPDIR", text(folder.path())), ("CONSIGN__STORE__URL", "sqlite:missing/real.db")]);
+        command
+            .envs([("TMPDIR", path_text(folder.path())), ("CONSIGN__STORE__URL", "sqlite:missing/real.db")]);
         let mut demo = Process::spawn(&mut command, folder.path().join("log")).unwrap();
         let printed = |before, after| Some(demo.log().split_once(before)?.1.split_once(after)?.0.to_owned());
         let config = wait_for("the config's path", async || printed("CONSIGN_CONFIG='", "'")).await;

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use sqlx::{Connection, SqliteConnection};
 
-use super::{json, points};
-use crate::harness::{Broker, World, assert_contains, url};
-use crate::post::{Ended, must, run, set_up, write};
+use super::points;
+use crate::harness::command::{CommandOutput, run_command, set_up};
+use crate::harness::{Broker, Deployment, assert_contains};
 
 const PAID: &str = r#"{"orderId":42,"userId":7,"amount":10}"#;
 
@@ -25,23 +25,23 @@ fn line<'a>(document: &'a Value, subject: &str) -> &'a Value {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn check_passes_a_correct_setup_and_consumes_nothing() {
-    let world = World::migrated().await;
-    let text = points(&world, &url(Broker::RabbitMq)).replace(
+    let deployment = Deployment::migrated().await;
+    let text = points(&deployment, &Broker::RabbitMq.url()).replace(
         "delivery_limit = 50",
         "delivery_limit = 50\ndead_letter_strategy = \"at-least-once\"\noverflow = \"reject-publish\"",
     );
-    let config = write(&world, "points.toml", &text);
+    let config = deployment.write_file("points.toml", &text);
     set_up(&config);
 
-    let output = run(&["consume", "--check"], &config);
+    let output = run_command(&["consume", "--check"], &config);
 
     assert_eq!(output.code, 0, "{}{}", output.stdout, output.stderr);
-    let queue = format!("{}-points", world.name);
+    let queue = format!("{}-points", deployment.name);
     let reads = format!("ok       points-award: reads queue {queue:?} on main\n");
     let binds = "ok       points-award statement 1: binds 2 values; rows expected: exactly 1\n";
     assert_contains(&output.stdout, &[&reads, binds]);
-    assert_eq!(world.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
-    let document = json(&run(&["consume", "--check", "--json"], &config));
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
+    let document = run_command(&["consume", "--check", "--json"], &config).json();
     assert_eq!(document["errors"], 0);
     assert_eq!(line(&document, "points-award statement 1")["statement"], 1);
 }
@@ -49,8 +49,8 @@ async fn check_passes_a_correct_setup_and_consumes_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn check_reports_consumer_errors_with_fixes() {
-    let world = World::migrated().await;
-    let good = points(&world, &url(Broker::RabbitMq));
+    let deployment = Deployment::migrated().await;
+    let good = points(&deployment, &Broker::RabbitMq.url());
     let guarded = format!(
         "{}[[consumer.statement]]\nsql = \"INSERT INTO nowhere (a) VALUES (:amount)\"\n\
          [consumer.guard]\nrule = \"apply_if_newer\"\naggregate = \"order:{{order_id}}\"\n",
@@ -60,14 +60,14 @@ async fn check_reports_consumer_errors_with_fixes() {
              bind.currency = { pointer = \"/currency\", type = \"string\" }"
         )
     );
-    let config = write(&world, "bad.toml", &guarded);
-    world.run("DROP TABLE consign_progress").await;
-    world.run("ALTER TABLE consumed_operation MODIFY amount DOUBLE NULL").await;
+    let config = deployment.write_file("bad.toml", &guarded);
+    deployment.run("DROP TABLE consign_progress").await;
+    deployment.run("ALTER TABLE consumed_operation MODIFY amount DOUBLE NULL").await;
 
-    let output = run(&["consume", "--check", "--json"], &config);
+    let output = run_command(&["consume", "--check", "--json"], &config);
 
     assert_eq!(output.code, 3, "{}{}", output.stdout, output.stderr);
-    let document = json(&output);
+    let document = output.json();
     for (code, text, fix) in [
         ("queue-missing", "does not exist on the broker", "consign topology apply"),
         ("comparison-column-missing", "currency, which consumer points-award compares", "consign migrate"),
@@ -85,7 +85,7 @@ async fn check_reports_consumer_errors_with_fixes() {
     }
     assert_eq!(line(&document, "points-award")["ok"], false);
     assert_eq!(line(&document, "points-award statement 2")["ok"], false);
-    run(&["consume", "--check"], &config)
+    run_command(&["consume", "--check"], &config)
         .assert_stdout(3, &["error    points-award statement 2: ", "\n         fix: "]);
 }
 
@@ -93,13 +93,13 @@ async fn check_reports_consumer_errors_with_fixes() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn check_warns_if_messages_can_exceed_the_database_packet_limit() {
-    let world = World::migrated().await;
-    let text = points(&world, &url(Broker::RabbitMq));
+    let deployment = Deployment::migrated().await;
+    let text = points(&deployment, &Broker::RabbitMq.url());
     let text = text.replace("type = \"rabbitmq\"\n", "type = \"rabbitmq\"\nmessage_bytes_max = 1073741824\n");
-    let config = write(&world, "large.toml", &text);
+    let config = deployment.write_file("large.toml", &text);
     set_up(&config);
 
-    let document = json(&run(&["consume", "--check", "--json"], &config));
+    let document = run_command(&["consume", "--check", "--json"], &config).json();
 
     let findings = found(&document, "message-larger-than-packet");
     let [finding] = &findings[..] else { panic!("{document:#}") };
@@ -107,43 +107,43 @@ async fn check_warns_if_messages_can_exceed_the_database_packet_limit() {
     assert!(finding["text"].as_str().unwrap().contains("1073741824 bytes"), "{finding:#}");
 }
 
-fn dry_run(world: &World, config: &Path, payload: &str, more: &[&str]) -> Ended {
-    let file = world.folder.path().join("message.json");
+fn dry_run(deployment: &Deployment, config: &Path, payload: &str, more: &[&str]) -> CommandOutput {
+    let file = deployment.folder.path().join("message.json");
     std::fs::write(&file, payload).unwrap();
     let mut arguments = vec!["consume", "--json", "--dry-run", file.to_str().unwrap()];
     arguments.extend(more);
-    run(&arguments, config)
+    run_command(&arguments, config)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn dry_run_shows_what_a_message_would_do_and_leaves_no_trace() {
-    let world = World::migrated().await;
+    let deployment = Deployment::migrated().await;
     // A dry run needs no broker, so the URL names a closed port.
-    let config = write(&world, "points.toml", &points(&world, "amqp://guest@127.0.0.1:1/%2f"));
-    must(&["migrate"], &config);
+    let config = deployment.write_file("points.toml", &points(&deployment, "amqp://guest@127.0.0.1:1/%2f"));
+    run_command(&["migrate"], &config).assert_success();
 
-    let applied = dry_run(&world, &config, PAID, &[]);
+    let applied = dry_run(&deployment, &config, PAID, &[]);
 
     assert_eq!(applied.code, 0, "{}{}", applied.stdout, applied.stderr);
-    let document = json(&applied);
+    let document = applied.json();
     assert_eq!(document["result"], "applied");
     assert_eq!(document["key"], "order:42:paid");
     assert_eq!(document["comparison"], "user_id=7, amount=10");
     assert_eq!(document["statements"][0]["rows"], 1);
     assert_eq!(document["statements"][0]["expected"], "exactly 1");
     assert_eq!(document["committed"], false);
-    assert_eq!(world.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
-    assert_eq!(world.number("SELECT SUM(points) FROM points_account").await, 0);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
+    assert_eq!(deployment.number("SELECT SUM(points) FROM points_account").await, 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn dry_run_distinguishes_duplicates_conflicts_and_failures() {
-    let world = World::migrated().await;
-    let config = write(&world, "points.toml", &points(&world, "amqp://guest@127.0.0.1:1/%2f"));
-    must(&["migrate"], &config);
-    world
+    let deployment = Deployment::migrated().await;
+    let config = deployment.write_file("points.toml", &points(&deployment, "amqp://guest@127.0.0.1:1/%2f"));
+    run_command(&["migrate"], &config).assert_success();
+    deployment
         .run(
             "INSERT INTO consumed_operation (consumer_name, business_key, event_id, user_id, amount)
              VALUES ('points-award', 'order:42:paid', 'e-1', 7, 10)",
@@ -157,36 +157,36 @@ async fn dry_run_distinguishes_duplicates_conflicts_and_failures() {
         (r#"{"orderId":"43","userId":7,"amount":10}"#, "refused", 3, "payload field /orderId is a string"),
         ("oops", "refused", 3, "the payload is not valid JSON"),
     ] {
-        let output = dry_run(&world, &config, payload, &[]);
+        let output = dry_run(&deployment, &config, payload, &[]);
 
         assert_eq!(output.code, code, "{payload}: {}{}", output.stdout, output.stderr);
-        let document = json(&output);
+        let document = output.json();
         assert_eq!(document["result"], result, "{document:#}");
         assert!(document["reason"].as_str().unwrap().contains(reason), "{document:#}");
     }
-    assert_eq!(world.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
-    assert_eq!(world.number("SELECT COUNT(*) FROM consign_conflict").await, 0);
-    assert_eq!(world.number("SELECT SUM(points) FROM points_account").await, 0);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consign_conflict").await, 0);
+    assert_eq!(deployment.number("SELECT SUM(points) FROM points_account").await, 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn dry_run_evaluates_the_guard() {
-    let world = World::migrated().await;
+    let deployment = Deployment::migrated().await;
     let text = format!(
         "{}[consumer.guard]\nrule = \"sequential\"\naggregate = \"order:{{order_id}}\"\n",
-        points(&world, "amqp://guest@127.0.0.1:1/%2f")
+        points(&deployment, "amqp://guest@127.0.0.1:1/%2f")
     );
-    let config = write(&world, "points.toml", &text);
-    must(&["migrate"], &config);
+    let config = deployment.write_file("points.toml", &text);
+    run_command(&["migrate"], &config).assert_success();
     let version = |version: &str| {
         let header = format!("consign-aggregate-version={version}");
-        json(&dry_run(&world, &config, PAID, &["--header", &header]))
+        dry_run(&deployment, &config, PAID, &["--header", &header]).json()
     };
 
     assert_eq!(version("1")["result"], "applied");
     assert_eq!(version("2")["result"], "gap");
-    world
+    deployment
         .run(
             "INSERT INTO consign_progress (consumer_name, aggregate, version, updated_at)
              VALUES ('points-award', 'order:42', 1, NOW(6))",
@@ -197,8 +197,8 @@ async fn dry_run_evaluates_the_guard() {
     assert_eq!(version("2")["result"], "applied");
     assert_eq!(version("2")["aggregate"], "order:42");
     assert_eq!(version("x")["result"], "refused");
-    assert_eq!(dry_run(&world, &config, PAID, &[]).code, 3, "without a version");
-    assert_eq!(world.number("SELECT version FROM consign_progress").await, 1);
+    assert_eq!(dry_run(&deployment, &config, PAID, &[]).code, 3, "without a version");
+    assert_eq!(deployment.number("SELECT version FROM consign_progress").await, 1);
 }
 
 /// Creates a folder with a SQLite config and its tables. `more` is appended to the consumer's config.
@@ -229,7 +229,7 @@ sql = "UPDATE points_account SET points = points + :amount, paid_at = :paid_at W
 "#
     );
     std::fs::write(&config, text).unwrap();
-    must(&["migrate"], &config);
+    run_command(&["migrate"], &config).assert_success();
     let mut connection =
         SqliteConnection::connect(&format!("sqlite:{}", folder.path().join("points.db").display()))
             .await
@@ -254,10 +254,10 @@ async fn dry_run_compares_timestamps_by_instant_on_sqlite() {
     let dry_run = |order: u32, at: &str| {
         let payload = format!(r#"{{"orderId":{order},"userId":7,"amount":1.5,"paidAt":"{at}"}}"#);
         std::fs::write(&file, payload).unwrap();
-        json(&run(&["consume", "--json", "--dry-run", file.to_str().unwrap()], &config))
+        run_command(&["consume", "--json", "--dry-run", file.to_str().unwrap()], &config).json()
     };
 
-    let check = run(&["consume", "--check"], &config);
+    let check = run_command(&["consume", "--check"], &config);
     assert_eq!(check.code, 0, "{}{}", check.stdout, check.stderr);
     assert_eq!(dry_run(1, "2026-02-01T08:00:00.500+09:00")["result"], "duplicate");
     assert_eq!(dry_run(1, "2026-01-31T23:00:00.501Z")["result"], "conflict");
@@ -271,10 +271,10 @@ async fn check_prepares_every_statement_on_sqlite() {
                 [[consumer.statement]]\nsql = \"UPDATE points_account SET point = 1\"";
     let (_folder, config) = on_sqlite(more).await;
 
-    let output = run(&["consume", "--check", "--json"], &config);
+    let output = run_command(&["consume", "--check", "--json"], &config);
 
     assert_eq!(output.code, 3, "{}", output.stderr);
-    let document = json(&output);
+    let document = output.json();
     let texts: Vec<String> =
         found(&document, "statement-refused").iter().map(|finding| finding["text"].to_string()).collect();
     assert_eq!(texts.len(), 2, "{document:#}");
@@ -296,6 +296,6 @@ async fn flags_that_make_no_sense_together_are_usage_errors() {
         (&["consume", "--dry-run", missing, "--consumer", "nobody"], 2, "one of points-award"),
         (&["consume", "--dry-run", missing], 1, "cannot read the message in"),
     ] {
-        run(arguments, &config).assert_stderr(code, &[text]);
+        run_command(arguments, &config).assert_stderr(code, &[text]);
     }
 }

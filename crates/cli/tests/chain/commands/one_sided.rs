@@ -2,10 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::harness::World;
-use crate::post::{beginning, run, set_up};
-
-use super::json;
+use crate::harness::Deployment;
+use crate::harness::command::{run_command, set_up};
+use crate::harness::config::base_config;
 
 const QUEUE: &str = "[destination.main]\ntype = \"embedded\"\npath = \"queue.db\"\n\
                      queue = [{ name = \"points\", bindings = [\"*\"] }]\n";
@@ -16,7 +15,7 @@ const CONSUMING: &str = "[[consumer]]\nname = \"points\"\nsource = \"main\"\nque
 /// Writes a config with only routes or only consumers, and creates its tables and queues.
 fn prepare(folder: &Path, store: &str, half: &str) -> PathBuf {
     let config = folder.join("consign.toml");
-    std::fs::write(&config, [&beginning(store), QUEUE, half].concat()).unwrap();
+    std::fs::write(&config, [&base_config(store), QUEUE, half].concat()).unwrap();
     set_up(&config);
     config
 }
@@ -25,11 +24,11 @@ fn prepare(folder: &Path, store: &str, half: &str) -> PathBuf {
 fn complaints(config: &Path) -> Vec<String> {
     for command in [&["status", "--json"][..], &["dead", "list", "--json"], &["conflicts", "list", "--json"]]
     {
-        let output = run(command, config);
+        let output = run_command(command, config);
         assert_eq!(output.code, 0, "{command:?}: {}", output.stderr);
         assert!(!output.stdout.contains("consign migrate"), "{command:?}: {}", output.stdout);
     }
-    let document = json(&run(&["doctor", "--json"], config));
+    let document = run_command(&["doctor", "--json"], config).json();
     let findings = document["findings"].as_array().unwrap().iter();
     let loud = findings.filter(|finding| finding["severity"] != "fine");
     loud.map(|finding| finding["code"].as_str().unwrap().to_owned()).collect()
@@ -42,10 +41,10 @@ async fn the_unused_side_has_no_findings_on_mysql() {
     for (half, own) in
         [(PRODUCING, &["account-rights", "outbox-payload-json"][..]), (CONSUMING, &["account-rights"])]
     {
-        let world = World::unmigrated().await;
-        world.run("DROP TABLE outbox_event, consumed_operation").await;
+        let deployment = Deployment::unmigrated().await;
+        deployment.run("DROP TABLE outbox_event, consumed_operation").await;
 
-        let config = prepare(world.folder.path(), &world.store_url(), half);
+        let config = prepare(deployment.folder.path(), &deployment.store_url(), half);
 
         assert_eq!(complaints(&config), own, "{half}");
     }

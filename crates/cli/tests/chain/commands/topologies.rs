@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use consign_amqp::{ExchangeDeclaration, FieldTable, QueueDeclaration};
 use serde_json::Value;
 
-use crate::commands::json;
-use crate::harness::{Broker, World, assert_contains, connect, url};
-use crate::post::{must, run, write};
+use crate::harness::command::run_command;
+use crate::harness::rabbitmq::connect;
+use crate::harness::{Broker, Deployment, assert_contains};
 
 const CONSUMER: &str = r#"
     [[consumer]]
@@ -21,13 +21,13 @@ const CONSUMER: &str = r#"
     sql = "INSERT INTO sms_message (order_id, user_id, event_type) VALUES (:id, 1, 'task')"
 "#;
 
-fn config(world: &World, destination: &str, rest: &str) -> PathBuf {
+fn config(deployment: &Deployment, destination: &str, rest: &str) -> PathBuf {
     let text = format!(
         "[store]\nurl = \"{}\"\n[destination.main]\ntype = \"rabbitmq\"\nurl = \"{}\"\n{destination}\n{rest}",
-        world.store_url(),
-        url(Broker::RabbitMq4)
+        deployment.store_url(),
+        Broker::RabbitMq4.url()
     );
-    write(world, "topology.toml", &text.replace("QUEUE", &format!("{}-points", world.name)))
+    deployment.write_file("topology.toml", &text.replace("QUEUE", &format!("{}-points", deployment.name)))
 }
 
 /// Returns the error codes in the output of `doctor`, `topology check` or `consume --check`.
@@ -42,38 +42,44 @@ fn errors(document: &Value) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn all_commands_agree_about_a_queue_with_arguments_and_its_fix_satisfies_them_all() {
-    let world = World::migrated_on(Broker::RabbitMq4).await;
+    let deployment = Deployment::migrated_on(Broker::RabbitMq4).await;
     let channel = connect(Broker::RabbitMq4).await.open_channel().await.unwrap();
     let arguments = FieldTable::new().with("x-max-priority", 10);
-    let queue = format!("{}-points", world.name);
+    let queue = format!("{}-points", deployment.name);
     channel.queue_declare(&queue, &QueueDeclaration::durable(arguments)).await.unwrap();
     let declared = |further: &str| {
-        config(&world, &format!("queue = [{{ name = \"QUEUE\", type = \"classic\"{further} }}]"), CONSUMER)
+        config(
+            &deployment,
+            &format!("queue = [{{ name = \"QUEUE\", type = \"classic\"{further} }}]"),
+            CONSUMER,
+        )
     };
     let looks: [&[&str]; 3] =
         [&["doctor", "--json"], &["topology", "check", "--json"], &["consume", "--check", "--json"]];
 
     let plain = declared("");
     for look in looks {
-        let output = run(look, &plain);
-        assert_eq!(errors(&json(&output)), ["queue-differs"], "{look:?}: {}", output.stdout);
+        let output = run_command(look, &plain);
+        assert_eq!(errors(&output.json()), ["queue-differs"], "{look:?}: {}", output.stdout);
         assert_contains(&output.stdout, &[r#"write arguments = { \"x-max-priority\" = 10 }"#]);
         assert!(!output.stdout.contains("delete it"), "{}", output.stdout);
     }
-    run(&["topology", "apply"], &plain).assert_stderr(1, &[r#"write arguments = { "x-max-priority" = 10 }"#]);
+    run_command(&["topology", "apply"], &plain)
+        .assert_stderr(1, &[r#"write arguments = { "x-max-priority" = 10 }"#]);
 
     for fix in [", arguments = { \"x-max-priority\" = 10 }", ", external = true"] {
         let mended = declared(fix);
         for look in looks {
-            let output = run(look, &mended);
-            assert_eq!((errors(&json(&output)), output.code), (vec![], 0), "{look:?}: {}", output.stdout);
+            let output = run_command(look, &mended);
+            assert_eq!((errors(&output.json()), output.code), (vec![], 0), "{look:?}: {}", output.stdout);
         }
-        must(&["topology", "apply"], &mended);
+        run_command(&["topology", "apply"], &mended).assert_success();
         let text = std::fs::read_to_string(&mended).unwrap();
-        must(
+        run_command(
             &["consume", "--check"],
-            &write(&world, "start.toml", &format!("{text}\n[setup]\non_start = true\n")),
-        );
+            &deployment.write_file("start.toml", &format!("{text}\n[setup]\non_start = true\n")),
+        )
+        .assert_success();
     }
 }
 
@@ -81,16 +87,16 @@ async fn all_commands_agree_about_a_queue_with_arguments_and_its_fix_satisfies_t
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn doctor_has_no_queue_findings_for_a_service_that_only_publishes() {
-    let world = World::migrated_on(Broker::RabbitMq4).await;
+    let deployment = Deployment::migrated_on(Broker::RabbitMq4).await;
     let channel = connect(Broker::RabbitMq4).await.open_channel().await.unwrap();
     let exchange = ExchangeDeclaration::durable("topic");
-    channel.exchange_declare(&world.name, &exchange).await.unwrap();
+    channel.exchange_declare(&deployment.name, &exchange).await.unwrap();
     for external in ["", ", external = true"] {
-        let exchange = format!("exchange = {{ name = \"{}\"{external} }}", world.name);
+        let exchange = format!("exchange = {{ name = \"{}\"{external} }}", deployment.name);
         let route = "[[route]]\nevent_type = \"*\"\ndestination = \"main\"\n";
 
-        let output = run(&["doctor", "--json"], &config(&world, &exchange, route));
+        let output = run_command(&["doctor", "--json"], &config(&deployment, &exchange, route));
 
-        assert_eq!(errors(&json(&output)), Vec::<String>::new(), "{}", output.stdout);
+        assert_eq!(errors(&output.json()), Vec::<String>::new(), "{}", output.stdout);
     }
 }

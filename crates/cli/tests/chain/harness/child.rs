@@ -1,5 +1,6 @@
-//! Runs the consign program, as a short command or as a long-running process.
+//! Starts and signals long-running consign processes.
 
+use std::io::{BufRead, BufReader, Read};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Command, ExitStatus, Output, Stdio};
@@ -7,29 +8,14 @@ use std::time::Duration;
 
 use consign_testkit::process::{Process, Signal};
 use consign_testkit::waiting::{QUICKLY, poll};
+use rustix::process::{Pid, kill_process};
 
-use super::{random_name, text};
+use super::{WAIT_LIMIT, path_text, random_name};
 
-const PROGRAM: &str = env!("CARGO_BIN_EXE_consign");
+pub(super) const PROGRAM: &str = env!("CARGO_BIN_EXE_consign");
 
-/// Runs a short command and waits for it to exit.
-///
-/// `topology` and `doctor` give RocketMQ five seconds per request, and a busy machine can stall for longer. They are
-/// safe to repeat, so they run again if a request timed out.
-pub fn consign(arguments: &[&str]) -> Output {
-    const REPEATS_MAX: usize = 3;
-    let run =
-        || Command::new(PROGRAM).args(arguments).stdin(Stdio::null()).output().expect("cannot run consign");
-    let is_repeatable = matches!(arguments.first(), Some(&("topology" | "doctor")));
-    let timed_out = |text: &[u8]| String::from_utf8_lossy(text).contains("did not answer the request");
-    let mut output = run();
-    for _ in 0..REPEATS_MAX {
-        if is_repeatable && (timed_out(&output.stdout) || timed_out(&output.stderr)) {
-            output = run();
-        }
-    }
-    output
-}
+/// An environment that makes a process log its debug messages.
+pub const DEBUG_LOG: &[(&str, &str)] = &[("CONSIGN_LOG", "info,consign=debug,sqlx=off")];
 
 /// A long-running consign process, which is killed when dropped.
 pub struct Child(Process);
@@ -51,7 +37,7 @@ impl Child {
     pub fn with_arguments(arguments: &[&str], config: &Path, environment: &[(&str, &str)]) -> Self {
         let log = config.with_file_name(format!("{}-{}.log", arguments[0], random_name()));
         let mut command = Command::new(PROGRAM);
-        command.args(arguments).args(["--config", text(config)]).envs(environment.iter().copied());
+        command.args(arguments).args(["--config", path_text(config)]).envs(environment.iter().copied());
         Self(Process::spawn(&mut command, log).expect("cannot start consign"))
     }
 
@@ -62,16 +48,16 @@ impl Child {
         assert_eq!(signal, Some(Signal::ABORT.as_raw()), "no abort at {failpoint}:\n{}", child.log());
     }
 
-    /// Freezes the process until [`Child::go_on`] is called.
-    pub fn stop(&self) {
+    /// Freezes the process until [`Child::resume`] is called.
+    pub fn freeze(&self) {
         self.signal(Signal::STOP).unwrap();
     }
 
-    pub fn go_on(&self) {
+    pub fn resume(&self) {
         self.signal(Signal::CONT).unwrap();
     }
 
-    pub fn hang_up(&self) {
+    pub fn send_sighup(&self) {
         self.signal(Signal::HUP).unwrap();
     }
 
@@ -108,4 +94,26 @@ impl Child {
         poll(deadline, 10 * QUICKLY, async || (found() >= count).then_some(())).await;
         assert_eq!(found(), count, "log lines with {parts:?}:\n{}", self.log());
     }
+}
+
+/// Stops a process, which must exit with 0.
+pub async fn drain(mut child: Child) {
+    child.drain(WAIT_LIMIT).await;
+}
+
+/// Runs a command and sends it SIGINT as soon as its standard error contains `progress`. Returns the
+/// standard error up to that line, and the rest of the output.
+pub fn run_and_interrupt(arguments: &[&str], config: &Path, progress: &str) -> (String, Output) {
+    let mut command = Command::new(PROGRAM);
+    command.args(arguments).arg("--config").arg(config).stdin(Stdio::null());
+    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut stderr = BufReader::new(child.stderr.take().unwrap());
+    let mut before = String::new();
+    let mut after = Vec::new();
+    while !before.contains(progress) {
+        assert_ne!(stderr.read_line(&mut before).unwrap(), 0, "no progress was reported: {before}");
+    }
+    kill_process(Pid::from_child(&child), Signal::INT).unwrap();
+    stderr.read_to_end(&mut after).unwrap();
+    (before, Output { stderr: after, ..child.wait_with_output().unwrap() })
 }

@@ -1,15 +1,16 @@
-//! Builds consign.toml for a test.
+//! Builds and edits consign.toml for a test.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use toml::{Table, Value};
 
-use super::World;
+use super::Deployment;
+use super::command::run_command;
 
 /// Short polling and retry intervals. The lease is long, because a lease that expires on a slow machine would publish
 /// duplicates and count extra attempts.
-pub const TIMES: &str = "
+pub const SHORT_INTERVALS: &str = "
 [relay]
 lease_seconds = 60
 publish_deadline_seconds = 40
@@ -25,8 +26,71 @@ cap_seconds = 2
 ";
 
 /// Environment variables that shorten the lease and the publish deadline, for tests that wait for either to expire.
-pub const HURRIED: [(&str, &str); 2] =
+pub const SHORT_LEASE: [(&str, &str); 2] =
     [("CONSIGN__RELAY__LEASE_SECONDS", "3"), ("CONSIGN__RELAY__PUBLISH_DEADLINE_SECONDS", "1")];
+
+impl Deployment {
+    /// Returns a builder with this deployment's names and short intervals.
+    pub fn config_builder(&self) -> Config {
+        Config::new(self)
+    }
+
+    /// Writes consign.toml, declares its exchange and queues, and returns its path.
+    pub fn prepare(&self, config: Config) -> PathBuf {
+        const TRIES: usize = 3;
+        config.write("consign.toml");
+        let apply = || run_command(&["topology", "apply"], &self.config);
+        let mut output = apply();
+        for _ in 1..TRIES {
+            // On a busy machine, the first handshake with the broker can time out.
+            if output.stderr.contains("connection timed out after") {
+                output = apply();
+            }
+        }
+        output.assert_success();
+        self.config.clone()
+    }
+
+    /// Writes [`catch_all_config`] for this deployment's broker, declares its exchange and queue, and returns its path.
+    pub fn prepare_relay(&self, extra: &str) -> PathBuf {
+        let config = self.write_file("relay.toml", &catch_all_config(self, &self.broker.url(), extra));
+        run_command(&["topology", "apply"], &config).assert_success();
+        config
+    }
+
+    pub fn read_config(&self) -> String {
+        std::fs::read_to_string(&self.config).unwrap()
+    }
+
+    pub fn write_config(&self, text: &str) {
+        std::fs::write(&self.config, text).unwrap();
+    }
+
+    /// Adds sections to the end of consign.toml.
+    pub fn append_config(&self, sections: &str) {
+        self.write_config(&format!("{}\n{sections}\n", self.read_config()));
+    }
+
+    /// Replaces a text that must be in consign.toml.
+    #[track_caller]
+    pub fn replace_in_config(&self, old: &str, new: &str) {
+        let text = self.read_config();
+        assert!(text.contains(old), "{old:?} is missing in:\n{text}");
+        self.write_config(&text.replace(old, new));
+    }
+
+    /// Writes a changed copy of consign.toml next to the original, and returns its path.
+    pub fn copy_config(&self, file: &str, change: impl FnOnce(String) -> String) -> PathBuf {
+        self.write_file(file, &change(self.read_config()))
+    }
+
+    /// Like [`Deployment::copy_config`], with a change to the parsed config.
+    pub fn copy_parsed_config(&self, file: &str, change: impl FnOnce(&mut Table)) -> PathBuf {
+        let mut table: Table = self.read_config().parse().unwrap();
+        change(&mut table);
+        self.write_file(file, &table.to_string())
+    }
+}
 
 /// A config builder. The config has the consumers `points-award` and `sms`, and the destination `main`.
 #[derive(Clone)]
@@ -37,17 +101,18 @@ pub struct Config {
 }
 
 impl Config {
-    /// The exchange has the world's name. The queues add `-points`, `-sms`, `-dead` and `-audit`, which receives
+    /// The exchange has the deployment's name. The queues add `-points`, `-sms`, `-dead` and `-audit`, which receives
     /// everything.
-    pub(super) fn new(world: &World, broker: &str) -> Self {
-        let name = &world.name;
-        let store = world.store_url();
+    fn new(deployment: &Deployment) -> Self {
+        let broker = deployment.broker.url();
+        let name = &deployment.name;
+        let store = deployment.store_url();
         let mut text = format!(
             r#"
 [store]
 url = "{store}"
 
-{TIMES}
+{SHORT_INTERVALS}
 [destination.main]
 type = "rabbitmq"
 url = "{broker}"
@@ -75,7 +140,7 @@ key = "{{event_type}}"
             .unwrap();
         }
         text.push_str(&consumers(name));
-        Self { folder: world.folder.path().into(), text, changes: Vec::new() }
+        Self { folder: deployment.folder.path().into(), text, changes: Vec::new() }
     }
 
     /// Sets the broker's URL, for example to that of a proxy.
@@ -112,7 +177,7 @@ key = "{{event_type}}"
             .set("relay.publish_deadline_seconds", &publish_deadline.to_string())
     }
 
-    /// Writes the file into the world's folder and returns its path.
+    /// Writes the file into the deployment's folder and returns its path.
     pub fn write(self, file: &str) -> PathBuf {
         let mut table: Table = self.text.parse().expect("the config is not valid TOML");
         for (key, value) in &self.changes {
@@ -174,4 +239,53 @@ fn put(table: &mut Table, key: &str, value: Value) {
         }
         other => panic!("{first} is {other}, not a table"),
     }
+}
+
+/// Returns a section of a parsed config.
+pub fn section_mut<'t>(table: &'t mut Table, key: &str) -> &'t mut Table {
+    table[key].as_table_mut().unwrap()
+}
+
+/// Returns the start of a config: the store, and short polling and retry intervals. The lease and the publish deadline
+/// are long, because their expiry on a slow machine would publish duplicates and count extra attempts.
+pub fn base_config(store: &str) -> String {
+    format!(
+        "[store]\nurl = \"{store}\"\n\n\
+         [relay]\nlease_seconds = 60\npublish_deadline_seconds = 40\nmargin_seconds = 2\npoll_max_milliseconds = 50\n\
+         sweep_seconds = 1\nsweep_delay_seconds = 1\n\n[retry]\nbase_seconds = 1\ncap_seconds = 1\n\n"
+    )
+}
+
+/// Returns the config of the consumer `points-award`, which adds an order's amount to the user's points. `keys` are extra
+/// keys of the consumer. Keys appended to the result belong to its SQL statement.
+pub fn points_consumer(queue: &str, keys: &str) -> String {
+    format!(
+        r#"
+[[consumer]]
+name = "points-award"
+source = "main"
+queue = "{queue}"
+{keys}
+bind.order_id = {{ pointer = "/orderId", type = "integer" }}
+bind.user_id = {{ pointer = "/userId", type = "integer" }}
+bind.amount = {{ pointer = "/amount", type = "integer" }}
+
+[[consumer.statement]]
+sql = "UPDATE points_account SET points = points + :amount WHERE user_id = :user_id"
+"#
+    )
+}
+
+/// The usual `keys` of [`points_consumer`].
+pub const BY_ORDER: &str = "key = \"order:{order_id}:paid\"\ncompare = [\"user_id\", \"amount\"]";
+
+/// Returns a config that routes every event to the queue `<name>-audit`. `extra` adds keys to the destination.
+pub fn catch_all_config(deployment: &Deployment, broker: &str, extra: &str) -> String {
+    let name = &deployment.name;
+    format!(
+        "{}[destination.main]\ntype = \"rabbitmq\"\nurl = \"{broker}\"\nexchange = {{ name = \"{name}\" }}\n{extra}\n\
+         [[destination.main.queue]]\nname = \"{name}-audit\"\ntype = \"classic\"\nbindings = [\"#\"]\n\n\
+         [[route]]\nevent_type = \"*\"\ndestination = \"main\"\n",
+        base_config(&deployment.store_url())
+    )
 }

@@ -2,9 +2,10 @@
 
 use std::fmt::Write as _;
 
-use crate::harness::{Broker, Child, World, url};
+use crate::harness::command::run_command;
+use crate::harness::config::base_config;
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
 use crate::interop::producer;
-use crate::post::{SOON, beginning, must, write};
 
 /// One framework's envelope for the message that customer 7 paid for order 1.
 struct Envelope {
@@ -49,11 +50,12 @@ const ENVELOPES: [Envelope; 3] = [
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_message_in_another_frameworks_envelope_is_applied_once() {
-    let world = World::migrated_on(Broker::RabbitMq4).await;
-    let (name, broker) = (&world.name, url(Broker::RabbitMq4));
+    let deployment = Deployment::migrated_on(Broker::RabbitMq4).await;
+    let name = &deployment.name;
+    let broker = Broker::RabbitMq4.url();
     let mut text = format!(
         "{}[destination.main]\ntype = \"rabbitmq\"\nurl = \"{broker}\"\n\n",
-        beginning(&world.store_url())
+        base_config(&deployment.store_url())
     );
     for Envelope { queue, order, customer, .. } in &ENVELOPES {
         let _ = write!(
@@ -67,9 +69,9 @@ async fn a_message_in_another_frameworks_envelope_is_applied_once() {
              sql = \"INSERT INTO sms_message (order_id, user_id, event_type) VALUES (:order, :customer, '{queue}')\"\n\n"
         );
     }
-    let config = write(&world, "envelopes.toml", &text);
-    must(&["topology", "apply"], &config);
-    must(&["consume", "--check"], &config);
+    let config = deployment.write_file("envelopes.toml", &text);
+    run_command(&["topology", "apply"], &config).assert_success();
+    run_command(&["consume", "--check"], &config).assert_success();
     let mut consumer = Child::monitored("consume", &config, &[]);
 
     for copy in ["first", "second"] {
@@ -81,7 +83,7 @@ async fn a_message_in_another_frameworks_envelope_is_applied_once() {
 
     consumer.until_deliveries("duplicate", ENVELOPES.len()).await;
     let applied = "SELECT COUNT(DISTINCT event_type) FROM sms_message WHERE order_id = 1 AND user_id = 7";
-    assert_eq!(world.number(applied).await, 3);
-    assert_eq!(world.number("SELECT COUNT(*) FROM sms_message").await, 3);
-    consumer.drain(SOON).await;
+    assert_eq!(deployment.number(applied).await, 3);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM sms_message").await, 3);
+    consumer.drain(WAIT_LIMIT).await;
 }

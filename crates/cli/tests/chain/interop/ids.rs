@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::harness::{Broker, Child, World, assert_contains, url};
-use crate::post::{SOON, cell, must, published_ids, run, write};
+use crate::harness::command::{run_command, run_json};
+use crate::harness::config::catch_all_config;
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains};
 
 /// The tables from the reports cited below.
 const TABLES: &str = "
@@ -50,46 +51,47 @@ INSERT INTO outbox_events (aggregate_type,aggregate_id,event_type,payload)
 
 const RESERVATION: &str = "0190a1b2-ffee-7000-8000-0000000000ff";
 
-fn config(world: &World, file: &str, prefix: &str) -> std::path::PathBuf {
+fn config(deployment: &Deployment, file: &str, prefix: &str) -> std::path::PathBuf {
     let outboxes = format!(
         "[[outbox]]\nname = \"reservations\"\ntable = \"outbox\"\ncolumns = {{ event_id = \"outbox_id\" }}\n\n\
          [[outbox]]\nname = \"orders\"\ntable = \"outbox_events\"\ncolumns = {{ event_id = \"id\" }}\n{prefix}\n"
     );
-    write(world, file, &(crate::post::catch_all(world, &url(Broker::RabbitMq), "") + "\n" + &outboxes))
+    deployment
+        .write_file(file, &(catch_all_config(deployment, &Broker::RabbitMq.url(), "") + "\n" + &outboxes))
 }
 
 fn json(arguments: &[&str], config: &std::path::Path) -> Value {
-    crate::post::document(arguments, config, 0)
+    run_json(arguments, config, 0)
 }
 
 /// beyond-sw-camp/be18-fin-jelly-queuein-be and lorenzoranucci/tor.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn binary_and_integer_ids_are_published_and_accepted_in_text_form() {
-    let world = World::unmigrated().await;
-    world.run(TABLES).await;
-    let undecided = config(&world, "undecided.toml", "");
-    must(&["topology", "apply"], &undecided);
-    let refused = run(&["relay"], &undecided);
-    let doctor = run(&["doctor"], &undecided).stdout;
+    let deployment = Deployment::unmigrated().await;
+    deployment.run(TABLES).await;
+    let undecided = config(&deployment, "undecided.toml", "");
+    run_command(&["topology", "apply"], &undecided).assert_success();
+    let refused = run_command(&["relay"], &undecided);
+    let doctor = run_command(&["doctor"], &undecided).stdout;
     for said in [&refused.stderr, &doctor] {
         assert_contains(said, &["outbox_events.id", "id_prefix = "]);
     }
     assert_ne!(refused.code, 0);
 
-    let config = config(&world, "decided.toml", "id_prefix = \"orders-\"");
+    let config = config(&deployment, "decided.toml", "id_prefix = \"orders-\"");
     let relay = Child::start("relay", &config, &[]);
     let left = "SELECT (SELECT COUNT(*) FROM outbox WHERE status <> 'SENT')
                      + (SELECT COUNT(*) FROM outbox_events WHERE status <> 'SENT')";
-    world.until(SOON, left, 0).await;
-    let arrived = BTreeSet::from_iter(published_ids(&world).await);
+    deployment.until(WAIT_LIMIT, left, 0).await;
+    let arrived = BTreeSet::from_iter(deployment.take_published_ids().await);
     let orders = (1..=60).map(|number| format!("orders-{number}"));
     let reservations = ["0190a1b2-0000-7000-8000-000000000001", RESERVATION].map(str::to_owned);
     assert_eq!(arrived, orders.chain(reservations).collect());
 
     // Commands must accept an id in the form that the broker shows.
-    must(&["migrate"], &config);
-    world
+    run_command(&["migrate"], &config).assert_success();
+    deployment
         .run("UPDATE outbox SET status = 'DEAD'; UPDATE outbox_events SET status = 'DEAD' WHERE id = 7")
         .await;
     for (id, name) in
@@ -104,17 +106,18 @@ async fn binary_and_integer_ids_are_published_and_accepted_in_text_form() {
     }
     assert_eq!(json(&["replay", "--id", "orders-8", "--id", "orders-9"], &config)["replayed"], 2);
     let mut again = BTreeSet::new();
-    world
-        .eventually(SOON, "the events are published again", async || {
-            again.extend(published_ids(&world).await);
+    deployment
+        .eventually(WAIT_LIMIT, "the events are published again", async || {
+            again.extend(deployment.take_published_ids().await);
             again.len() == 4
         })
         .await;
     assert_eq!(again, ["orders-7", "orders-8", "orders-9", RESERVATION].map(str::to_owned).into());
-    let audited = cell(&world, "SELECT GROUP_CONCAT(subject ORDER BY subject) FROM consign_audit").await;
+    let audited =
+        deployment.first_value("SELECT GROUP_CONCAT(subject ORDER BY subject) FROM consign_audit").await;
     assert_eq!(audited, format!("{RESERVATION},orders-7,orders-8,orders-9"));
     assert_eq!(json(&["status"], &config)["outbox"].as_array().map(Vec::len), Some(2));
-    let doctor = run(&["doctor"], &config).stdout;
+    let doctor = run_command(&["doctor"], &config).stdout;
     assert!(!doctor.contains("outbox-key") && !doctor.contains("outbox-id"), "{doctor}");
     drop(relay);
 }

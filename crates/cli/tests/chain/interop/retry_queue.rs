@@ -2,8 +2,10 @@
 
 use consign_amqp::{FieldTable, QueueDeclaration};
 
-use crate::harness::{Broker, Child, World, connect, url};
-use crate::post::{Post, SOON, beginning, must, write};
+use crate::harness::command::run_command;
+use crate::harness::config::base_config;
+use crate::harness::rabbitmq::{RabbitMqClient, connect};
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
 
 /// rabbitmq/rabbitmq-server#1061, celery/celery#9867: messages looped forever or were lost in such a loop.
 #[tokio::test(flavor = "multi_thread")]
@@ -11,8 +13,9 @@ use crate::post::{Post, SOON, beginning, must, write};
 async fn failed_deliveries_are_parked_and_never_enter_the_retry_queue() {
     // With this TTL, any message that enters the retry queue is still there when the test ends.
     const HOUR: i32 = 3_600_000;
-    let world = World::migrated_on(Broker::RabbitMq4).await;
-    let (tasks, waiting) = (format!("{}-points", world.name), format!("{}-dead", world.name));
+    let deployment = Deployment::migrated_on(Broker::RabbitMq4).await;
+    let tasks = format!("{}-points", deployment.name);
+    let waiting = format!("{}-dead", deployment.name);
     let channel = connect(Broker::RabbitMq4).await.open_channel().await.unwrap();
     let leads_to = |queue: &str| {
         FieldTable::new().with("x-dead-letter-exchange", "").with("x-dead-letter-routing-key", queue)
@@ -28,26 +31,26 @@ async fn failed_deliveries_are_parked_and_never_enter_the_retry_queue() {
          attempts_max = 10\nbind.order = {{ pointer = \"/orderId\", type = \"integer\" }}\n\
          bind.user = {{ pointer = \"/userId\", type = \"integer\" }}\n\
          [[consumer.statement]]\nsql = \"UPDATE points_account SET points = points + 10 WHERE user_id = :user\"\n",
-        beginning(&world.store_url()),
-        url(Broker::RabbitMq4)
+        base_config(&deployment.store_url()),
+        Broker::RabbitMq4.url()
     );
-    let config = write(&world, "ring.toml", &config);
-    must(&["topology", "check"], &config);
-    must(&["consume", "--check"], &config);
+    let config = deployment.write_file("ring.toml", &config);
+    run_command(&["topology", "check"], &config).assert_success();
+    run_command(&["consume", "--check"], &config).assert_success();
     let mut consumer = Child::start("consume", &config, &[]);
-    let post = Post::open(Broker::RabbitMq4).await;
+    let rabbitmq = RabbitMqClient::open(Broker::RabbitMq4).await;
 
-    post.send(&tasks, "early", "OrderPaid", r#"{"orderId":1,"userId":70}"#).await;
-    post.send(&tasks, "broken", "OrderPaid", "no JSON").await;
-    post.send(&tasks, "good", "OrderPaid", r#"{"orderId":2,"userId":7}"#).await;
+    rabbitmq.send(&tasks, "early", "OrderPaid", r#"{"orderId":1,"userId":70}"#).await;
+    rabbitmq.send(&tasks, "broken", "OrderPaid", "no JSON").await;
+    rabbitmq.send(&tasks, "good", "OrderPaid", r#"{"orderId":2,"userId":7}"#).await;
 
     let waits = "SELECT COUNT(*) FROM consign_parked_delivery WHERE message_id = 'early'";
-    world.until(SOON, waits, 1).await;
-    world.run("INSERT INTO points_account VALUES (70, 0)").await;
+    deployment.until(WAIT_LIMIT, waits, 1).await;
+    deployment.run("INSERT INTO points_account VALUES (70, 0)").await;
     let points = "SELECT SUM(points) FROM points_account";
-    world.until(SOON, points, 20).await;
+    deployment.until(WAIT_LIMIT, points, 20).await;
     let dead = "SELECT COUNT(*) FROM consign_dead_delivery WHERE message_id = 'broken'";
-    world.until(SOON, dead, 1).await;
-    consumer.drain(SOON).await;
-    assert_eq!((post.ready(&tasks).await, post.ready(&waiting).await), (0, 0));
+    deployment.until(WAIT_LIMIT, dead, 1).await;
+    consumer.drain(WAIT_LIMIT).await;
+    assert_eq!((rabbitmq.count_ready(&tasks).await, rabbitmq.count_ready(&waiting).await), (0, 0));
 }

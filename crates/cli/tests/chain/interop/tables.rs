@@ -1,8 +1,8 @@
 //! Outbox tables that an application created: custom statuses, a missing index, and partitions.
 
-use crate::commands::json;
-use crate::harness::{Broker, Child, World, url};
-use crate::post::{SOON, catch_all, must, prepare_relay, published_ids, run, write};
+use crate::harness::command::run_command;
+use crate::harness::config::catch_all_config;
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
 
 /// An outbox like that of the Ghost blog platform, where waiting rows have the status `pending`.
 const GHOST: &str = "DROP TABLE outbox_event;
@@ -17,31 +17,35 @@ const GHOST: &str = "DROP TABLE outbox_event;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn rows_with_a_custom_status_are_reported_until_it_is_mapped() {
-    let world = World::unmigrated().await;
-    world.run(GHOST).await;
-    let config = prepare_relay(&world, "");
+    let deployment = Deployment::unmigrated().await;
+    deployment.run(GHOST).await;
+    let config = deployment.prepare_relay("");
     let named = "no relay claims 1 row with the status \"pending\", which consign does not know; for example, event \"m-1\"";
 
     let relay = Child::start("relay", &config, &[]);
-    relay.until_logged(SOON, "no relay claims 1 row").await;
+    relay.until_logged(WAIT_LIMIT, "no relay claims 1 row").await;
     drop(relay);
-    let document = json(&run(&["status", "--json"], &config));
+    let document = run_command(&["status", "--json"], &config).json();
     let untaken = &document["outbox"][0]["untaken"][0];
     assert_eq!(
         (&untaken["rows"], &untaken["example"], &untaken["text"]),
         (&1.into(), &"m-1".into(), &named.into())
     );
-    assert!(run(&["status"], &config).stdout.contains(named), "{}", run(&["status"], &config).stdout);
-    run(&["doctor"], &config).assert_stdout(1, &[named]);
+    assert!(
+        run_command(&["status"], &config).stdout.contains(named),
+        "{}",
+        run_command(&["status"], &config).stdout
+    );
+    run_command(&["doctor"], &config).assert_stdout(1, &[named]);
 
     // Follow the fix of the finding.
-    let mapped = catch_all(&world, &url(Broker::RabbitMq), "");
+    let mapped = catch_all_config(&deployment, &Broker::RabbitMq.url(), "");
     let mapped = format!("{mapped}\n[[outbox]]\nstatuses = {{ NEW = \"pending\", SENT = \"done\" }}\n");
-    let config = write(&world, "mapped.toml", &mapped);
+    let config = deployment.write_file("mapped.toml", &mapped);
     let _relay = Child::start("relay", &config, &[]);
-    world.until_status(SOON, "done", 1).await;
-    assert_eq!(published_ids(&world).await.len(), 1);
-    let doctor = run(&["doctor"], &config);
+    deployment.until_status(WAIT_LIMIT, "done", 1).await;
+    assert_eq!(deployment.take_published_ids().await.len(), 1);
+    let doctor = run_command(&["doctor"], &config);
     assert!(doctor.code == 0 && !doctor.stdout.contains("no relay claims"), "{}", doctor.stdout);
 }
 
@@ -49,13 +53,14 @@ async fn rows_with_a_custom_status_are_reported_until_it_is_mapped() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_relay_says_that_its_table_lacks_the_index() {
-    let world = World::unmigrated().await;
-    world.run("ALTER TABLE outbox_event DROP KEY idx_pending").await;
-    let config = write(&world, "plain.toml", &catch_all(&world, &url(Broker::RabbitMq), ""));
+    let deployment = Deployment::unmigrated().await;
+    deployment.run("ALTER TABLE outbox_event DROP KEY idx_pending").await;
+    let config =
+        deployment.write_file("plain.toml", &catch_all_config(&deployment, &Broker::RabbitMq.url(), ""));
 
     let relay = Child::start("relay", &config, &[]);
 
-    relay.until_logged(SOON, "no index on status").await;
+    relay.until_logged(WAIT_LIMIT, "no index on status").await;
     assert!(relay.log().contains("run `consign migrate`"), "{}", relay.log());
 }
 
@@ -78,19 +83,19 @@ const PARTITIONED: &str = "DROP TABLE outbox_event;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_partitioned_outbox_works_and_survives_a_dropped_partition() {
-    let world = World::unmigrated().await;
-    world.run(PARTITIONED).await;
-    let config = prepare_relay(&world, "");
-    must(&["migrate"], &config);
-    let doctor = run(&["doctor"], &config);
+    let deployment = Deployment::unmigrated().await;
+    deployment.run(PARTITIONED).await;
+    let config = deployment.prepare_relay("");
+    run_command(&["migrate"], &config).assert_success();
+    let doctor = run_command(&["doctor"], &config);
     assert_eq!(doctor.code, 0, "{}", doctor.stdout);
     let relay = Child::start("relay", &config, &[]);
-    world.insert("e-3", "OrderPaid", "{}").await;
-    world.until_sent(SOON, 3).await;
+    deployment.insert_event("e-3", "OrderPaid", "{}").await;
+    deployment.until_sent(WAIT_LIMIT, 3).await;
 
-    world.run("ALTER TABLE outbox_event DROP PARTITION january").await;
-    world.insert("e-4", "OrderPaid", "{}").await;
-    world.until_sent(SOON, 3).await;
+    deployment.run("ALTER TABLE outbox_event DROP PARTITION january").await;
+    deployment.insert_event("e-4", "OrderPaid", "{}").await;
+    deployment.until_sent(WAIT_LIMIT, 3).await;
 
-    assert_eq!(published_ids(&world).await, ["e-1", "e-2", "e-3", "e-4"], "{}", relay.log());
+    assert_eq!(deployment.take_published_ids().await, ["e-1", "e-2", "e-3", "e-4"], "{}", relay.log());
 }

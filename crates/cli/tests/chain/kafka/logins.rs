@@ -7,9 +7,9 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use consign_testkit::servers::environment;
 use consign_testkit::waiting::PATIENCE;
 
-use super::{POINTS, Shop};
-use crate::harness::Child;
-use crate::post::{run, until_no_problem, until_problem};
+use super::{POINTS, start_service};
+use crate::harness::command::{run_command, until_no_problem, until_problem};
+use crate::harness::{Child, Deployment};
 
 /// Returns the login and the address of the listener with TLS and SASL.
 fn secure_listener() -> (String, String) {
@@ -19,11 +19,12 @@ fn secure_listener() -> (String, String) {
 }
 
 /// Creates the tables and topics, and returns a config for the secure listener with `login` in its URL.
-fn secure_config(shop: &Shop, login: &str, keys: &str) -> PathBuf {
+fn secure_config(deployment: &Deployment, login: &str, keys: &str) -> PathBuf {
     let (_, address) = secure_listener();
-    let text = std::fs::read_to_string(&shop.config).unwrap().replace("on_start = true", "on_start = false");
+    let text =
+        std::fs::read_to_string(&deployment.config).unwrap().replace("on_start = true", "on_start = false");
     let url = format!("url = \"{}\"", environment("CONSIGN_TEST_KAFKA_URL"));
-    let config = shop.config.with_file_name("secure.toml");
+    let config = deployment.config.with_file_name("secure.toml");
     std::fs::copy(environment("CONSIGN_TEST_KAFKA_TLS_CA"), config.with_file_name("ca.pem")).unwrap();
     let secure = format!("url = 'kafkas://{login}{address}'\ntls_ca_file = 'ca.pem'\n{keys}");
     std::fs::write(&config, text.replace(&url, &secure)).unwrap();
@@ -32,23 +33,24 @@ fn secure_config(shop: &Shop, login: &str, keys: &str) -> PathBuf {
 
 /// Starts with a secret that the broker rejects, and then writes the right one to the file `secret`.
 async fn recovers_with_the_right_secret(login: &str, keys: &str, [wrong, right]: [&str; 2]) {
-    let shop = Shop::new(&[]).await;
-    shop.start().await.drain(PATIENCE).await;
-    let config = secure_config(&shop, login, keys);
+    let deployment = Deployment::kafka_example(&[]).await;
+    start_service(&deployment).await.drain(PATIENCE).await;
+    let config = secure_config(&deployment, login, keys);
     std::fs::write(config.with_file_name("secret"), wrong).unwrap();
     let mut program = Child::start("run", &config, &[]);
-    shop.run(
-        r#"INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload)
+    deployment
+        .run(
+            r#"INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload)
            VALUES ('e-1', 1, 'OrderPaid', '{"orderId":1,"userId":7,"amount":5}')"#,
-    )
-    .await;
-    let problem = until_problem(&shop.config, "consumer-cannot-read").await;
+        )
+        .await;
+    let problem = until_problem(&deployment.config, "consumer-cannot-read").await;
     assert!(problem.to_lowercase().contains("authentication"), "{problem}");
 
     std::fs::write(config.with_file_name("secret"), right).unwrap();
 
-    shop.until(PATIENCE, POINTS, 5).await;
-    until_no_problem(&shop.config).await;
+    deployment.until(PATIENCE, POINTS, 5).await;
+    until_no_problem(&deployment.config).await;
     program.drain(PATIENCE).await;
     assert!(!program.log().contains(right));
 }
@@ -76,11 +78,11 @@ async fn the_relay_and_the_consumers_use_a_new_token() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL and Kafka"]
 async fn a_key_file_that_is_not_pem_is_named_with_the_command_that_converts_it() {
-    let shop = Shop::new(&[]).await;
-    shop.start().await.drain(PATIENCE).await;
+    let deployment = Deployment::kafka_example(&[]).await;
+    start_service(&deployment).await.drain(PATIENCE).await;
     let keys = "tls_client_cert_file = 'ca.pem'\ntls_client_key_file = 'client.p12'";
-    let config = secure_config(&shop, &format!("{}@", secure_listener().0), keys);
+    let config = secure_config(&deployment, &format!("{}@", secure_listener().0), keys);
     std::fs::write(config.with_file_name("client.p12"), b"\x30\x82\x0a\x01\x02\x01\x03").unwrap();
 
-    run(&["doctor"], &config).assert_stdout(1, &["tls_client_key_file", "openssl pkcs12"]);
+    run_command(&["doctor"], &config).assert_stdout(1, &["tls_client_key_file", "openssl pkcs12"]);
 }

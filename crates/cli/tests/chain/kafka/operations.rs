@@ -4,9 +4,10 @@ use consign_broker::kafka::{Admin, ConnectOptions};
 use consign_testkit::process::{Process, Signal};
 use consign_testkit::waiting::{PATIENCE, wait_until};
 
-use super::{EXAMPLE, POINTS, Shop, kcat, paid};
-use crate::harness::environment;
-use crate::post::run;
+use super::{POINTS, paid, start_service};
+use crate::harness::command::run_command;
+use crate::harness::kafka::{EXAMPLE, kcat};
+use crate::harness::{Deployment, environment};
 use crate::web::Client;
 
 const EXTERNAL: &str =
@@ -16,27 +17,33 @@ const EXTERNAL: &str =
 #[ignore = "needs PostgreSQL and Kafka"]
 async fn an_operator_sees_the_lag_finds_a_record_skips_it_and_accepts_a_loss() {
     let second = &EXAMPLE[EXAMPLE.rfind("[[consumer]]").unwrap()..];
-    let shop = Shop::new(&[(second, EXTERNAL), ("partitions = 3", "partitions = 1")]).await;
-    let (topic, award, sms) = (&shop.name, format!("{}-award", shop.name), format!("{}-sms", shop.name));
+    let deployment =
+        Deployment::kafka_example(&[(second, EXTERNAL), ("partitions = 3", "partitions = 1")]).await;
+    let topic = &deployment.name;
+    let award = format!("{}-award", deployment.name);
+    let sms = format!("{}-sms", deployment.name);
     let admin = Admin::new(ConnectOptions::parse(&environment("CONSIGN_TEST_KAFKA_URL")).unwrap()).unwrap();
     let skip = |consumer: &str, more: &[&str]| {
         let arguments =
             ["skip", "--consumer", consumer, "--partition", "0", "--reason", "too big", "--actor", "ana"];
-        run(&[&arguments, more].concat(), &shop.config)
+        run_command(&[&arguments, more].concat(), &deployment.config)
     };
     // These commands give the cluster only seconds, so repeat them.
     let shows = async |arguments: &[&str], parts: &[&str]| {
-        let output = || run(arguments, &shop.config).stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+        let output = || {
+            run_command(arguments, &deployment.config).stdout.split_whitespace().collect::<Vec<_>>().join(" ")
+        };
         let has_all = |text: String| parts.iter().all(|part| text.contains(part));
         wait_until(&format!("{arguments:?} shows {parts:?}"), async || has_all(output())).await;
     };
-    let mut program = shop.start().await;
-    shop.run(
-        r#"INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, created_at)
+    let mut program = start_service(&deployment).await;
+    deployment
+        .run(
+            r#"INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, created_at)
            VALUES ('e-1', 1, 'OrderPaid', '{"orderId":1,"userId":7,"amount":10}', now() - interval '1 day')"#,
-    )
-    .await;
-    shop.until(PATIENCE, POINTS, 10).await;
+        )
+        .await;
+    deployment.until(PATIENCE, POINTS, 10).await;
 
     // The external consumer is a member of its group, and commits nothing.
     let mut service = kcat(&[
@@ -49,7 +56,7 @@ async fn an_operator_sees_the_lag_finds_a_record_skips_it_and_accepts_a_loss() {
         &sms,
         topic,
     ]);
-    let service = Process::spawn(&mut service, shop.config.with_file_name("kcat.log")).unwrap();
+    let service = Process::spawn(&mut service, deployment.config.with_file_name("kcat.log")).unwrap();
     wait_until("the service has joined", async || service.log().contains("assigned:")).await;
     skip("billing", &["--offset", "0"]).assert_stderr(1, &["stop all its consumers"]);
     service.signal(Signal::TERM).unwrap();
@@ -60,30 +67,32 @@ async fn an_operator_sees_the_lag_finds_a_record_skips_it_and_accepts_a_loss() {
     program.drain(PATIENCE).await;
     wait_until("the group is empty", async || admin.commit(&award, topic, 0, 1).await.is_ok()).await;
 
-    shop.produce(&(paid(2, 7) + &paid(3, 7)));
+    deployment.produce(&(paid(2, 7) + &paid(3, 7)));
     skip(&award, &["--offset", "2"]).assert_stderr(1, &["next record is at offset 1"]);
     skip(&award, &["--offset", "1", "--dry-run"]).assert_stdout(0, &["planned"]);
-    assert_eq!(shop.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consign_dead_delivery").await, 0);
     // Interrupt the command between the dead letter and the commit.
-    shop.run("ALTER TABLE consign_audit RENAME TO hidden").await;
+    deployment.run("ALTER TABLE consign_audit RENAME TO hidden").await;
     skip(&award, &["--offset", "1"]).assert_stderr(1, &["consign_audit"]);
-    shop.run("ALTER TABLE hidden RENAME TO consign_audit").await;
+    deployment.run("ALTER TABLE hidden RENAME TO consign_audit").await;
     skip(&award, &["--offset", "1"]).assert_stdout(0, &["continues at offset 2"]);
     skip(&award, &["--offset", "1", "--json"]).assert_stdout(0, &["unchanged"]);
-    run(&["dead", "show", "delivery:1"], &shop.config)
+    run_command(&["dead", "show", "delivery:1"], &deployment.config)
         .assert_stdout(0, &["skipped by ana: too big", "consign-record-offset"]);
 
     wait_until("the service has left", async || admin.commit(&sms, topic, 0, 99).await.is_ok()).await;
     shows(&["status"], &[&format!("{award} {topic} 1 0"), &format!("{sms} 0 99 0 3"), "recreated"]).await;
-    run(&["doctor"], &shop.config).assert_stdout(1, &["--partition 0 --lost"]);
+    run_command(&["doctor"], &deployment.config).assert_stdout(1, &["--partition 0 --lost"]);
     skip("billing", &["--lost"]).assert_stdout(0, &["continues at offset 0"]);
-    let audit = shop.lines("SELECT action FROM consign_audit WHERE detail LIKE '%too big' ORDER BY id").await;
+    let audit =
+        deployment.lines("SELECT action FROM consign_audit WHERE detail LIKE '%too big' ORDER BY id").await;
     assert_eq!(audit, ["record_skip", "lost_records_accept"]);
 
-    let _program = shop.start().await;
-    shop.until(PATIENCE, "SELECT COUNT(*) FROM consumed_operation WHERE business_key = 'order:3:paid'", 1)
+    let _program = start_service(&deployment).await;
+    deployment
+        .until(PATIENCE, "SELECT COUNT(*) FROM consumed_operation WHERE business_key = 'order:3:paid'", 1)
         .await;
-    assert_eq!(shop.number(POINTS).await, 20);
-    run(&["dead", "requeue", "delivery:1"], &shop.config).assert_stdout(0, &[]);
-    shop.until(PATIENCE, POINTS, 30).await;
+    assert_eq!(deployment.number(POINTS).await, 20);
+    run_command(&["dead", "requeue", "delivery:1"], &deployment.config).assert_stdout(0, &[]);
+    deployment.until(PATIENCE, POINTS, 30).await;
 }

@@ -5,9 +5,9 @@ use consign_testkit::waiting::{PATIENCE, wait_until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::{POINTS, Shop};
-use crate::harness::{Child, assert_contains};
-use crate::post::{must, run, until_no_problem, until_problem};
+use super::POINTS;
+use crate::harness::command::{run_command, until_no_problem, until_problem};
+use crate::harness::{Child, Deployment, assert_contains};
 use crate::web::Client;
 
 /// The user of `CONSIGN_TEST_KAFKA_TLS_URL`.
@@ -40,12 +40,12 @@ async fn allow(principal: &str, operation: u8, resource_type: u8, name: &str) {
 
 /// Creates the topics as the superuser. A broker applies changes in order, so earlier ACLs are then in force.
 /// Afterwards, starts the command as [`USER`].
-async fn start_as_user(shop: &Shop, command: &str) -> Child {
-    must(&["topology", "apply"], &shop.config);
+async fn start_as_user(deployment: &Deployment, command: &str) -> Child {
+    run_command(&["topology", "apply"], &deployment.config).assert_success();
     let url = environment("CONSIGN_TEST_KAFKA_TLS_URL");
     let login = format!("{url}\"\ntls_ca_file = \"{}", environment("CONSIGN_TEST_KAFKA_TLS_CA"));
-    let text = std::fs::read_to_string(&shop.config).unwrap();
-    let config = shop.config.with_file_name("user.toml");
+    let text = std::fs::read_to_string(&deployment.config).unwrap();
+    let config = deployment.config.with_file_name("user.toml");
     std::fs::write(&config, text.replace(&environment("CONSIGN_TEST_KAFKA_URL"), &login)).unwrap();
     let program = Child::monitored(command, &config, &[]);
     program.until_started().await;
@@ -57,29 +57,32 @@ async fn start_as_user(shop: &Shop, command: &str) -> Child {
 #[ignore = "needs PostgreSQL and Kafka"]
 async fn a_denied_topic_holds_up_only_its_own_events() {
     const SENT: &str = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT' AND attempts = 1";
-    let shop = Shop::new(&[("key = \"points\"", "key = \"{event_type}\"")]).await;
-    let read_only = format!("{}-dead", shop.name);
-    let hidden = format!("{}-hidden", shop.name);
+    let deployment = Deployment::kafka_example(&[("key = \"points\"", "key = \"{event_type}\"")]).await;
+    let read_only = format!("{}-dead", deployment.name);
+    let hidden = format!("{}-hidden", deployment.name);
     allow(USER, READ, TOPIC, &read_only).await;
     allow("User:other", READ, TOPIC, &hidden).await;
-    let relay = start_as_user(&shop, "relay").await;
+    let relay = start_as_user(&deployment, "relay").await;
     let append_twenty = async |topic: &str| {
-        shop.run(&format!(
-            "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload)
+        deployment
+            .run(&format!(
+                "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload)
              SELECT '{topic}' || n, n, '{topic}', '{{}}' FROM generate_series(1, 20) AS n"
-        ))
-        .await;
+            ))
+            .await;
     };
 
     append_twenty(&read_only).await;
     append_twenty(&hidden).await;
-    shop.until(PATIENCE, "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%grant Write%'", 40).await;
-    append_twenty(&shop.name).await;
+    deployment
+        .until(PATIENCE, "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%grant Write%'", 40)
+        .await;
+    append_twenty(&deployment.name).await;
 
-    shop.until(PATIENCE, SENT, 20).await;
+    deployment.until(PATIENCE, SENT, 20).await;
     relay.until_logged(PATIENCE, "grant Write").await;
     allow(USER, WRITE, TOPIC, &read_only).await;
-    shop.until(PATIENCE, SENT, 40).await;
+    deployment.until(PATIENCE, SENT, 40).await;
 }
 
 /// `confluentinc/confluent-kafka-go#605`.
@@ -87,23 +90,23 @@ async fn a_denied_topic_holds_up_only_its_own_events() {
 #[ignore = "needs PostgreSQL and Kafka"]
 async fn a_consumer_is_not_ready_until_it_may_read_its_topic_and_join_its_group() {
     let without_read = async |resource_type, suffix: &str, error: &str| {
-        let shop = Shop::new(&[]).await;
-        let resource = format!("{}{suffix}", shop.name);
+        let deployment = Deployment::kafka_example(&[]).await;
+        let resource = format!("{}{suffix}", deployment.name);
         // Write implies Describe, which is all that the admin client needs.
         allow(USER, WRITE, resource_type, &resource).await;
-        let consumer = start_as_user(&shop, "consume").await;
+        let consumer = start_as_user(&deployment, "consume").await;
         let health = Client::of(&consumer).await;
-        shop.produce("1|{\"orderId\":1,\"userId\":7,\"amount\":5}\n");
+        deployment.produce("1|{\"orderId\":1,\"userId\":7,\"amount\":5}\n");
 
         let problems = health.until("/readyz", error).await;
         assert!(problems.contains("cannot read from the broker"), "{problems}");
-        assert_contains(&until_problem(&shop.config, "consumer-cannot-read").await, &[error]);
-        run(&["doctor"], &shop.config).assert_stdout(1, &[error, "[consumer-cannot-read]"]);
+        assert_contains(&until_problem(&deployment.config, "consumer-cannot-read").await, &[error]);
+        run_command(&["doctor"], &deployment.config).assert_stdout(1, &[error, "[consumer-cannot-read]"]);
 
         allow(USER, READ, resource_type, &resource).await;
-        shop.until(PATIENCE, POINTS, 5).await;
+        deployment.until(PATIENCE, POINTS, 5).await;
         wait_until("the consumer is ready", async || health.get("/readyz").await.status() == 200).await;
-        until_no_problem(&shop.config).await;
+        until_no_problem(&deployment.config).await;
     };
     tokio::join!(
         without_read(TOPIC, "", "Topic authorization failed"),
@@ -114,25 +117,26 @@ async fn a_consumer_is_not_ready_until_it_may_read_its_topic_and_join_its_group(
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL and Kafka"]
 async fn consuming_and_tracing_need_no_producer_and_no_further_group() {
-    let shop = Shop::new(&[("dead_letter = ", "# ")]).await;
+    let deployment = Deployment::kafka_example(&[("dead_letter = ", "# ")]).await;
     allow("User:other", READ, GROUP, "consign.trace").await;
-    let mut relay = start_as_user(&shop, "relay").await;
-    shop.run(
-        r#"INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload)
+    let mut relay = start_as_user(&deployment, "relay").await;
+    deployment
+        .run(
+            r#"INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload)
            VALUES ('e-1', 1, 'OrderPaid', '{"orderId":1,"userId":7,"amount":5}')"#,
-    )
-    .await;
-    shop.until(PATIENCE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+        )
+        .await;
+    deployment.until(PATIENCE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
     relay.drain(PATIENCE).await;
-    allow(USER, READ, TOPIC, &shop.name).await;
-    let config = shop.config.with_file_name("user.toml");
+    allow(USER, READ, TOPIC, &deployment.name).await;
+    let config = deployment.config.with_file_name("user.toml");
 
     for _ in 0..8 {
-        let trace = run(&["trace", "e-1"], &config).stdout;
+        let trace = run_command(&["trace", "e-1"], &config).stdout;
         assert!(trace.contains("offset 0") && !trace.contains("uthorization"), "{trace}");
     }
     let consumer = Child::start("consume", &config, &[("CONSIGN_LOG", "debug")]);
-    shop.until(PATIENCE, POINTS, 5).await;
+    deployment.until(PATIENCE, POINTS, 5).await;
 
     assert!(!consumer.log().contains("#producer"), "{}", consumer.log());
 }

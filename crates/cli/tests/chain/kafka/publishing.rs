@@ -3,25 +3,27 @@
 use consign_testkit::proxy::Cut;
 use consign_testkit::waiting::PATIENCE;
 
-use super::{EXAMPLE, Shop};
-use crate::harness::{assert_contains, environment, proxied};
+use super::start_service;
+use crate::harness::kafka::EXAMPLE;
+use crate::harness::{Deployment, assert_contains, environment, proxied};
 
 /// The claim that publishes an event is its first attempt.
 const SENT_AT_FIRST_ATTEMPT: &str =
     "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT' AND attempts = 1";
 
-async fn without_consumers(change: (&str, &str)) -> Shop {
-    Shop::new(&[change, (&EXAMPLE[EXAMPLE.find("[[consumer]]").unwrap()..], "")]).await
+async fn without_consumers(change: (&str, &str)) -> Deployment {
+    Deployment::kafka_example(&[change, (&EXAMPLE[EXAMPLE.find("[[consumer]]").unwrap()..], "")]).await
 }
 
 /// Appends 20 events of one aggregate. The payload of the tenth has `bytes` bytes.
-async fn append(shop: &Shop, prefix: &str, bytes: usize) {
-    shop.run(&format!(
-        "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload)
+async fn append(deployment: &Deployment, prefix: &str, bytes: usize) {
+    deployment
+        .run(&format!(
+            "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload)
          SELECT '{prefix}-' || id, 1, 'Changed', to_json(repeat('x', CASE id WHEN 10 THEN {bytes} ELSE 1 END))
          FROM generate_series(1, 20) AS id"
-    ))
-    .await;
+        ))
+        .await;
 }
 
 /// <https://github.com/abpframework/abp/issues/24340>
@@ -29,21 +31,21 @@ async fn append(shop: &Shop, prefix: &str, bytes: usize) {
 #[ignore = "needs PostgreSQL and Kafka"]
 async fn no_event_is_sent_during_an_outage_and_all_arrive_after_it() {
     let (proxy, url) = proxied(&environment("CONSIGN_TEST_KAFKA_URL")).await;
-    let shop = without_consumers(("kafka://127.0.0.1:23092", &url)).await;
-    let mut program = shop.start().await;
-    append(&shop, "before", 1).await;
-    shop.until(PATIENCE, SENT_AT_FIRST_ATTEMPT, 20).await;
+    let deployment = without_consumers(("kafka://127.0.0.1:23092", &url)).await;
+    let mut program = start_service(&deployment).await;
+    append(&deployment, "before", 1).await;
+    deployment.until(PATIENCE, SENT_AT_FIRST_ATTEMPT, 20).await;
 
     proxy.refuse();
     proxy.cut(Cut::Reset);
-    append(&shop, "during", 1).await;
+    append(&deployment, "during", 1).await;
 
     program.until_destination_unavailable().await;
-    assert_eq!(shop.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'").await, 20);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'").await, 20);
     proxy.heal();
-    shop.until(PATIENCE, SENT_AT_FIRST_ATTEMPT, 40).await;
+    deployment.until(PATIENCE, SENT_AT_FIRST_ATTEMPT, 40).await;
     program.drain(PATIENCE).await;
-    assert_eq!(shop.records("").len(), 40);
+    assert_eq!(deployment.records("").len(), 40);
 }
 
 /// <https://github.com/logstash-plugins/logstash-output-kafka/issues/190>. The client allows the size, so the
@@ -51,16 +53,18 @@ async fn no_event_is_sent_during_an_outage_and_all_arrive_after_it() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs PostgreSQL and Kafka"]
 async fn an_oversized_event_alone_is_dead_and_its_neighbours_lose_no_attempt() {
-    let shop = without_consumers(("type = \"kafka\"", "type = \"kafka\"\nmessage_bytes_max = 2000000")).await;
-    let mut program = shop.start().await;
+    let deployment =
+        without_consumers(("type = \"kafka\"", "type = \"kafka\"\nmessage_bytes_max = 2000000")).await;
+    let mut program = start_service(&deployment).await;
 
-    append(&shop, "e", 1_100_000).await;
+    append(&deployment, "e", 1_100_000).await;
 
-    shop.until(PATIENCE, SENT_AT_FIRST_ATTEMPT, 19).await;
-    shop.until(PATIENCE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD'", 1).await;
+    deployment.until(PATIENCE, SENT_AT_FIRST_ATTEMPT, 19).await;
+    deployment.until(PATIENCE, "SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD'", 1).await;
     program.drain(PATIENCE).await;
-    let dead =
-        shop.lines("SELECT event_id || ' ' || last_error FROM outbox_event WHERE status = 'DEAD'").await;
+    let dead = deployment
+        .lines("SELECT event_id || ' ' || last_error FROM outbox_event WHERE status = 'DEAD'")
+        .await;
     assert_contains(&dead[0], &["e-10 ", "the record is too large", "max.message.bytes"]);
-    assert_eq!(shop.records("").len(), 19);
+    assert_eq!(deployment.records("").len(), 19);
 }

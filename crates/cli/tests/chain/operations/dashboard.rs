@@ -7,8 +7,9 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use super::on_both;
-use super::site::{Site, drain, numbers};
-use crate::harness::{Child, World, proxied};
+use crate::harness::child::{DEBUG_LOG, drain};
+use crate::harness::events::numbers_table;
+use crate::harness::{Child, Deployment, WAIT_LIMIT, proxied};
 use crate::metrics::LISTEN;
 use crate::web::{Client, quoted};
 
@@ -46,29 +47,30 @@ const ACTIONS: [(&str, &str); 8] = [
 const OPERATOR: &str = "the-token-of-an-operator";
 const VIEWER: &str = "the-token-of-a-viewer";
 
-/// Returns a site with a conflict and a dead delivery. Its `[dashboard]` section has two tokens and `keys`.
-async fn eventful(keys: &str) -> (Site, Child, Client) {
-    let site = Site::on_sqlite_and_embedded().await;
-    site.config_with("mei.token", |_| OPERATOR.into());
-    site.config_with("wall.token", |_| VIEWER.into());
-    site.configure(&format!(
+/// Returns a deployment with a conflict and a dead delivery. Its `[dashboard]` section has two tokens and `keys`.
+async fn eventful(keys: &str) -> (Deployment, Child, Client) {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.copy_config("mei.token", |_| OPERATOR.into());
+    deployment.copy_config("wall.token", |_| VIEWER.into());
+    deployment.append_config(&format!(
         "{LISTEN}{keys}\ntoken = [{{ name = \"mei\", file = \"mei.token\", role = \"operator\" }}, \
          {{ name = \"wall\", file = \"wall.token\", role = \"viewer\" }}]\n[reconcile]\nwork_folder = \"work\""
     ));
-    let program = site.start();
-    site.event(
-        "e-1",
-        "OrderPaid",
-        r#"{"orderId":1,"userId":7,"amount":987654321,"by":{"card":"gold-4111"}}"#,
-    )
-    .await;
-    site.until("SELECT COUNT(*) FROM consumed_operation", 1).await;
-    site.pay("other", 1, 7, 5).await;
-    site.pay("e-2", 2, 7, 5).await;
-    site.kill_deliveries(3..=3).await;
-    site.until("SELECT COUNT(*) FROM consign_conflict", 1).await;
+    let program = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment
+        .insert_event(
+            "e-1",
+            "OrderPaid",
+            r#"{"orderId":1,"userId":7,"amount":987654321,"by":{"card":"gold-4111"}}"#,
+        )
+        .await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consumed_operation", 1).await;
+    deployment.insert_payment("other", 1, 7, 5).await;
+    deployment.insert_payment("e-2", 2, 7, 5).await;
+    deployment.dead_letter_orders(3..=3).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_conflict", 1).await;
     let client = Client::of(&program).await;
-    (site, program, client)
+    (deployment, program, client)
 }
 
 fn bearing(client: &Client, token: &str) -> Client {
@@ -77,7 +79,7 @@ fn bearing(client: &Client, token: &str) -> Client {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_checks_the_token_and_the_origin() {
-    let (site, program, anonymous) =
+    let (deployment, program, anonymous) =
         eventful("proxy = { from = [\"127.0.0.2\"], operators = [\"sre\"] }").await;
     let pretender = anonymous
         .with("x-forwarded-user", "mei")
@@ -131,14 +133,16 @@ async fn every_route_checks_the_token_and_the_origin() {
             "{path}"
         );
     }
-    assert_eq!((site.audit().await, wrong.get("/healthz").await.status()), (Vec::new(), 200));
+    assert_eq!((deployment.audit_log().await, wrong.get("/healthz").await.status()), (Vec::new(), 200));
 
     operator.until("/conflict/1", "<mark>≠ 987654321</mark>").await;
     for (path, form) in ACTIONS {
         let done = operator.on_a_page().post(path, form).await;
         assert!(matches!(done.status(), 200 | 303), "{done:?}");
     }
-    site.until("SELECT COUNT(DISTINCT action) FROM consign_audit WHERE actor = 'mei'", 7).await;
+    deployment
+        .until(WAIT_LIMIT, "SELECT COUNT(DISTINCT action) FROM consign_audit WHERE actor = 'mei'", 7)
+        .await;
     assert_eq!(operator.on_a_page().post("/conflict/1", "action=reprocess&note=late").await.status(), 409);
     operator.until("/reconcile", "consistent").await;
     assert!(!program.log().contains("the-token-of"));
@@ -148,7 +152,7 @@ async fn every_route_checks_the_token_and_the_origin() {
 async fn links_work_behind_a_proxy_and_reveal_no_masked_values() {
     let keys = "url = \"https://ops.test/consign/\"\nredact = [\"Card\", \"amount\"]\nreadonly = true\n\
                 proxy = { from = [\"127.0.0.0/8\"], operators = [\"sre\"] }";
-    let (site, _program, client) = eventful(keys).await;
+    let (deployment, _program, client) = eventful(keys).await;
     let proxy =
         client.with("host", "ops.test").with("x-forwarded-user", "mei").with("x-forwarded-groups", "sre");
     let (mut open, mut seen) = (vec!["/consign/".to_owned()], BTreeSet::new());
@@ -185,7 +189,7 @@ async fn links_work_behind_a_proxy_and_reveal_no_masked_values() {
             "readonly: {path}"
         );
     }
-    assert_eq!(site.audit().await, []);
+    assert_eq!(deployment.audit_log().await, []);
 }
 
 /// Selects all dead letters and submits `action`. Returns the path of the task's page.
@@ -196,20 +200,20 @@ async fn press(client: &Client, action: &str) -> String {
     begun.header("location").to_owned()
 }
 
-async fn dead_deliveries_are_tried_and_then_requeued_in_steps(site: Site) {
+async fn dead_deliveries_are_tried_and_then_requeued_in_steps(deployment: Deployment) {
     const OPEN: &str = "SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL";
-    site.configure(LISTEN);
-    let program = site.start();
-    site.kill_deliveries(1..=3).await;
+    deployment.append_config(LISTEN);
+    let program = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.dead_letter_orders(1..=3).await;
     drain(program).await;
-    let dashboard = Child::start("dashboard", &site.config, &[]);
+    let dashboard = Child::start("dashboard", &deployment.config, &[]);
     let client = Client::of(&dashboard).await.on_a_page();
     let tried = async || client.post("/dead", "action=try&id=delivery:1").await.body;
 
     client.until("/", "points-award · dead letters: 3").await;
     client.until("/", "changed 0 rows, expected exactly 1").await;
     assert!(tried().await.contains("rolled back: statement 1 matched 0 rows"));
-    site.run("INSERT INTO points_account VALUES (55, 0)").await;
+    deployment.run("INSERT INTO points_account VALUES (55, 0)").await;
     assert!(tried().await.contains("rolled back: the message would be applied"));
     assert_eq!(
         client.post("/dead", "action=discard&id=delivery:1").await.status(),
@@ -218,42 +222,42 @@ async fn dead_deliveries_are_tried_and_then_requeued_in_steps(site: Site) {
     );
     // No consumer is running, so the first requeued delivery is not applied.
     let task = press(&client, "requeue").await;
-    site.until(OPEN, 2).await;
+    deployment.until(WAIT_LIMIT, OPEN, 2).await;
     client.post(&task, "").await;
     client.until(&task, "remaining dead letters are unchanged").await;
-    assert_eq!((site.number(OPEN).await, site.points(55).await), (2, 0));
+    assert_eq!((deployment.number(OPEN).await, deployment.points(55).await), (2, 0));
 
     let refused = client.post("/dead", "action=discard&note=T-1&id=delivery:1").await;
     client.until(refused.header("location"), "No dead letter was changed").await;
 
-    let _consumer = Child::start("consume", &site.config, &[]);
+    let _consumer = Child::start("consume", &deployment.config, &[]);
     client.until(&press(&client, "requeue").await, "Finished").await;
 
-    site.until("SELECT points FROM points_account WHERE user_id = 55", 30).await;
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 55", 30).await;
     client.until("/flow", "<div>consume</div>").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_requeue_rejects_old_events_and_stops_when_an_event_fails_again() {
-    let site = Site::on_sqlite_and_embedded().await;
-    site.configure(LISTEN);
-    site.history(30).await;
-    site.run("UPDATE outbox_event SET status = 'DEAD'; UPDATE outbox_event SET headers = '[' WHERE event_id = 'e-11'").await;
-    let program = site.start();
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.append_config(LISTEN);
+    deployment.insert_history(30).await;
+    deployment.run("UPDATE outbox_event SET status = 'DEAD'; UPDATE outbox_event SET headers = '[' WHERE event_id = 'e-11'").await;
+    let program = Child::start("run", &deployment.config, DEBUG_LOG);
     let client = Client::of(&program).await.on_a_page();
     client.until(&press(&client, "requeue").await, "replay_horizon_days").await;
-    assert_eq!(site.audit().await, []);
-    site.run("UPDATE outbox_event SET created_at = {now}").await;
+    assert_eq!(deployment.audit_log().await, []);
+    deployment.run("UPDATE outbox_event SET created_at = {now}").await;
 
     client.until(&press(&client, "requeue").await, "e-11</a> failed again").await;
 
-    assert_eq!(site.audit().await.len(), 11, "expected a step of one event and a step of ten");
+    assert_eq!(deployment.audit_log().await.len(), 11, "expected a step of one event and a step of ten");
 }
 
-async fn pagination_skips_no_events_with_equal_timestamps(site: Site) {
-    site.configure(LISTEN);
-    site.history(120).await;
-    let program = Child::start("dashboard", &site.config, &[]);
+async fn pagination_skips_no_events_with_equal_timestamps(deployment: Deployment) {
+    deployment.append_config(LISTEN);
+    deployment.insert_history(120).await;
+    let program = Child::start("dashboard", &deployment.config, &[]);
     let client = Client::of(&program).await;
 
     for order in ["newest", "oldest"] {
@@ -272,17 +276,17 @@ async fn pagination_skips_no_events_with_equal_timestamps(site: Site) {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn pages_read_few_rows_and_are_not_blocked_by_other_clients() {
     const READ: &str = "SELECT SUM(count_fetch) FROM performance_schema.table_io_waits_summary_by_table WHERE object_schema = DATABASE()";
-    let site = Site::on_mysql_and_rabbitmq().await;
-    site.configure(LISTEN);
-    site.history(6_000).await;
-    site.run(&format!(
+    let deployment = Deployment::on_mysql_and_rabbitmq().await;
+    deployment.append_config(LISTEN);
+    deployment.insert_history(6_000).await;
+    deployment.run(&format!(
         "{} INSERT INTO outbox_event (event_id, event_type, payload, status, available_at, created_at)
          SELECT CONCAT('x-', n), 'OrderPaid', '{{}}', IF(n <= 10000, 'DEAD', 'NEW'), {{now}}, {{now}} FROM numbers;
          INSERT INTO consign_audit (at, actor, action, subject) SELECT {{now}}, 'mei', 'event_replay', n FROM numbers LIMIT 2000",
-        numbers(12_000)
+        numbers_table(12_000)
     ))
     .await;
-    let program = Child::start("dashboard", &site.config, &[]);
+    let program = Child::start("dashboard", &deployment.config, &[]);
     let client = Client::of(&program).await;
     let mut deaf = Vec::new();
     for _ in 0..8 {
@@ -314,9 +318,9 @@ async fn pages_read_few_rows_and_are_not_blocked_by_other_clients() {
         let mut counts = Vec::new();
         while !counts.last().is_some_and(|read| rows.contains(read)) {
             assert!(counts.len() < 10, "{path} reads {counts:?} rows");
-            let before = site.number(READ).await;
+            let before = deployment.number(READ).await;
             assert_eq!(client.get(path).await.status(), 200, "{path}");
-            counts.push(site.number(READ).await - before);
+            counts.push(deployment.number(READ).await - before);
         }
     }
 }
@@ -325,9 +329,10 @@ async fn pages_read_few_rows_and_are_not_blocked_by_other_clients() {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn every_page_shows_when_a_database_outage_began() {
     const UNAVAILABLE: &str = "store has been unavailable since ";
-    let world = World::migrated().await;
-    let (database, url) = proxied(&world.store_url()).await;
-    let config = world.prepare(world.config().raw(LISTEN).set("store.url", &format!("{url:?}")));
+    let deployment = Deployment::migrated().await;
+    let (database, url) = proxied(&deployment.store_url()).await;
+    let config =
+        deployment.prepare(deployment.config_builder().raw(LISTEN).set("store.url", &format!("{url:?}")));
     let program = Child::start("run", &config, &[]);
     let client = Client::of(&program).await;
     client.until("/", "Nothing needs attention").await;

@@ -8,10 +8,10 @@ use consign_stub::Stub;
 use serde_json::json;
 
 use super::on_both;
-use super::site::{Site, drain};
 use super::trace::answered;
-use crate::harness::{Child, assert_contains};
-use crate::post::{SOON, run};
+use crate::harness::child::{DEBUG_LOG, drain};
+use crate::harness::command::{run_command, run_json};
+use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
 use crate::web::Client;
 
 on_both! {
@@ -29,8 +29,8 @@ const FOLLOW_UPS: &str = "SELECT COUNT(*) FROM outbox_event WHERE event_type = '
 const SHORT_DEADLINE: &str = "deadline_seconds = 5";
 
 /// Starts a provider. Its route `keyed` has idempotency keys, `asked` has lookups, and `blind` has neither.
-async fn provider(site: &Site) -> Stub {
-    let stub = Stub::start(0, &site.config.with_file_name("ledger.db")).await.unwrap();
+async fn provider(deployment: &Deployment) -> Stub {
+    let stub = Stub::start(0, &deployment.config.with_file_name("ledger.db")).await.unwrap();
     let at = stub.address;
     let lookup = format!(
         "'harmful'\nlookup = {{ url = 'http://{at}/charges?key={{key}}', settled_seconds = 4, \
@@ -40,9 +40,9 @@ async fn provider(site: &Site) -> Stub {
     let kinds =
         [("keyed", "refunds", &*keyed), ("blind", "messages", "'harmful'"), ("asked", "messages", &*lookup)];
     let sections = kinds.map(|(name, path, second_copy)| section(&stub, name, path, second_copy));
-    site.config_with("consign.toml", |text| sections.concat() + &text);
-    assert!(site.call(&["relay"]).stderr.contains("consign migrate"));
-    assert_eq!(site.call(&["migrate"]).code, 0);
+    deployment.copy_config("consign.toml", |text| sections.concat() + &text);
+    assert!(run_command(&["relay"], &deployment.config).stderr.contains("consign migrate"));
+    assert_eq!(run_command(&["migrate"], &deployment.config).code, 0);
     stub
 }
 
@@ -57,22 +57,24 @@ fn section(stub: &Stub, name: &str, path: &str, second_copy: &str) -> String {
     )
 }
 
-async fn request(site: &Site, kind: &str, order: i64, quirks: &[&str]) {
-    site.event(&format!("e-{order}"), kind, &json!({ "order": order, "quirks": quirks }).to_string()).await;
+async fn request(deployment: &Deployment, kind: &str, order: i64, quirks: &[&str]) {
+    deployment
+        .insert_event(&format!("e-{order}"), kind, &json!({ "order": order, "quirks": quirks }).to_string())
+        .await;
 }
 
 async fn charged(stub: &Stub) -> Vec<i64> {
     stub.ledger("SELECT order_id FROM charge ORDER BY order_id").await.unwrap()
 }
 
-async fn dead(site: &Site) -> Vec<String> {
-    site.until(UNFINISHED, 0).await;
-    site.texts("SELECT event_id FROM outbox_event WHERE status = 'DEAD' ORDER BY event_id").await
+async fn dead(deployment: &Deployment) -> Vec<String> {
+    deployment.until(WAIT_LIMIT, UNFINISHED, 0).await;
+    deployment.lines("SELECT event_id FROM outbox_event WHERE status = 'DEAD' ORDER BY event_id").await
 }
 
-async fn a_provider_with_idempotency_keys_charges_once_under_every_fault(site: Site) {
-    let stub = provider(&site).await;
-    let relay = site.start();
+async fn a_provider_with_idempotency_keys_charges_once_under_every_fault(deployment: Deployment) {
+    let stub = provider(&deployment).await;
+    let relay = Child::start("run", &deployment.config, DEBUG_LOG);
     let quirks = [
         "hang-up",
         "late",
@@ -89,45 +91,46 @@ async fn a_provider_with_idempotency_keys_charges_once_under_every_fault(site: S
         "decline",
     ];
     for (order, quirk) in (1..).zip(quirks) {
-        request(&site, "keyed", order, &[quirk]).await;
+        request(&deployment, "keyed", order, &[quirk]).await;
     }
 
-    assert_eq!(dead(&site).await, ["e-12", "e-13"]);
+    assert_eq!(dead(&deployment).await, ["e-12", "e-13"]);
 
     assert_eq!(charged(&stub).await, (1..=12).collect::<Vec<_>>());
-    assert_eq!(site.number(FOLLOW_UPS).await, 11);
+    assert_eq!(deployment.number(FOLLOW_UPS).await, 11);
     assert_eq!(
-        site.number("SELECT COUNT(*) FROM outbox_event WHERE event_type = 'Declined' AND status = 'SENT'")
+        deployment
+            .number("SELECT COUNT(*) FROM outbox_event WHERE event_type = 'Declined' AND status = 'SENT'")
             .await,
         1
     );
-    assert_eq!(site.texts("SELECT event_id FROM consign_effect_doubt").await, ["e-12"]);
+    assert_eq!(deployment.lines("SELECT event_id FROM consign_effect_doubt").await, ["e-12"]);
     assert_eq!(
-        site.texts("SELECT event_id FROM consign_effect_result WHERE body_cut ORDER BY event_id").await,
+        deployment.lines("SELECT event_id FROM consign_effect_result WHERE body_cut ORDER BY event_id").await,
         ["e-3", "e-7"]
     );
-    let traced = answered(&["e-1"], &site.config, 0);
+    let traced = answered(&["e-1"], &deployment.config, 0);
     assert_eq!(traced.code, 0, "{}{}", traced.stdout, traced.stderr);
     let trace = traced.stdout.parse::<serde_json::Value>().unwrap().to_string();
     assert_contains(&trace, &["reference ch_", "follow-up Done"]);
 
     // Let the idempotency key of the remaining in-doubt call expire.
-    site.run("UPDATE consign_effect_doubt SET doubtful_since = {long_ago}; UPDATE outbox_event SET status = 'NEW' WHERE event_id = 'e-12'").await;
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD' AND last_error LIKE '%idempotency key has expired%'", 1).await;
+    deployment.run("UPDATE consign_effect_doubt SET doubtful_since = {long_ago}; UPDATE outbox_event SET status = 'NEW' WHERE event_id = 'e-12'").await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD' AND last_error LIKE '%idempotency key has expired%'", 1).await;
 
     // A 429 that asks for an hour's wait pauses all calls and counts no attempt.
     for order in [21, 22] {
-        request(&site, "keyed", order, &["closed"]).await;
-        site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND attempts = 0 AND last_error IS NOT NULL", order - 20).await;
+        request(&deployment, "keyed", order, &["closed"]).await;
+        deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW' AND attempts = 0 AND last_error IS NOT NULL", order - 20).await;
     }
     drain(relay).await;
     assert_eq!([21, 22].map(|order| stub.requests(order).0), [1, 0]);
 }
 
-async fn an_in_doubt_call_is_looked_up_or_left_to_an_operator(site: Site) {
-    let stub = provider(&site).await;
+async fn an_in_doubt_call_is_looked_up_or_left_to_an_operator(deployment: Deployment) {
+    let stub = provider(&deployment).await;
     let hasty = section(&stub, "hasty", "messages", &format!("'harmful'\n{SHORT_DEADLINE}"));
-    site.config_with("consign.toml", |text| hasty + &text);
+    deployment.copy_config("consign.toml", |text| hasty + &text);
     let requests = [
         ("blind", "hang-up"),
         ("blind", "drop"),
@@ -138,26 +141,31 @@ async fn an_in_doubt_call_is_looked_up_or_left_to_an_operator(site: Site) {
         ("asked", "drop"),
     ];
     for (order, (kind, quirk)) in (1..).zip(requests) {
-        request(&site, kind, order, &[quirk, if order == 7 { "hang-up" } else { "none" }]).await;
+        request(&deployment, kind, order, &[quirk, if order == 7 { "hang-up" } else { "none" }]).await;
     }
-    let relay = site.start();
-    assert_eq!(dead(&site).await, ["e-1", "e-2", "e-3"]);
+    let relay = Child::start("run", &deployment.config, DEBUG_LOG);
+    assert_eq!(dead(&deployment).await, ["e-1", "e-2", "e-3"]);
     assert_eq!(
-        site.texts("SELECT event_id FROM consign_effect_result WHERE learnt_by = 'lookup' ORDER BY event_id")
+        deployment
+            .lines("SELECT event_id FROM consign_effect_result WHERE learnt_by = 'lookup' ORDER BY event_id")
             .await,
         ["e-5", "e-7"]
     );
     stub.release();
-    site.until("SELECT COUNT(reference) FROM consign_effect_doubt", 1).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(reference) FROM consign_effect_doubt", 1).await;
 
-    assert!(site.json_of_failure(&["dead", "requeue", "e-1"]).to_string().contains("--new-effect"));
-    assert_eq!(site.call(&["replay", "--id", "e-4"]).code, 2);
-    assert!(answered(&["e-1"], &site.config, 0).stdout.contains("\"doubtful\""));
-    site.json(&["replay", "--id", "e-4", "--force"]);
-    site.json(&["dead", "requeue", "e-3"]);
-    site.run("UPDATE outbox_event SET status = 'NEW' WHERE event_id IN ('e-1', 'e-5')").await;
-    site.run("UPDATE outbox_event SET status = 'NEW', event_type = 'keyed' WHERE event_id = 'e-2'").await;
-    assert_eq!(dead(&site).await, ["e-1", "e-2"]);
+    assert!(
+        run_json(&["dead", "requeue", "e-1"], &deployment.config, 1).to_string().contains("--new-effect")
+    );
+    assert_eq!(run_command(&["replay", "--id", "e-4"], &deployment.config).code, 2);
+    assert!(answered(&["e-1"], &deployment.config, 0).stdout.contains("\"doubtful\""));
+    run_json(&["replay", "--id", "e-4", "--force"], &deployment.config, 0);
+    run_json(&["dead", "requeue", "e-3"], &deployment.config, 0);
+    deployment.run("UPDATE outbox_event SET status = 'NEW' WHERE event_id IN ('e-1', 'e-5')").await;
+    deployment
+        .run("UPDATE outbox_event SET status = 'NEW', event_type = 'keyed' WHERE event_id = 'e-2'")
+        .await;
+    assert_eq!(dead(&deployment).await, ["e-1", "e-2"]);
     assert_eq!(charged(&stub).await, [1, 3, 4, 5, 6, 7]);
 
     let key = || {
@@ -166,34 +174,34 @@ async fn an_in_doubt_call_is_looked_up_or_left_to_an_operator(site: Site) {
             .to_owned()
     };
     let old_key = key();
-    assert!(site.json(&["effects", "list"]).to_string().contains(&old_key));
-    site.json(&["dead", "resolve", "e-1", "--done", "re_123"]);
-    site.json_of_failure(&["dead", "resolve", "e-1", "--done", "re_124"]);
-    site.json(&["dead", "requeue", "e-2", "--new-effect"]);
-    assert_eq!(dead(&site).await, [""; 0]);
+    assert!(run_json(&["effects", "list"], &deployment.config, 0).to_string().contains(&old_key));
+    run_json(&["dead", "resolve", "e-1", "--done", "re_123"], &deployment.config, 0);
+    run_json(&["dead", "resolve", "e-1", "--done", "re_124"], &deployment.config, 1);
+    run_json(&["dead", "requeue", "e-2", "--new-effect"], &deployment.config, 0);
+    assert_eq!(dead(&deployment).await, [""; 0]);
     drain(relay).await;
     assert_eq!(charged(&stub).await, (1..=7).collect::<Vec<_>>());
     assert_ne!(key(), old_key);
-    assert_eq!(site.number(FOLLOW_UPS).await, 7);
-    assert_eq!(site.number(&format!("{FOLLOW_UPS} AND payload LIKE '%re_123%'")).await, 1);
-    assert_eq!(site.number("SELECT COUNT(*) FROM consign_effect_doubt").await, 0);
+    assert_eq!(deployment.number(FOLLOW_UPS).await, 7);
+    assert_eq!(deployment.number(&format!("{FOLLOW_UPS} AND payload LIKE '%re_123%'")).await, 1);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consign_effect_doubt").await, 0);
 
     // A result is kept as long as its event.
-    site.run("UPDATE consign_effect_result SET answered_at = {long_ago};
+    deployment.run("UPDATE consign_effect_result SET answered_at = {long_ago};
               UPDATE outbox_event SET available_at = {long_ago}, sent_at = {long_ago} WHERE event_id <> 'e-4'").await;
-    site.json(&["purge", "--sent", "--older-than", "60d", "--yes"]);
-    assert_eq!(site.texts("SELECT event_id FROM consign_effect_result").await, ["e-4"]);
+    run_json(&["purge", "--sent", "--older-than", "60d", "--yes"], &deployment.config, 0);
+    assert_eq!(deployment.lines("SELECT event_id FROM consign_effect_result").await, ["e-4"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_page_of_an_in_doubt_call_offers_the_actions_that_succeed() {
-    let site = Site::on_sqlite_and_embedded().await;
-    let stub = provider(&site).await;
-    site.configure(crate::metrics::LISTEN);
-    request(&site, "blind", 1, &["hang-up"]).await;
-    request(&site, "blind", 2, &["drop"]).await;
-    let relay = site.start();
-    assert_eq!(dead(&site).await, ["e-1", "e-2"]);
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let stub = provider(&deployment).await;
+    deployment.append_config(crate::metrics::LISTEN);
+    request(&deployment, "blind", 1, &["hang-up"]).await;
+    request(&deployment, "blind", 2, &["drop"]).await;
+    let relay = Child::start("run", &deployment.config, DEBUG_LOG);
+    assert_eq!(dead(&deployment).await, ["e-1", "e-2"]);
     let client = Client::of(&relay).await.on_a_page();
     let offered = async |path| crate::web::quoted(&client.get(path).await.body, "name=\"action\" value=");
 
@@ -210,24 +218,24 @@ async fn the_page_of_an_in_doubt_call_offers_the_actions_that_succeed() {
         assert_eq!(client.post(&format!("/effects?id={id}"), form).await.status(), status, "{form}");
     }
 
-    site.until(FOLLOW_UPS, 2).await;
+    deployment.until(WAIT_LIMIT, FOLLOW_UPS, 2).await;
     assert_eq!(charged(&stub).await, [1, 2]);
 }
 
-async fn a_call_executed_twice_is_detected_and_reported(site: Site) {
-    let stub = provider(&site).await;
-    site.configure("[dashboard]\nlisten = '127.0.0.1:0'");
-    request(&site, "keyed", 1, &["late", "forget"]).await;
-    let relay = site.start();
-    site.until(FOLLOW_UPS, 1).await;
+async fn a_call_executed_twice_is_detected_and_reported(deployment: Deployment) {
+    let stub = provider(&deployment).await;
+    deployment.append_config("[dashboard]\nlisten = '127.0.0.1:0'");
+    request(&deployment, "keyed", 1, &["late", "forget"]).await;
+    let relay = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.until(WAIT_LIMIT, FOLLOW_UPS, 1).await;
 
     stub.release();
 
-    site.until("SELECT COUNT(*) FROM consign_effect_result WHERE doubled", 1).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_effect_result WHERE doubled", 1).await;
     for command in
         [&["status"][..], &["effects", "list"], &["trace", "e-1"], &["reconcile", "--check", "effects:keyed"]]
     {
-        let ended = site.call(command);
+        let ended = run_command(command, &deployment.config);
         assert!(
             ended.code == 3 && ended.stdout.contains("ch_2 and ch_1"),
             "{command:?}: {}{}",
@@ -238,40 +246,43 @@ async fn a_call_executed_twice_is_detected_and_reported(site: Site) {
     let client = Client::of(&relay).await;
     client.until("/effects", "ch_2 and ch_1").await;
     client.until("/", "keyed · HTTP calls executed twice: 1").await;
-    assert!(site.call(&["doctor", "--json"]).stdout.contains("effect-doubled"));
-    site.json(&["effects", "resolve", "e-1"]);
-    assert!(!site.call(&["doctor", "--json"]).stdout.contains("effect-doubled"));
-    site.json(&["status"]);
-    assert_eq!(site.number(FOLLOW_UPS).await, 1);
+    assert!(run_command(&["doctor", "--json"], &deployment.config).stdout.contains("effect-doubled"));
+    run_json(&["effects", "resolve", "e-1"], &deployment.config, 0);
+    assert!(!run_command(&["doctor", "--json"], &deployment.config).stdout.contains("effect-doubled"));
+    run_json(&["status"], &deployment.config, 0);
+    assert_eq!(deployment.number(FOLLOW_UPS).await, 1);
 }
 
-async fn a_reused_id_is_dead_lettered_and_sent_on_request(site: Site) {
-    let stub = provider(&site).await;
-    let is_outdated = || site.call(&["doctor", "--json"]).stdout.contains("effect-table-outdated");
-    site.run("ALTER TABLE consign_effect_result DROP COLUMN digest").await;
+async fn a_reused_id_is_dead_lettered_and_sent_on_request(deployment: Deployment) {
+    let stub = provider(&deployment).await;
+    let is_outdated =
+        || run_command(&["doctor", "--json"], &deployment.config).stdout.contains("effect-table-outdated");
+    deployment.run("ALTER TABLE consign_effect_result DROP COLUMN digest").await;
     assert!(is_outdated());
-    assert_eq!(site.call(&["migrate"]).code, 0);
+    assert_eq!(run_command(&["migrate"], &deployment.config).code, 0);
     assert!(!is_outdated());
-    request(&site, "blind", 1, &[]).await;
-    let relay = site.start();
-    site.until(FOLLOW_UPS, 1).await;
+    request(&deployment, "blind", 1, &[]).await;
+    let relay = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.until(WAIT_LIMIT, FOLLOW_UPS, 1).await;
 
-    site.run("DELETE FROM outbox_event WHERE event_id = 'e-1'").await;
-    site.event("e-1", "blind", &json!({ "order": 2, "quirks": [] }).to_string()).await;
+    deployment.run("DELETE FROM outbox_event WHERE event_id = 'e-1'").await;
+    deployment.insert_event("e-1", "blind", &json!({ "order": 2, "quirks": [] }).to_string()).await;
 
-    assert_eq!(dead(&site).await, ["e-1"]);
-    assert!(!answered(&["e-1"], &site.config, 0).stdout.contains("the provider confirmed"));
+    assert_eq!(dead(&deployment).await, ["e-1"]);
+    assert!(!answered(&["e-1"], &deployment.config, 0).stdout.contains("the provider confirmed"));
     assert!(
-        site.json_of_failure(&["dead", "resolve", "e-1", "--done", "x"]).to_string().contains("never sent")
+        run_json(&["dead", "resolve", "e-1", "--done", "x"], &deployment.config, 1)
+            .to_string()
+            .contains("never sent")
     );
-    site.json(&["dead", "requeue", "e-1", "--new-effect"]);
-    site.until(FOLLOW_UPS, 2).await;
+    run_json(&["dead", "requeue", "e-1", "--new-effect"], &deployment.config, 0);
+    deployment.until(WAIT_LIMIT, FOLLOW_UPS, 2).await;
     drain(relay).await;
     assert_eq!(charged(&stub).await, [1, 2]);
 }
 
-async fn no_kill_around_a_request_charges_twice(site: Site) {
-    let stub = provider(&site).await;
+async fn no_kill_around_a_request_charges_twice(deployment: Deployment) {
+    let stub = provider(&deployment).await;
     let around = [
         "publish.after_outcome",
         "settle.before_update",
@@ -285,20 +296,26 @@ async fn no_kill_around_a_request_charges_twice(site: Site) {
         .collect();
     for (first, kind) in [(10, "keyed"), (20, "blind")] {
         for (order, point) in (first..).zip(&points) {
-            request(&site, kind, order, &[]).await;
-            let mut relay =
-                Child::start("relay", &site.config, &[("CONSIGN_FAILPOINTS", &format!("{point}=abort"))]);
-            assert_eq!(relay.wait(SOON).await.code(), None, "{point}");
+            request(&deployment, kind, order, &[]).await;
+            let mut relay = Child::start(
+                "relay",
+                &deployment.config,
+                &[("CONSIGN_FAILPOINTS", &format!("{point}=abort"))],
+            );
+            assert_eq!(relay.wait(WAIT_LIMIT).await.code(), None, "{point}");
             // Hide the pending events, so that each relay crashes on its own request.
-            site.run("UPDATE outbox_event SET status = 'later' WHERE status IN ('NEW', 'SENDING')").await;
+            deployment
+                .run("UPDATE outbox_event SET status = 'later' WHERE status IN ('NEW', 'SENDING')")
+                .await;
         }
     }
-    site.run("UPDATE outbox_event SET status = 'SENDING', locked_until = {long_ago} WHERE status = 'later'")
+    deployment
+        .run("UPDATE outbox_event SET status = 'SENDING', locked_until = {long_ago} WHERE status = 'later'")
         .await;
 
-    let relay = site.start();
+    let relay = Child::start("run", &deployment.config, DEBUG_LOG);
 
-    assert_eq!(dead(&site).await, ["e-22", "e-23", "e-24", "e-25", "e-26"]);
+    assert_eq!(dead(&deployment).await, ["e-22", "e-23", "e-24", "e-25", "e-26"]);
     drain(relay).await;
     let mut charged = charged(&stub).await;
     charged.push(22);
@@ -308,58 +325,64 @@ async fn no_kill_around_a_request_charges_twice(site: Site) {
         (10..18).chain(20..28).collect::<Vec<_>>(),
         "only this call crashed after it was recorded as in doubt and before it was sent"
     );
-    assert_eq!(site.number(FOLLOW_UPS).await, 11);
+    assert_eq!(deployment.number(FOLLOW_UPS).await, 11);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn responses_that_the_outbox_rejects_block_no_event() {
-    let site = Site::on_mysql_and_rabbitmq().await;
-    let stub = provider(&site).await;
-    site.run("ALTER TABLE outbox_event ADD CHECK (CAST(payload AS CHAR) NOT LIKE '%answer%\"id\"%')").await;
+    let deployment = Deployment::on_mysql_and_rabbitmq().await;
+    let stub = provider(&deployment).await;
+    deployment
+        .run("ALTER TABLE outbox_event ADD CHECK (CAST(payload AS CHAR) NOT LIKE '%answer%\"id\"%')")
+        .await;
     for order in 1..=5 {
-        request(&site, "blind", order, &[]).await;
+        request(&deployment, "blind", order, &[]).await;
     }
 
-    let relay = site.start();
+    let relay = Child::start("run", &deployment.config, DEBUG_LOG);
 
-    assert_eq!(dead(&site).await, [""; 0]);
-    eventually(SOON, || async { relay.log().contains("only part of it was recorded") }).await;
+    assert_eq!(dead(&deployment).await, [""; 0]);
+    eventually(WAIT_LIMIT, || async { relay.log().contains("only part of it was recorded") }).await;
     drain(relay).await;
     assert_eq!(charged(&stub).await, [1, 2, 3, 4, 5]);
-    assert_eq!(site.number(&format!("{FOLLOW_UPS} AND payload LIKE '%ch\\_%'")).await, 5);
+    assert_eq!(deployment.number(&format!("{FOLLOW_UPS} AND payload LIKE '%ch\\_%'")).await, 5);
 }
 
 /// A leader writes no claims, so only the in-doubt record shows that a request may have been sent.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_killed_leader_causes_no_double_charge() {
-    let site = Site::on_mysql_and_rabbitmq().await;
-    let stub = provider(&site).await;
-    site.config_with("consign.toml", |text| text.replacen("[relay]\n", "[relay]\nmode = 'exclusive'\n", 1));
+    let deployment = Deployment::on_mysql_and_rabbitmq().await;
+    let stub = provider(&deployment).await;
+    deployment
+        .copy_config("consign.toml", |text| text.replacen("[relay]\n", "[relay]\nmode = 'exclusive'\n", 1));
     for (order, kind) in [(1, "keyed"), (2, "blind")] {
-        request(&site, kind, order, &[]).await;
-        let mut relay =
-            Child::start("relay", &site.config, &[("CONSIGN_FAILPOINTS", "settle.before_update=abort")]);
-        assert_eq!(relay.wait(SOON).await.code(), None);
+        request(&deployment, kind, order, &[]).await;
+        let mut relay = Child::start(
+            "relay",
+            &deployment.config,
+            &[("CONSIGN_FAILPOINTS", "settle.before_update=abort")],
+        );
+        assert_eq!(relay.wait(WAIT_LIMIT).await.code(), None);
         assert_eq!(
-            site.number("SELECT COUNT(*) FROM outbox_event WHERE attempts > 0").await,
+            deployment.number("SELECT COUNT(*) FROM outbox_event WHERE attempts > 0").await,
             0,
             "a leader must not write claims"
         );
         // The next relay finds no trace of the previous leader, and crashes on its own request.
-        site.run(
+        deployment.run(
             "UPDATE outbox_event SET status = 'later' WHERE status = 'NEW'; DELETE FROM consign_partition",
         )
         .await;
     }
-    site.run("UPDATE outbox_event SET status = 'NEW'").await;
+    deployment.run("UPDATE outbox_event SET status = 'NEW'").await;
 
-    let relay = site.start();
+    let relay = Child::start("run", &deployment.config, DEBUG_LOG);
 
-    assert_eq!(dead(&site).await, ["e-2"]);
+    assert_eq!(dead(&deployment).await, ["e-2"]);
     drain(relay).await;
-    assert_eq!((charged(&stub).await, site.number(FOLLOW_UPS).await), (vec![1, 2], 1));
+    assert_eq!((charged(&stub).await, deployment.number(FOLLOW_UPS).await), (vec![1, 2], 1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -375,17 +398,18 @@ async fn the_example_runs_as_documented() {
     }
     let config = folder.path().join("effects.toml");
     let _program = Child::start("run", &config, &[]);
-    let shop = sqlx::SqlitePool::connect_lazy(folder.path().join("effects.db").to_str().unwrap()).unwrap();
+    let deployment =
+        sqlx::SqlitePool::connect_lazy(folder.path().join("effects.db").to_str().unwrap()).unwrap();
     let history = || async {
         sqlx::query_scalar::<_, String>("SELECT what FROM order_history ORDER BY order_id")
-            .fetch_all(&shop)
+            .fetch_all(&deployment)
             .await
             .unwrap_or_default()
     };
 
-    eventually(SOON, || async { stub.requests(42).0 > 0 && history().await.len() == 3 }).await;
+    eventually(WAIT_LIMIT, || async { stub.requests(42).0 > 0 && history().await.len() == 3 }).await;
 
     assert_eq!(history().await, ["RefundDone", "RefundDeclined", "SmsSent"]);
     assert_eq!(charged(&stub).await, [42, 44]);
-    assert_eq!(run(&["trace", "refund-42"], &config).code, 0);
+    assert_eq!(run_command(&["trace", "refund-42"], &config).code, 0);
 }

@@ -1,15 +1,17 @@
 //! `trace` and `reconcile` across the databases of several services.
 
 use super::reconcile::{counts, lines, reconcile};
-use super::site::Site;
 use super::trace::answered;
-use crate::harness::{Child, World};
-use crate::post::{beginning, must, run};
+use crate::harness::child::DEBUG_LOG;
+use crate::harness::command::run_command;
+use crate::harness::config::base_config;
+use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn events_are_followed_into_the_database_of_another_service_from_either_end() {
-    let (site, erp) = (Site::on_sqlite_and_embedded().await, World::unmigrated().await);
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let erp = Deployment::unmigrated().await;
     let theirs = |store: &str| {
         format!(
             "{}[destination.bus]\ntype = \"embedded\"\npath = \"queue.db\"\nqueue = [{{ name = \"audit\", bindings = [\"*\"] }}]\n\
@@ -17,31 +19,29 @@ async fn events_are_followed_into_the_database_of_another_service_from_either_en
              bind.id = {{ pointer = \"/orderId\", type = \"integer\" }}\n\
              [[consumer.statement]]\nsql = \"INSERT INTO purchase_order VALUES (:id, 'PAID')\"\n\
              [database.shop]\nconfig = \"consign.toml\"\n[reconcile]\nwork_folder = \"work\"\n",
-            beginning(store)
+            base_config(store)
         )
     };
-    let config = site.config_with("erp.toml", |_| theirs(&erp.store_url()));
-    let copy = site.config_with("copy.toml", |_| theirs("mysql://erp:${ERP_PASSWORD}@127.0.0.1:1/erp"));
-    site.configure(&format!(
+    let config = deployment.copy_config("erp.toml", |_| theirs(&erp.store_url()));
+    let copy = deployment.copy_config("copy.toml", |_| theirs("mysql://erp:${ERP_PASSWORD}@127.0.0.1:1/erp"));
+    deployment.append_config(&format!(
         "[database.erp]\nconfig = \"copy.toml\"\nurl = \"{}\"\n[reconcile]\nwork_folder = \"work\"",
         erp.store_url()
     ));
-    must(&["migrate"], &config);
-    let processes = (site.start(), Child::start("consume", &config, &[]));
-    site.pay("e-1", 1, 7, 10).await;
-    site.pay("e-2", 2, 7, 10).await;
-    site.until(
-        "SELECT COUNT(*) FROM outbox_event JOIN consumed_operation USING (event_id) WHERE status = 'SENT'",
-        2,
-    )
+    run_command(&["migrate"], &config).assert_success();
+    let processes =
+        (Child::start("run", &deployment.config, DEBUG_LOG), Child::start("consume", &config, &[]));
+    deployment.insert_payment("e-1", 1, 7, 10).await;
+    deployment.insert_payment("e-2", 2, 7, 10).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event JOIN consumed_operation USING (event_id) WHERE status = 'SENT'", 2)
     .await;
-    erp.until(crate::post::SOON, "SELECT COUNT(*) FROM purchase_order", 2).await;
+    erp.until(WAIT_LIMIT, "SELECT COUNT(*) FROM purchase_order", 2).await;
     drop(processes);
     erp.run("DELETE FROM consumed_operation WHERE event_id = 'e-2'").await;
 
-    let (traced, checks) =
-        (answered(&["sale 1"], &site.config, 0), reconcile(&site, "--grace 0s", 3)["checks"].take());
-    let from_there = run(&["reconcile", "--grace", "0s", "--check", "sync"], &config);
+    let traced = answered(&["sale 1"], &deployment.config, 0);
+    let checks = reconcile(&deployment, "--grace 0s", 3)["checks"].take();
+    let from_there = run_command(&["reconcile", "--grace", "0s", "--check", "sync"], &config);
 
     assert_eq!(traced.code, 0, "{}{}", traced.stdout, traced.stderr);
     let traced: serde_json::Value = traced.stdout.parse().unwrap();
@@ -59,15 +59,20 @@ async fn events_are_followed_into_the_database_of_another_service_from_either_en
         from_there.stderr
     );
     std::fs::remove_file(copy).unwrap();
-    assert_eq!(site.call(&["trace", "e-1"]).code, 3, "an unreadable database must make the result unknown");
-    assert_eq!(lines(&reconcile(&site, "", 1)["checks"], &["name"]), ["erp/*", "points-award"]);
+    assert_eq!(
+        run_command(&["trace", "e-1"], &deployment.config).code,
+        3,
+        "an unreadable database must make the result unknown"
+    );
+    assert_eq!(lines(&reconcile(&deployment, "", 1)["checks"], &["name"]), ["erp/*", "points-award"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn collation_time_zone_and_number_format_of_either_side_change_nothing() {
-    let (site, erp) = (Site::on_sqlite_and_embedded().await, World::unmigrated().await);
-    site.run(
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let erp = Deployment::unmigrated().await;
+    deployment.run(
         "CREATE TABLE ours (code TEXT COLLATE NOCASE, line, price REAL);
          INSERT INTO ours VALUES ('é''\"', 1, 0.1), ('é''\"', 1, 0.2), ('a ', 2, 1200), ('Z', 3, -1e15), ('b', 4, 1)",
     )
@@ -83,14 +88,14 @@ async fn collation_time_zone_and_number_format_of_either_side_change_nothing() {
     let ours = r#"{ table = "ours", key = "{code}/{line}", sum = "price" }"#;
     let theirs =
         r#"{ table = "theirs", database = "erp", key = "{code}/{line}", value = "price", at = "at" }"#;
-    site.configure(&format!(
+    deployment.append_config(&format!(
         "[database.erp]\nurl = \"{}\"\ntime_zone = \"+09:00\"\n[reconcile]\nwork_folder = \"work\"\ncheck = [\n\
          {{ name = \"there\", left = {ours}, right = {theirs} }}, {{ name = \"back\", left = {theirs}, right = {ours} }},\n\
          {{ name = \"slip\", left = {ours}, right = {} }}]",
         erp.store_url(), theirs.replace("price", "prize")
     ));
 
-    let checks = reconcile(&site, "", 1)["checks"].take();
+    let checks = reconcile(&deployment, "", 1)["checks"].take();
 
     assert_eq!([counts(&checks[0]), counts(&checks[1])], [[4, 5, 1, 0, 1, 1], [5, 4, 0, 1, 1, 1]]);
     assert_eq!(lines(&checks[0]["discrepancies"], &["key"]), ["B/4", "b/4"]);

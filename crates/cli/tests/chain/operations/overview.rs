@@ -1,7 +1,7 @@
 //! The dashboard's overview: history, the causes of alerts, and the depth of other queues.
 
-use super::site::{Site, drain};
-use crate::harness::{Child, assert_contains};
+use crate::harness::child::{DEBUG_LOG, drain};
+use crate::harness::{Child, Deployment, WAIT_LIMIT, assert_contains};
 use crate::metrics::LISTEN;
 use crate::web::Client;
 
@@ -9,20 +9,20 @@ use crate::web::Client;
 async fn history_adds_up_ended_processes_without_a_dashboard_and_a_queue_of_dead_letters_is_an_alert() {
     const RECORDED: &str =
         "SELECT SUM(published + applied + dead) FROM consign_history WHERE step_micros = 10000000";
-    let site = Site::on_sqlite_and_embedded().await;
+    let deployment = Deployment::on_sqlite_and_embedded().await;
     let to_queue = "attempts_max = 2\ndead_letter = { destination = 'main', key = 'dead.points' }\n";
-    site.config_with("consign.toml", |text| text.replace("attempts_max = 2\n", to_queue));
-    let processes = ["relay", "consume"].map(|command| Child::start(command, &site.config, &[]));
-    site.pay("e-1", 1, 7, 5).await;
-    site.pay("e-2", 2, 7, 5).await;
-    site.event("e-3", "OrderPaid", "{}").await;
-    site.until(RECORDED, 3 + 2 + 1).await;
+    deployment.copy_config("consign.toml", |text| text.replace("attempts_max = 2\n", to_queue));
+    let processes = ["relay", "consume"].map(|command| Child::start(command, &deployment.config, &[]));
+    deployment.insert_payment("e-1", 1, 7, 5).await;
+    deployment.insert_payment("e-2", 2, 7, 5).await;
+    deployment.insert_event("e-3", "OrderPaid", "{}").await;
+    deployment.until(WAIT_LIMIT, RECORDED, 3 + 2 + 1).await;
     for process in processes {
         drain(process).await;
     }
-    site.configure(LISTEN);
+    deployment.append_config(LISTEN);
 
-    let dashboard = Child::start("dashboard", &site.config, &[]);
+    let dashboard = Child::start("dashboard", &deployment.config, &[]);
 
     let client = Client::of(&dashboard).await;
     for range in ["1h", "6h", "7d", "%3Cunknown%3E"] {
@@ -39,17 +39,18 @@ async fn history_adds_up_ended_processes_without_a_dashboard_and_a_queue_of_dead
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_the_history_table_the_overview_asks_for_a_migration_and_still_shows_causes() {
-    let site = Site::on_sqlite_and_embedded().await;
-    site.configure(LISTEN);
-    site.pay("e-1", 1, 7, 5).await;
-    site.run("DROP TABLE consign_history; UPDATE outbox_event SET status = 'DEAD', last_error = 'too large'")
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.append_config(LISTEN);
+    deployment.insert_payment("e-1", 1, 7, 5).await;
+    deployment
+        .run("DROP TABLE consign_history; UPDATE outbox_event SET status = 'DEAD', last_error = 'too large'")
         .await;
-    let program = site.start();
+    let program = Child::start("run", &deployment.config, DEBUG_LOG);
     let client = Client::of(&program).await;
 
-    site.pay("e-2", 2, 7, 5).await;
+    deployment.insert_payment("e-2", 2, 7, 5).await;
 
-    site.until("SELECT COUNT(*) FROM consumed_operation", 1).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consumed_operation", 1).await;
     for (path, text) in
         [("/", "run <code>consign migrate</code>"), ("/", "cause\">too large<"), ("/readyz", "ready\n")]
     {

@@ -3,9 +3,10 @@
 use serde_json::Value;
 
 use super::on_both;
-use super::site::{Site, drain, numbers};
-use crate::harness::Child;
-use crate::post::{must, run};
+use crate::harness::child::{DEBUG_LOG, drain, run_and_interrupt};
+use crate::harness::command::{run_command, run_json};
+use crate::harness::events::numbers_table;
+use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 on_both! {
     markers_are_purged_only_beyond_the_horizon
@@ -18,36 +19,37 @@ on_both! {
 }
 super::on_postgres! { markers_are_purged_only_beyond_the_horizon }
 
-async fn old_markers(site: &Site, count: u32) {
-    site.run(&format!(
-        "{} INSERT INTO consumed_operation (consumer_name, business_key, event_id, applied_at)
+async fn old_markers(deployment: &Deployment, count: u32) {
+    deployment
+        .run(&format!(
+            "{} INSERT INTO consumed_operation (consumer_name, business_key, event_id, applied_at)
          SELECT 'points-award', CONCAT('order:', n, ':old'), 'e', {{long_ago}} FROM numbers",
-        numbers(count)
-    ))
-    .await;
+            numbers_table(count)
+        ))
+        .await;
 }
 
-async fn markers_are_purged_only_beyond_the_horizon(site: Site) {
+async fn markers_are_purged_only_beyond_the_horizon(deployment: Deployment) {
     // An existing marker table without a timestamp column.
-    site.run(
+    deployment.run(
         "DROP TABLE consumed_operation; \
          CREATE TABLE consumed_operation (consumer_name VARCHAR(64), business_key VARCHAR(128), event_id VARCHAR(64), \
          user_id BIGINT, amount INT, PRIMARY KEY (consumer_name, business_key)); \
          INSERT INTO consumed_operation (consumer_name, business_key, event_id) VALUES ('points-award', 'undated', 'e')",
     )
     .await;
-    must(&["migrate"], &site.config);
-    let everything = site.start();
-    site.pay("e-1", 1, 7, 100).await;
-    site.until("SELECT points FROM points_account WHERE user_id = 7", 100).await;
-    old_markers(&site, 25).await;
+    run_command(&["migrate"], &deployment.config).assert_success();
+    let everything = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.insert_payment("e-1", 1, 7, 100).await;
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 100).await;
+    old_markers(&deployment, 25).await;
 
     // The default replay horizon is a week.
-    site.call(&["purge", "--markers", "--older-than", "7d", "--yes"]).assert_rejected(
+    run_command(&["purge", "--markers", "--older-than", "7d", "--yes"], &deployment.config).assert_rejected(
         2,
         &["604800 s", "604800 s of replay", "of publish retries", "of consumer retries", "--older-than 8d"],
     );
-    let plan = site.json(&["purge", "--markers", "--older-than", "30d"]);
+    let plan = run_json(&["purge", "--markers", "--older-than", "30d"], &deployment.config, 0);
     assert_eq!(
         (&plan["would_purge"], &plan["examined"], &plan["undated"]),
         (&25.into(), &27.into(), &1.into()),
@@ -55,12 +57,16 @@ async fn markers_are_purged_only_beyond_the_horizon(site: Site) {
     );
     assert!(plan["oldest_applied_at"].as_str().unwrap().starts_with("20"), "{plan}");
     assert_eq!(
-        site.number("SELECT COUNT(*) FROM consumed_operation").await,
+        deployment.number("SELECT COUNT(*) FROM consumed_operation").await,
         27,
         "a dry run must delete nothing"
     );
 
-    let purged = site.json(&["purge", "--markers", "--older-than", "30d", "--batch", "10", "--yes"]);
+    let purged = run_json(
+        &["purge", "--markers", "--older-than", "30d", "--batch", "10", "--yes"],
+        &deployment.config,
+        0,
+    );
 
     assert_eq!(
         (&purged["purged"], &purged["examined"], &purged["finished"]),
@@ -69,93 +75,102 @@ async fn markers_are_purged_only_beyond_the_horizon(site: Site) {
     );
     assert!(purged["batches"].as_u64() >= Some(3), "{purged}");
     assert_eq!(
-        site.texts("SELECT business_key FROM consumed_operation ORDER BY business_key").await,
+        deployment.lines("SELECT business_key FROM consumed_operation ORDER BY business_key").await,
         ["order:1:paid", "undated"]
     );
     // The remaining marker still deduplicates.
-    site.pay("e-1-again", 1, 7, 100).await;
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 2).await;
+    deployment.insert_payment("e-1-again", 1, 7, 100).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 2).await;
     drain(everything).await;
-    assert_eq!(site.points(7).await, 100);
+    assert_eq!(deployment.points(7).await, 100);
 }
 
-async fn restored_events_from_before_a_purge_wait_for_an_operator(site: Site) {
+async fn restored_events_from_before_a_purge_wait_for_an_operator(deployment: Deployment) {
     const POINTS: &str = "SELECT points FROM points_account WHERE user_id = 7";
-    site.history(20).await;
-    let everything = site.start();
-    site.pay("before", 101, 7, 1).await;
-    site.until(POINTS, 201).await;
-    assert_eq!(site.json(&["purge", "--markers", "--older-than", "40d", "--yes"])["purged"], 20);
+    deployment.insert_history(20).await;
+    let everything = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.insert_payment("before", 101, 7, 1).await;
+    deployment.until(WAIT_LIMIT, POINTS, 201).await;
+    assert_eq!(
+        run_json(&["purge", "--markers", "--older-than", "40d", "--yes"], &deployment.config, 0)["purged"],
+        20
+    );
 
-    site.run("UPDATE outbox_event SET status = 'NEW' WHERE event_id LIKE 'e-%'").await;
-    site.pay("after", 102, 7, 1).await;
+    deployment.run("UPDATE outbox_event SET status = 'NEW' WHERE event_id LIKE 'e-%'").await;
+    deployment.insert_payment("after", 102, 7, 1).await;
 
-    site.until("SELECT COUNT(*) FROM consign_dead_delivery", 20).await;
-    site.until(POINTS, 202).await;
-    let status = site.json(&["status"]);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_dead_delivery", 20).await;
+    deployment.until(WAIT_LIMIT, POINTS, 202).await;
+    let status = run_json(&["status"], &deployment.config, 0);
     let waiting = &status["waiting_messages"][0];
     assert_eq!((&waiting["cause"], &waiting["count"]), (&"older_than_purge".into(), &20.into()), "{status}");
     assert!(waiting["example"].as_str().is_some_and(|id| id.starts_with("e-")), "{status}");
-    let one = format!("delivery:{}", site.number("SELECT MIN(id) FROM consign_dead_delivery").await);
+    let one = format!("delivery:{}", deployment.number("SELECT MIN(id) FROM consign_dead_delivery").await);
     for choice in [&[one.as_str()][..], &["--all", "--yes"], &["--reason", "marker purge"]] {
-        site.call(&[&["dead", "requeue"], choice].concat()).assert_stderr(2, &["--force"]);
+        run_command(&[&["dead", "requeue"], choice].concat(), &deployment.config)
+            .assert_stderr(2, &["--force"]);
     }
-    must(&["dead", "requeue", &one, "--force"], &site.config);
-    site.until(POINTS, 212).await;
-    must(&["dead", "discard", "--reason", "marker purge"], &site.config);
+    run_command(&["dead", "requeue", &one, "--force"], &deployment.config).assert_success();
+    deployment.until(WAIT_LIMIT, POINTS, 212).await;
+    run_command(&["dead", "discard", "--reason", "marker purge"], &deployment.config).assert_success();
     drain(everything).await;
-    assert_eq!(site.number("SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL").await, 0);
-    assert_eq!(site.points(7).await, 212);
+    assert_eq!(
+        deployment.number("SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL").await,
+        0
+    );
+    assert_eq!(deployment.points(7).await, 212);
 }
 
-async fn purge_requires_a_target_and_an_age(site: Site) {
-    old_markers(&site, 3).await;
+async fn purge_requires_a_target_and_an_age(deployment: Deployment) {
+    old_markers(&deployment, 3).await;
 
-    site.call(&["purge"]).assert_stderr(2, &["--markers"]);
-    site.call(&["purge", "--markers", "--yes"]).assert_stderr(2, &["retention_days"]);
+    run_command(&["purge"], &deployment.config).assert_stderr(2, &["--markers"]);
+    run_command(&["purge", "--markers", "--yes"], &deployment.config).assert_stderr(2, &["retention_days"]);
 
-    let config = site.config_with("kept.toml", |text| format!("{text}\n[inbox]\nretention_days = 30\n"));
-    let plan = run(&["purge", "--markers"], &config);
+    let config =
+        deployment.copy_config("kept.toml", |text| format!("{text}\n[inbox]\nretention_days = 30\n"));
+    let plan = run_command(&["purge", "--markers"], &config);
     assert_eq!(plan.code, 0, "{}", plan.stderr);
     assert!(plan.stdout.starts_with("found 3 of 3 markers older than"), "{}", plan.stdout);
     assert!(plan.stderr.contains("--yes"), "{}", plan.stderr);
-    let purged = run(&["purge", "--markers", "--yes"], &config);
+    let purged = run_command(&["purge", "--markers", "--yes"], &config);
     assert_eq!(purged.code, 0, "{}", purged.stderr);
-    assert_eq!(site.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consumed_operation").await, 0);
 }
 
-async fn an_interrupted_purge_stops_between_batches_and_reports_progress(site: Site) {
+async fn an_interrupted_purge_stops_between_batches_and_reports_progress(deployment: Deployment) {
     // Enough markers to keep the purge running until the signal, even if the test stalls.
     const MARKERS: u32 = 20_000;
-    old_markers(&site, MARKERS).await;
+    old_markers(&deployment, MARKERS).await;
     let arguments = ["purge", "--markers", "--older-than", "30d", "--batch", "1", "--yes", "--json"];
 
-    let (_, output) = site.interrupt(&arguments, "so far");
+    let (_, output) = run_and_interrupt(&arguments, &deployment.config, "so far");
 
     let stderr = String::from_utf8(output.stderr).unwrap();
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(output.status.code(), Some(1), "{stderr}");
     assert_eq!(document["finished"], false, "the purge must be interrupted: {document}");
-    let left = site.number("SELECT COUNT(*) FROM consumed_operation").await;
+    let left = deployment.number("SELECT COUNT(*) FROM consumed_operation").await;
     assert!(left > 0);
     assert_eq!(document["purged"], i64::from(MARKERS) - left, "{document}");
     assert!(stderr.contains(&format!("stopped after {}", document["purged"])), "{stderr}");
 }
 
-async fn old_sent_rows(site: &Site, count: u32) {
-    site.run(&format!(
-        "{} INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at,
+async fn old_sent_rows(deployment: &Deployment, count: u32) {
+    deployment
+        .run(&format!(
+            "{} INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at,
              created_at, sent_at)
          SELECT CONCAT('old-', n), 1, 'OrderPaid', '{{}}', 'SENT', {{long_ago}}, {{long_ago}},
              {{long_ago}} FROM numbers",
-        numbers(count)
-    ))
-    .await;
+            numbers_table(count)
+        ))
+        .await;
 }
 
-async fn purging_sent_rows_is_a_dry_run_until_confirmed(site: Site) {
-    old_sent_rows(&site, 700).await;
-    site.run(
+async fn purging_sent_rows_is_a_dry_run_until_confirmed(deployment: Deployment) {
+    old_sent_rows(&deployment, 700).await;
+    deployment.run(
         "INSERT INTO outbox_event (event_id, event_type, status, available_at, created_at, sent_at) VALUES \
          ('young', 'T', 'SENT', {now}, {now}, {now}), ('replayed', 'T', 'SENT', {long_ago}, {long_ago}, {now}), \
          ('dead', 'T', 'DEAD', {long_ago}, {long_ago}, NULL)",
@@ -167,56 +182,64 @@ async fn purging_sent_rows_is_a_dry_run_until_confirmed(site: Site) {
         (&["purge", "--sent", "--older-than", "6d", "--yes"], "replay_horizon_days is 7"),
         (&["purge", "--sent", "--markers", "--older-than", "30d"], "--markers"),
     ] {
-        site.call(arguments).assert_rejected(2, &[word]);
+        run_command(arguments, &deployment.config).assert_rejected(2, &[word]);
     }
-    let plan = site.json(&["purge", "--sent", "--older-than", "7d", "--dry-run"]);
+    let plan = run_json(&["purge", "--sent", "--older-than", "7d", "--dry-run"], &deployment.config, 0);
     assert_eq!((&plan["would_purge"], &plan["purged"]), (&700.into(), &0.into()), "{plan}");
-    assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event").await, 703, "a dry run must delete nothing");
+    assert_eq!(
+        deployment.number("SELECT COUNT(*) FROM outbox_event").await,
+        703,
+        "a dry run must delete nothing"
+    );
 
-    let purged = site.json(&["purge", "--sent", "--older-than", "7d", "--yes"]);
+    let purged = run_json(&["purge", "--sent", "--older-than", "7d", "--yes"], &deployment.config, 0);
 
     assert_eq!((&purged["purged"], &purged["finished"]), (&700.into(), &true.into()), "{purged}");
     assert!(purged["batches"].as_u64().unwrap() >= 3, "the first batches are small: {purged}");
     assert_eq!(
-        site.texts("SELECT event_id FROM outbox_event ORDER BY event_id").await,
+        deployment.lines("SELECT event_id FROM outbox_event ORDER BY event_id").await,
         ["dead", "replayed", "young"]
     );
 }
 
-async fn a_relay_purges_sent_rows_and_attempts_beyond_their_retention(site: Site) {
-    old_sent_rows(&site, 1500).await;
-    site.run(
-        "INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome) VALUES \
+async fn a_relay_purges_sent_rows_and_attempts_beyond_their_retention(deployment: Deployment) {
+    old_sent_rows(&deployment, 1500).await;
+    deployment
+        .run(
+            "INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome) VALUES \
          ('old-1', 't', 'r', {long_ago}, 'confirmed'), ('old-2', 't', 'r', {long_ago}, 'fenced')",
-    )
-    .await;
+        )
+        .await;
     let forgetful =
-        site.config_with("forgetful.toml", |text| format!("{text}\n[[outbox]]\nretention_days = 7\n"));
+        deployment.copy_config("forgetful.toml", |text| format!("{text}\n[[outbox]]\nretention_days = 7\n"));
     let everything = Child::start("run", &forgetful, &[("CONSIGN__RELAY__ATTEMPT_DAYS", "8")]);
 
-    site.pay("e-1", 1, 7, 100).await;
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE event_id <> 'e-1'", 0).await;
-    site.until("SELECT COUNT(*) FROM consign_attempt WHERE event_id <> 'e-1'", 0).await;
-    site.until("SELECT points FROM points_account WHERE user_id = 7", 100).await;
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+    deployment.insert_payment("e-1", 1, 7, 100).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE event_id <> 'e-1'", 0).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_attempt WHERE event_id <> 'e-1'", 0).await;
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 100).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
 
     // Rows are purged before attempts here, so the success is also written to the attempt log.
     let attempt = "SELECT outcome FROM consign_attempt WHERE event_id = 'e-1' AND started_at <= recorded_at";
-    assert_eq!(site.texts(attempt).await, ["confirmed"]);
+    assert_eq!(deployment.lines(attempt).await, ["confirmed"]);
     drain(everything).await;
 }
 
-async fn an_outbox_without_retention_deletes_sent_rows(site: Site) {
-    let forgetful =
-        site.config_with("forgetful.toml", |text| format!("{text}\n[[outbox]]\non_sent = \"delete\"\n"));
+async fn an_outbox_without_retention_deletes_sent_rows(deployment: Deployment) {
+    let forgetful = deployment
+        .copy_config("forgetful.toml", |text| format!("{text}\n[[outbox]]\non_sent = \"delete\"\n"));
     let everything = Child::start("run", &forgetful, &[("CONSIGN_LOG", "info,sqlx=off")]);
 
     for number in 1..=20 {
-        site.pay(&format!("e-{number}"), number, 8, 1).await;
+        deployment.insert_payment(&format!("e-{number}"), number, 8, 1).await;
     }
 
-    site.until("SELECT points FROM points_account WHERE user_id = 8", 20).await;
-    site.until("SELECT COUNT(*) FROM outbox_event", 0).await;
-    assert_eq!(site.number("SELECT COUNT(*) FROM consign_attempt WHERE outcome = 'confirmed'").await, 20);
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 8", 20).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event", 0).await;
+    assert_eq!(
+        deployment.number("SELECT COUNT(*) FROM consign_attempt WHERE outcome = 'confirmed'").await,
+        20
+    );
     drain(everything).await;
 }

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::on_both;
 use super::reconcile::{counts, lines, reconcile};
-use super::site::Site;
+use crate::harness::Deployment;
 
 on_both! {
     values_are_compared_by_their_types
@@ -18,8 +18,8 @@ on_both! {
 const WORK: &str = "[reconcile]\nwork_folder = \"work\"\nrows_per_second = 0\ngrace_seconds = 0\n";
 
 /// Declares a check, with the keys of each side's inline table.
-fn declare(site: &Site, name: &str, left: &str, right: &str) {
-    site.configure(&format!(
+fn declare(deployment: &Deployment, name: &str, left: &str, right: &str) {
+    deployment.append_config(&format!(
         "[[reconcile.check]]\nname = \"{name}\"\nleft = {{ {left} }}\nright = {{ {right} }}"
     ));
 }
@@ -87,23 +87,23 @@ const ON_MYSQL: [Case<'static>; 5] = [
     ),
 ];
 
-async fn values_are_compared_by_their_types(site: Site) {
+async fn values_are_compared_by_their_types(deployment: Deployment) {
     let long = ["a", "b"].map(|end| format!("'{}{end}'", "x".repeat(3000)));
     let long = [long.each_ref().map(String::as_str)];
-    let own: &[Case<'_>] = if site.now() == "NOW(6)" { &ON_MYSQL } else { &ON_SQLITE };
+    let own: &[Case<'_>] = if deployment.now() == "NOW(6)" { &ON_MYSQL } else { &ON_SQLITE };
     let cases = [&EVERYWHERE[..], own, &[(["TEXT"; 2], &long, &[])]].concat();
-    site.configure(WORK);
+    deployment.append_config(WORK);
     for (number, (types, different, equal)) in cases.iter().enumerate() {
         let mut sql = format!("CREATE TABLE t{number} (id INT PRIMARY KEY, a {}, b {});", types[0], types[1]);
         for (id, [a, b]) in different.iter().chain(*equal).enumerate() {
             write!(sql, "INSERT INTO t{number} VALUES ({id}, {a}, {b});").unwrap();
         }
-        site.run(&sql).await;
+        deployment.run(&sql).await;
         let side = |column| format!("table = 't{number}', key = '{{id}}', value = '{column}'");
-        declare(&site, &format!("t{number}"), &side("a"), &side("b"));
+        declare(&deployment, &format!("t{number}"), &side("a"), &side("b"));
     }
 
-    let checks = reconcile(&site, "", 3)["checks"].take();
+    let checks = reconcile(&deployment, "", 3)["checks"].take();
 
     for (number, (types, different, _)) in cases.iter().enumerate() {
         let expected: Vec<_> = (0..different.len()).map(|id| format!("different {id}")).collect();
@@ -112,8 +112,8 @@ async fn values_are_compared_by_their_types(site: Site) {
     assert_eq!(checks[0]["discrepancies"][3]["detail"], "NULL (no value) in t0, NULL (text) in t0");
 }
 
-async fn keys_that_identify_no_single_row_are_reported(site: Site) {
-    site.run(
+async fn keys_that_identify_no_single_row_are_reported(deployment: Deployment) {
+    deployment.run(
         "CREATE TABLE a (id INT NOT NULL PRIMARY KEY, k VARCHAR(9), sub VARCHAR(9), n INT);
          CREATE TABLE b (id INT NOT NULL PRIMARY KEY, k VARCHAR(9), sub VARCHAR(9), n INT);
          INSERT INTO a VALUES (1, NULL, '', 0), (2, NULL, '', 0), (3, '', '', 0), (4, 'twice', '', 1), (5, 'twice', '', 1),
@@ -122,16 +122,16 @@ async fn keys_that_identify_no_single_row_are_reported(site: Site) {
              (6, 'CASE', '', 1), (7, 'ok', '', 1), (8, 'p', 'q/r', 2), (10, 'x', 'y/z', 1)",
     )
     .await;
-    site.configure(WORK);
+    deployment.append_config(WORK);
     let (single, joined) =
         ("where = 'id < 8', key = '{k}'", "where = 'id > 6', key = '{k}/{sub}', sum = 'n'");
-    declare(&site, "single", &format!("table = 'a', {single}"), &format!("table = 'b', {single}"));
-    declare(&site, "mirrored", &format!("table = 'b', {single}"), &format!("table = 'a', {single}"));
-    declare(&site, "joined", &format!("table = 'a', {joined}"), &format!("table = 'b', {joined}"));
+    declare(&deployment, "single", &format!("table = 'a', {single}"), &format!("table = 'b', {single}"));
+    declare(&deployment, "mirrored", &format!("table = 'b', {single}"), &format!("table = 'a', {single}"));
+    declare(&deployment, "joined", &format!("table = 'a', {joined}"), &format!("table = 'b', {joined}"));
     let summed = "where = 'id < 6', key = '{k}', sum = 'n'";
-    declare(&site, "summed", &format!("table = 'a', {summed}"), &format!("table = 'b', {summed}"));
+    declare(&deployment, "summed", &format!("table = 'a', {summed}"), &format!("table = 'b', {summed}"));
 
-    let checks = reconcile(&site, "", 3)["checks"].take();
+    let checks = reconcile(&deployment, "", 3)["checks"].take();
 
     let found = |check: usize| lines(&checks[check]["discrepancies"], &["kind", "key", "detail"]);
     assert_eq!(
@@ -163,42 +163,50 @@ async fn keys_that_identify_no_single_row_are_reported(site: Site) {
     );
 }
 
-async fn a_sum_skips_nulls_and_is_null_if_it_has_nothing_else(site: Site) {
-    site.run(
+async fn a_sum_skips_nulls_and_is_null_if_it_has_nothing_else(deployment: Deployment) {
+    deployment.run(
         "CREATE TABLE a (id INT PRIMARY KEY, k VARCHAR(9), n VARCHAR(9));
          CREATE TABLE b (k VARCHAR(9) PRIMARY KEY, n INT);
          INSERT INTO a VALUES (1, 'mixed', '1.50'), (2, 'mixed', NULL), (3, 'mixed', '0.5'), (4, 'null', NULL), (5, 'zero', NULL);
          INSERT INTO b VALUES ('mixed', 2), ('null', NULL), ('zero', 0), ('no rows', 0)",
     )
     .await;
-    site.configure(WORK);
-    declare(&site, "sums", "table = 'a', key = '{k}', sum = 'n'", "table = 'b', key = '{k}', value = 'n'");
+    deployment.append_config(WORK);
+    declare(
+        &deployment,
+        "sums",
+        "table = 'a', key = '{k}', sum = 'n'",
+        "table = 'b', key = '{k}', value = 'n'",
+    );
 
-    let checks = reconcile(&site, "", 3)["checks"].take();
+    let checks = reconcile(&deployment, "", 3)["checks"].take();
 
     assert_eq!(lines(&checks[0]["discrepancies"], &["key", "detail"]), ["zero NULL in a, 0 in b"]);
 }
 
-async fn events_are_compared_by_the_types_of_their_fields(site: Site) {
-    site.run(
-        "CREATE TABLE priced (id VARCHAR(9) PRIMARY KEY, price VARCHAR(9));
+async fn events_are_compared_by_the_types_of_their_fields(deployment: Deployment) {
+    deployment
+        .run(
+            "CREATE TABLE priced (id VARCHAR(9) PRIMARY KEY, price VARCHAR(9));
          INSERT INTO priced VALUES ('number', '1.10'), ('text', '1.10'), ('null', 'NULL'), ('twice', '1')",
-    )
-    .await;
+        )
+        .await;
     let fields = [("number", "1.1"), ("text", "\"1.1\""), ("null", "null"), ("twice", "1"), ("twice", "1")];
     for (number, (key, price)) in fields.into_iter().enumerate() {
-        site.event(&format!("e-{number}"), "Priced", &format!(r#"{{"id":"{key}","price":{price}}}"#)).await;
+        deployment
+            .insert_event(&format!("e-{number}"), "Priced", &format!(r#"{{"id":"{key}","price":{price}}}"#))
+            .await;
     }
-    site.event("keyless", "Priced", "{}").await;
-    site.configure(WORK);
+    deployment.insert_event("keyless", "Priced", "{}").await;
+    deployment.append_config(WORK);
     declare(
-        &site,
+        &deployment,
         "prices",
         "table = 'priced', key = '{id}', value = 'price'",
         "events = 'Priced', key = '{/id}', value = '/price'",
     );
 
-    let checks = reconcile(&site, "", 3)["checks"].take();
+    let checks = reconcile(&deployment, "", 3)["checks"].take();
 
     assert_eq!(
         lines(&checks[0]["discrepancies"], &["kind", "key", "event_id"]),
@@ -206,51 +214,59 @@ async fn events_are_compared_by_the_types_of_their_fields(site: Site) {
     );
 }
 
-async fn a_marker_that_differs_only_in_the_last_digits_of_a_float_is_reported(site: Site) {
-    let near = if site.now() == "NOW(6)" { "10.000001" } else { "10.000000000000002" };
-    site.run(
+async fn a_marker_that_differs_only_in_the_last_digits_of_a_float_is_reported(deployment: Deployment) {
+    let near = if deployment.now() == "NOW(6)" { "10.000001" } else { "10.000000000000002" };
+    deployment.run(
         "ALTER TABLE consumed_operation DROP COLUMN amount; ALTER TABLE consumed_operation ADD amount FLOAT",
     )
     .await;
-    site.history(4).await;
+    deployment.insert_history(4).await;
     // Markers 3 and 4 have an earlier comparison version, so only the second pass can check them.
-    site.run(&format!(
-        "UPDATE consumed_operation SET amount = {near} WHERE event_id IN ('e-2', 'e-3');
+    deployment
+        .run(&format!(
+            "UPDATE consumed_operation SET amount = {near} WHERE event_id IN ('e-2', 'e-3');
          UPDATE consumed_operation SET comparison_version = 2 WHERE event_id IN ('e-1', 'e-2');
          UPDATE consumed_operation SET user_id = 0 WHERE event_id IN ('e-3', 'e-4')"
-    ))
-    .await;
+        ))
+        .await;
     let history =
         "compare_version = 2\ncompare_history = [{ version = 1, compare = [\"amount\"] }]\nattempts_max";
-    site.config_with("consign.toml", |text| text.replace("attempts_max", history));
-    site.configure(WORK);
+    deployment.copy_config("consign.toml", |text| text.replace("attempts_max", history));
+    deployment.append_config(WORK);
 
-    let checks = reconcile(&site, "", 3)["checks"].take();
+    let checks = reconcile(&deployment, "", 3)["checks"].take();
 
     assert_eq!(lines(&checks[0]["discrepancies"], &["kind", "event_id"]), ["different e-2", "different e-3"]);
 }
 
-async fn outbox_rows_that_no_relay_can_publish_are_compared_or_reported(site: Site) {
-    if site.now() == "NOW(6)" {
-        site.run(
-            "ALTER TABLE outbox_event MODIFY event_type VARBINARY(64), MODIFY business_key VARBINARY(64)",
-        )
-        .await;
+async fn outbox_rows_that_no_relay_can_publish_are_compared_or_reported(deployment: Deployment) {
+    if deployment.now() == "NOW(6)" {
+        deployment
+            .run(
+                "ALTER TABLE outbox_event MODIFY event_type VARBINARY(64), MODIFY business_key VARBINARY(64)",
+            )
+            .await;
     }
-    site.history(5).await;
-    site.run(
-        "UPDATE outbox_event SET business_key = event_id, headers = '[1]';
+    deployment.insert_history(5).await;
+    deployment
+        .run(
+            "UPDATE outbox_event SET business_key = event_id, headers = '[1]';
          UPDATE outbox_event SET business_key = x'ff' WHERE event_id = 'e-4';
          UPDATE outbox_event SET event_type = x'ff', status = 'DEAD' WHERE event_id = 'e-5';
          UPDATE consumed_operation SET amount = 11 WHERE event_id = 'e-2';
          DELETE FROM consumed_operation WHERE event_id IN ('e-3', 'e-5')",
-    )
-    .await;
-    site.configure(WORK);
+        )
+        .await;
+    deployment.append_config(WORK);
     let events = "events = 'OrderPaid', key = '{business_key}', value = '/amount'";
-    declare(&site, "amounts", events, "table = 'consumed_operation', key = '{event_id}', value = 'amount'");
+    declare(
+        &deployment,
+        "amounts",
+        events,
+        "table = 'consumed_operation', key = '{event_id}', value = 'amount'",
+    );
 
-    let checks = reconcile(&site, "", 3)["checks"].take();
+    let checks = reconcile(&deployment, "", 3)["checks"].take();
 
     assert_eq!(
         lines(&checks[0]["discrepancies"], &["kind", "key", "detail"]),
@@ -273,16 +289,16 @@ async fn outbox_rows_that_no_relay_can_publish_are_compared_or_reported(site: Si
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_case_insensitive_consumer_name_column_is_an_error() {
-    let site = Site::on_mysql_and_rabbitmq().await;
-    site.configure(WORK);
-    site.history(2).await;
-    site.run(
+    let deployment = Deployment::on_mysql_and_rabbitmq().await;
+    deployment.append_config(WORK);
+    deployment.insert_history(2).await;
+    deployment.run(
         "ALTER TABLE consumed_operation MODIFY consumer_name VARCHAR(64) COLLATE utf8mb4_general_ci NOT NULL;
          UPDATE consumed_operation SET consumer_name = 'Points-Award' WHERE event_id = 'e-1'",
     )
     .await;
 
-    let checks = reconcile(&site, "", 1)["checks"].take();
+    let checks = reconcile(&deployment, "", 1)["checks"].take();
 
     assert!(checks[0]["error"].as_str().unwrap().contains("binary collation"), "{checks}");
 }

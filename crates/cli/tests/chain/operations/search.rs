@@ -1,17 +1,16 @@
 //! The dashboard's filters and its search box.
 
-use super::site::Site;
-use crate::harness::Child;
+use crate::harness::{Child, Deployment};
 use crate::metrics::LISTEN;
 use crate::web::{Client, quoted};
 
 super::on_both! { filters_and_searches_find_exactly_the_matching_rows }
 super::on_postgres! { filters_and_searches_find_exactly_the_matching_rows }
 
-async fn filters_and_searches_find_exactly_the_matching_rows(site: Site) {
-    site.configure(LISTEN);
-    site.history(12).await;
-    site.run(
+async fn filters_and_searches_find_exactly_the_matching_rows(deployment: Deployment) {
+    deployment.append_config(LISTEN);
+    deployment.insert_history(12).await;
+    deployment.run(
         "UPDATE outbox_event SET status = 'DEAD', last_error = '100% full' WHERE event_id IN ('e-2', 'e-3');
          UPDATE outbox_event SET event_type = 'Refunded', destination = 'bank', last_error = 'too large',
              available_at = {now} WHERE event_id IN ('e-3', 'e-4');
@@ -20,7 +19,7 @@ async fn filters_and_searches_find_exactly_the_matching_rows(site: Site) {
          VALUES ('points-award', 'd', 'k', 'Refunded', 'q', 'see `consign doctor`', '', 0, 1, {now}, {now})",
     )
     .await;
-    let program = Child::start("dashboard", &site.config, &[]);
+    let program = Child::start("dashboard", &deployment.config, &[]);
     let client = Client::of(&program).await;
 
     for (path, ids, text) in [

@@ -8,9 +8,9 @@ use serde_json::json;
 use sqlx::sqlite::{SqliteConnectOptions, SqlitePool};
 
 use super::on_both;
-use super::site::{Site, drain};
-use crate::harness::{Child, text};
-use crate::post::{SOON, must, run};
+use crate::harness::child::drain;
+use crate::harness::command::run_command;
+use crate::harness::{Child, Deployment, WAIT_LIMIT, path_text};
 
 on_both! {
     one_relay_serves_two_outboxes_with_separate_counts
@@ -18,17 +18,17 @@ on_both! {
 }
 super::on_postgres! { one_relay_serves_two_outboxes_with_separate_counts }
 
-async fn one_relay_serves_two_outboxes_with_separate_counts(site: Site) {
-    let config = site.config_with("two.toml", |text| {
+async fn one_relay_serves_two_outboxes_with_separate_counts(deployment: Deployment) {
+    let config = deployment.copy_config("two.toml", |text| {
         format!(
             "{text}\n[[outbox]]\nname = \"orders\"\n\n[[outbox]]\nname = \"bills\"\ntable = \"bill_event\"\n"
         )
     });
-    must(&["migrate"], &config);
+    run_command(&["migrate"], &config).assert_success();
     for number in 0..3 {
-        site.event(&format!("order-{number}"), "OrderCreated", "{}").await;
+        deployment.insert_event(&format!("order-{number}"), "OrderCreated", "{}").await;
     }
-    site.run(
+    deployment.run(
         "INSERT INTO bill_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at) \
          VALUES ('bill-0', 1, 'BillPaid', '{}', 'NEW', {now}, {now}); \
          INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome) \
@@ -38,10 +38,10 @@ async fn one_relay_serves_two_outboxes_with_separate_counts(site: Site) {
 
     let relay = Child::start("relay", &config, &[]);
 
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 3).await;
-    site.until("SELECT COUNT(*) FROM bill_event WHERE status = 'SENT'", 1).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 3).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM bill_event WHERE status = 'SENT'", 1).await;
     drain(relay).await;
-    let document = crate::commands::json(&run(&["status", "--json"], &config));
+    let document = run_command(&["status", "--json"], &config).json();
     for (outbox, (name, sent, fenced)) in [("orders", 3, 2), ("bills", 1, 0)].into_iter().enumerate() {
         let outbox = &document["outbox"][outbox];
         assert_eq!(outbox["name"], name, "{document}");
@@ -52,14 +52,15 @@ async fn one_relay_serves_two_outboxes_with_separate_counts(site: Site) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn outboxes_may_be_in_several_files() {
-    let site = Site::on_sqlite_and_embedded().await;
-    let config = site.config_with("files.toml", |text| {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let config = deployment.copy_config("files.toml", |text| {
         format!("{text}\n[[outbox]]\nname = \"orders\"\n\n[[outbox]]\nname = \"bills\"\nurl = \"sqlite:bills.db\"\n")
     });
-    must(&["migrate"], &config);
-    let bills = SqliteConnectOptions::new().filename(config.with_file_name("bills.db")).busy_timeout(SOON);
+    run_command(&["migrate"], &config).assert_success();
+    let bills =
+        SqliteConnectOptions::new().filename(config.with_file_name("bills.db")).busy_timeout(WAIT_LIMIT);
     let bills = SqlitePool::connect_with(bills).await.unwrap();
-    site.event("order-0", "OrderCreated", "{}").await;
+    deployment.insert_event("order-0", "OrderCreated", "{}").await;
     sqlx::raw_sql(
         "INSERT INTO outbox_event (event_id, event_type, payload) VALUES ('bill-0', 'BillPaid', '{}')",
     )
@@ -69,19 +70,20 @@ async fn outboxes_may_be_in_several_files() {
 
     let relay = Child::start("relay", &config, &[]);
 
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
     until("the bill is SENT", || {
-        let document = crate::commands::json(&run(&["status", "--json"], &config));
+        let document = run_command(&["status", "--json"], &config).json();
         document["outbox"][1]["sent"] == 1
     })
     .await;
     drain(relay).await;
 }
 
-async fn watch_continues_after_a_table_was_missing(site: Site) {
-    let (printed, failed) = (site.config.with_file_name("told"), site.config.with_file_name("failed"));
+async fn watch_continues_after_a_table_was_missing(deployment: Deployment) {
+    let printed = deployment.config.with_file_name("told");
+    let failed = deployment.config.with_file_name("failed");
     let mut watch = Command::new(env!("CARGO_BIN_EXE_consign"))
-        .args(["status", "--watch", "--json", "--config", text(&site.config)])
+        .args(["status", "--watch", "--json", "--config", path_text(&deployment.config)])
         .stdin(Stdio::null())
         .stdout(File::create(&printed).unwrap())
         .stderr(File::create(&failed).unwrap())
@@ -92,9 +94,9 @@ async fn watch_continues_after_a_table_was_missing(site: Site) {
     let failures = || std::fs::read_to_string(&failed).unwrap().matches("trying again").count();
     until("the first status", || documents() > 0).await;
 
-    site.run("ALTER TABLE outbox_event RENAME TO away_event").await;
+    deployment.run("ALTER TABLE outbox_event RENAME TO away_event").await;
     until("a failure", || failures() > 0).await;
-    site.run("ALTER TABLE away_event RENAME TO outbox_event").await;
+    deployment.run("ALTER TABLE away_event RENAME TO outbox_event").await;
     let before = documents();
     until("the next status", || documents() > before).await;
 
@@ -103,6 +105,6 @@ async fn watch_continues_after_a_table_was_missing(site: Site) {
 }
 
 async fn until(what: &str, condition: impl Fn() -> bool) {
-    let held = poll(SOON, QUICKLY, async || condition().then_some(())).await;
+    let held = poll(WAIT_LIMIT, QUICKLY, async || condition().then_some(())).await;
     assert!(held.is_some(), "timed out waiting for: {what}");
 }

@@ -7,11 +7,12 @@ use serde_json::{Value, json};
 use tokio::time::{Duration, Instant, sleep};
 
 use super::on_both;
-use super::site::{Site, drain};
-use crate::commands::json;
-use crate::harness::{Broker, Child, World, proxied, url};
+use crate::harness::child::{DEBUG_LOG, drain};
+use crate::harness::command::{run_command, run_json};
+use crate::harness::config::catch_all_config;
+use crate::harness::rabbitmq::RabbitMqClient;
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, proxied};
 use crate::metrics::LISTEN;
-use crate::post::{Post, SOON, catch_all, must, run, write};
 use crate::web::Client;
 
 on_both! {
@@ -21,20 +22,20 @@ on_both! {
 
 /// The groups under `key` of `status --json`, each as `cause count example error`.
 fn groups(config: &Path, key: &str) -> Vec<String> {
-    let status = json(&run(&["status", "--json"], config));
+    let status = run_command(&["status", "--json"], config).json();
     let word = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let line = |group: &Value| ["cause", "count", "example", "error"].map(|key| word(&group[key])).join(" ");
     status[key].as_array().unwrap().iter().map(line).collect()
 }
 
 fn severities(config: &Path, code: &str) -> Vec<String> {
-    let doctor = json(&run(&["doctor", "--json"], config));
+    let doctor = run_command(&["doctor", "--json"], config).json();
     let findings = doctor["findings"].as_array().unwrap().iter().filter(|finding| finding["code"] == code);
     findings.map(|finding| finding["severity"].as_str().unwrap().to_owned()).collect()
 }
 
 async fn until_stuck(config: &Path, parts: &[&str]) {
-    let end = Instant::now() + SOON;
+    let end = Instant::now() + WAIT_LIMIT;
     loop {
         let groups = groups(config, "waiting_events");
         if groups.iter().any(|group| parts.iter().all(|part| group.contains(part))) {
@@ -45,14 +46,14 @@ async fn until_stuck(config: &Path, parts: &[&str]) {
     }
 }
 
-async fn waiting_events_are_grouped_by_their_last_error(site: Site) {
-    let config =
-        site.config_with("narrow.toml", |text| text.replace("event_type = \"*\"", "event_type = \"Order*\""));
+async fn waiting_events_are_grouped_by_their_last_error(deployment: Deployment) {
+    let config = deployment
+        .copy_config("narrow.toml", |text| text.replace("event_type = \"*\"", "event_type = \"Order*\""));
     for id in ["old", "young", "other", "behind", "unclaimed", "leased", "scheduled", "requeued"] {
-        site.event(id, "OrderPaid", "{}").await;
+        deployment.insert_event(id, "OrderPaid", "{}").await;
     }
-    site.event("unrouted", "Refund", "{}").await;
-    site.run(
+    deployment.insert_event("unrouted", "Refund", "{}").await;
+    deployment.run(
         "UPDATE outbox_event SET created_at = {long_ago} WHERE event_id NOT IN ('young', 'other', 'unrouted');
          UPDATE outbox_event SET last_error = 'queue full for order 17' WHERE event_id = 'old';
          UPDATE outbox_event SET last_error = 'queue full for order 4', status = 'SENDING' WHERE event_id = 'young';
@@ -65,7 +66,8 @@ async fn waiting_events_are_grouped_by_their_last_error(site: Site) {
     )
     .await;
 
-    let (shown, text) = (groups(&config, "waiting_events"), run(&["status"], &config));
+    let shown = groups(&config, "waiting_events");
+    let text = run_command(&["status"], &config);
 
     let wanted = [
         "no_route 1 unrouted no route matches event type \"Refund\"",
@@ -83,24 +85,25 @@ async fn waiting_events_are_grouped_by_their_last_error(site: Site) {
     assert_eq!((text.code, cells[2], cells[4]), (0, "1", "unrouted"), "{line}");
 }
 
-async fn a_table_without_an_error_column_still_shows_its_stuck_events(site: Site) {
-    let in_a_while = if site.now().starts_with("NOW") {
+async fn a_table_without_an_error_column_still_shows_its_stuck_events(deployment: Deployment) {
+    let in_a_while = if deployment.now().starts_with("NOW") {
         "NOW(6) + INTERVAL 30 MINUTE"
     } else {
         "strftime('%Y-%m-%d %H:%M:%f000', 'now', '+30 minutes')"
     };
     for id in ["tried", "postponed"] {
-        site.event(id, "OrderPaid", "{}").await;
+        deployment.insert_event(id, "OrderPaid", "{}").await;
     }
-    site.run(&format!(
+    deployment
+        .run(&format!(
         "ALTER TABLE outbox_event DROP COLUMN last_error; ALTER TABLE outbox_event DROP COLUMN last_outcome;
          DROP TABLE consign_attempt;
          UPDATE outbox_event SET created_at = {{long_ago}}, available_at = {in_a_while};
          UPDATE outbox_event SET attempts = 2 WHERE event_id = 'tried'"
     ))
-    .await;
+        .await;
 
-    let shown = groups(&site.config, "waiting_events");
+    let shown = groups(&deployment.config, "waiting_events");
 
     let [failed, postponed] = &shown[..] else { panic!("{shown:#?}") };
     assert!(failed.starts_with("failed 1 tried ") && failed.contains("no column last_error"), "{failed}");
@@ -111,38 +114,38 @@ async fn a_table_without_an_error_column_still_shows_its_stuck_events(site: Site
 #[tokio::test(flavor = "multi_thread")]
 async fn an_event_without_a_route_is_reported_until_the_route_is_added() {
     const GAUGE: &str = "consign_outbox_unrouted_events{outbox=\"outbox\"}";
-    let site = Site::on_sqlite_and_embedded().await;
-    site.configure(LISTEN);
-    let routed = std::fs::read_to_string(&site.config).unwrap();
-    site.config_with("consign.toml", |text| {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.append_config(LISTEN);
+    let routed = std::fs::read_to_string(&deployment.config).unwrap();
+    deployment.copy_config("consign.toml", |text| {
         text.replace("[[route]]\nevent_type = \"*\"\ndestination = \"main\"\n", "")
     });
-    site.pay("e-1", 1, 7, 10).await;
-    let process = site.start();
+    deployment.insert_payment("e-1", 1, 7, 10).await;
+    let process = Child::start("run", &deployment.config, DEBUG_LOG);
     let pages = Client::of(&process).await;
 
-    until_stuck(&site.config, &["no_route 1 e-1 no route matches"]).await;
-    assert_eq!(severities(&site.config, "events-without-route"), ["error"]);
+    until_stuck(&deployment.config, &["no_route 1 e-1 no route matches"]).await;
+    assert_eq!(severities(&deployment.config, "events-without-route"), ["error"]);
     pages.until("/metrics", &format!("{GAUGE} 1")).await;
     pages.until("/", "events without a route: 1").await;
-    std::fs::write(&site.config, routed).unwrap();
-    process.hang_up();
+    std::fs::write(&deployment.config, routed).unwrap();
+    process.send_sighup();
 
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
-    assert_eq!(severities(&site.config, "events-without-route"), [""; 0]);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+    assert_eq!(severities(&deployment.config, "events-without-route"), [""; 0]);
     drain(process).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn an_event_is_reported_while_its_broker_is_down_no_relay_runs_or_no_queue_is_bound() {
-    let world = World::migrated().await;
-    let (proxy, broker) = proxied(&url(Broker::RabbitMq)).await;
-    let text = catch_all(&world, &broker, "").replace("bindings = [\"#\"]", "bindings = []");
-    let config = write(&world, "unbound.toml", &text);
-    must(&["topology", "apply"], &config);
-    world.insert("e-1", "OrderPaid", "{}").await;
-    world
+    let deployment = Deployment::migrated().await;
+    let (proxy, broker) = proxied(&Broker::RabbitMq.url()).await;
+    let text = catch_all_config(&deployment, &broker, "").replace("bindings = [\"#\"]", "bindings = []");
+    let config = deployment.write_file("unbound.toml", &text);
+    run_command(&["topology", "apply"], &config).assert_success();
+    deployment.insert_event("e-1", "OrderPaid", "{}").await;
+    deployment
         .run("UPDATE outbox_event SET created_at = NOW(6) - INTERVAL 1 MINUTE, available_at = created_at")
         .await;
 
@@ -154,16 +157,19 @@ async fn an_event_is_reported_while_its_broker_is_down_no_relay_runs_or_no_queue
     let _relay = Child::start("relay", &config, &[]);
     until_stuck(&config, &["failed 1 e-1", "NO_ROUTE"]).await;
     assert_eq!(severities(&config, "events-failing"), ["error"]);
-    Post::open(Broker::RabbitMq).await.bind(&format!("{}-audit", world.name), &world.name, "OrderPaid").await;
+    RabbitMqClient::open(Broker::RabbitMq)
+        .await
+        .bind(&format!("{}-audit", deployment.name), &deployment.name, "OrderPaid")
+        .await;
 
-    world.until_sent(SOON, 1).await;
-    assert!(!run(&["doctor"], &config).stdout.contains("[events-"));
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+    assert!(!run_command(&["doctor"], &config).stdout.contains("[events-"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_provider_that_fails_one_event_is_never_shown_as_healthy() {
-    let site = Site::on_sqlite_and_embedded().await;
-    let stub = Stub::start(0, &site.config.with_file_name("ledger.db")).await.unwrap();
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let stub = Stub::start(0, &deployment.config.with_file_name("ledger.db")).await.unwrap();
     let provider = |name: &str, second_copy: &str| {
         format!(
             "[[route]]\nevent_type = '{name}'\ndestination = '{name}'\n[destination.{name}]\ntype = 'http'\n\
@@ -171,19 +177,23 @@ async fn a_provider_that_fails_one_event_is_never_shown_as_healthy() {
             stub.address
         )
     };
-    site.config_with("consign.toml", |text| {
+    deployment.copy_config("consign.toml", |text| {
         provider("partner", "harmless") + &provider("bank", "harmful") + &text + LISTEN
     });
-    must(&["migrate"], &site.config);
-    site.event("e-1", "partner", &json!({ "order": 1, "quirks": vec!["gateway"; 200] }).to_string()).await;
-    site.event("e-2", "bank", &json!({ "order": 2, "quirks": ["gateway"] }).to_string()).await;
-    let process = site.start();
+    run_command(&["migrate"], &deployment.config).assert_success();
+    deployment
+        .insert_event("e-1", "partner", &json!({ "order": 1, "quirks": vec!["gateway"; 200] }).to_string())
+        .await;
+    deployment.insert_event("e-2", "bank", &json!({ "order": 2, "quirks": ["gateway"] }).to_string()).await;
+    let process = Child::start("run", &deployment.config, DEBUG_LOG);
     let pages = Client::of(&process).await;
 
-    until_stuck(&site.config, &["failed 1 e-1", "503"]).await;
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD' AND event_id = 'e-2'", 1).await;
+    until_stuck(&deployment.config, &["failed 1 e-1", "503"]).await;
+    deployment
+        .until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'DEAD' AND event_id = 'e-2'", 1)
+        .await;
 
-    let doctor = site.call(&["doctor"]).stdout;
+    let doctor = run_command(&["doctor"], &deployment.config).stdout;
     assert!(
         doctor.contains("destination partner: 1 event waiting") && !doctor.contains("fine    partner"),
         "{doctor}"
@@ -195,11 +205,11 @@ async fn a_provider_that_fails_one_event_is_never_shown_as_healthy() {
     pages.until("/", "href=\"/events?status=NEW&amp;destination=partner\"").await;
     pages.until("/flow", "failing events: 1").await;
     pages.until("/events", "Stuck events").await;
-    let dead = site.json(&["dead", "show", "e-2"]);
+    let dead = run_json(&["dead", "show", "e-2"], &deployment.config, 0);
     assert!(dead["dead"]["destination"] == "bank" && dead.to_string().contains("503"), "{dead}");
-    let trace = site.call(&["trace", "e-2"]).stdout;
+    let trace = run_command(&["trace", "e-2"], &deployment.config).stdout;
     assert_eq!(trace.matches("a retry could perform it twice").count(), 1, "{trace}");
-    let trace = site.call(&["trace", "e-1"]).stdout;
+    let trace = run_command(&["trace", "e-1"], &deployment.config).stdout;
     assert!(
         !["no publish attempt is recorded", "no answer", "timed out waiting", "requeue"]
             .iter()
@@ -211,28 +221,31 @@ async fn a_provider_that_fails_one_event_is_never_shown_as_healthy() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn parked_messages_are_grouped_by_their_last_error_until_they_are_applied() {
-    let site = Site::on_sqlite_and_embedded().await;
-    site.config_with("consign.toml", |text| {
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.copy_config("consign.toml", |text| {
         text.replace("attempts_max = 2\nretry_delay_seconds = 0", "retry_delay_seconds = 600")
     });
-    site.pay("e-1", 1, 55, 10).await;
-    site.pay("e-2", 2, 55, 10).await;
-    let process = site.start();
-    site.until("SELECT COUNT(*) FROM consign_parked_delivery", 2).await;
+    deployment.insert_payment("e-1", 1, 55, 10).await;
+    deployment.insert_payment("e-2", 2, 55, 10).await;
+    let process = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 2).await;
     drain(process).await;
-    site.run("UPDATE consign_parked_delivery SET parked_at = {long_ago} WHERE message_id = 'e-2'").await;
+    deployment
+        .run("UPDATE consign_parked_delivery SET parked_at = {long_ago} WHERE message_id = 'e-2'")
+        .await;
 
-    let shown = groups(&site.config, "waiting_messages");
+    let shown = groups(&deployment.config, "waiting_messages");
 
     assert!(
         matches!(&shown[..], [only] if only.starts_with("failed 2 e-2 ") && only.contains("0 rows")),
         "{shown:?}"
     );
-    assert_eq!(severities(&site.config, "messages-parked"), ["warning"]);
-    site.run("INSERT INTO points_account VALUES (55, 0); UPDATE consign_parked_delivery SET due_at = {now}")
+    assert_eq!(severities(&deployment.config, "messages-parked"), ["warning"]);
+    deployment
+        .run("INSERT INTO points_account VALUES (55, 0); UPDATE consign_parked_delivery SET due_at = {now}")
         .await;
-    let process = site.start();
-    site.until("SELECT COUNT(*) FROM consign_parked_delivery", 0).await;
-    assert_eq!(severities(&site.config, "messages-parked"), [""; 0]);
+    let process = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 0).await;
+    assert_eq!(severities(&deployment.config, "messages-parked"), [""; 0]);
     drain(process).await;
 }

@@ -6,9 +6,9 @@ use std::time::Instant;
 use serde_json::Value;
 
 use super::on_both;
-use super::site::{Site, drain};
-use crate::harness::{Broker, Child, World, assert_contains, proxied, url};
-use crate::post::{Ended, SOON, must, run};
+use crate::harness::child::{DEBUG_LOG, drain};
+use crate::harness::command::{CommandOutput, run_command};
+use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT, assert_contains, proxied};
 
 on_both! {
     an_event_is_followed_from_its_row_to_its_effect
@@ -31,8 +31,8 @@ struct Traced {
 }
 
 impl Traced {
-    fn new(ended: &Ended) -> Self {
-        Self { code: ended.code, document: crate::commands::json(ended) }
+    fn new(ended: &CommandOutput) -> Self {
+        Self { code: ended.code, document: ended.json() }
     }
 
     fn facts(&self) -> Vec<String> {
@@ -61,33 +61,33 @@ impl Traced {
 
 /// Repeats a trace until at most `silent` sources time out, or until the deadline. Each source has a fixed
 /// timeout of two seconds, which a slow machine can miss.
-pub fn answered(arguments: &[&str], config: &Path, silent: usize) -> Ended {
-    let end = Instant::now() + SOON;
+pub fn answered(arguments: &[&str], config: &Path, silent: usize) -> CommandOutput {
+    let end = Instant::now() + WAIT_LIMIT;
     loop {
-        let ended = run(&[&["trace", "--json"], arguments].concat(), config);
+        let ended = run_command(&[&["trace", "--json"], arguments].concat(), config);
         if ended.stdout.matches("\"gave_up\"").count() <= silent || Instant::now() >= end {
             return ended;
         }
     }
 }
 
-fn trace(site: &Site, arguments: &[&str]) -> Traced {
-    Traced::new(&answered(arguments, &site.config, 0))
+fn trace(deployment: &Deployment, arguments: &[&str]) -> Traced {
+    Traced::new(&answered(arguments, &deployment.config, 0))
 }
 
 /// The reason reported for the audit queue, which has no consumer in the config.
 const OTHERS: &str = "undeclared";
 
-async fn an_event_is_followed_from_its_row_to_its_effect(site: Site) {
-    site.pay("e-42", 42, 7, 100).await;
-    let before = trace(&site, &["e-42"]);
-    let everything = site.start();
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
-    site.until("SELECT points FROM points_account WHERE user_id = 7", 100).await;
+async fn an_event_is_followed_from_its_row_to_its_effect(deployment: Deployment) {
+    deployment.insert_payment("e-42", 42, 7, 100).await;
+    let before = trace(&deployment, &["e-42"]);
+    let everything = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 100).await;
 
-    let after = trace(&site, &["e-42"]);
-    let by_key = trace(&site, &["order:42:paid"]);
-    let plain = site.call(&["trace", "e-42"]);
+    let after = trace(&deployment, &["e-42"]);
+    let by_key = trace(&deployment, &["order:42:paid"]);
+    let plain = run_command(&["trace", "e-42"], &deployment.config);
 
     before.assert_facts(3, &["intent recorded", "broker missing", "effect missing"]);
     after.assert_facts(0, &["intent recorded", "broker proved", "effect proved"]);
@@ -98,19 +98,19 @@ async fn an_event_is_followed_from_its_row_to_its_effect(site: Site) {
     drain(everything).await;
 }
 
-async fn a_duplicate_and_a_conflict_name_the_applied_event(site: Site) {
-    let everything = site.start();
-    site.pay("e-1", 1, 7, 100).await;
-    site.until("SELECT points FROM points_account WHERE user_id = 7", 100).await;
-    site.pay("e-2", 1, 7, 100).await;
-    site.pay("e-3", 1, 7, 999).await;
-    site.until("SELECT COUNT(*) FROM consign_conflict", 1).await;
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 3).await;
+async fn a_duplicate_and_a_conflict_name_the_applied_event(deployment: Deployment) {
+    let everything = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.insert_payment("e-1", 1, 7, 100).await;
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 100).await;
+    deployment.insert_payment("e-2", 1, 7, 100).await;
+    deployment.insert_payment("e-3", 1, 7, 999).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_conflict", 1).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 3).await;
 
-    let repeat = trace(&site, &["e-2"]);
-    let conflict = trace(&site, &["e-3"]);
-    must(&["conflicts", "resolve", "1", "--keep"], &site.config);
-    let kept = trace(&site, &["e-3"]);
+    let repeat = trace(&deployment, &["e-2"]);
+    let conflict = trace(&deployment, &["e-3"]);
+    run_command(&["conflicts", "resolve", "1", "--keep"], &deployment.config).assert_success();
+    let kept = trace(&deployment, &["e-3"]);
 
     assert_eq!(repeat.code, 0);
     assert!(repeat.text("points-award").starts_with("a duplicate of e-1"), "{}", repeat.document);
@@ -121,22 +121,26 @@ async fn a_duplicate_and_a_conflict_name_the_applied_event(site: Site) {
     drain(everything).await;
 }
 
-async fn dead_and_parked_deliveries_are_shown_with_their_reason(site: Site) {
-    let everything = site.start();
-    site.pay("e-1", 1, 77, 100).await;
-    site.until("SELECT COUNT(*) FROM consign_parked_delivery WHERE reason = 'HELD'", 1).await;
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
-    let parked = trace(&site, &["e-1"]);
-    site.pay("e-0", 100, 7, 0).await;
-    site.until("SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL", 1).await;
-    site.until("SELECT COUNT(*) FROM consign_parked_delivery", 0).await;
+async fn dead_and_parked_deliveries_are_shown_with_their_reason(deployment: Deployment) {
+    let everything = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.insert_payment("e-1", 1, 77, 100).await;
+    deployment
+        .until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery WHERE reason = 'HELD'", 1)
+        .await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+    let parked = trace(&deployment, &["e-1"]);
+    deployment.insert_payment("e-0", 100, 7, 0).await;
+    deployment
+        .until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_dead_delivery WHERE resolved_at IS NULL", 1)
+        .await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 0).await;
     // The consumer cannot parse this payload.
-    site.event("e-2", "OrderPaid", "{\"orderId\":\"two\",\"userId\":7,\"amount\":1}").await;
-    site.until("SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 3).await;
+    deployment.insert_event("e-2", "OrderPaid", "{\"orderId\":\"two\",\"userId\":7,\"amount\":1}").await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 3).await;
 
-    let dead = trace(&site, &["e-1"]);
-    let unreadable = trace(&site, &["e-2"]);
+    let dead = trace(&deployment, &["e-1"]);
+    let unreadable = trace(&deployment, &["e-2"]);
 
     for (traced, words) in
         [(&parked, "stored for a retry"), (&dead, "dead show delivery:1"), (&unreadable, "/orderId")]
@@ -148,13 +152,13 @@ async fn dead_and_parked_deliveries_are_shown_with_their_reason(site: Site) {
     drain(everything).await;
 }
 
-async fn an_event_without_an_effect_is_looked_for_in_its_queue(site: Site) {
-    site.pay("e-1", 1, 7, 100).await;
-    let relay = Child::start("relay", &site.config, &[]);
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+async fn an_event_without_an_effect_is_looked_for_in_its_queue(deployment: Deployment) {
+    deployment.insert_payment("e-1", 1, 7, 100).await;
+    let relay = Child::start("relay", &deployment.config, &[]);
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
     drain(relay).await;
 
-    let traced = trace(&site, &["e-1"]);
+    let traced = trace(&deployment, &["e-1"]);
 
     assert_eq!(traced.code, 3);
     assert_eq!(traced.facts()[2], "effect missing", "{}", traced.document);
@@ -168,9 +172,9 @@ async fn an_event_without_an_effect_is_looked_for_in_its_queue(site: Site) {
     );
 }
 
-async fn an_unknown_event_lists_the_searched_sources_and_their_retention(site: Site) {
-    let kept = trace(&site, &["e-404"]);
-    let deleting = site.config_with("deleting.toml", |text| {
+async fn an_unknown_event_lists_the_searched_sources_and_their_retention(deployment: Deployment) {
+    let kept = trace(&deployment, &["e-404"]);
+    let deleting = deployment.copy_config("deleting.toml", |text| {
         format!("{text}\n[[outbox]]\non_sent = \"delete\"\n\n[inbox]\nretention_days = 60\n")
     });
     let deleted = Traced::new(&answered(&["e-404"], &deleting, 0));
@@ -183,17 +187,17 @@ async fn an_unknown_event_lists_the_searched_sources_and_their_retention(site: S
     assert!(deleted.text("points-award").contains("60 days"), "{}", deleted.document);
 }
 
-async fn a_purged_row_leaves_its_attempts_and_its_key(site: Site) {
-    let everything = Child::start("run", &site.config, LOGGING_ALL);
-    site.pay("e-1", 1, 7, 100).await;
-    site.until("SELECT points FROM points_account WHERE user_id = 7", 100).await;
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+async fn a_purged_row_leaves_its_attempts_and_its_key(deployment: Deployment) {
+    let everything = Child::start("run", &deployment.config, LOGGING_ALL);
+    deployment.insert_payment("e-1", 1, 7, 100).await;
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 100).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
     drain(everything).await;
-    site.run("DELETE FROM outbox_event").await;
+    deployment.run("DELETE FROM outbox_event").await;
 
-    let by_id = trace(&site, &["e-1"]);
-    site.run("DELETE FROM consign_attempt").await;
-    let by_key = trace(&site, &["order:1:paid"]);
+    let by_id = trace(&deployment, &["e-1"]);
+    deployment.run("DELETE FROM consign_attempt").await;
+    let by_key = trace(&deployment, &["order:1:paid"]);
 
     by_id.assert_facts(3, &["intent unknown", "broker proved", "effect unknown"]);
     assert_eq!(by_id.reasons(), ["row_gone", "row_gone"]);
@@ -201,26 +205,27 @@ async fn a_purged_row_leaves_its_attempts_and_its_key(site: Site) {
     assert_eq!(by_key.document["facts"][1]["event"], "e-1");
 }
 
-async fn purged_or_undated_evidence_is_unknown_with_a_reason(site: Site) {
-    let everything = Child::start("run", &site.config, LOGGING_ALL);
-    site.pay("e-1", 1, 7, 100).await;
-    site.until("SELECT points FROM points_account WHERE user_id = 7", 100).await;
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
+async fn purged_or_undated_evidence_is_unknown_with_a_reason(deployment: Deployment) {
+    let everything = Child::start("run", &deployment.config, LOGGING_ALL);
+    deployment.insert_payment("e-1", 1, 7, 100).await;
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", 100).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'", 1).await;
     drain(everything).await;
 
-    site.run(
-        "INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome)
+    deployment
+        .run(
+            "INSERT INTO consign_attempt (event_id, lease_token, relay, recorded_at, outcome)
          VALUES ('e-1', 't', 'relay-2', {now}, 'swept')",
-    )
-    .await;
-    let doubtful = trace(&site, &["e-1"]);
-    site.run("DELETE FROM consign_attempt").await;
-    let unlogged = trace(&site, &["e-1"]);
-    site.run("UPDATE consumed_operation SET comparison_version = 9").await;
-    let compared = trace(&site, &["e-1"]);
-    site.run("DELETE FROM consumed_operation").await;
-    site.run("UPDATE outbox_event SET created_at = {long_ago}").await;
-    let old = trace(&site, &["e-1"]);
+        )
+        .await;
+    let doubtful = trace(&deployment, &["e-1"]);
+    deployment.run("DELETE FROM consign_attempt").await;
+    let unlogged = trace(&deployment, &["e-1"]);
+    deployment.run("UPDATE consumed_operation SET comparison_version = 9").await;
+    let compared = trace(&deployment, &["e-1"]);
+    deployment.run("DELETE FROM consumed_operation").await;
+    deployment.run("UPDATE outbox_event SET created_at = {long_ago}").await;
+    let old = trace(&deployment, &["e-1"]);
 
     assert_eq!(
         (doubtful.code, doubtful.facts()[2].as_str()),
@@ -237,24 +242,23 @@ async fn purged_or_undated_evidence_is_unknown_with_a_reason(site: Site) {
     }
 }
 
-async fn ids_match_exactly_and_aggregates_show_their_newest_events(site: Site) {
-    for (id, in_sql) in [("o'brien \"42\" 🎉", "o''brien \"42\" 🎉"), (" e ", " e "), ("订单-1", "订单-1")]
-    {
-        site.pay(in_sql, 1, 7, 100).await;
-        let traced = trace(&site, &[id]);
+async fn ids_match_exactly_and_aggregates_show_their_newest_events(deployment: Deployment) {
+    for id in ["o'brien \"42\" 🎉", " e ", "订单-1"] {
+        deployment.insert_payment(id, 1, 7, 100).await;
+        let traced = trace(&deployment, &[id]);
         assert_eq!(traced.document["facts"][0]["event"], id, "{}", traced.document);
         assert_eq!(traced.facts()[0], "intent recorded", "{id}");
     }
     for number in 0..20 {
-        site.pay(&format!("e-{number}"), number, 7, 1).await;
+        deployment.insert_payment(&format!("e-{number}"), number, 7, 1).await;
     }
 
     for letter in ["outbox:e-7", "outbox/main:e-7"] {
-        assert_eq!(trace(&site, &[letter]).document["facts"][0]["event"], "e-7", "{letter}");
+        assert_eq!(trace(&deployment, &[letter]).document["facts"][0]["event"], "e-7", "{letter}");
     }
 
-    let newest = trace(&site, &["--aggregate", "1"]);
-    let none = trace(&site, &["--aggregate", "2"]);
+    let newest = trace(&deployment, &["--aggregate", "1"]);
+    let none = trace(&deployment, &["--aggregate", "2"]);
 
     let events = |traced: &Traced| {
         let facts = traced.document["facts"].as_array().unwrap();
@@ -263,36 +267,38 @@ async fn ids_match_exactly_and_aggregates_show_their_newest_events(site: Site) {
     assert_eq!((events(&newest), newest.reasons()), (20, vec!["not_searched"]));
     none.assert_facts(3, &["intent missing"]);
     for wrong in [&["trace"] as &[&str], &["trace", "e-1", "--aggregate", "1"]] {
-        assert_eq!(site.call(wrong).code, 2, "{wrong:?}");
+        assert_eq!(run_command(wrong, &deployment.config).code, 2, "{wrong:?}");
     }
 }
 
 /// Inserts one event and runs a relay, without consumers, until the event is SENT.
-async fn sent(world: &World, config: &Path) {
-    world.insert("e-1", "OrderPaid", "{\"orderId\":1,\"userId\":7,\"amount\":10}").await;
+async fn sent(deployment: &Deployment, config: &Path) {
+    deployment.insert_event("e-1", "OrderPaid", "{\"orderId\":1,\"userId\":7,\"amount\":10}").await;
     let mut relay = Child::start("relay", config, &[]);
-    world.until_sent(SOON, 1).await;
-    relay.drain(SOON).await;
+    deployment.until_sent(WAIT_LIMIT, 1).await;
+    relay.drain(WAIT_LIMIT).await;
 }
 
 /// Uses unmigrated tables, a read-only account and a dead-letter queue.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn tables_without_the_optional_columns_are_read_with_select_alone() {
-    let world = World::unmigrated().await;
-    let config = world.prepare(world.config());
-    sent(&world, &config).await;
-    let user = format!("{}_eye", &world.name[..20.min(world.name.len())]);
-    world.run(&format!("CREATE USER '{user}'@'%'; GRANT SELECT ON {}.* TO '{user}'@'%'", world.name)).await;
-    let store = world.store_url().replacen("root", &user, 1);
-    let reading = world.config().set("store.url", &format!("{store:?}")).write("reading.toml");
+    let deployment = Deployment::unmigrated().await;
+    let config = deployment.prepare(deployment.config_builder());
+    sent(&deployment, &config).await;
+    let user = format!("{}_eye", &deployment.name[..20.min(deployment.name.len())]);
+    deployment
+        .run(&format!("CREATE USER '{user}'@'%'; GRANT SELECT ON {}.* TO '{user}'@'%'", deployment.name))
+        .await;
+    let store = deployment.store_url().replacen("root", &user, 1);
+    let reading = deployment.config_builder().set("store.url", &format!("{store:?}")).write("reading.toml");
 
     let waiting = Traced::new(&answered(&["e-1"], &reading, 0));
     let mut consumers = Child::start("consume", &config, &[]);
-    world.until(SOON, "SELECT COUNT(*) FROM consumed_operation", 2).await;
-    consumers.drain(SOON).await;
+    deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consumed_operation", 2).await;
+    consumers.drain(WAIT_LIMIT).await;
     let done = Traced::new(&answered(&["e-1"], &reading, 0));
-    world.run(&format!("DROP USER '{user}'@'%'")).await;
+    deployment.run(&format!("DROP USER '{user}'@'%'")).await;
 
     assert_eq!(waiting.code, 3);
     let letters = waiting.reasons().iter().filter(|reason| **reason == "dead_letter_queue").count();
@@ -307,27 +313,27 @@ async fn tables_without_the_optional_columns_are_read_with_select_alone() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_failing_source_is_unknown_and_does_not_hide_the_others() {
-    let (world, config) = World::prepared().await;
-    sent(&world, &config).await;
-    let (proxy, through) = proxied(&url(Broker::RabbitMq)).await;
+    let deployment = Deployment::prepared().await;
+    sent(&deployment, &deployment.config).await;
+    let (proxy, through) = proxied(&Broker::RabbitMq.url()).await;
     proxy.refuse();
-    let away = world.config().broker(through).write("away.toml");
-    let unbound = world
-        .config()
+    let away = deployment.config_builder().broker(through).write("away.toml");
+    let unbound = deployment
+        .config_builder()
         .set("destination.main.queue.0.external", "true")
         .set("destination.main.queue.0.bindings", "[]")
         .write("unbound.toml");
-    let trace = |config, silent| Traced::new(&answered(&["e-1"], config, silent));
+    let trace = |path, silent| Traced::new(&answered(&["e-1"], path, silent));
 
     let without_broker = trace(&away, 0);
     let without_bindings = trace(&unbound, 0);
-    let mut holder = world.pool.acquire().await.unwrap();
+    let mut holder = deployment.mysql_pool().acquire().await.unwrap();
     sqlx::raw_sql("LOCK TABLES consumed_operation WRITE").execute(&mut *holder).await.unwrap();
     // Both consumers keep their markers in the locked table.
-    let locked = trace(&config, 2);
+    let locked = trace(&deployment.config, 2);
     sqlx::raw_sql("UNLOCK TABLES").execute(&mut *holder).await.unwrap();
-    world.run("DROP TABLE consumed_operation").await;
-    let unfit = trace(&config, 0);
+    deployment.run("DROP TABLE consumed_operation").await;
+    let unfit = trace(&deployment.config, 0);
 
     for (traced, reason) in
         [(without_broker, "away"), (without_bindings, "unbound"), (locked, "gave_up"), (unfit, "unfit")]

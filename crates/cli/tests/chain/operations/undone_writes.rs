@@ -1,16 +1,16 @@
 //! Triggers that put a row's status back, so that the database counts a write that it does not keep.
 
-use super::site::{Site, drain};
-use crate::harness::Child;
-use crate::post::{SOON, complaint, until_problem};
+use crate::harness::child::{DEBUG_LOG, drain};
+use crate::harness::command::{doctor_finding, until_problem};
+use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 super::on_both! { a_row_that_cannot_be_claimed_is_reported_and_never_published a_row_that_cannot_be_marked_sent_is_published_once }
 super::on_postgres! { a_row_that_cannot_be_claimed_is_reported_and_never_published a_row_that_cannot_be_marked_sent_is_published_once }
 
 /// Makes every change of the event `stuck` to `status` end as NEW.
-async fn undo_status(site: &Site, status: &str) {
+async fn undo_status(deployment: &Deployment, status: &str) {
     let condition = format!("NEW.event_id = 'stuck' AND NEW.status = '{status}'");
-    site.run(&match site.now() {
+    deployment.run(&match deployment.now() {
         "NOW(6)" => format!(
             "CREATE TRIGGER undo_it BEFORE UPDATE ON outbox_event FOR EACH ROW SET NEW.status = IF({condition}, 'NEW', NEW.status)"
         ),
@@ -27,37 +27,45 @@ async fn undo_status(site: &Site, status: &str) {
 }
 
 /// Sends orders one after the other, so that the relay has the chance to take the stuck row with each.
-async fn apply_orders(site: &Site) {
+async fn apply_orders(deployment: &Deployment) {
     for order in 1..=5 {
-        site.pay(&format!("e-{order}"), order, 7, 1).await;
-        site.until("SELECT COUNT(*) FROM consumed_operation WHERE user_id = 7", order.into()).await;
+        deployment.insert_payment(&format!("e-{order}"), order, 7, 1).await;
+        deployment
+            .until(WAIT_LIMIT, "SELECT COUNT(*) FROM consumed_operation WHERE user_id = 7", order)
+            .await;
     }
 }
 
-async fn a_row_that_cannot_be_claimed_is_reported_and_never_published(site: Site) {
-    undo_status(&site, "SENDING").await;
-    site.pay("stuck", 99, 8, 1).await;
-    let program = site.start();
+async fn a_row_that_cannot_be_claimed_is_reported_and_never_published(deployment: Deployment) {
+    undo_status(&deployment, "SENDING").await;
+    deployment.insert_payment("stuck", 99, 8, 1).await;
+    let program = Child::start("run", &deployment.config, DEBUG_LOG);
 
-    apply_orders(&site).await;
+    apply_orders(&deployment).await;
 
-    let problem = until_problem(&site.config, "outbox-rows-rejected").await;
+    let problem = until_problem(&deployment.config, "outbox-rows-rejected").await;
     assert!(problem.contains("\"stuck\"") && problem.contains("triggers"), "{problem}");
-    assert!(complaint(&site.config, "outbox-rows-rejected").is_some());
-    assert_eq!(site.points(8).await, 0);
+    assert!(doctor_finding(&deployment.config, "outbox-rows-rejected").is_some());
+    assert_eq!(deployment.points(8).await, 0);
     drain(program).await;
-    assert_eq!(complaint(&site.config, "outbox-rows-rejected"), None);
+    assert_eq!(doctor_finding(&deployment.config, "outbox-rows-rejected"), None);
 }
 
-async fn a_row_that_cannot_be_marked_sent_is_published_once(site: Site) {
-    undo_status(&site, "SENT").await;
-    site.pay("stuck", 99, 8, 1).await;
-    let program = Child::monitored("run", &site.config, &[]);
-    site.until("SELECT points FROM points_account WHERE user_id = 8", 1).await;
+async fn a_row_that_cannot_be_marked_sent_is_published_once(deployment: Deployment) {
+    undo_status(&deployment, "SENT").await;
+    deployment.insert_payment("stuck", 99, 8, 1).await;
+    let program = Child::monitored("run", &deployment.config, &[]);
+    deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 8", 1).await;
 
-    apply_orders(&site).await;
+    apply_orders(&deployment).await;
 
-    program.until_logged(SOON, "triggers and rules").await;
-    site.until("SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%triggers and rules%'", 1).await;
+    program.until_logged(WAIT_LIMIT, "triggers and rules").await;
+    deployment
+        .until(
+            WAIT_LIMIT,
+            "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%triggers and rules%'",
+            1,
+        )
+        .await;
     assert_eq!(program.deliveries("duplicate").await, 0);
 }

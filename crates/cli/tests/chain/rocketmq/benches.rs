@@ -2,12 +2,12 @@
 
 use serde_json::Value as Json;
 
-use crate::harness::rocketmq::{Site, entry};
-use crate::harness::{Broker, url};
-use crate::post::{catch_all, run, write};
+use crate::harness::command::{run_command, run_json};
+use crate::harness::config::{catch_all_config, section_mut};
+use crate::harness::{Broker, Deployment};
 
-fn bench(site: &Site, arguments: &[&str]) -> Json {
-    crate::post::document(&[&["bench"], arguments].concat(), &site.config, 0)
+fn bench(deployment: &Deployment, arguments: &[&str]) -> Json {
+    run_json(&[&["bench"], arguments].concat(), &deployment.config, 0)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -15,11 +15,13 @@ fn bench(site: &Site, arguments: &[&str]) -> Json {
 async fn the_transaction_bench_sends_each_message_once_and_cleans_up() {
     const TRANSACTIONS: u64 = 400;
     const WARM_UP: u64 = 200;
-    let site = Site::prepared().await;
+    let deployment = Deployment::prepared_on_rocketmq().await;
     let count = TRANSACTIONS.to_string();
 
-    let figures =
-        bench(&site, &["transaction", "--transactions", &count, "--concurrency", "4", "--connections", "2"]);
+    let figures = bench(
+        &deployment,
+        &["transaction", "--transactions", &count, "--concurrency", "4", "--connections", "2"],
+    );
 
     for (key, wanted) in [
         ("transactions", TRANSACTIONS),
@@ -39,49 +41,47 @@ async fn the_transaction_bench_sends_each_message_once_and_cleans_up() {
         let (half, most) = (number(&format!("{side}_p50_ms")), number(&format!("{side}_p99_ms")));
         assert!(half > 0.0 && half <= most, "{figures}");
     }
-    assert_eq!(site.world.number("SELECT COUNT(*) FROM consign_transaction").await, 0, "markers");
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consign_transaction").await, 0, "markers");
     let own = "SELECT COUNT(*) FROM information_schema.tables
                WHERE table_schema = DATABASE() AND table_name LIKE 'consign_bench%'";
-    assert_eq!(site.world.number(own).await, 0, "tables");
-    let name = format!("consign_bench_transaction_{}", site.world.name);
-    for broker in site.admin.masters().await.unwrap() {
-        assert_eq!(site.admin.topic(&broker.address, &name).await.unwrap(), None);
-        assert_eq!(site.admin.group(&broker.address, &name).await.unwrap(), None);
+    assert_eq!(deployment.number(own).await, 0, "tables");
+    let name = format!("consign_bench_transaction_{}", deployment.name);
+    for broker in deployment.rocketmq_admin().masters().await.unwrap() {
+        assert_eq!(deployment.rocketmq_admin().topic(&broker.address, &name).await.unwrap(), None);
+        assert_eq!(deployment.rocketmq_admin().group(&broker.address, &name).await.unwrap(), None);
     }
-    site.clean().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL, RabbitMQ and RocketMQ"]
 async fn the_transaction_bench_reports_missing_prerequisites() {
-    let bare = Site::changed(|table| drop(table.remove("transaction"))).await;
-    let unnamed = Site::changed(|table| {
-        entry(entry(table, "destination"), "points").remove("name_servers");
+    let bare = Deployment::rocketmq_example(|table| drop(table.remove("transaction"))).await;
+    let unnamed = Deployment::rocketmq_example(|table| {
+        section_mut(section_mut(table, "destination"), "points").remove("name_servers");
         // Without this setup step, nothing creates the topics.
-        entry(table, "setup").insert("on_start".into(), false.into());
+        section_mut(table, "setup").insert("on_start".into(), false.into());
     })
     .await;
-    let rabbitmq = write(&bare.world, "rabbitmq.toml", &catch_all(&bare.world, &url(Broker::RabbitMq), ""));
+    let rabbitmq = bare.write_file("rabbitmq.toml", &catch_all_config(&bare, &Broker::RabbitMq.url(), ""));
     for (config, fix) in [
         (&bare.config, "add a section [transaction] to the config and run `consign migrate`"),
         (&unnamed.config, "destination points has no name_servers: add them"),
         (&rabbitmq, "no destination is of type rocketmq"),
     ] {
-        let ended = run(&["bench", "transaction"], config);
+        let ended = run_command(&["bench", "transaction"], config);
 
         assert_eq!((ended.code, ended.stdout.as_str()), (1, ""), "{}", ended.stderr);
         assert!(ended.stderr.contains(fix), "{fix:?} is not in {}", ended.stderr);
     }
-    bare.clean().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL, RabbitMQ and RocketMQ"]
 async fn benches_that_consume_reject_rocketmq() {
-    let site = Site::new().await;
+    let deployment = Deployment::rocketmq_example(|_| {}).await;
 
     for what in ["consume", "latency", "order"] {
-        let ended = run(&["bench", what], &site.config);
+        let ended = run_command(&["bench", what], &deployment.config);
 
         assert_eq!((ended.code, ended.stdout.as_str()), (1, ""), "{}", ended.stderr);
         let words = format!(
@@ -90,5 +90,4 @@ async fn benches_that_consume_reject_rocketmq() {
         assert!(ended.stderr.contains(&words), "{words:?} is not in {}", ended.stderr);
         assert!(ended.stderr.contains("bench relay and bench transaction measure RocketMQ"));
     }
-    site.clean().await;
 }

@@ -24,9 +24,9 @@ use sqlx::MySqlTransaction;
 use toml::Table;
 
 use super::DEADLINE;
-use crate::harness::rocketmq::{Site, entry};
-use crate::harness::{Child, World, environment, proxied};
-use crate::post::{must, run};
+use crate::harness::command::{run_command, set_up};
+use crate::harness::config::section_mut;
+use crate::harness::{Child, Deployment, environment, proxied};
 
 /// The time that the transaction checker allows a local transaction.
 const LONGEST: Duration = Duration::from_secs(1);
@@ -35,40 +35,40 @@ const FIRST_LOOKUP: Duration = Duration::from_secs(2);
 
 type Producer = TransactionProducer<MySqlMarkers, RocketMqHalves>;
 
-/// Returns a site that is configured to answer check-backs. No relay runs yet.
-async fn answering() -> Site {
+/// Returns a deployment that is configured to answer check-backs. No relay runs yet.
+async fn answering() -> Deployment {
     answering_with(|_| {}).await
 }
 
-async fn answering_with(change: impl FnOnce(&mut Table)) -> Site {
-    let site = Site::changed(|table| {
-        let transaction = entry(table, "transaction");
+async fn answering_with(change: impl FnOnce(&mut Table)) -> Deployment {
+    let deployment = Deployment::rocketmq_example(|table| {
+        let transaction = section_mut(table, "transaction");
         let longest = i64::try_from(LONGEST.as_secs()).unwrap();
         transaction.insert("longest_local_seconds".into(), longest.into());
         transaction.insert("repair_seconds".into(), 1.into());
         change(table);
     })
     .await;
-    site.prepare();
-    site
+    set_up(&deployment.config);
+    deployment
 }
 
 /// Starts a relay and waits until it is ready, because the broker sends check-backs only briefly.
-async fn answering_relay(site: &Site) -> Child {
-    let relay = Child::monitored("relay", &site.config, &[]);
+async fn answering_relay(deployment: &Deployment) -> Child {
+    let relay = Child::monitored("relay", &deployment.config, &[]);
     relay.until_started().await;
     relay
 }
 
 /// Starts a relay and freezes it, so that it cannot fence a transaction that takes over [`LONGEST`].
-async fn frozen_relay(site: &Site) -> Child {
-    let relay = answering_relay(site).await;
-    relay.stop();
+async fn frozen_relay(deployment: &Deployment) -> Child {
+    let relay = answering_relay(deployment).await;
+    relay.freeze();
     relay
 }
 
-fn topic(world: &str) -> String {
-    format!("{world}-points-transaction")
+fn topic(prefix: &str) -> String {
+    format!("{prefix}-points-transaction")
 }
 
 async fn markers(url: &str, copy: MessageCopy) -> MySqlMarkers {
@@ -115,13 +115,13 @@ async fn pay(tx: &mut MySqlTransaction<'_>) {
         .unwrap();
 }
 
-async fn marked(world: &World, key: &TransactionKey, condition: &str) -> i64 {
+async fn marked(deployment: &Deployment, key: &TransactionKey, condition: &str) -> i64 {
     let count = "SELECT COUNT(*) FROM consign_transaction WHERE transaction_key";
-    world.number(&format!("{count} = '{key}' AND {condition}")).await
+    deployment.number(&format!("{count} = '{key}' AND {condition}")).await
 }
 
 /// Waits until the marker is COMMITTED and its message has been found in the topic.
-async fn eventually_confirmed(site: &Site, key: &TransactionKey) {
+async fn eventually_confirmed(deployment: &Deployment, key: &TransactionKey) {
     // A failed lookup is retried after a minute or more. Bring forward retries due within the deadline.
     let soon = format!("UTC_TIMESTAMP(6) + INTERVAL {} SECOND", FIRST_LOOKUP.as_secs());
     let hasten = format!(
@@ -130,17 +130,16 @@ async fn eventually_confirmed(site: &Site, key: &TransactionKey) {
         DEADLINE.as_secs()
     );
     let confirmed = async || {
-        site.world.run(&hasten).await;
-        marked(&site.world, key, "state = 'COMMITTED' AND evidence = 'STORED'").await == 1
+        deployment.run(&hasten).await;
+        marked(deployment, key, "state = 'COMMITTED' AND evidence = 'STORED'").await == 1
     };
-    site.world.eventually(DEADLINE, "the message of a committed transaction is found", confirmed).await;
-    assert!(site.copies_in(&topic(&site.world.name), key.as_str()).await > 0);
+    deployment.eventually(DEADLINE, "the message of a committed transaction is found", confirmed).await;
+    assert!(deployment.count_copies(&topic(&deployment.name), key.as_str()).await > 0);
 }
 
-async fn end(site: Site, mut relay: Child) {
+async fn drain_answering_relay(mut relay: Child) {
     relay.drain(DEADLINE).await;
     assert!(relay.log().contains("stopped answering transaction checks"), "{}", relay.log());
-    site.clean().await;
 }
 
 /// The points at which a producer is killed.
@@ -156,26 +155,26 @@ async fn a_killed_producers_message_is_delivered_only_if_it_committed() {
     if let Ok(window) = std::env::var("CONSIGN_TEST_WINDOW") {
         return run_until_killed(&window).await;
     }
-    let site = answering().await;
+    let deployment = answering().await;
     // Either relay may receive a check-back, and both may receive one for the same transaction.
-    let (relay, other) = tokio::join!(answering_relay(&site), answering_relay(&site));
+    let (relay, other) = tokio::join!(answering_relay(&deployment), answering_relay(&deployment));
 
-    let abandoned = killed_in(0, &site, [&relay, &other]).await;
-    let fenced = async || marked(&site.world, &abandoned, "state = 'ROLLED_BACK'").await == 1;
-    site.world.eventually(DEADLINE, "the transaction that never committed is fenced", fenced).await;
-    let committed = killed_in(1, &site, [&relay, &other]).await;
+    let abandoned = killed_in(0, &deployment, [&relay, &other]).await;
+    let fenced = async || marked(&deployment, &abandoned, "state = 'ROLLED_BACK'").await == 1;
+    deployment.eventually(DEADLINE, "the transaction that never committed is fenced", fenced).await;
+    let committed = killed_in(1, &deployment, [&relay, &other]).await;
 
-    eventually_confirmed(&site, &committed).await;
-    assert_eq!(site.copies_in(&topic(&site.world.name), abandoned.as_str()).await, 0);
-    assert_eq!(site.world.number("SELECT COUNT(*) FROM purchase_order").await, 1, "one order was committed");
+    eventually_confirmed(&deployment, &committed).await;
+    assert_eq!(deployment.count_copies(&topic(&deployment.name), abandoned.as_str()).await, 0);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM purchase_order").await, 1, "one order was committed");
     drop(other);
-    end(site, relay).await;
+    drain_answering_relay(relay).await;
 }
 
 /// Kills a producer at this point and returns its key. The relays are frozen so that they cannot fence it.
-async fn killed_in(window: usize, site: &Site, relays: [&Child; 2]) -> TransactionKey {
-    let file = site.world.folder.path().join(format!("key-{window}"));
-    relays.into_iter().for_each(Child::stop);
+async fn killed_in(window: usize, deployment: &Deployment, relays: [&Child; 2]) -> TransactionKey {
+    let file = deployment.folder.path().join(format!("key-{window}"));
+    relays.into_iter().for_each(Child::freeze);
     let mut doomed = Command::new(std::env::current_exe().unwrap())
         .args([
             "--ignored",
@@ -183,15 +182,15 @@ async fn killed_in(window: usize, site: &Site, relays: [&Child; 2]) -> Transacti
             "rocketmq::transactions::a_killed_producers_message_is_delivered_only_if_it_committed",
         ])
         .env("CONSIGN_TEST_WINDOW", WINDOWS[window])
-        .env("CONSIGN_TEST_STORE", site.world.store_url())
-        .env("CONSIGN_TEST_TOPIC", topic(&site.world.name))
+        .env("CONSIGN_TEST_STORE", deployment.store_url())
+        .env("CONSIGN_TEST_TOPIC", topic(&deployment.name))
         .env("CONSIGN_TEST_KEY_FILE", &file)
         .stdout(Stdio::null())
         .spawn()
         .unwrap();
     let key = async || file.exists();
-    site.world.eventually(DEADLINE, "the producer has reached its kill point", key).await;
-    relays.into_iter().for_each(Child::go_on);
+    deployment.eventually(DEADLINE, "the producer has reached its kill point", key).await;
+    relays.into_iter().for_each(Child::resume);
     doomed.kill().unwrap();
     doomed.wait().unwrap();
     TransactionKey::new(std::fs::read_to_string(&file).unwrap()).unwrap()
@@ -231,50 +230,50 @@ fn write_whole(file: &Path, text: &str) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_local_transaction_that_a_check_back_has_fenced_cannot_commit() {
-    let site = answering().await;
-    let relay = answering_relay(&site).await;
-    let producer = producer(&site.world.store_url(), MessageCopy::UntilConfirmed).await;
+    let deployment = answering().await;
+    let relay = answering_relay(&deployment).await;
+    let producer = producer(&deployment.store_url(), MessageCopy::UntilConfirmed).await;
 
-    let prepared = begun(&producer, &topic(&site.world.name)).await;
+    let prepared = begun(&producer, &topic(&deployment.name)).await;
     let key = prepared.key().clone();
-    let mut tx = site.world.pool.begin().await.unwrap();
+    let mut tx = deployment.mysql_pool().begin().await.unwrap();
     pay(&mut tx).await;
-    let fenced = async || marked(&site.world, &key, "state = 'ROLLED_BACK'").await == 1;
-    site.world.eventually(DEADLINE, "the check-back fences the transaction", fenced).await;
+    let fenced = async || marked(&deployment, &key, "state = 'ROLLED_BACK'").await == 1;
+    deployment.eventually(DEADLINE, "the check-back fences the transaction", fenced).await;
     let refused = prepared.mark(&mut tx).await.err();
     tx.rollback().await.unwrap();
 
     assert!(matches!(&refused, Some(MarkError::Fenced { key: fenced }) if *fenced == key), "{refused:?}");
-    assert_eq!(site.world.number("SELECT COUNT(*) FROM purchase_order").await, 0);
-    assert_eq!(site.copies_in(&topic(&site.world.name), key.as_str()).await, 0);
-    end(site, relay).await;
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM purchase_order").await, 0);
+    assert_eq!(deployment.count_copies(&topic(&deployment.name), key.as_str()).await, 0);
+    drain_answering_relay(relay).await;
 }
 
 /// The check-back must wait for the commit or rollback of the transaction that wrote the marker.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_check_back_decides_nothing_while_an_open_transaction_holds_its_marker() {
-    let site = answering().await;
-    let relay = frozen_relay(&site).await;
-    let producer = producer(&site.world.store_url(), MessageCopy::UntilConfirmed).await;
+    let deployment = answering().await;
+    let relay = frozen_relay(&deployment).await;
+    let producer = producer(&deployment.store_url(), MessageCopy::UntilConfirmed).await;
 
-    let prepared = begun(&producer, &topic(&site.world.name)).await;
-    let mut tx = site.world.pool.begin().await.unwrap();
+    let prepared = begun(&producer, &topic(&deployment.name)).await;
+    let mut tx = deployment.mysql_pool().begin().await.unwrap();
     pay(&mut tx).await;
     let marked = prepared.mark(&mut tx).await.unwrap();
-    relay.go_on();
+    relay.resume();
     let waits = format!(
         "SELECT COUNT(*) FROM performance_schema.data_locks
          WHERE lock_status = 'WAITING' AND object_schema = '{}' AND object_name = 'consign_transaction'",
-        site.world.name
+        deployment.name
     );
-    site.world.until_at_least(DEADLINE, &waits, 1).await;
-    assert_eq!(site.copies_in(&topic(&site.world.name), marked.key().as_str()).await, 0);
+    deployment.until_at_least(DEADLINE, &waits, 1).await;
+    assert_eq!(deployment.count_copies(&topic(&deployment.name), marked.key().as_str()).await, 0);
     let sent = marked.commit(tx).await.unwrap();
 
-    eventually_confirmed(&site, &sent.key).await;
-    assert_eq!(site.world.number("SELECT COUNT(*) FROM purchase_order").await, 1);
-    end(site, relay).await;
+    eventually_confirmed(&deployment, &sent.key).await;
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM purchase_order").await, 1);
+    drain_answering_relay(relay).await;
 }
 
 /// apache/rocketmq#9431. Only the proxy that accepted a half message can end it. If that proxy is gone, the
@@ -282,25 +281,25 @@ async fn a_check_back_decides_nothing_while_an_open_transaction_holds_its_marker
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_commit_whose_proxy_is_gone_arrives_through_another() {
-    let site = answering().await;
-    let relay = frozen_relay(&site).await;
+    let deployment = answering().await;
+    let relay = frozen_relay(&deployment).await;
     let (proxy, through) = proxied(&environment("CONSIGN_TEST_ROCKETMQ_URL")).await;
-    let producer = producer_at(&through, &site.world.store_url(), MessageCopy::UntilConfirmed).await;
+    let producer = producer_at(&through, &deployment.store_url(), MessageCopy::UntilConfirmed).await;
 
-    let prepared = begun(&producer, &topic(&site.world.name)).await;
+    let prepared = begun(&producer, &topic(&deployment.name)).await;
     proxy.refuse();
     proxy.cut(Cut::Reset);
-    let mut tx = site.world.pool.begin().await.unwrap();
+    let mut tx = deployment.mysql_pool().begin().await.unwrap();
     pay(&mut tx).await;
     let marked = prepared.mark(&mut tx).await.unwrap();
-    relay.go_on();
+    relay.resume();
     let sent = marked.commit(tx).await.unwrap();
 
     assert!(sent.told.is_err(), "the end-transaction request must fail");
     assert!(proxy.connections() > 0, "the half message went through the proxy");
-    eventually_confirmed(&site, &sent.key).await;
-    assert_eq!(site.world.number("SELECT COUNT(*) FROM purchase_order").await, 1);
-    end(site, relay).await;
+    eventually_confirmed(&deployment, &sent.key).await;
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM purchase_order").await, 1);
+    drain_answering_relay(relay).await;
 }
 
 /// No checker runs until the broker discards the half message. The marker holds only a digest, so the message
@@ -308,30 +307,30 @@ async fn a_commit_whose_proxy_is_gone_arrives_through_another() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_committed_message_that_the_broker_discarded_is_resent() {
-    let site = answering().await;
-    let producer = producer(&site.world.store_url(), MessageCopy::Digest).await;
+    let deployment = answering().await;
+    let producer = producer(&deployment.store_url(), MessageCopy::Digest).await;
 
-    let prepared = begun(&producer, &topic(&site.world.name)).await;
+    let prepared = begun(&producer, &topic(&deployment.name)).await;
     let key = prepared.key().clone();
-    let mut tx = site.world.pool.begin().await.unwrap();
+    let mut tx = deployment.mysql_pool().begin().await.unwrap();
     let marked = prepared.mark(&mut tx).await.unwrap();
     tx.commit().await.unwrap();
     drop(marked);
-    let given_up = async || site.copies_in(DISCARDED_TOPIC, key.as_str()).await > 0;
-    site.world.eventually(DEADLINE, "the broker discards the half message", given_up).await;
-    assert_eq!(site.copies_in(&topic(&site.world.name), key.as_str()).await, 0);
-    site.world.run("UPDATE consign_transaction SET created_at = created_at - INTERVAL 1 HOUR").await;
-    assert!(doctor(&site).contains("[transactions-late]"), "{}", doctor(&site));
+    let given_up = async || deployment.count_copies(DISCARDED_TOPIC, key.as_str()).await > 0;
+    deployment.eventually(DEADLINE, "the broker discards the half message", given_up).await;
+    assert_eq!(deployment.count_copies(&topic(&deployment.name), key.as_str()).await, 0);
+    deployment.run("UPDATE consign_transaction SET created_at = created_at - INTERVAL 1 HOUR").await;
+    assert!(doctor(&deployment).contains("[transactions-late]"), "{}", doctor(&deployment));
 
-    let relay = Child::start("relay", &site.config, &[]);
-    eventually_confirmed(&site, &key).await;
+    let relay = Child::start("relay", &deployment.config, &[]);
+    eventually_confirmed(&deployment, &key).await;
     assert!(relay.log().contains("was missing at the broker and has been resent"), "{}", relay.log());
-    assert!(!doctor(&site).contains("transactions-late"), "{}", doctor(&site));
-    end(site, relay).await;
+    assert!(!doctor(&deployment).contains("transactions-late"), "{}", doctor(&deployment));
+    drain_answering_relay(relay).await;
 }
 
-fn doctor(site: &Site) -> String {
-    run(&["doctor"], &site.config).stdout
+fn doctor(deployment: &Deployment) -> String {
+    run_command(&["doctor"], &deployment.config).stdout
 }
 
 /// The test runs the SQL statement from the guide that the finding links to.
@@ -342,48 +341,48 @@ async fn transaction_findings_disappear_after_their_fix() {
     let (_, rest) =
         PAGE.split_once("-- The consumers have applied the message.\n").expect("the page says what to do");
     let (decide, _) = rest.split_once("```").expect("the statement ends");
-    let site = answering().await;
-    site.world.run("DROP TABLE consign_transaction").await;
-    assert!(doctor(&site).contains("[transactions-unreadable]"), "{}", doctor(&site));
+    let deployment = answering().await;
+    deployment.run("DROP TABLE consign_transaction").await;
+    assert!(doctor(&deployment).contains("[transactions-unreadable]"), "{}", doctor(&deployment));
 
-    must(&["migrate"], &site.config);
+    run_command(&["migrate"], &deployment.config).assert_success();
 
-    assert!(!doctor(&site).contains("transactions-unreadable"), "{}", doctor(&site));
+    assert!(!doctor(&deployment).contains("transactions-unreadable"), "{}", doctor(&deployment));
     let old = "INSERT INTO consign_transaction (transaction_key, state, topic, attempts, created_at, due_at)
                VALUES ('t-1', 'COMMITTED', 'orders', 1, UTC_TIMESTAMP(6) - INTERVAL 40 HOUR, UTC_TIMESTAMP(6))";
-    site.world.run(old).await;
-    assert!(doctor(&site).contains("[transactions-unconfirmed]"), "{}", doctor(&site));
+    deployment.run(old).await;
+    assert!(doctor(&deployment).contains("[transactions-unconfirmed]"), "{}", doctor(&deployment));
 
-    site.world.run(&decide.replace('…', "t-1")).await;
+    deployment.run(&decide.replace('…', "t-1")).await;
 
-    assert!(!doctor(&site).contains("transactions-unconfirmed"), "{}", doctor(&site));
-    site.clean().await;
+    assert!(!doctor(&deployment).contains("transactions-unconfirmed"), "{}", doctor(&deployment));
 }
 
 /// A resent half message, a repeated check-back answer or a repair can store a message twice under one id.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_duplicate_transaction_message_is_applied_once() {
-    let site = answering_with(|table| {
-        let topic = entry(table, "transaction")["topics"][0].clone();
-        entry(entry(table, "destination"), "points")["group"][0]
+    let deployment = answering_with(|table| {
+        let topic = section_mut(table, "transaction")["topics"][0].clone();
+        section_mut(section_mut(table, "destination"), "points")["group"][0]
             .as_table_mut()
             .unwrap()
             .insert("topic".into(), topic);
     })
     .await;
-    let relay = frozen_relay(&site).await;
-    let (url, topic) = (site.world.store_url(), topic(&site.world.name));
+    let relay = frozen_relay(&deployment).await;
+    let url = deployment.store_url();
+    let topic = topic(&deployment.name);
     let producer = producer(&url, MessageCopy::UntilConfirmed).await;
     drop(begun(&producer, &topic).await);
     let paid = r#"{"orderId":1,"userId":7,"amount":100}"#;
     let message = TransactionMessage::new(topic.as_str(), "OrderPaid", paid);
 
     let prepared = producer.begin(message.clone()).await.unwrap();
-    let mut tx = site.world.pool.begin().await.unwrap();
+    let mut tx = deployment.mysql_pool().begin().await.unwrap();
     pay(&mut tx).await;
     let sent = prepared.mark(&mut tx).await.unwrap().commit(tx).await.unwrap();
-    relay.go_on();
+    relay.resume();
     let markers = markers(&url, MessageCopy::UntilConfirmed).await;
     let connect = environment("CONSIGN_TEST_ROCKETMQ_URL").parse().unwrap();
     let halves = RocketMqHalves::start(&connect, [], None).await.unwrap();
@@ -395,27 +394,27 @@ async fn a_duplicate_transaction_message_is_applied_once() {
     };
     // Do not end this half message. The check-back commits it because of the marker.
     drop(halves.send_half(&again).await.unwrap());
-    let twice = async || site.copies_in(&topic, sent.key.as_str()).await == 2;
-    site.world.eventually(DEADLINE, "the topic has the message twice", twice).await;
+    let twice = async || deployment.count_copies(&topic, sent.key.as_str()).await == 2;
+    deployment.eventually(DEADLINE, "the topic has the message twice", twice).await;
 
-    let mut consumers = Child::start("consume", &site.config, &[]);
-    let group = format!("{}-points-award", site.world.name);
-    let consumed = async || site.behind(&group, &topic).await == 0;
-    site.world.eventually(DEADLINE, "both messages are consumed", consumed).await;
+    let mut consumers = Child::start("consume", &deployment.config, &[]);
+    let group = format!("{}-points-award", deployment.name);
+    let consumed = async || deployment.group_lag(&group, &topic).await == 0;
+    deployment.eventually(DEADLINE, "both messages are consumed", consumed).await;
     consumers.drain(DEADLINE).await;
 
-    assert_eq!(site.world.number("SELECT points FROM points_account WHERE user_id = 7").await, 100);
-    assert_eq!(site.world.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
-    end(site, relay).await;
+    assert_eq!(deployment.number("SELECT points FROM points_account WHERE user_id = 7").await, 100);
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consumed_operation").await, 1);
+    drain_answering_relay(relay).await;
 }
 
 /// The committed message must still be delivered afterwards.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn check_backs_are_not_answered_during_a_database_outage() {
-    let site = answering().await;
-    let topic = topic(&site.world.name);
-    let url = site.world.store_url();
+    let deployment = answering().await;
+    let topic = topic(&deployment.name);
+    let url = deployment.store_url();
     let (proxy, through) = proxied(&url).await;
     let connect = environment("CONSIGN_TEST_ROCKETMQ_URL").parse().unwrap();
     let halves = Arc::new(RocketMqHalves::start(&connect, [topic.clone()], None).await.unwrap());
@@ -423,7 +422,7 @@ async fn check_backs_are_not_answered_during_a_database_outage() {
     let service = TransactionService {
         markers: markers(&through, MessageCopy::UntilConfirmed).await,
         broker: Arc::clone(&halves),
-        ledger: Some(RocketMqLedger::new(site.admin.clone())),
+        ledger: Some(RocketMqLedger::new(deployment.rocketmq_admin())),
         settings: ServiceSettings {
             spans: Spans::new(LONGEST, spans.horizon(), spans.keep(), spans.keep_unconfirmed()).unwrap(),
             repair_every: Duration::from_secs(1),
@@ -437,40 +436,39 @@ async fn check_backs_are_not_answered_during_a_database_outage() {
     let probe = begun(&producer, &topic).await;
     let probe_key = probe.key().clone();
     drop(probe);
-    let asked = async || marked(&site.world, &probe_key, "state = 'ROLLED_BACK'").await == 1;
-    site.world.eventually(DEADLINE, "the checker receives a check-back", asked).await;
+    let asked = async || marked(&deployment, &probe_key, "state = 'ROLLED_BACK'").await == 1;
+    deployment.eventually(DEADLINE, "the checker receives a check-back", asked).await;
     proxy.refuse();
     proxy.cut(Cut::Reset);
 
     let prepared = begun(&producer, &topic).await;
-    let mut tx = site.world.pool.begin().await.unwrap();
+    let mut tx = deployment.mysql_pool().begin().await.unwrap();
     let committed = prepared.mark(&mut tx).await.unwrap();
     tx.commit().await.unwrap();
     let abandoned = begun(&producer, &topic).await;
     let (committed_key, abandoned_key) = (committed.key().clone(), abandoned.key().clone());
     drop((committed, abandoned));
     for key in [&committed_key, &abandoned_key] {
-        let given_up = async || site.copies_in(DISCARDED_TOPIC, key.as_str()).await > 0;
-        site.world.eventually(DEADLINE, "the broker discards the half message", given_up).await;
-        assert_eq!(site.copies_in(&topic, key.as_str()).await, 0);
+        let given_up = async || deployment.count_copies(DISCARDED_TOPIC, key.as_str()).await > 0;
+        deployment.eventually(DEADLINE, "the broker discards the half message", given_up).await;
+        assert_eq!(deployment.count_copies(&topic, key.as_str()).await, 0);
     }
     assert!(proxy.refused() > 0, "the checker must have tried to reach the database");
     let rows = "SELECT COUNT(*) FROM consign_transaction";
-    assert_eq!(site.world.number(rows).await, 2, "nothing else was fenced");
+    assert_eq!(deployment.number(rows).await, 2, "nothing else was fenced");
 
     proxy.heal();
-    eventually_confirmed(&site, &committed_key).await;
-    assert_eq!(site.copies_in(&topic, abandoned_key.as_str()).await, 0);
+    eventually_confirmed(&deployment, &committed_key).await;
+    assert_eq!(deployment.count_copies(&topic, abandoned_key.as_str()).await, 0);
     trigger.request();
     let totals = running.await.unwrap();
     assert!(totals.unknowns >= 2, "{totals:?}");
     assert!(totals.sent_again >= 1, "{totals:?}");
     assert_eq!(totals.lost, 0, "{totals:?}");
     assert_eq!(
-        marked(&site.world, &abandoned_key, "TRUE").await,
+        marked(&deployment, &abandoned_key, "TRUE").await,
         0,
         "the abandoned transaction must have no marker"
     );
     halves.close().await;
-    site.clean().await;
 }

@@ -3,9 +3,9 @@
 use consign_stub::Stub;
 
 use super::format1::{ON_MYSQL, ON_SQLITE, OldRelay, assert_no_loss_or_duplicate};
-use crate::harness::Child;
-use crate::operations::site::{Site, drain};
-use crate::post::must;
+use crate::harness::child::drain;
+use crate::harness::command::run_command;
+use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 const MYSQL: &str = include_str!("format2/mysql.sql");
 const SQLITE: &str = include_str!("format2/sqlite.sql");
@@ -15,8 +15,8 @@ const QUEUE: &str = include_str!("format2/queue.sql");
 const KEY: &str = "7bf53056-8b02-850d-b468-bc3b132c47f7";
 
 /// The events are those of format 1, in the same states.
-async fn events_and_calls_continue(site: Site, old: OldRelay, migrate: bool) {
-    let stub = Stub::start(0, &site.config.with_file_name("ledger.db")).await.unwrap();
+async fn events_and_calls_continue(deployment: Deployment, old: OldRelay, migrate: bool) {
+    let stub = Stub::start(0, &deployment.config.with_file_name("ledger.db")).await.unwrap();
     let provider = |name: &str, path: &str, second_copy: &str| {
         format!(
             "[[route]]\nevent_type = '{name}'\ndestination = '{name}'\n\
@@ -25,47 +25,52 @@ async fn events_and_calls_continue(site: Site, old: OldRelay, migrate: bool) {
             stub.address
         )
     };
-    let calls = site.config_with("calls.toml", |text| {
+    let calls = deployment.copy_config("calls.toml", |text| {
         let outbox = "[[outbox]]\nname = 'calls'\ntable = 'provider_call'\n".to_owned();
         let keyed = provider("keyed", "refunds", "'recognised'\nkey_hours = 24");
         [outbox, keyed, provider("blind", "messages", "'harmful'"), text].concat()
     });
     if migrate {
-        must(&["migrate"], &site.config);
-        must(&["migrate"], &calls);
+        run_command(&["migrate"], &deployment.config).assert_success();
+        run_command(&["migrate"], &calls).assert_success();
     }
     // Simulate a restored backup: the completed call is due again.
-    site.run("UPDATE provider_call SET status = 'NEW' WHERE event_id = 'call-done'").await;
+    deployment.run("UPDATE provider_call SET status = 'NEW' WHERE event_id = 'call-done'").await;
 
     let relay = Child::start("relay", &calls, &[]);
-    site.until("SELECT COUNT(*) FROM provider_call WHERE status IN ('NEW', 'SENDING')", 0).await;
+    deployment
+        .until(WAIT_LIMIT, "SELECT COUNT(*) FROM provider_call WHERE status IN ('NEW', 'SENDING')", 0)
+        .await;
     drain(relay).await;
 
     // Orders 1 to 4 were: completed, in doubt without an idempotency key, in doubt with one, and unsent.
     assert_eq!([1, 2, 3, 4].map(|order| stub.requests(order).0), [0, 0, 1, 1]);
     assert!(stub.requests(3).1.contains(KEY), "{}", stub.requests(3).1);
-    assert_eq!(site.texts("SELECT event_id FROM provider_call WHERE status = 'DEAD'").await, ["call-blind"]);
-    assert_no_loss_or_duplicate(site, old).await;
+    assert_eq!(
+        deployment.lines("SELECT event_id FROM provider_call WHERE status = 'DEAD'").await,
+        ["call-blind"]
+    );
+    assert_no_loss_or_duplicate(deployment, old).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn mysql_data_continues_without_a_migration() {
-    events_and_calls_continue(Site::of_earlier_data_on_mysql(MYSQL, QUEUE).await, ON_MYSQL(), false).await;
+    events_and_calls_continue(Deployment::from_mysql_dump(MYSQL, QUEUE).await, ON_MYSQL(), false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn migrated_mysql_data_continues() {
-    events_and_calls_continue(Site::of_earlier_data_on_mysql(MYSQL, QUEUE).await, ON_MYSQL(), true).await;
+    events_and_calls_continue(Deployment::from_mysql_dump(MYSQL, QUEUE).await, ON_MYSQL(), true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sqlite_data_continues_without_a_migration() {
-    events_and_calls_continue(Site::of_earlier_data_on_sqlite(SQLITE, QUEUE).await, ON_SQLITE(), false).await;
+    events_and_calls_continue(Deployment::from_sqlite_dump(SQLITE, QUEUE).await, ON_SQLITE(), false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn migrated_sqlite_data_continues() {
-    events_and_calls_continue(Site::of_earlier_data_on_sqlite(SQLITE, QUEUE).await, ON_SQLITE(), true).await;
+    events_and_calls_continue(Deployment::from_sqlite_dump(SQLITE, QUEUE).await, ON_SQLITE(), true).await;
 }

@@ -9,8 +9,9 @@ use consign_conformance::waiting::eventually;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::operations::site::{Site, drain};
-use crate::post::SOON;
+use crate::harness::child::{DEBUG_LOG, drain};
+use crate::harness::command::run_command;
+use crate::harness::{Child, Deployment, WAIT_LIMIT};
 use crate::web::Client;
 
 /// Starts a provider that responds to `{"say":"403 blocked"}` accordingly, or with 500 while `down` is set.
@@ -38,7 +39,7 @@ async fn provider(down: Arc<AtomicBool>) -> SocketAddr {
 }
 
 /// Routes the event type `hook` to the provider, with the strictest retry policy.
-async fn configure(site: &Site, down: &Arc<AtomicBool>) {
+async fn configure(deployment: &Deployment, down: &Arc<AtomicBool>) {
     let at = provider(Arc::clone(down)).await;
     let section = format!(
         "[[route]]\nevent_type = 'hook'\ndestination = 'hook'\n\
@@ -46,11 +47,11 @@ async fn configure(site: &Site, down: &Arc<AtomicBool>) {
          retry = {{ base_seconds = 1, cap_seconds = 1, max_age_seconds = 1 }}\n\
          answer = [{{ status = ['2xx'], when = {{ pointer = '', is = ['ok'] }}, outcome = 'confirmed' }}]\n"
     );
-    site.config_with("consign.toml", |text| section + &text);
-    assert_eq!(site.call(&["migrate"]).code, 0);
+    deployment.copy_config("consign.toml", |text| section + &text);
+    assert_eq!(run_command(&["migrate"], &deployment.config).code, 0);
 }
 
-async fn insert(site: &Site, prefix: &str, count: u32, say: &str) {
+async fn insert(deployment: &Deployment, prefix: &str, count: u32, say: &str) {
     static AGGREGATES: AtomicU32 = AtomicU32::new(1);
     let row = |n| {
         let aggregate = AGGREGATES.fetch_add(1, Ordering::SeqCst);
@@ -58,7 +59,7 @@ async fn insert(site: &Site, prefix: &str, count: u32, say: &str) {
     };
     let rows = (1..=count).map(row).collect::<Vec<_>>().join(", ");
     let columns = "event_id, aggregate_id, event_type, payload, status, available_at, created_at";
-    site.run(&format!("INSERT INTO outbox_event ({columns}) VALUES {rows}")).await;
+    deployment.run(&format!("INSERT INTO outbox_event ({columns}) VALUES {rows}")).await;
 }
 
 fn count(condition: &str) -> String {
@@ -66,33 +67,33 @@ fn count(condition: &str) -> String {
 }
 
 async fn failing_events_go_dead_while_others_are_sent(mode: &str) {
-    let site = Site::on_mysql_and_rabbitmq().await;
-    configure(&site, &Arc::default()).await;
-    site.config_with("consign.toml", |text| {
+    let deployment = Deployment::on_mysql_and_rabbitmq().await;
+    configure(&deployment, &Arc::default()).await;
+    deployment.copy_config("consign.toml", |text| {
         text.replacen("[relay]\n", &format!("[relay]\nmode = '{mode}'\n"), 1)
     });
-    assert_eq!(site.call(&["migrate"]).code, 0);
+    assert_eq!(run_command(&["migrate"], &deployment.config).code, 0);
     for (prefix, say) in [("firewall", "403 blocked"), ("crash", "500 oops"), ("soft", "200 no")] {
-        insert(&site, prefix, 10, say).await;
+        insert(&deployment, prefix, 10, say).await;
     }
-    let relay = site.start();
+    let relay = Child::start("run", &deployment.config, DEBUG_LOG);
 
     let traffic = async {
         for number in 0.. {
-            insert(&site, &format!("good{number}"), 1, "200 ok").await;
-            site.until(&count("status = 'SENT'"), number + 1).await;
+            insert(&deployment, &format!("good{number}"), 1, "200 ok").await;
+            deployment.until(WAIT_LIMIT, &count("status = 'SENT'"), number + 1).await;
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
     let dead = count("status = 'DEAD' AND event_id NOT LIKE 'good%'");
     tokio::select! {
         () = traffic => {}
-        () = site.until(&dead, 30) => {}
+        () = deployment.until(WAIT_LIMIT, &dead, 30) => {}
     }
 
     for answer in ["403, body: blocked", "500, body: oops", "200, which does not meet%body: no"] {
         assert_eq!(
-            site.number(&count(&format!("last_error LIKE 'given up%answered {answer}'"))).await,
+            deployment.number(&count(&format!("last_error LIKE 'given up%answered {answer}'"))).await,
             10,
             "{answer}"
         );
@@ -110,35 +111,38 @@ async fn failing_events_go_dead_while_others_are_sent_in_every_mode() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_outage_is_reported_and_only_declined_calls_go_dead() {
-    let (site, down) = (Site::on_sqlite_and_embedded().await, Arc::new(AtomicBool::new(true)));
-    configure(&site, &down).await;
-    site.configure("[dashboard]\nlisten = '127.0.0.1:0'");
-    insert(&site, "good", 20, "200 ok").await;
-    let relay = site.start();
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let down = Arc::new(AtomicBool::new(true));
+    configure(&deployment, &down).await;
+    deployment.append_config("[dashboard]\nlisten = '127.0.0.1:0'");
+    insert(&deployment, "good", 20, "200 ok").await;
+    let relay = Child::start("run", &deployment.config, DEBUG_LOG);
     let client = Client::of(&relay).await;
 
-    site.until(&count("last_error LIKE '%the provider answered 500, body: no database'"), 20).await;
+    deployment
+        .until(WAIT_LIMIT, &count("last_error LIKE '%the provider answered 500, body: no database'"), 20)
+        .await;
     client.until("/metrics", "consign_destination_accepting{destination=\"hook\"} 0").await;
     down.store(false, Ordering::SeqCst);
-    site.until(&count("status = 'SENT' AND attempts = 1"), 20).await;
+    deployment.until(WAIT_LIMIT, &count("status = 'SENT' AND attempts = 1"), 20).await;
     client.until("/metrics", "consign_destination_accepting{destination=\"hook\"} 1").await;
 
     for (prefix, say) in
         [("card", "402 declined"), ("form", "422 no amount"), ("twice", "409 already refunded")]
     {
-        insert(&site, prefix, 1, say).await;
+        insert(&deployment, prefix, 1, say).await;
     }
-    site.until(&count("status = 'DEAD'"), 3).await;
+    deployment.until(WAIT_LIMIT, &count("status = 'DEAD'"), 3).await;
     let endings =
         "SELECT CONCAT(attempts, ' ', last_error) FROM outbox_event WHERE status = 'DEAD' ORDER BY event_id";
     assert_eq!(
-        site.texts(endings).await,
+        deployment.lines(endings).await,
         [
             "1 the provider answered 402, body: declined",
             "2 the provider answered 422, body: no amount",
             "2 the provider answered 409, body: already refunded"
         ]
     );
-    assert_eq!(site.number("SELECT COUNT(*) FROM consign_effect_doubt").await, 0);
-    eventually(SOON, || async { relay.log().contains("circuit opened") }).await;
+    assert_eq!(deployment.number("SELECT COUNT(*) FROM consign_effect_doubt").await, 0);
+    eventually(WAIT_LIMIT, || async { relay.log().contains("circuit opened") }).await;
 }

@@ -13,9 +13,9 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObj
 use tokio_rustls::rustls::{RootCertStore, ServerConfig, server::WebPkiClientVerifier};
 
 use super::{FOLLOW_UPS, provider, request};
-use crate::harness::Child;
-use crate::operations::site::{Site, drain};
-use crate::post::{SOON, run};
+use crate::harness::child::{DEBUG_LOG, drain};
+use crate::harness::command::run_command;
+use crate::harness::{Child, Deployment, WAIT_LIMIT};
 
 const FILES: &str =
     "tls_ca_file = 'own.pem'\ntls_client_cert_file = 'own.pem'\ntls_client_key_file = 'own.key'";
@@ -68,8 +68,9 @@ async fn front(stub: &Stub, folder: &Path) -> u16 {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs openssl"]
 async fn requests_go_only_to_allowed_hosts_and_use_rotated_secrets() {
-    let site = Site::on_sqlite_and_embedded().await;
-    let (stub, folder) = (provider(&site).await, site.config.parent().unwrap());
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let stub = provider(&deployment).await;
+    let folder = deployment.config.parent().unwrap();
     let port = front(&stub, folder).await;
     let write = |file, text: &str| std::fs::write(folder.join(file), text).unwrap();
     write("auth", "Bearer s3cret-1\n");
@@ -77,38 +78,43 @@ async fn requests_go_only_to_allowed_hosts_and_use_rotated_secrets() {
     write("new", &format!("whsec_{}", "B".repeat(32)));
     let secured =
         format!("https://localhost:{port}/messages'\n{FILES}\nauth_file = 'auth'\nsigning_files = ['old']");
-    site.config_with("consign.toml", |text| {
+    deployment.copy_config("consign.toml", |text| {
         text.replacen(&format!("http://{}/messages'", stub.address), &secured, 1)
     });
-    request(&site, "blind", 1, &[]).await;
+    request(&deployment, "blind", 1, &[]).await;
 
     for (right, wrong, reason, doctor_sees) in [
         ("['127.0.0.1']", "['10.0.0.0/8']", "is not public", true),
         ("//localhost", "//127.0.0.1", "not valid for name", true),
         (FILES, "tls_ca_file = 'own.pem'", "nothing was sent%tls_client_cert_file", false),
     ] {
-        let config = site.config_with("wrong.toml", |text| text.replace(right, wrong));
+        let config = deployment.copy_config("wrong.toml", |text| text.replace(right, wrong));
         let relay = Child::start("relay", &config, &[]);
-        site.until(&format!("SELECT COUNT(*) > 0 FROM consign_attempt WHERE detail LIKE '%{reason}%'"), 1)
+        deployment
+            .until(
+                WAIT_LIMIT,
+                &format!("SELECT COUNT(*) > 0 FROM consign_attempt WHERE detail LIKE '%{reason}%'"),
+                1,
+            )
             .await;
         drain(relay).await;
         assert_eq!(
-            run(&["doctor", "--json"], &config).stdout.contains("provider-unavailable"),
+            run_command(&["doctor", "--json"], &config).stdout.contains("provider-unavailable"),
             doctor_sees,
             "{reason}"
         );
     }
     assert_eq!(stub.requests(1).0, 0);
-    assert!(!site.call(&["doctor", "--json"]).stdout.contains("provider-unavailable"));
+    assert!(!run_command(&["doctor", "--json"], &deployment.config).stdout.contains("provider-unavailable"));
 
-    let relay = site.start();
-    site.until(FOLLOW_UPS, 1).await;
+    let relay = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment.until(WAIT_LIMIT, FOLLOW_UPS, 1).await;
     write("auth", "Bearer s3cret-2\n");
-    site.config_with("consign.toml", |text| text.replace("['old']", "['new', 'old']"));
-    relay.hang_up();
-    eventually(SOON, || async { relay.log().matches("reloaded credentials").count() == 3 }).await;
-    request(&site, "blind", 2, &[]).await;
-    site.until(FOLLOW_UPS, 2).await;
+    deployment.copy_config("consign.toml", |text| text.replace("['old']", "['new', 'old']"));
+    relay.send_sighup();
+    eventually(WAIT_LIMIT, || async { relay.log().matches("reloaded credentials").count() == 3 }).await;
+    request(&deployment, "blind", 2, &[]).await;
+    deployment.until(WAIT_LIMIT, FOLLOW_UPS, 2).await;
 
     for order in [1_u8, 2] {
         let seen = Message { head: stub.requests(order.into()).1, body: String::new() };
@@ -121,9 +127,11 @@ async fn requests_go_only_to_allowed_hosts_and_use_rotated_secrets() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs openssl"]
 async fn the_relay_and_doctor_reach_a_provider_through_the_proxy_of_the_environment() {
-    let site = Site::on_sqlite_and_embedded().await;
-    let (stub, proxy) = (provider(&site).await, TcpListener::bind("127.0.0.1:0").await.unwrap());
-    let (port, address) = (front(&stub, site.config.parent().unwrap()).await, proxy.local_addr().unwrap());
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let stub = provider(&deployment).await;
+    let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = front(&stub, deployment.config.parent().unwrap()).await;
+    let address = proxy.local_addr().unwrap();
     tokio::spawn(async move {
         while let Ok((client, _)) = proxy.accept().await {
             tokio::spawn(async move {
@@ -139,16 +147,16 @@ async fn the_relay_and_doctor_reach_a_provider_through_the_proxy_of_the_environm
         }
     });
     let tunnelled = format!("https://pay.test/messages'\n{FILES}\nproxy = 'trusted'");
-    site.config_with("consign.toml", |text| {
+    deployment.copy_config("consign.toml", |text| {
         text.replacen(&format!("http://{}/messages'", stub.address), &tunnelled, 1)
     });
     let environment = [("https_proxy", &*format!("me:s3cret@{address}")), ("no_proxy", "other.test")];
-    request(&site, "blind", 1, &[]).await;
+    request(&deployment, "blind", 1, &[]).await;
 
-    let mut doctor = Child::with_arguments(&["doctor", "--json"], &site.config, &environment);
-    doctor.wait(SOON).await;
-    let relay = Child::start("relay", &site.config, &environment);
-    site.until(FOLLOW_UPS, 1).await;
+    let mut doctor = Child::with_arguments(&["doctor", "--json"], &deployment.config, &environment);
+    doctor.wait(WAIT_LIMIT).await;
+    let relay = Child::start("relay", &deployment.config, &environment);
+    deployment.until(WAIT_LIMIT, FOLLOW_UPS, 1).await;
 
     let shown = doctor.log() + &relay.log();
     assert!(
@@ -161,27 +169,30 @@ async fn the_relay_and_doctor_reach_a_provider_through_the_proxy_of_the_environm
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs openssl"]
 async fn a_renewed_certificate_and_a_new_token_are_used_without_a_signal() {
-    let site = Site::on_sqlite_and_embedded().await;
-    let (stub, folder) = (provider(&site).await, site.config.parent().unwrap());
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    let stub = provider(&deployment).await;
+    let folder = deployment.config.parent().unwrap();
     let renewed = tempfile::tempdir().unwrap();
     front(&stub, folder).await;
     let port = front(&stub, renewed.path()).await;
     std::fs::write(folder.join("auth"), "Bearer old").unwrap();
     let secured = format!("https://localhost:{port}/messages'\n{FILES}\nauth_file = 'auth'");
-    site.config_with("consign.toml", |text| {
+    deployment.copy_config("consign.toml", |text| {
         text.replacen(&format!("http://{}/messages'", stub.address), &secured, 1)
     });
-    request(&site, "blind", 1, &[]).await;
-    let relay = site.start();
-    site.until("SELECT COUNT(*) > 0 FROM consign_attempt WHERE detail LIKE '%certificate%'", 1).await;
+    request(&deployment, "blind", 1, &[]).await;
+    let relay = Child::start("run", &deployment.config, DEBUG_LOG);
+    deployment
+        .until(WAIT_LIMIT, "SELECT COUNT(*) > 0 FROM consign_attempt WHERE detail LIKE '%certificate%'", 1)
+        .await;
 
     std::fs::write(folder.join("auth"), "Bearer new").unwrap();
-    relay.until_logged(SOON, "reloaded credentials").await;
+    relay.until_logged(WAIT_LIMIT, "reloaded credentials").await;
     for file in ["own.pem", "own.key"] {
         std::fs::copy(renewed.path().join(file), folder.join(file)).unwrap();
     }
 
-    site.until(FOLLOW_UPS, 1).await;
+    deployment.until(WAIT_LIMIT, FOLLOW_UPS, 1).await;
     assert_eq!(
         Message { head: stub.requests(1).1, body: String::new() }.header("authorization"),
         "Bearer new"

@@ -1,0 +1,139 @@
+//! Runs short consign commands and checks their output.
+
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use consign_testkit::waiting::poll;
+use serde_json::Value;
+
+use super::child::PROGRAM;
+use super::{WAIT_LIMIT, path_text};
+
+/// The exit code and output of a command.
+pub struct CommandOutput {
+    /// The arguments, for failure messages.
+    command: String,
+    pub code: i32,
+    pub stdout: String,
+    pub stderr: String,
+}
+
+impl CommandOutput {
+    #[track_caller]
+    pub fn assert_success(&self) {
+        self.assert_stdout(0, &[]);
+    }
+
+    /// Parses standard output as JSON.
+    #[track_caller]
+    pub fn json(&self) -> Value {
+        let Self { command, stdout, stderr, .. } = self;
+        serde_json::from_str(stdout)
+            .unwrap_or_else(|error| panic!("consign {command}: {error}:\n{stdout}{stderr}"))
+    }
+
+    /// Returns whether either output contains `text`.
+    pub fn mentions(&self, text: &str) -> bool {
+        self.stdout.contains(text) || self.stderr.contains(text)
+    }
+
+    /// Asserts the exit code, and that standard output contains each of `parts`.
+    #[track_caller]
+    pub fn assert_stdout(&self, code: i32, parts: &[&str]) {
+        self.assert_output(code, &self.stdout, parts);
+    }
+
+    /// Asserts the exit code, and that standard error contains each of `parts`.
+    #[track_caller]
+    pub fn assert_stderr(&self, code: i32, parts: &[&str]) {
+        self.assert_output(code, &self.stderr, parts);
+    }
+
+    /// Like [`CommandOutput::assert_stderr`], and also asserts that standard output is empty.
+    #[track_caller]
+    pub fn assert_rejected(&self, code: i32, parts: &[&str]) {
+        self.assert_stderr(code, parts);
+        assert_eq!(self.stdout, "", "consign {}", self.command);
+    }
+
+    #[track_caller]
+    fn assert_output(&self, wanted: i32, text: &str, parts: &[&str]) {
+        let Self { command, code, stdout, stderr } = self;
+        assert_eq!(*code, wanted, "consign {command}:\n{stdout}{stderr}");
+        for part in parts {
+            assert!(text.contains(part), "{part:?} is missing after consign {command}:\n{stdout}{stderr}");
+        }
+    }
+}
+
+/// Runs a short command with a config, and waits for it to exit.
+pub fn run_command(arguments: &[&str], config: &Path) -> CommandOutput {
+    run_without_config(&[arguments, &["--config", path_text(config)]].concat())
+}
+
+/// Like [`run_command`], with exactly these arguments.
+///
+/// `topology` and `doctor` give RocketMQ five seconds per request, and a busy machine can stall for longer. They are
+/// safe to repeat, so they run again if a request timed out.
+pub fn run_without_config(arguments: &[&str]) -> CommandOutput {
+    const REPEATS_MAX: usize = 3;
+    let is_repeatable = matches!(arguments.first(), Some(&("topology" | "doctor")));
+    let mut output = run_once(arguments);
+    for _ in 0..REPEATS_MAX {
+        if is_repeatable && output.mentions("did not answer the request") {
+            output = run_once(arguments);
+        }
+    }
+    output
+}
+
+fn run_once(arguments: &[&str]) -> CommandOutput {
+    let output =
+        Command::new(PROGRAM).args(arguments).stdin(Stdio::null()).output().expect("cannot run consign");
+    CommandOutput {
+        command: arguments.join(" "),
+        code: output.status.code().expect("the command was killed by a signal"),
+        stdout: String::from_utf8(output.stdout).unwrap(),
+        stderr: String::from_utf8(output.stderr).unwrap(),
+    }
+}
+
+/// Runs a command with `--json`, asserts its exit code, and returns the parsed output.
+#[track_caller]
+pub fn run_json(arguments: &[&str], config: &Path, code: i32) -> Value {
+    let output = run_command(&[arguments, &["--json"]].concat(), config);
+    output.assert_stdout(code, &[]);
+    output.json()
+}
+
+/// Runs `migrate` and `topology apply`.
+pub fn set_up(config: &Path) {
+    run_command(&["migrate"], config).assert_success();
+    run_command(&["topology", "apply"], config).assert_success();
+}
+
+/// Returns `doctor`'s first error or warning with this code.
+pub fn doctor_finding(config: &Path, code: &str) -> Option<Value> {
+    let report = run_command(&["doctor", "--json"], config).json();
+    let mut findings = report["findings"].as_array().unwrap().iter();
+    findings.find(|finding| finding["code"] == code && finding["severity"] != "fine").cloned()
+}
+
+/// Waits until `status` shows a problem of a running process with this code, and returns its text.
+pub async fn until_problem(config: &Path, code: &str) -> String {
+    let find = async || {
+        let status = run_json(&["status"], config, 0);
+        let problem = status["problems"].as_array()?.iter().find(|problem| problem["code"] == code)?;
+        Some(problem["error"].as_str()?.to_owned())
+    };
+    poll(2 * WAIT_LIMIT, Duration::from_secs(1), find)
+        .await
+        .unwrap_or_else(|| panic!("status does not show {code}"))
+}
+
+/// Waits until `status` shows no problem of a running process.
+pub async fn until_no_problem(config: &Path) {
+    let is_clear = async || run_json(&["status"], config, 0)["problems"].as_array()?.is_empty().then_some(());
+    poll(2 * WAIT_LIMIT, Duration::from_secs(1), is_clear).await.expect("status still shows a problem");
+}
