@@ -39,6 +39,19 @@ macro_rules! on_both {
     };
 }
 
+/// Runs each test only on SQLite with the embedded queue. Use this for a command's flags and output, if the store's
+/// suites cover the SQL and another test runs the command on servers.
+macro_rules! on_sqlite {
+    ($($name:ident)*) => {
+        mod on_sqlite_only {
+            $(#[tokio::test(flavor = "multi_thread")]
+            async fn $name() {
+                super::$name(crate::harness::Deployment::on_sqlite_and_embedded().await).await;
+            })*
+        }
+    };
+}
+
 /// Also runs each test on PostgreSQL with the embedded queue.
 macro_rules! on_postgres {
     ($($name:ident)*) => {
@@ -52,4 +65,4 @@ macro_rules! on_postgres {
     };
 }
 
-pub(crate) use {on_both, on_postgres};
+pub(crate) use {on_both, on_postgres, on_sqlite};

@@ -10,8 +10,10 @@ on_both! {
     a_conflict_is_listed_shown_and_kept_and_opens_again_with_the_same_content
     a_reprocessed_conflict_is_applied_by_the_running_consumer_on_top_of_the_first
     a_truncated_message_cannot_be_reprocessed
-    resolving_an_unknown_conflict_fails_and_changes_nothing
     the_list_filters_by_consumer_and_key_and_reports_truncation
+}
+super::on_sqlite! {
+    resolving_an_unknown_conflict_fails_and_changes_nothing
 }
 
 /// Creates a conflict: order 1 is applied with 100 points, and then arrives again with 999.

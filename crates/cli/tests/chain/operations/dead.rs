@@ -12,16 +12,18 @@ on_both! {
     a_dead_delivery_is_requeued_and_applied_once_its_account_exists
     a_dead_delivery_is_discarded_and_stays_in_its_table
     a_dead_event_is_requeued_and_sent_under_its_event_id
-    an_event_is_discarded_and_never_sent
-    a_filtered_requeue_is_a_dry_run_until_confirmed
     filters_alone_choose_what_is_requeued_or_discarded
     the_destination_filter_follows_the_routes
     dead_letters_at_a_broker_are_named_with_their_queue
-    outboxes_are_selected_by_name
     missing_tables_are_reported_and_the_rest_is_listed
-    invalid_names_and_filters_are_rejected_before_any_change
     requeuing_beyond_the_replay_horizon_needs_force
     operators_are_warned_that_an_event_may_have_been_sent
+}
+super::on_sqlite! {
+    an_event_is_discarded_and_never_sent
+    a_filtered_requeue_is_a_dry_run_until_confirmed
+    outboxes_are_selected_by_name
+    invalid_names_and_filters_are_rejected_before_any_change
 }
 super::on_postgres! { a_dead_delivery_is_requeued_and_applied_once_its_account_exists }
 

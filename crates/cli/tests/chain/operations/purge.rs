@@ -11,11 +11,13 @@ use crate::harness::{Child, Deployment, WAIT_LIMIT};
 on_both! {
     markers_are_purged_only_beyond_the_horizon
     restored_events_from_before_a_purge_wait_for_an_operator
-    purge_requires_a_target_and_an_age
-    an_interrupted_purge_stops_between_batches_and_reports_progress
     purging_sent_rows_is_a_dry_run_until_confirmed
     a_relay_purges_sent_rows_and_attempts_beyond_their_retention
     an_outbox_without_retention_deletes_sent_rows
+}
+super::on_sqlite! {
+    purge_requires_a_target_and_an_age
+    an_interrupted_purge_stops_between_batches_and_reports_progress
 }
 super::on_postgres! { markers_are_purged_only_beyond_the_horizon }
 

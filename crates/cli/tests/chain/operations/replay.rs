@@ -14,6 +14,8 @@ on_both! {
     replaying_beyond_the_horizon_needs_force
     sending_an_event_again_does_not_reset_its_age
     an_unmigrated_table_selects_events_by_creation_time
+}
+super::on_sqlite! {
     replay_requires_a_valid_selection
 }
 super::on_postgres! { a_confirmed_replay_republishes_events_under_their_ids }
