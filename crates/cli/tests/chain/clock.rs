@@ -68,7 +68,7 @@ impl Shifted {
 }
 
 /// Returns a config that sweeps every second, with leases long enough for a slow machine.
-fn unhurried(deployment: &Deployment) -> Config {
+fn long_lease_config(deployment: &Deployment) -> Config {
     deployment.config_builder().lease(180, 150).set("relay.margin_seconds", "5").without_consumer_queues()
 }
 
@@ -102,11 +102,12 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
     let deployment = Deployment::migrated().await;
     let library = shifted_clock(&deployment);
     let (proxy, through) = deployment.start_broker_proxy().await;
-    deployment.prepare(unhurried(&deployment));
+    deployment.prepare(long_lease_config(&deployment));
 
     // The proxy withholds confirms and heartbeats, so the first relay keeps its leases.
     let through = format!("{through}?heartbeat=60");
-    let right = Shifted::start(&deployment, &library, "right", unhurried(&deployment).broker(through));
+    let right =
+        Shifted::start(&deployment, &library, "right", long_lease_config(&deployment).broker(through));
     right.relay.until_destination_available().await;
     proxy.set(Direction::ToClient, Flow::Hold);
     deployment.insert_paid_events(HELD).await;
@@ -117,8 +118,8 @@ async fn relays_whose_clocks_are_an_hour_off_share_a_table_with_one_whose_clock_
     );
     let before = deployment.number(&held).await;
 
-    let mut ahead = Shifted::start(&deployment, &library, "ahead", unhurried(&deployment));
-    let mut behind = Shifted::start(&deployment, &library, "behind", unhurried(&deployment));
+    let mut ahead = Shifted::start(&deployment, &library, "ahead", long_lease_config(&deployment));
+    let mut behind = Shifted::start(&deployment, &library, "behind", long_lease_config(&deployment));
     ahead.relay.until_started().await;
     behind.relay.until_started().await;
     ahead.set(HOUR);

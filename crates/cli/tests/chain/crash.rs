@@ -2,7 +2,6 @@
 
 use consign_testkit::random::{Random, random_bytes};
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::Duration;
 
 use crate::harness::audit::{AuditedMessage, count_duplicates, group_by_event};
@@ -22,7 +21,7 @@ async fn deploy_with_orders() -> Deployment {
 }
 
 /// Like [`deploy_with_orders`], after a relay has aborted at the failpoint `point`.
-async fn crashed_relay(point: &str) -> Deployment {
+async fn deploy_and_crash_relay(point: &str) -> Deployment {
     let deployment = deploy_with_orders().await;
     Child::crash("relay", &deployment.config, &format!("{point}=abort"), DEADLINE).await;
     deployment
@@ -30,9 +29,9 @@ async fn crashed_relay(point: &str) -> Deployment {
 
 /// Expires the leases, runs new processes until the work is done, and audits the result. Returns the published
 /// messages by event id.
-async fn recover(deployment: &Deployment, config: &Path) -> BTreeMap<String, Vec<AuditedMessage>> {
+async fn recover(deployment: &Deployment) -> BTreeMap<String, Vec<AuditedMessage>> {
     deployment.expire_leases().await;
-    let processes = ["relay", "consume"].map(|command| Child::start(command, config, &[]));
+    let processes = ["relay", "consume"].map(|command| Child::start(command, &deployment.config, &[]));
     deployment.until_sent_and_consumed(DEADLINE, ORDERS).await;
     drop(processes);
     deployment.assert_sent_and_applied_once(ORDERS).await
@@ -44,11 +43,11 @@ async fn recover(deployment: &Deployment, config: &Path) -> BTreeMap<String, Vec
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn relay_crash_before_publishing_causes_no_loss_or_duplicate() {
     let crash_at = async |point| {
-        let deployment = crashed_relay(point).await;
+        let deployment = deploy_and_crash_relay(point).await;
 
         assert_eq!(deployment.count_status("SENDING").await, i64::from(ORDERS), "{point}");
         assert_eq!(deployment.read_audit_queue().await, [], "{point}");
-        assert_eq!(count_duplicates(&recover(&deployment, &deployment.config).await), 0, "{point}");
+        assert_eq!(count_duplicates(&recover(&deployment).await), 0, "{point}");
     };
     tokio::join!(crash_at("claim.after_commit"), crash_at("publish.before_first_byte"));
 }
@@ -59,12 +58,12 @@ async fn relay_crash_before_publishing_causes_no_loss_or_duplicate() {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn relay_crash_before_settling_republishes_the_same_events() {
     let crash_at = async |point| {
-        let deployment = crashed_relay(point).await;
+        let deployment = deploy_and_crash_relay(point).await;
 
         assert_eq!(deployment.count_status("SENT").await, 0, "{point}");
         let published = group_by_event(deployment.read_audit_queue().await);
         assert!(!published.is_empty(), "{point}: a confirmed message is in its queues");
-        let copies = recover(&deployment, &deployment.config).await;
+        let copies = recover(&deployment).await;
         for id in published.keys() {
             assert!(copies[id].len() > 1, "{point}: {id} was never settled and is sent again");
         }
@@ -76,11 +75,11 @@ async fn relay_crash_before_settling_republishes_the_same_events() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn relay_crash_after_settling_does_not_republish_settled_events() {
-    let deployment = crashed_relay("settle.after_commit").await;
+    let deployment = deploy_and_crash_relay("settle.after_commit").await;
 
     let settled = deployment.lines("SELECT event_id FROM outbox_event WHERE status = 'SENT'").await;
     assert!(!settled.is_empty(), "the settle committed");
-    let copies = recover(&deployment, &deployment.config).await;
+    let copies = recover(&deployment).await;
     for id in settled {
         assert_eq!(copies[&id].len(), 1, "{id} was settled");
     }

@@ -19,7 +19,7 @@ const STRETCH: u32 = 23 * (RATE / 10);
 const CHOICE: [&str; 3] = ["replay", "--type", "OrderCreated"];
 
 /// Starts a replay, blocks it after `lines` audit rows and kills it. Returns the resume key that it printed.
-async fn killed_at(lines: u32, deployment: &Deployment, config: &Path, choice: [&str; 2]) -> String {
+async fn kill_replay_after(lines: u32, deployment: &Deployment, config: &Path, choice: [&str; 2]) -> String {
     let next = format!(
         "SELECT event_id FROM outbox_event WHERE event_type = 'OrderCreated'
          ORDER BY sequence LIMIT 1 OFFSET {lines}"
@@ -31,7 +31,7 @@ async fn killed_at(lines: u32, deployment: &Deployment, config: &Path, choice: [
 
     let rate = format!("{RATE}/s");
     let mut replay = Child::with_arguments(&[&CHOICE[..], &choice, &["--rate", &rate]].concat(), config, &[]);
-    let there = async || number_of_lines(deployment).await >= i64::from(lines);
+    let there = async || count_audit_rows(deployment).await >= i64::from(lines);
     deployment.eventually(DEADLINE, "the replay is blocked by the trigger", there).await;
     replay.kill();
 
@@ -44,13 +44,13 @@ async fn killed_at(lines: u32, deployment: &Deployment, config: &Path, choice: [
 }
 
 /// Makes each audit insert wait for a named lock. A row lock would time out after two seconds.
-async fn put_up_gates(deployment: &Deployment) {
+async fn add_blocking_trigger(deployment: &Deployment) {
     let gate = format!("CONCAT('{}', NEW.subject)", deployment.name);
     let pass = format!("DO GET_LOCK({gate}, 60), RELEASE_LOCK({gate})");
     deployment.run(&format!("CREATE TRIGGER gate BEFORE INSERT ON consign_audit FOR EACH ROW {pass}")).await;
 }
 
-async fn number_of_lines(deployment: &Deployment) -> i64 {
+async fn count_audit_rows(deployment: &Deployment) -> i64 {
     deployment.number("SELECT COUNT(*) FROM consign_audit WHERE action = 'event_replay'").await
 }
 
@@ -73,7 +73,7 @@ fn assert_plan(config: &Path, choice: [&str; 2], events: i64) {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_killed_replay_resumes_and_republishes_exactly_the_selected_events() {
     let deployment = Deployment::prepared().await;
-    put_up_gates(&deployment).await;
+    add_blocking_trigger(&deployment).await;
     deployment.insert_paid_events(CHOSEN + OTHERS).await;
     // Every fifth event is of another type.
     deployment.run("UPDATE outbox_event SET event_type = 'OrderCreated' WHERE aggregate_id % 5 <> 0").await;
@@ -82,8 +82,8 @@ async fn a_killed_replay_resumes_and_republishes_exactly_the_selected_events() {
     deployment.eventually(DEADLINE, "every event is SENT before the replay", all_sent).await;
     assert_plan(&deployment.config, ["--since", "1h"], i64::from(CHOSEN));
 
-    let first = killed_at(STRETCH, &deployment, &deployment.config, ["--since", "1h"]).await;
-    let done = number_of_lines(&deployment).await;
+    let first = kill_replay_after(STRETCH, &deployment, &deployment.config, ["--since", "1h"]).await;
+    let done = count_audit_rows(&deployment).await;
     assert!(done < i64::from(CHOSEN), "the replay finished before it was killed");
     deployment.eventually(DEADLINE, "the replayed events are SENT", all_sent).await;
     let place = deployment
@@ -96,8 +96,8 @@ async fn a_killed_replay_resumes_and_republishes_exactly_the_selected_events() {
     let exact = format!("{window}/{place}");
     assert_plan(&deployment.config, ["--after", &exact], i64::from(CHOSEN) - done);
 
-    let second = killed_at(2 * STRETCH, &deployment, &deployment.config, ["--after", &exact]).await;
-    let lines = number_of_lines(&deployment).await;
+    let second = kill_replay_after(2 * STRETCH, &deployment, &deployment.config, ["--after", &exact]).await;
+    let lines = count_audit_rows(&deployment).await;
     assert!(
         done < lines && lines < i64::from(CHOSEN),
         "{lines} audit rows, {done} of them from the first run"

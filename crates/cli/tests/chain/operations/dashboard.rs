@@ -48,7 +48,7 @@ const OPERATOR: &str = "the-token-of-an-operator";
 const VIEWER: &str = "the-token-of-a-viewer";
 
 /// Returns a deployment with a conflict and a dead delivery. Its `[dashboard]` section has two tokens and `keys`.
-async fn eventful(keys: &str) -> (Deployment, Child, Client) {
+async fn deploy_with_failures(keys: &str) -> (Deployment, Child, Client) {
     let deployment = Deployment::on_sqlite_and_embedded().await;
     deployment.copy_config("mei.token", |_| OPERATOR.into());
     deployment.copy_config("wall.token", |_| VIEWER.into());
@@ -80,7 +80,7 @@ fn bearing(client: &Client, token: &str) -> Client {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_route_checks_the_token_and_the_origin() {
     let (deployment, program, anonymous) =
-        eventful("proxy = { from = [\"127.0.0.2\"], operators = [\"sre\"] }").await;
+        deploy_with_failures("proxy = { from = [\"127.0.0.2\"], operators = [\"sre\"] }").await;
     let pretender = anonymous
         .with("x-forwarded-user", "mei")
         .with("x-forwarded-groups", "sre")
@@ -152,7 +152,7 @@ async fn every_route_checks_the_token_and_the_origin() {
 async fn links_work_behind_a_proxy_and_reveal_no_masked_values() {
     let keys = "url = \"https://ops.test/consign/\"\nredact = [\"Card\", \"amount\"]\nreadonly = true\n\
                 proxy = { from = [\"127.0.0.0/8\"], operators = [\"sre\"] }";
-    let (deployment, _program, client) = eventful(keys).await;
+    let (deployment, _program, client) = deploy_with_failures(keys).await;
     let proxy =
         client.with("host", "ops.test").with("x-forwarded-user", "mei").with("x-forwarded-groups", "sre");
     let (mut open, mut seen) = (vec!["/consign/".to_owned()], BTreeSet::new());

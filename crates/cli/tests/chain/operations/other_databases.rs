@@ -1,7 +1,7 @@
 //! `trace` and `reconcile` across the databases of several services.
 
 use super::reconcile::{counts, lines, reconcile};
-use super::trace::answered;
+use super::trace::run_trace;
 use crate::harness::child::DEBUG_LOG;
 use crate::harness::command::run_command;
 use crate::harness::config::base_config;
@@ -39,7 +39,7 @@ async fn events_are_followed_into_the_database_of_another_service_from_either_en
     drop(processes);
     erp.run("DELETE FROM consumed_operation WHERE event_id = 'e-2'").await;
 
-    let traced = answered(&["sale 1"], &deployment.config, 0);
+    let traced = run_trace(&["sale 1"], &deployment.config, 0);
     let checks = reconcile(&deployment, "--grace 0s", 3)["checks"].take();
     let from_there = run_command(&["reconcile", "--grace", "0s", "--check", "sync"], &config);
 

@@ -3,7 +3,7 @@
 use consign_conformance::waiting::eventually;
 use consign_stub::Stub;
 
-use super::trace::answered;
+use super::trace::run_trace;
 use crate::harness::child::{DEBUG_LOG, drain};
 use crate::harness::command::run_command;
 use crate::harness::config::base_config;
@@ -79,7 +79,7 @@ async fn a_pushed_message_has_one_effect_although_both_sides_are_killed(deployme
         0,
         "no push reached the broker"
     );
-    answered(&["e-2"], &deployment.config, 0)
+    run_trace(&["e-2"], &deployment.config, 0)
         .assert_stdout(0, &["pushes to service", "the provider confirmed the call"]);
     run_command(&["reconcile", "--grace", "0s"], &deployment.config).assert_stdout(0, &["billing"]);
 }
@@ -96,7 +96,7 @@ async fn an_external_consumer_is_traced_and_reconciled_but_never_run(deployment:
     run_command(&reconcile, &deployment.config).assert_stdout(3, &["e-1"]);
     deployment.run("INSERT INTO consumed_operation (consumer_name, business_key, event_id) VALUES ('billing', 'e-1', 'e-1')").await;
     run_command(&reconcile, &deployment.config).assert_stdout(0, &[]);
-    answered(&["e-1"], &deployment.config, 0).assert_stdout(0, &["e-1 was applied by this event"]);
+    run_trace(&["e-1"], &deployment.config, 0).assert_stdout(0, &["e-1 was applied by this event"]);
     run_command(&["consume", "--dry-run", "-", "--consumer", "billing"], &deployment.config)
         .assert_rejected(1, &["external = true"]);
     run_command(&["purge", "--markers", "--older-than", "90d"], &deployment.config)

@@ -61,7 +61,7 @@ impl Traced {
 
 /// Repeats a trace until at most `silent` sources time out, or until the deadline. Each source has a fixed
 /// timeout of two seconds, which a slow machine can miss.
-pub fn answered(arguments: &[&str], config: &Path, silent: usize) -> CommandOutput {
+pub fn run_trace(arguments: &[&str], config: &Path, silent: usize) -> CommandOutput {
     let end = Instant::now() + WAIT_LIMIT;
     loop {
         let ended = run_command(&[&["trace", "--json"], arguments].concat(), config);
@@ -72,7 +72,7 @@ pub fn answered(arguments: &[&str], config: &Path, silent: usize) -> CommandOutp
 }
 
 fn trace(deployment: &Deployment, arguments: &[&str]) -> Traced {
-    Traced::new(&answered(arguments, &deployment.config, 0))
+    Traced::new(&run_trace(arguments, &deployment.config, 0))
 }
 
 /// The reason reported for the audit queue, which has no consumer in the config.
@@ -177,7 +177,7 @@ async fn an_unknown_event_lists_the_searched_sources_and_their_retention(deploym
     let deleting = deployment.copy_config("deleting.toml", |text| {
         format!("{text}\n[[outbox]]\non_sent = \"delete\"\n\n[inbox]\nretention_days = 60\n")
     });
-    let deleted = Traced::new(&answered(&["e-404"], &deleting, 0));
+    let deleted = Traced::new(&run_trace(&["e-404"], &deleting, 0));
 
     for traced in [&kept, &deleted] {
         traced.assert_facts(3, &["intent missing", "effect missing"]);
@@ -293,11 +293,11 @@ async fn tables_without_the_optional_columns_are_read_with_select_alone() {
     let store = deployment.store_url().replacen("root", &user, 1);
     let reading = deployment.config_builder().set("store.url", &format!("{store:?}")).write("reading.toml");
 
-    let waiting = Traced::new(&answered(&["e-1"], &reading, 0));
+    let waiting = Traced::new(&run_trace(&["e-1"], &reading, 0));
     let mut consumers = Child::start("consume", &config, &[]);
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consumed_operation", 2).await;
     consumers.drain(WAIT_LIMIT).await;
-    let done = Traced::new(&answered(&["e-1"], &reading, 0));
+    let done = Traced::new(&run_trace(&["e-1"], &reading, 0));
     deployment.run(&format!("DROP USER '{user}'@'%'")).await;
 
     assert_eq!(waiting.code, 3);
@@ -323,7 +323,7 @@ async fn a_failing_source_is_unknown_and_does_not_hide_the_others() {
         .set("destination.main.queue.0.external", "true")
         .set("destination.main.queue.0.bindings", "[]")
         .write("unbound.toml");
-    let trace = |path, silent| Traced::new(&answered(&["e-1"], path, silent));
+    let trace = |path, silent| Traced::new(&run_trace(&["e-1"], path, silent));
 
     let without_broker = trace(&away, 0);
     let without_bindings = trace(&unbound, 0);

@@ -36,11 +36,11 @@ const FIRST_LOOKUP: Duration = Duration::from_secs(2);
 type Producer = TransactionProducer<MySqlMarkers, RocketMqHalves>;
 
 /// Returns a deployment that is configured to answer check-backs. No relay runs yet.
-async fn answering() -> Deployment {
-    answering_with(|_| {}).await
+async fn deploy_for_check_backs() -> Deployment {
+    deploy_for_check_backs_with(|_| {}).await
 }
 
-async fn answering_with(change: impl FnOnce(&mut Table)) -> Deployment {
+async fn deploy_for_check_backs_with(change: impl FnOnce(&mut Table)) -> Deployment {
     let deployment = Deployment::rocketmq_example(|table| {
         let transaction = section_mut(table, "transaction");
         let longest = i64::try_from(LONGEST.as_secs()).unwrap();
@@ -54,15 +54,15 @@ async fn answering_with(change: impl FnOnce(&mut Table)) -> Deployment {
 }
 
 /// Starts a relay and waits until it is ready, because the broker sends check-backs only briefly.
-async fn answering_relay(deployment: &Deployment) -> Child {
+async fn start_answering_relay(deployment: &Deployment) -> Child {
     let relay = Child::monitored("relay", &deployment.config, &[]);
     relay.until_started().await;
     relay
 }
 
 /// Starts a relay and freezes it, so that it cannot fence a transaction that takes over [`LONGEST`].
-async fn frozen_relay(deployment: &Deployment) -> Child {
-    let relay = answering_relay(deployment).await;
+async fn start_frozen_relay(deployment: &Deployment) -> Child {
+    let relay = start_answering_relay(deployment).await;
     relay.freeze();
     relay
 }
@@ -94,7 +94,7 @@ async fn producer_at(proxy: &str, url: &str, copy: MessageCopy) -> Producer {
 }
 
 /// Sends a half message, retrying until the proxy knows the new topic.
-async fn begun(producer: &Producer, topic: &str) -> Prepared<MySqlMarkers, RocketMqHalves> {
+async fn begin_transaction(producer: &Producer, topic: &str) -> Prepared<MySqlMarkers, RocketMqHalves> {
     const TRY_EVERY: Duration = Duration::from_millis(100);
     let message = TransactionMessage::new(topic, "OrderPaid", r#"{"orderId":1}"#);
     let taken = async {
@@ -115,7 +115,7 @@ async fn pay(tx: &mut MySqlTransaction<'_>) {
         .unwrap();
 }
 
-async fn marked(deployment: &Deployment, key: &TransactionKey, condition: &str) -> i64 {
+async fn count_markers(deployment: &Deployment, key: &TransactionKey, condition: &str) -> i64 {
     let count = "SELECT COUNT(*) FROM consign_transaction WHERE transaction_key";
     deployment.number(&format!("{count} = '{key}' AND {condition}")).await
 }
@@ -131,7 +131,7 @@ async fn eventually_confirmed(deployment: &Deployment, key: &TransactionKey) {
     );
     let confirmed = async || {
         deployment.run(&hasten).await;
-        marked(deployment, key, "state = 'COMMITTED' AND evidence = 'STORED'").await == 1
+        count_markers(deployment, key, "state = 'COMMITTED' AND evidence = 'STORED'").await == 1
     };
     deployment.eventually(DEADLINE, "the message of a committed transaction is found", confirmed).await;
     assert!(deployment.count_copies(&topic(&deployment.name), key.as_str()).await > 0);
@@ -155,14 +155,14 @@ async fn a_killed_producers_message_is_delivered_only_if_it_committed() {
     if let Ok(window) = std::env::var("CONSIGN_TEST_WINDOW") {
         return run_until_killed(&window).await;
     }
-    let deployment = answering().await;
+    let deployment = deploy_for_check_backs().await;
     // Either relay may receive a check-back, and both may receive one for the same transaction.
-    let (relay, other) = tokio::join!(answering_relay(&deployment), answering_relay(&deployment));
+    let (relay, other) = tokio::join!(start_answering_relay(&deployment), start_answering_relay(&deployment));
 
-    let abandoned = killed_in(0, &deployment, [&relay, &other]).await;
-    let fenced = async || marked(&deployment, &abandoned, "state = 'ROLLED_BACK'").await == 1;
+    let abandoned = kill_producer_at(0, &deployment, [&relay, &other]).await;
+    let fenced = async || count_markers(&deployment, &abandoned, "state = 'ROLLED_BACK'").await == 1;
     deployment.eventually(DEADLINE, "the transaction that never committed is fenced", fenced).await;
-    let committed = killed_in(1, &deployment, [&relay, &other]).await;
+    let committed = kill_producer_at(1, &deployment, [&relay, &other]).await;
 
     eventually_confirmed(&deployment, &committed).await;
     assert_eq!(deployment.count_copies(&topic(&deployment.name), abandoned.as_str()).await, 0);
@@ -172,7 +172,7 @@ async fn a_killed_producers_message_is_delivered_only_if_it_committed() {
 }
 
 /// Kills a producer at this point and returns its key. The relays are frozen so that they cannot fence it.
-async fn killed_in(window: usize, deployment: &Deployment, relays: [&Child; 2]) -> TransactionKey {
+async fn kill_producer_at(window: usize, deployment: &Deployment, relays: [&Child; 2]) -> TransactionKey {
     let file = deployment.folder.path().join(format!("key-{window}"));
     relays.into_iter().for_each(Child::freeze);
     let mut doomed = Command::new(std::env::current_exe().unwrap())
@@ -202,7 +202,7 @@ async fn run_until_killed(window: &str) {
     let url = variable("CONSIGN_TEST_STORE");
     let producer = producer(&url, MessageCopy::UntilConfirmed).await;
     let pool = sqlx::MySqlPool::connect(&url).await.unwrap();
-    let prepared = begun(&producer, &variable("CONSIGN_TEST_TOPIC")).await;
+    let prepared = begin_transaction(&producer, &variable("CONSIGN_TEST_TOPIC")).await;
     let key = prepared.key().to_string();
     let mut tx = pool.begin().await.unwrap();
     pay(&mut tx).await;
@@ -230,15 +230,15 @@ fn write_whole(file: &Path, text: &str) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_local_transaction_that_a_check_back_has_fenced_cannot_commit() {
-    let deployment = answering().await;
-    let relay = answering_relay(&deployment).await;
+    let deployment = deploy_for_check_backs().await;
+    let relay = start_answering_relay(&deployment).await;
     let producer = producer(&deployment.store_url(), MessageCopy::UntilConfirmed).await;
 
-    let prepared = begun(&producer, &topic(&deployment.name)).await;
+    let prepared = begin_transaction(&producer, &topic(&deployment.name)).await;
     let key = prepared.key().clone();
     let mut tx = deployment.mysql_pool().begin().await.unwrap();
     pay(&mut tx).await;
-    let fenced = async || marked(&deployment, &key, "state = 'ROLLED_BACK'").await == 1;
+    let fenced = async || count_markers(&deployment, &key, "state = 'ROLLED_BACK'").await == 1;
     deployment.eventually(DEADLINE, "the check-back fences the transaction", fenced).await;
     let refused = prepared.mark(&mut tx).await.err();
     tx.rollback().await.unwrap();
@@ -253,11 +253,11 @@ async fn a_local_transaction_that_a_check_back_has_fenced_cannot_commit() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_check_back_decides_nothing_while_an_open_transaction_holds_its_marker() {
-    let deployment = answering().await;
-    let relay = frozen_relay(&deployment).await;
+    let deployment = deploy_for_check_backs().await;
+    let relay = start_frozen_relay(&deployment).await;
     let producer = producer(&deployment.store_url(), MessageCopy::UntilConfirmed).await;
 
-    let prepared = begun(&producer, &topic(&deployment.name)).await;
+    let prepared = begin_transaction(&producer, &topic(&deployment.name)).await;
     let mut tx = deployment.mysql_pool().begin().await.unwrap();
     pay(&mut tx).await;
     let marked = prepared.mark(&mut tx).await.unwrap();
@@ -281,12 +281,12 @@ async fn a_check_back_decides_nothing_while_an_open_transaction_holds_its_marker
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_commit_whose_proxy_is_gone_arrives_through_another() {
-    let deployment = answering().await;
-    let relay = frozen_relay(&deployment).await;
+    let deployment = deploy_for_check_backs().await;
+    let relay = start_frozen_relay(&deployment).await;
     let (proxy, through) = proxied(&environment("CONSIGN_TEST_ROCKETMQ_URL")).await;
     let producer = producer_at(&through, &deployment.store_url(), MessageCopy::UntilConfirmed).await;
 
-    let prepared = begun(&producer, &topic(&deployment.name)).await;
+    let prepared = begin_transaction(&producer, &topic(&deployment.name)).await;
     proxy.refuse();
     proxy.cut(Cut::Reset);
     let mut tx = deployment.mysql_pool().begin().await.unwrap();
@@ -307,10 +307,10 @@ async fn a_commit_whose_proxy_is_gone_arrives_through_another() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_committed_message_that_the_broker_discarded_is_resent() {
-    let deployment = answering().await;
+    let deployment = deploy_for_check_backs().await;
     let producer = producer(&deployment.store_url(), MessageCopy::Digest).await;
 
-    let prepared = begun(&producer, &topic(&deployment.name)).await;
+    let prepared = begin_transaction(&producer, &topic(&deployment.name)).await;
     let key = prepared.key().clone();
     let mut tx = deployment.mysql_pool().begin().await.unwrap();
     let marked = prepared.mark(&mut tx).await.unwrap();
@@ -341,7 +341,7 @@ async fn transaction_findings_disappear_after_their_fix() {
     let (_, rest) =
         PAGE.split_once("-- The consumers have applied the message.\n").expect("the page says what to do");
     let (decide, _) = rest.split_once("```").expect("the statement ends");
-    let deployment = answering().await;
+    let deployment = deploy_for_check_backs().await;
     deployment.run("DROP TABLE consign_transaction").await;
     assert!(doctor(&deployment).contains("[transactions-unreadable]"), "{}", doctor(&deployment));
 
@@ -362,7 +362,7 @@ async fn transaction_findings_disappear_after_their_fix() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn a_duplicate_transaction_message_is_applied_once() {
-    let deployment = answering_with(|table| {
+    let deployment = deploy_for_check_backs_with(|table| {
         let topic = section_mut(table, "transaction")["topics"][0].clone();
         section_mut(section_mut(table, "destination"), "points")["group"][0]
             .as_table_mut()
@@ -370,11 +370,11 @@ async fn a_duplicate_transaction_message_is_applied_once() {
             .insert("topic".into(), topic);
     })
     .await;
-    let relay = frozen_relay(&deployment).await;
+    let relay = start_frozen_relay(&deployment).await;
     let url = deployment.store_url();
     let topic = topic(&deployment.name);
     let producer = producer(&url, MessageCopy::UntilConfirmed).await;
-    drop(begun(&producer, &topic).await);
+    drop(begin_transaction(&producer, &topic).await);
     let paid = r#"{"orderId":1,"userId":7,"amount":100}"#;
     let message = TransactionMessage::new(topic.as_str(), "OrderPaid", paid);
 
@@ -412,7 +412,7 @@ async fn a_duplicate_transaction_message_is_applied_once() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RocketMQ"]
 async fn check_backs_are_not_answered_during_a_database_outage() {
-    let deployment = answering().await;
+    let deployment = deploy_for_check_backs().await;
     let topic = topic(&deployment.name);
     let url = deployment.store_url();
     let (proxy, through) = proxied(&url).await;
@@ -433,19 +433,19 @@ async fn check_backs_are_not_answered_during_a_database_outage() {
     let running = tokio::spawn(service.run(asked));
     let producer = producer(&url, MessageCopy::UntilConfirmed).await;
     // A check-back for an uncommitted probe transaction shows that the broker has discovered the checker.
-    let probe = begun(&producer, &topic).await;
+    let probe = begin_transaction(&producer, &topic).await;
     let probe_key = probe.key().clone();
     drop(probe);
-    let asked = async || marked(&deployment, &probe_key, "state = 'ROLLED_BACK'").await == 1;
+    let asked = async || count_markers(&deployment, &probe_key, "state = 'ROLLED_BACK'").await == 1;
     deployment.eventually(DEADLINE, "the checker receives a check-back", asked).await;
     proxy.refuse();
     proxy.cut(Cut::Reset);
 
-    let prepared = begun(&producer, &topic).await;
+    let prepared = begin_transaction(&producer, &topic).await;
     let mut tx = deployment.mysql_pool().begin().await.unwrap();
     let committed = prepared.mark(&mut tx).await.unwrap();
     tx.commit().await.unwrap();
-    let abandoned = begun(&producer, &topic).await;
+    let abandoned = begin_transaction(&producer, &topic).await;
     let (committed_key, abandoned_key) = (committed.key().clone(), abandoned.key().clone());
     drop((committed, abandoned));
     for key in [&committed_key, &abandoned_key] {
@@ -466,7 +466,7 @@ async fn check_backs_are_not_answered_during_a_database_outage() {
     assert!(totals.sent_again >= 1, "{totals:?}");
     assert_eq!(totals.lost, 0, "{totals:?}");
     assert_eq!(
-        marked(&deployment, &abandoned_key, "TRUE").await,
+        count_markers(&deployment, &abandoned_key, "TRUE").await,
         0,
         "the abandoned transaction must have no marker"
     );
