@@ -8,7 +8,7 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Run", &["run", "relay", "consume", "dashboard", "init", "migrate", "adopt", "topology", "purge"]),
     ("Inspect", &["status", "doctor", "health", "trace", "sql"]),
-    ("Repair", &["pause", "resume", "retry", "dead", "conflicts", "effects", "reconcile", "replay", "skip"]),
+    ("Repair", &["pause", "resume", "retry", "dead", "conflicts", "calls", "reconcile", "replay", "skip"]),
     ("Test and measure", &["demo", "bench", "lab", "sim", "stub"]),
     ("Shell and editor", &["completions", "schema"]),
 ];

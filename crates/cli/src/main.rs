@@ -28,8 +28,8 @@ use consign_operations::output::{self, Exit};
 
 /// Transactional outbox and idempotent consumer for PostgreSQL, MySQL, MariaDB and SQLite.
 ///
-/// Publishes events from your database to RabbitMQ, RocketMQ or a webhook at least once, and deduplicates
-/// them at the consumer.
+/// Publishes events from your database to Kafka, RabbitMQ, RocketMQ or a webhook at least once, and
+/// deduplicates them at the consumer.
 #[derive(Debug, Parser)]
 #[command(
     name = "consign",
@@ -83,7 +83,8 @@ enum Command {
     /// List, requeue and discard dead letters.
     Dead(command::dead::Arguments),
     /// List HTTP calls that have an unknown outcome or were executed twice.
-    Effects(command::effects::Arguments),
+    #[command(alias = "effects")]
+    Calls(command::effects::Arguments),
     /// Follow one event from the outbox through the broker to each consumer.
     Trace(command::trace::Arguments),
     /// Print the SQL statements that consign runs on your tables.
@@ -182,7 +183,7 @@ async fn dispatch(command: Command) -> anyhow::Result<Exit> {
         Command::Resume(arguments) => command::pause::run(arguments, false).await,
         Command::Retry(arguments) => command::retry::run(arguments).await,
         Command::Dead(arguments) => command::dead::run(arguments).await,
-        Command::Effects(arguments) => command::effects::run(arguments).await,
+        Command::Calls(arguments) => command::effects::run(arguments).await,
         Command::Trace(arguments) => command::trace::run(arguments).await,
         Command::Sql(arguments) => command::sql::run(arguments).await,
         Command::Reconcile(arguments) => Box::pin(command::reconcile::run(arguments)).await,

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::raw::Raw;
+use super::renamed;
 use super::shape::{Shape, Shaped};
 
 /// A link to `docs/reference/config.md`, so that `cargo package` includes the page.
@@ -64,7 +65,14 @@ fn schema(shape: &Shape, reference: &BTreeMap<&str, Section>) -> Value {
                 }
                 (*key, property)
             });
-            json!({ "type": "object", "additionalProperties": false, "properties": properties.collect::<Value>() })
+            let mut properties: Value = properties.collect();
+            for (old, new) in renamed::KEYS {
+                if let Some(mut property) = properties.get(new).cloned() {
+                    property["description"] = format!("The old name of `{new}`.").into();
+                    properties[old] = property;
+                }
+            }
+            json!({ "type": "object", "additionalProperties": false, "properties": properties })
         }
     }
 }

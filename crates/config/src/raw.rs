@@ -134,7 +134,7 @@ sections! {
         pub columns: BTreeMap<String, String>,
         pub retention_days: Option<u64>,
         pub replay_horizon_days: u64 = 7,
-        pub stray_seconds: u64 = UnhandledPolicy::PATIENCE.as_secs(),
+        pub unhandled_seconds: u64 = UnhandledPolicy::PATIENCE.as_secs(),
     }
 
     pub struct RawFilter {

@@ -6,17 +6,24 @@ use toml::de::DeValue;
 use super::shape::Shape;
 
 /// Each old name with its new one. `docs/reference/names.md` lists them too.
-pub const KEYS: [(&str, &str); 3] =
-    [("external", "declared_elsewhere"), ("second_copy", "duplicates"), ("stray_seconds", "unhandled_seconds")];
+pub const KEYS: [(&str, &str); 3] = [
+    ("external", "declared_elsewhere"),
+    ("second_copy", "duplicates"),
+    ("stray_seconds", "unhandled_seconds"),
+];
 
 /// Gives old keys their new names. Values at or beyond the offset `text_end` come from variables, and override the
 /// file's. If the file has both names, the old one stays, and is reported as unknown.
 pub fn apply(value: &mut Spanned<DeValue<'_>>, shape: &Shape, text_end: usize) {
     match (shape, value.get_mut()) {
-        (Shape::List(entry), DeValue::Array(items)) => items.iter_mut().for_each(|item| apply(item, entry, text_end)),
+        (Shape::List(entry), DeValue::Array(items)) => {
+            items.iter_mut().for_each(|item| apply(item, entry, text_end))
+        }
         (_, DeValue::Table(table)) => {
             // A consumer's `external` is another key, and so is a name that the user chooses, such as a header's.
-            for (old, new) in KEYS.into_iter().filter(|(old, new)| shape.under(old).is_none() && shape.under(new).is_some()) {
+            for (old, new) in
+                KEYS.into_iter().filter(|(old, new)| shape.under(old).is_none() && shape.under(new).is_some())
+            {
                 let is_variable = |key: &str| table.get(key).map(|value| value.span().start >= text_end);
                 match (is_variable(old), is_variable(new)) {
                     (None, _) | (Some(false), Some(false)) => {}

@@ -148,7 +148,8 @@ pub fn inbox(checker: &mut Checker<'_>, raw: RawInbox) -> InboxConfig {
     let retention_days =
         raw.retention_days.map(|days| checker.within("inbox.retention_days", days, 0..=DAYS_MAX));
     let replay_days: u64 = checker.within("inbox.replay_horizon_days", raw.replay_horizon_days, 0..=DAYS_MAX);
-    let stray_patience = checker.seconds("inbox.stray_seconds", raw.stray_seconds, 0..=DAYS_MAX * 86_400);
+    let stray_patience =
+        checker.seconds("inbox.unhandled_seconds", raw.unhandled_seconds, 0..=DAYS_MAX * 86_400);
     InboxConfig {
         table: raw.table,
         columns: raw.columns,

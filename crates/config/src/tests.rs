@@ -19,6 +19,7 @@ mod postgres;
 mod rabbitmq;
 mod reference;
 mod reload;
+mod renamed;
 mod retention;
 mod retry;
 mod rocketmq;

@@ -40,7 +40,7 @@ impl Open {
         let references: Vec<String> =
             result.answer.reference.iter().chain(&result.second_reference).cloned().collect();
         let next = if result.doubled {
-            "undo one of them at the provider, then run `consign effects resolve`"
+            "undo one of them at the provider, then run `consign calls resolve`"
         } else {
             "an operator has resolved this"
         };

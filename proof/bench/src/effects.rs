@@ -28,8 +28,8 @@ const CONNECTIONS: u32 = 8;
 const STALLED: Duration = Duration::from_mins(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-const HONOURS_KEYS: (&str, &str) = ("refunds", "second_copy = \"recognised\"\nkey_hours = 24");
-const IGNORES_KEYS: (&str, &str) = ("messages", "second_copy = \"harmful\"");
+const HONOURS_KEYS: (&str, &str) = ("refunds", "duplicates = \"recognised\"\nkey_hours = 24");
+const IGNORES_KEYS: (&str, &str) = ("messages", "duplicates = \"harmful\"");
 
 /// Small batches and short leases, so that the rows of a killed relay are few and are recovered quickly.
 const SHORT_LEASES: &str = "batch_rows = 32\nheld_rows = 64\nlease_seconds = 5\npublish_deadline_seconds = 3\n\

@@ -115,7 +115,7 @@ fn check_poison_protection(queue: &Queue) -> Option<Finding> {
              broker may drop that message or redeliver it forever",
             format!(
                 "set {}; if the queue exists, delete it when it is empty and run consign topology apply, or \
-                 configure that in a policy and set external = true on the queue",
+                 configure that in a policy and set declared_elsewhere = true on the queue",
                 keys.join(" and ")
             ),
         )

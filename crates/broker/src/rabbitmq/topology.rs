@@ -322,7 +322,7 @@ fn unreachable_broker(connect: &ConnectOptions, error: &TopologyError, fix: &str
 
 /// The fix for a missing external queue or exchange.
 const MISSING_EXTERNAL_FIX: &str =
-    "ask its owner to create it, or remove external = true and run consign topology apply";
+    "ask its owner to create it, or remove declared_elsewhere = true and run consign topology apply";
 /// The fix for a queue that is exclusive to another connection.
 const EXCLUSIVE_QUEUE_FIX: &str = "ask its owner to declare it without exclusive, or use a queue of your own";
 
@@ -334,7 +334,7 @@ fn compared_finding(object_type: &str, name: &str, external: bool, compared: Com
     };
     match compared {
         Compared::Same if external => {
-            Finding::fine(same, subject, "exists; it is external, so its settings are not checked")
+            Finding::fine(same, subject, "exists; it is declared elsewhere, so its settings are not checked")
         }
         Compared::Same => {
             Finding::fine(same, subject, "exists as configured; policies are not visible over AMQP")
@@ -342,7 +342,7 @@ fn compared_finding(object_type: &str, name: &str, external: bool, compared: Com
         Compared::Missing if external => Finding::error(
             missing,
             subject,
-            "does not exist on the broker, and consign does not create it (external = true)",
+            "does not exist on the broker, and consign does not create it (declared_elsewhere = true)",
             MISSING_EXTERNAL_FIX,
         ),
         Compared::Missing if name.starts_with("amq.") => Finding::error(
@@ -371,7 +371,7 @@ fn compared_finding(object_type: &str, name: &str, external: bool, compared: Com
             "not-comparable",
             subject,
             format!("the broker rejected the comparison: {code} {text}"),
-            "set external = true if another application creates it, or run the check as a user with the \
+            "set declared_elsewhere = true if another application creates it, or run the check as a user with the \
              configure permission",
         ),
     }
@@ -384,10 +384,10 @@ fn hint(subject: &str, code: u16, text: &str) -> String {
     }
     let fix = match code {
         403 if text.contains("reserved prefix") => {
-            "set external = true if another application creates it, or give it another name"
+            "set declared_elsewhere = true if another application creates it, or give it another name"
         }
         403 => {
-            "set external = true if another application creates it, or apply the topology as a user with \
+            "set declared_elsewhere = true if another application creates it, or apply the topology as a user with \
              the configure permission"
         }
         404 if subject.starts_with(broker::BINDING) => {

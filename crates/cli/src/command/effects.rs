@@ -1,4 +1,4 @@
-//! `consign effects list|resolve`: HTTP calls whose outcome is unknown or that were executed twice.
+//! `consign calls list|resolve`: HTTP calls whose outcome is unknown or that were executed twice.
 
 use anyhow::{Context, anyhow};
 use consign_config::{ConfigArguments, parts};
@@ -10,11 +10,9 @@ use serde_json::{Map, json};
 use crate::actor::ActorArguments;
 
 #[derive(Debug, clap::Args)]
-#[command(
-    after_help = "Examples:\n  consign effects list\n  consign effects resolve e-17 --note \"re_2 was \
+#[command(after_help = "Examples:\n  consign calls list\n  consign calls resolve e-17 --note \"re_2 was \
          reversed\"\n\nExits with 3 if a provider executed a call twice. For an in-doubt call whose event \
-         is DEAD, use `consign dead resolve` or `consign dead requeue --new-effect`."
-)]
+         is DEAD, use `consign dead resolve` or `consign dead requeue --new-effect`.")]
 pub struct Arguments {
     #[command(flatten)]
     config: ConfigArguments,
@@ -35,7 +33,7 @@ enum Action {
     },
     /// Mark a call that was executed twice as handled.
     Resolve {
-        /// The id of the call's event, as shown by `consign effects list`.
+        /// The id of the call's event, as shown by `consign calls list`.
         #[arg(value_name = "ID")]
         id: String,
         #[command(flatten)]
@@ -78,7 +76,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             } else {
                 decisions.failed(
                     id,
-                    &anyhow!("this event has no unresolved duplicate call: see `consign effects list`"),
+                    &anyhow!("this event has no unresolved duplicate call: see `consign calls list`"),
                 );
             }
             Ok(decisions.end("resolved", Map::new())?)

@@ -72,8 +72,8 @@ pub struct Arguments {
     #[arg(long, value_name = "CIDR")]
     allow_network: Option<String>,
     /// How an HTTP endpoint treats a duplicate request [default: harmful].
-    #[arg(long, value_parser = broker::SECOND_COPIES)]
-    second_copy: Option<String>,
+    #[arg(long, value_parser = broker::DUPLICATES, alias = "second-copy")]
+    duplicates: Option<String>,
     /// Accept the default answers, and fail at a question that has no safe default.
     #[arg(long)]
     yes: bool,

@@ -200,7 +200,8 @@ fn route_document(outbox: &str, stuck: &Stuck) -> Value {
     let (destination, rest) = stuck.way.split_once(' ').unwrap_or_default();
     let (event_type, route_key) = rest.rsplit_once(' ').unwrap_or_default();
     json!({
-        "outbox": outbox, "way": stuck.way, "destination": destination, "event_type": event_type,
+        "outbox": outbox, "circuit": stuck.way, "way": stuck.way,
+        "destination": destination, "event_type": event_type,
         "route_key": route_key, "since_seconds": stuck.since.as_secs_f64(), "paused": stuck.paused,
         "waiting": stuck.waiting, "reason": stuck.reason,
     })
@@ -224,7 +225,8 @@ async fn effect_documents(
                 .map(|one| format!("the HTTP call of event {} {}", one.event_id, one.text)),
         );
         documents.push(json!({
-            "outbox": outbox.name, "destination": name.as_str(), "doubtful": open.doubtful, "doubled": open.doubled,
+            "outbox": outbox.name, "destination": name.as_str(), "in_doubt": open.doubtful,
+            "doubtful": open.doubtful, "doubled": open.doubled,
         }));
     }
     Ok(documents)
@@ -332,7 +334,7 @@ fn print(document: &Value) -> anyhow::Result<()> {
     let routes =
         ["outbox", "destination", "event_type", "route_key", "since_seconds", "paused", "waiting", "reason"];
     print_rows(&routes, &document["stuck"])?;
-    print_rows(&["outbox", "destination", "doubtful", "doubled"], &document["effects"])?;
+    print_rows(&["outbox", "destination", "in_doubt", "doubled"], &document["effects"])?;
     let inbox = ["markers", "conflicts", "dead_deliveries", "parked_deliveries"];
     print_rows(&inbox, &json!([document["inbox"]]))?;
     print_rows(&["consumer", "count", "oldest_seconds", "example", "error"], &document["waiting_messages"])?;
@@ -373,7 +375,7 @@ fn print_rows(columns: &[&str], rows: &Value) -> anyhow::Result<()> {
             _ if matches!(cell, "0" | "-") => None,
             "dead" | "dead_deliveries" | "conflicts" | "doubled" | "error" | "lost" | "passed_by"
             | "deleted_by_others" => Some(Style::Red),
-            "expired" | "parked_deliveries" | "doubtful" | "reason" => Some(Style::Yellow),
+            "expired" | "parked_deliveries" | "in_doubt" | "reason" => Some(Style::Yellow),
             _ => None,
         }))?;
         output::print("\n")?;

@@ -129,7 +129,7 @@ async fn a_record_is_pushed_to_a_service_and_left_for_an_external_consumer() {
            type = "http"
            url = "http://{}/refunds"
            allow_networks = ["127.0.0.1"]
-           second_copy = "recognised"
+           duplicates = "recognised"
            key_hours = 24"#,
         stub.address
     );

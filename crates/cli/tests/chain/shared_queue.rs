@@ -113,7 +113,7 @@ async fn events_wait_for_the_release_that_handles_them() {
 async fn unhandled_events_are_dead_lettered_later_and_can_be_requeued() {
     let deployment = Deployment::migrated_on(Broker::RabbitMq4).await;
     deployment.run(TABLES).await;
-    let short = deployment.write_file("short.toml", &config(&deployment, "stray_seconds = 1", &[CHARGE]));
+    let short = deployment.write_file("short.toml", &config(&deployment, "unhandled_seconds = 1", &[CHARGE]));
     let whole = deployment.write_file("whole.toml", &config(&deployment, "", &[CHARGE, REFUND]));
     run_command(&["topology", "apply"], &short).assert_success();
     let rabbitmq = RabbitMqClient::open(Broker::RabbitMq4).await;

@@ -121,10 +121,10 @@ fn second_copy(
     raw: &Keys,
     deadline: Duration,
 ) -> Option<SecondCopy> {
-    let (key, hours_key) = (format!("{section}.second_copy"), format!("{section}.key_hours"));
+    let (key, hours_key) = (format!("{section}.duplicates"), format!("{section}.key_hours"));
     let example = "how the provider treats a duplicate request: \"recognised\" (deduplicated by idempotency key), \
          \"harmful\" or \"harmless\"";
-    let word = checker.required(&key, raw.second_copy.clone(), example)?;
+    let word = checker.required(&key, raw.duplicates.clone(), example)?;
     let words = [
         ("recognised", None),
         ("harmful", Some(SecondCopy::Harmful)),
@@ -132,7 +132,7 @@ fn second_copy(
     ];
     let why = match (checker.choice(&key, &word, &words)?, raw.key_hours) {
         (Some(plain), None) => return Some(plain),
-        (Some(_), Some(_)) => format!("does not apply to second_copy = \"{word}\": remove it"),
+        (Some(_), Some(_)) => format!("does not apply to duplicates = \"{word}\": remove it"),
         (None, None) => {
             "required key is missing: write how long the provider keeps idempotency keys, such as key_hours \
              = 24"
@@ -142,7 +142,7 @@ fn second_copy(
             Ok(kept) if kept > deadline => return Some(SecondCopy::Recognised(kept)),
             _ => format!(
                 "{hours} is not a duration longer than the request deadline: write how many hours the \
-                 provider keeps idempotency keys, or set second_copy = \"harmful\""
+                 provider keeps idempotency keys, or set duplicates = \"harmful\""
             ),
         },
     };

@@ -120,7 +120,7 @@ fn exchange_of(checker: &mut Checker<'_>, key: &str, raw: RawExchange) -> Option
     Some(Exchange {
         durable: raw.durable,
         arguments: arguments.into_iter().collect(),
-        external: raw.external,
+        external: raw.declared_elsewhere,
         ..Exchange::durable(name, kind?)
     })
 }
@@ -142,7 +142,7 @@ fn queue_of(
     let mut queue = Queue {
         durable: raw.durable,
         single_active_consumer: raw.single_active_consumer,
-        external: raw.external,
+        external: raw.declared_elsewhere,
         dead_letter_exchange: raw.dead_letter_exchange,
         dead_letter_key: raw.dead_letter_key,
         ..Queue::durable(name.unwrap_or_default(), kind?)

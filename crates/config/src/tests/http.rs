@@ -11,7 +11,7 @@ fn example() -> String {
 fn settings_that_could_duplicate_or_lose_a_call_are_rejected() {
     assert_eq!(error_messages(&example()), [""; 0]);
     for (right, wrong, expected) in [
-        ("second_copy = \"harmful\"", "", "sms.second_copy: required key is missing"),
+        ("duplicates = \"harmful\"", "", "sms.duplicates: required key is missing"),
         ("key_hours = 24", "", "refunds.key_hours: required key is missing"),
         ("key_hours = 24", "key_hours = -1", "-1 is not a duration"),
         ("key_hours = 24", "key_hours = 24\ndeadline_seconds = 26", "relay.lease_seconds to at least 31"),

@@ -8,7 +8,7 @@ fn every_file_has_a_limit_that_its_error_names() {
     let (config, large) = (folder.path().join("consign.toml"), folder.path().join("large"));
     let mysql = "[store]\nurl = \"mysql://app@db/shop";
     let http = format!(
-        "{LEAST}[destination.pay]\ntype = \"http\"\nurl = \"https://pay.example\"\nsecond_copy = \"harmless\"\n"
+        "{LEAST}[destination.pay]\ntype = \"http\"\nurl = \"https://pay.example\"\nduplicates = \"harmless\"\n"
     );
     for (text, bytes, limit) in [
         (format!("{mysql}\"\npassword_file = \"large\""), 8 << 10, "8 KiB, the limit for a secret"),

@@ -63,13 +63,13 @@ mod declarations {
             other_exchange = [
                 { name = "unrouted", type = "fanout" },
                 { name = "regions", type = "headers" },
-                { name = "stock", external = true },
+                { name = "stock", declared_elsewhere = true },
                 { name = "late", type = "x-delayed-message", arguments = { "x-delayed-type" = "topic" } },
             ]
             queue = [
                 { name = "tasks", type = "classic", arguments = { "x-max-priority" = 10, "x-expires" = 2592000000, "x-queue-mode" = "lazy" } },
                 { name = "full", arguments = { "x-max-length" = 5, "x-overflow" = "reject-publish", share = 0.5, tags = ["a", true] } },
-                { name = "theirs", external = true, max_length = 5 },
+                { name = "theirs", declared_elsewhere = true, max_length = 5 },
                 { name = "bound", bindings = [
                     "order.*",
                     { exchange = "stock", key = "#" },

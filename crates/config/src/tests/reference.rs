@@ -44,7 +44,7 @@ fn the_reference_lists_every_key_with_the_default_that_the_code_has() {
         ("topic", shown::<kafka::keys::RawTopic>()),
         ("group", required(&["topic"], shown::<kafka::keys::RawGroup>())),
         ("debezium", required(&["key_converter", "value_converter"], shown::<kafka::keys::RawDebezium>())),
-        ("type = \"http\"", required(&["second_copy"], shown::<http::keys::Keys>())),
+        ("type = \"http\"", required(&["duplicates"], shown::<http::keys::Keys>())),
         ("[[destination.NAME.answer]]", required(&["status", "outcome"], shown::<http::keys::RawAnswer>())),
         (
             "[destination.NAME.lookup]",

@@ -68,7 +68,7 @@ fn a_queue_name_too_long_for_parking_unhandled_messages_is_rejected() {
 
 #[test]
 fn external_and_push_to_reject_what_cannot_work() {
-    let http = "[destination.api]\ntype = 'http'\nurl = 'https://api.example'\nsecond_copy = 'harmless'";
+    let http = "[destination.api]\ntype = 'http'\nurl = 'https://api.example'\nduplicates = 'harmless'";
     for (keys, expected) in [
         ("external = true", "consumer[1].queue: consumers \"points-award\" and \"own\" both read queue"),
         ("external = true\nworkers = 2", "consumer[1].workers: has no effect with external = true"),

@@ -74,7 +74,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         (table(open_headings, open_rows))
         @if !results.is_empty() { h2 { (visit.say("Latest results", "最近的答复")) } }
         (table(result_headings, result_rows))
-        (command(visit, &["effects", "list"]))
+        (command(visit, &["calls", "list"]))
     };
     Ok(frame::page(visit, visit.say("HTTP calls", "HTTP 调用"), &content))
 }

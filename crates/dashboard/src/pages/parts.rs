@@ -55,7 +55,8 @@ pub fn linked(visit: &Visit<'_>, message: &str) -> Markup {
         let page = match (words[0], number) {
             ("dead", Some(number)) => format!("delivery/{number}"),
             ("conflicts", Some(number)) => format!("conflict/{number}"),
-            (page @ ("dead" | "conflicts" | "effects" | "doctor" | "reconcile"), _) => page.into(),
+            (page @ ("dead" | "conflicts" | "doctor" | "reconcile"), _) => page.into(),
+            ("calls", _) => "effects".into(),
             ("topology" | "migrate", _) => "doctor".into(),
             ("status", _) => String::new(),
             _ => return None,

@@ -99,7 +99,7 @@ async fn compare(
     if update.execute(session).await? > 0 {
         tracing::error!(
             event_id = %event.id, %destination, reference = cut(reference, NAME_BYTES_MAX),
-            "the provider executed the same HTTP call twice: run `consign effects list`"
+            "the provider executed the same HTTP call twice: run `consign calls list`"
         );
     }
     Ok(())

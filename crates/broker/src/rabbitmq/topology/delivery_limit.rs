@@ -42,7 +42,7 @@ pub(super) fn version_mismatch(
                 "it was declared without {DELIVERY_LIMIT}, which meant no limit only before RabbitMQ 4.0: this \
                  broker removes a message after {DEFAULT_FROM_4} requeues, unless a policy says otherwise"
             ),
-            "set delivery-limit = -1 in a policy and set external = true in the config, or delete it when it is \
+            "set delivery-limit = -1 in a policy and set declared_elsewhere = true in the config, or delete it when it is \
              empty and run consign topology apply",
         ));
     }
@@ -175,7 +175,7 @@ fn over_limit(queue: &Queue, topology: &Topology, server: &Server) -> OverLimit 
         return OverLimit::Dropped {
             because: "no dead-letter exchange is declared".to_owned(),
             fix: format!(
-                "{}, or configure that in a policy and set external = true",
+                "{}, or configure that in a policy and set declared_elsewhere = true",
                 with_redeclare(&change)
             ),
         };

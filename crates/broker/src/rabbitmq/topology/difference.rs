@@ -37,7 +37,7 @@ impl Difference {
 }
 
 pub(super) fn fix(argument: &str, found: &str) -> String {
-    const OR_EXTERNAL: &str = "or set external = true if another application creates it";
+    const OR_EXTERNAL: &str = "or set declared_elsewhere = true if another application creates it";
     match (argument, found) {
         // Never advise matching a non-durable object: it is lost when the broker restarts.
         ("durable", "false") => format!(
@@ -46,7 +46,7 @@ pub(super) fn fix(argument: &str, found: &str) -> String {
         ),
         ("durable", _) => format!("write durable = {found}; {OR_EXTERNAL}"),
         ("auto_delete" | "internal", _) => {
-            format!("set external = true: consign cannot create it with {argument} = {found}")
+            format!("set declared_elsewhere = true: consign cannot create it with {argument} = {found}")
         }
         ("type", _) => format!("write type = {found:?}; {OR_EXTERNAL}"),
         (_, "none") => {

@@ -166,7 +166,7 @@ fn judge_dead_letters(queue: &Queue, topology: &Topology, findings: &mut Vec<Fin
             "dead-letter-unrouted",
             queue.subject(),
             format!("no queue of the topology is bound to its dead-letter exchange {exchange:?}: dead letters are dropped"),
-            "bind a durable queue to it, or set external = true for the exchange if another application \
+            "bind a durable queue to it, or set declared_elsewhere = true for the exchange if another application \
              does that",
         ));
     }

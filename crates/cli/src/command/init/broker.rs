@@ -13,7 +13,7 @@ use super::Arguments;
 use super::draft::{Draft, usage};
 use crate::command::doctor;
 
-pub const SECOND_COPIES: [&str; 2] = ["harmful", "harmless"];
+pub const DUPLICATES: [&str; 2] = ["harmful", "harmless"];
 
 const KINDS: &str = "amqp://…, kafka://…, rocketmq://…, https://… or embedded:FILE";
 
@@ -172,14 +172,10 @@ fn http(draft: &mut Draft, arguments: &Arguments, given: &str, url: &str) -> any
         draft.set("allow_networks", networks);
     }
     let question = "If the endpoint gets a request twice, is that harmful or harmless?";
-    let answer = draft.ask(
-        arguments.second_copy.as_deref(),
-        question,
-        "--second-copy harmless",
-        Some(SECOND_COPIES[0]),
-    )?;
-    draft.add("# After a timeout, \"harmless\" repeats the request, and \"harmful\" leaves it to `consign effects list`.");
-    draft.set("second_copy", answer);
+    let answer =
+        draft.ask(arguments.duplicates.as_deref(), question, "--duplicates harmless", Some(DUPLICATES[0]))?;
+    draft.add("# After a timeout, \"harmless\" repeats the request, and \"harmful\" leaves it to `consign calls list`.");
+    draft.set("duplicates", answer);
     Ok(())
 }
 

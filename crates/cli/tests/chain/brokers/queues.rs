@@ -10,15 +10,15 @@ const RECREATE: &str = "delete it when it is empty and run consign topology appl
 #[ignore = "needs RabbitMQ"]
 async fn fixes_create_missing_objects() {
     const APPLY: &str = "run consign topology apply";
-    const TAKE_OVER: &str = "remove external = true and run consign topology apply";
+    const TAKE_OVER: &str = "remove declared_elsewhere = true and run consign topology apply";
     let to_dead = format!("dead_letter_exchange = 'NAME-dead', {RELIABLE}");
     follow_all(&[
         advice("queue-missing", ALL, unlimited("")).fix(APPLY, unlimited("")),
-        advice("queue-missing", ALL, unlimited("external = true")).fix(TAKE_OVER, unlimited("")),
+        advice("queue-missing", ALL, unlimited("declared_elsewhere = true")).fix(TAKE_OVER, unlimited("")),
         advice("queue-missing", ALL, unlimited("").replace("NAME", "amq.NAME"))
             .fix("give it another name", unlimited("")),
         advice("exchange-missing", ALL, exchange("")).fix(APPLY, exchange("")),
-        advice("exchange-missing", ALL, exchange("external = true")).fix(TAKE_OVER, exchange("")),
+        advice("exchange-missing", ALL, exchange("declared_elsewhere = true")).fix(TAKE_OVER, exchange("")),
         advice("exchange-missing", ALL, tasks(&to_dead)).existing(&[]).fix(
             "add it to the destination's other_exchange, with a durable queue that is bound to it",
             queues(&[("NAME-tasks", &to_dead), DEAD_QUEUE]) + DEAD,
@@ -63,7 +63,7 @@ async fn fixes_resolve_differences_between_config_and_broker() {
             .deleting(&["NAME-tasks"]),
         advice("delivery-limit-by-default", FROM_4, unlimited(""))
             .beside(tasks(""))
-            .fix("set external = true", unlimited("external = true")),
+            .fix("set declared_elsewhere = true", unlimited("declared_elsewhere = true")),
     ])
     .await;
 }
@@ -98,9 +98,10 @@ async fn fixes_replace_objects_that_lose_messages() {
             .fix("set delivery_limit = -1, because this queue is the last place", protected.clone()),
         advice("external-queue-unprotected", &[V3, V4], unlimited("") + external)
             .fix_and_recreate("dead letters) and delivery_limit = 20", protected + external),
-        advice("delivery-limit-loses", FROM_4, tasks(""))
-            .existing(&[])
-            .fix("or configure that in a policy and set external = true", tasks("external = true")),
+        advice("delivery-limit-loses", FROM_4, tasks("")).existing(&[]).fix(
+            "or configure that in a policy and set declared_elsewhere = true",
+            tasks("declared_elsewhere = true"),
+        ),
         advice("delivery-limit-loses", &[V3], tasks("delivery_limit = 50") + "CONSUMER").fix_and_recreate(
             "remove delivery_limit and let consign count the attempts",
             tasks("") + "CONSUMER",

@@ -84,7 +84,7 @@ async fn queues_of_other_programs_can_be_used_after_the_fix() {
             arguments: FieldTable::new(),
         };
         let tasks = format!("{}-tasks", deployment.name);
-        let external = r#"queue = [{ name = "NAME-tasks", external = true }]"#;
+        let external = r#"queue = [{ name = "NAME-tasks", declared_elsewhere = true }]"#;
 
         channel.queue_declare(&tasks, &theirs(true)).await.unwrap();
         let exclusive = check_topology(&deployment, external);
@@ -97,16 +97,18 @@ async fn queues_of_other_programs_can_be_used_after_the_fix() {
         assert!(exclusive.fixes("queue-exclusive")[0].contains(FIX), "{server}: {:#?}", exclusive.problems);
         assert!(refused.stderr.contains(FIX), "{server}: {}", refused.stderr);
         assert_eq!(shared.codes(), Vec::<&str>::new(), "{server}");
-        assert!(fleeting.fixes("queue-differs")[0].starts_with("set external = true"), "{server}");
+        assert!(fleeting.fixes("queue-differs")[0].starts_with("set declared_elsewhere = true"), "{server}");
 
         let named = channel.queue_declare("", &theirs(false)).await.unwrap().name;
         let reserved =
             check_topology(&deployment, &format!("queue = [{{ name = \"{named}\", type = \"classic\" }}]"));
-        let theirs =
-            check_topology(&deployment, &format!("queue = [{{ name = \"{named}\", external = true }}]"));
+        let theirs = check_topology(
+            &deployment,
+            &format!("queue = [{{ name = \"{named}\", declared_elsewhere = true }}]"),
+        );
 
         let fixes = reserved.fixes("not-comparable");
-        assert!(fixes[0].contains("set external = true"), "{server}: {:#?}", reserved.problems);
+        assert!(fixes[0].contains("set declared_elsewhere = true"), "{server}: {:#?}", reserved.problems);
         assert_eq!(theirs.codes(), Vec::<&str>::new(), "{server}");
         delete_object(&deployment, "NAME-tasks").await;
         channel.queue_delete(&named, false, false).await.unwrap();
@@ -137,7 +139,7 @@ async fn the_fix_replaces_a_queue_that_drops_requeued_messages() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ"]
 async fn a_rejected_topology_is_applied_after_the_fix() {
-    let others = r#"queue = [{ name = "NAME-tasks", external = true }]"#;
+    let others = r#"queue = [{ name = "NAME-tasks", declared_elsewhere = true }]"#;
     let elsewhere = r##"
         [[destination.main.queue]]
         name = "NAME-tasks"
@@ -147,7 +149,7 @@ async fn a_rejected_topology_is_applied_after_the_fix() {
     let reserved = r#"queue = [{ name = "amq.NAME", delivery_limit = -1 }]"#;
     for &server in rabbitmq_variables() {
         for (wrong, says, right) in [
-            (others, "remove external = true and run consign topology apply", PLAIN.to_owned()),
+            (others, "remove declared_elsewhere = true and run consign topology apply", PLAIN.to_owned()),
             (
                 elsewhere,
                 "add the exchange to the destination's other_exchange",
@@ -183,9 +185,10 @@ async fn the_fix_marks_an_auto_delete_exchange_as_external() {
             .unwrap();
 
         let before = check_topology(&deployment, r#"exchange = { name = "NAME-orders" }"#);
-        let after = check_topology(&deployment, r#"exchange = { name = "NAME-orders", external = true }"#);
+        let after =
+            check_topology(&deployment, r#"exchange = { name = "NAME-orders", declared_elsewhere = true }"#);
 
-        assert!(before.fixes("exchange-differs")[0].starts_with("set external = true"), "{server}");
+        assert!(before.fixes("exchange-differs")[0].starts_with("set declared_elsewhere = true"), "{server}");
         assert_eq!(after.codes(), Vec::<&str>::new(), "{server}");
         delete_object(&deployment, "NAME-orders").await;
     }

@@ -20,8 +20,8 @@ async fn dead_letters_arrive_after_the_fix() {
             .existing(&[])
             .fix(BIND, queues(&[("NAME-tasks", &to_dead), DEAD_QUEUE]) + DEAD),
         advice("dead-letter-unrouted", ALL, limited.clone() + DEAD).existing(&[]).fix(
-            "set external = true for the exchange if another application does that",
-            limited + "other_exchange = [{ name = 'NAME-dead', external = true }]",
+            "set declared_elsewhere = true for the exchange if another application does that",
+            limited + "other_exchange = [{ name = 'NAME-dead', declared_elsewhere = true }]",
         ),
         advice("delivery-limit-loses", ALL, exchange("") + &tasks(&to_itself))
             .existing(&[])
@@ -98,7 +98,7 @@ async fn consumers_and_routes_fit_their_queues_after_the_fix() {
     let consumed = |keys, attempts: u32| format!("{}CONSUMER\nattempts_max = {attempts}", tasks(keys));
     // No test server has the plugin for this exchange type. The check only tests that an external
     // exchange exists.
-    let hashed = exchange("type = 'x-consistent-hash', external = true")
+    let hashed = exchange("type = 'x-consistent-hash', declared_elsewhere = true")
         + "[relay]\nmode = 'ordered'\n[[route]]\nevent_type = '*'\ndestination = 'main'\n";
     follow_all(&[
         advice("attempts-reach-delivery-limit", &[V4], consumed("", 20))

@@ -51,7 +51,7 @@ fn section(stub: &Stub, name: &str, path: &str, second_copy: &str) -> String {
     let at = stub.address;
     format!(
         "[[route]]\nevent_type = '{name}'\ndestination = '{name}'\n\
-         [destination.{name}]\ntype = 'http'\nurl = 'http://{at}/{path}'\nallow_networks = ['127.0.0.1']\nsecond_copy = {second_copy}\n\
+         [destination.{name}]\ntype = 'http'\nurl = 'http://{at}/{path}'\nallow_networks = ['127.0.0.1']\nduplicates = {second_copy}\n\
          answer = [{{ status = ['2xx'], outcome = 'confirmed', event = 'Done', reference = '/id' }}, \
          {{ status = [402], outcome = 'rejected', event = 'Declined' }}]\n"
     )
@@ -247,7 +247,7 @@ async fn a_call_executed_twice_is_detected_and_reported(deployment: Deployment) 
     client.until("/effects", "ch_2 and ch_1").await;
     client.until("/", "keyed · HTTP calls executed twice: 1").await;
     assert!(run_command(&["doctor", "--json"], &deployment.config).stdout.contains("effect-doubled"));
-    run_json(&["effects", "resolve", "e-1"], &deployment.config, 0);
+    run_json(&["calls", "resolve", "e-1"], &deployment.config, 0);
     assert!(!run_command(&["doctor", "--json"], &deployment.config).stdout.contains("effect-doubled"));
     run_json(&["status"], &deployment.config, 0);
     assert_eq!(deployment.number(FOLLOW_UPS).await, 1);

@@ -28,7 +28,7 @@ async fn a_pushed_message_has_one_effect_although_both_sides_are_killed(deployme
     let keys = format!(
         "push_to = 'service'\nkey = 'order:{{id}}'\nbind.id = {{ pointer = '/order', type = 'integer' }}\n\
          [destination.service]\ntype = 'http'\nurl = 'http://{}/refunds'\nallow_networks = ['127.0.0.1']\n\
-         second_copy = 'recognised'\nkey_hours = 24",
+         duplicates = 'recognised'\nkey_hours = 24",
         stub.address
     );
     deployment.copy_config("consign.toml", |text| billing(text.split("[[consumer]]").next().unwrap(), &keys));
@@ -119,7 +119,7 @@ fn migrate_creates_the_tables_of_a_service_that_publishes_nothing() {
     run_command(&["run"], &config).assert_rejected(1, &["every consumer has external = true"]);
 
     write(
-        "push_to = 'api'\n[destination.api]\ntype = 'http'\nurl = 'https://api.invalid'\nsecond_copy = 'harmless'",
+        "push_to = 'api'\n[destination.api]\ntype = 'http'\nurl = 'https://api.invalid'\nduplicates = 'harmless'",
     );
     run_command(&["consume"], &config)
         .assert_stderr(1, &["also run `consign relay`", "run `consign migrate`"]);

@@ -173,7 +173,7 @@ async fn a_provider_that_fails_one_event_is_never_shown_as_healthy() {
     let provider = |name: &str, second_copy: &str| {
         format!(
             "[[route]]\nevent_type = '{name}'\ndestination = '{name}'\n[destination.{name}]\ntype = 'http'\n\
-             url = 'http://{}/messages'\nallow_networks = ['127.0.0.1']\nsecond_copy = '{second_copy}'\n",
+             url = 'http://{}/messages'\nallow_networks = ['127.0.0.1']\nduplicates = '{second_copy}'\n",
             stub.address
         )
     };

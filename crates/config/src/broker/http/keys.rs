@@ -13,7 +13,7 @@ sections! {
         pub auth_file: Option<String>,
         pub auth_header: Option<String>,
         pub headers: BTreeMap<String, String>,
-        pub second_copy: Option<String>,
+        pub duplicates: Option<String>,
         pub key_hours: Option<f64>,
         pub key_header: Option<String>,
         pub key_quoted: bool,

@@ -31,7 +31,7 @@ sections! {
         pub kind: String = "topic".into(),
         pub durable: bool = true,
         pub arguments: BTreeMap<String, Value>,
-        pub external: bool,
+        pub declared_elsewhere: bool,
     }
 
     pub struct RawQueue {
@@ -48,7 +48,7 @@ sections! {
         pub max_length: Option<u64>,
         pub overflow: Option<String>,
         pub arguments: BTreeMap<String, Value>,
-        pub external: bool,
+        pub declared_elsewhere: bool,
     }
 
     /// `{ exchange = "…", key = "…" }`

@@ -25,7 +25,7 @@ pub async fn findings(config: &Config, outbox: &Outbox) -> Result<Vec<Finding>, 
         Ok(doubled) => doubled,
         Err(error) => return Ok(vec![missing("consign_effect_result", error)?]),
     };
-    let fix = "run `consign effects list`, reverse each duplicate at the provider, then run `consign effects \
+    let fix = "run `consign calls list`, reverse each duplicate at the provider, then run `consign calls \
          resolve`";
     let outdated = (config.has_effects() && !outbox.effect_tables_are_current().await?).then(|| {
         Finding::warning(

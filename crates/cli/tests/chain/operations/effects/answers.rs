@@ -43,7 +43,7 @@ async fn configure(deployment: &Deployment, down: &Arc<AtomicBool>) {
     let at = provider(Arc::clone(down)).await;
     let section = format!(
         "[[route]]\nevent_type = 'hook'\ndestination = 'hook'\n\
-         [destination.hook]\ntype = 'http'\nurl = 'http://{at}/'\nallow_networks = ['127.0.0.1']\nsecond_copy = 'harmless'\n\
+         [destination.hook]\ntype = 'http'\nurl = 'http://{at}/'\nallow_networks = ['127.0.0.1']\nduplicates = 'harmless'\n\
          retry = {{ base_seconds = 1, cap_seconds = 1, max_age_seconds = 1 }}\n\
          answer = [{{ status = ['2xx'], when = {{ pointer = '', is = ['ok'] }}, outcome = 'confirmed' }}]\n"
     );
