@@ -154,7 +154,7 @@ async fn one_bad_delivery_among_good_ones_is_dead_lettered() {
 
     let attempts = "SELECT attempts FROM consign_dead_delivery WHERE business_key = 'order:13'";
     assert_eq!((deployment.number(attempts).await, deployment.number(DEAD).await), (2, 1));
-    assert_eq!(deployment.number(PARKED).await, 0);
+    deployment.until(WAIT_LIMIT, PARKED, 0).await;
 }
 
 /// Without other traffic, the consumer cannot distinguish a poison message from a systemic failure.
@@ -175,7 +175,9 @@ async fn a_bad_delivery_on_a_quiet_queue_waits_until_another_one_was_applied() {
     send_order(&deployment, &rabbitmq, "orderId", 2, 7).await;
 
     deployment.until_at_least(WAIT_LIMIT, DEAD, 1).await;
-    assert_eq!((deployment.number(MESSAGES).await, deployment.number(PARKED).await), (1, 0));
+    // The parked row is deleted only after its dead letter was stored.
+    deployment.until(WAIT_LIMIT, PARKED, 0).await;
+    assert_eq!(deployment.number(MESSAGES).await, 1);
     assert!(!run_command(&["doctor"], &deployment.config).stdout.contains("delivery-held"));
 }
 
