@@ -29,7 +29,8 @@ pub fn explore(words: &[&str]) -> Result<ExitCode> {
 
 /// Returns the seeds to explore. The default is the block of a million seeds with the random index `block`.
 fn explored(words: &[&str], block: u64) -> Result<Range<u64>> {
-    let (mut first, mut count) = (block * EXPLORED_SEEDS, EXPLORED_SEEDS);
+    let mut first = block * EXPLORED_SEEDS;
+    let mut count = EXPLORED_SEEDS;
     for pair in words.chunks(2) {
         match (pair[0], pair.get(1).and_then(|number| number.parse().ok())) {
             ("--from", Some(number)) => first = number,
@@ -108,7 +109,8 @@ fn table(document: &Value) -> String {
     let each = |list: &Value| list.as_array().cloned().unwrap_or_default();
     let word = |value: &Value| value.as_str().unwrap_or("nothing").to_owned();
     for mutant in each(&document["mutants"]) {
-        let (guard, place) = (word(&mutant["guard"]), word(&mutant["place"]));
+        let guard = word(&mutant["guard"]);
+        let place = word(&mutant["place"]);
         let verdict = match mutant["caught_after_seeds"].as_u64() {
             Some(seeds) => format!("{} violated on run {seeds}", word(&mutant["invariant"])),
             None => "NOT CAUGHT".into(),
@@ -117,11 +119,13 @@ fn table(document: &Value) -> String {
     }
     for window in each(&document["lab"]["windows"]) {
         let verdict = if window["caught"] == true { "fails as expected" } else { "NOT CAUGHT" };
-        let (guard, window) = (word(&window["guard"]), word(&window["window"]));
+        let guard = word(&window["guard"]);
+        let window = word(&window["window"]);
         let _ = writeln!(text, "{guard:<28}  lab     {window} {verdict}");
     }
     let lab = &document["lab"];
-    let (caught, of) = (&document["caught"], &document["of"]);
+    let caught = &document["caught"];
+    let of = &document["of"];
     let _ = writeln!(text, "caught: {caught} of {of}, and {} of {} in the lab", lab["caught"], lab["of"]);
     text
 }

@@ -34,7 +34,8 @@ fn wire(source: &mut Source) -> Vec<u8> {
 
 /// Decodes input that arrives in pieces. Returns the frames, and false if an error stopped decoding.
 fn frames(pieces: &[&[u8]]) -> (Vec<Frame>, bool) {
-    let (mut buffer, mut frames) = (BytesMut::new(), Vec::new());
+    let mut buffer = BytesMut::new();
+    let mut frames = Vec::new();
     for piece in pieces {
         buffer.extend_from_slice(piece);
         loop {
@@ -213,7 +214,8 @@ fn confirms_and_returns() {
                     }
                 }
                 _ => {
-                    let (tag, multiple) = (source.below(book.len() as u64 + 3), source.one_in(2));
+                    let tag = source.below(book.len() as u64 + 3);
+                    let multiple = source.one_in(2);
                     let positive = source.one_in(2);
                     let mut settled = Vec::new();
                     let settle = |waiter: usize, verdict: Settled| settled.push((waiter, verdict));

@@ -110,7 +110,8 @@ impl ConnectOptions {
 
     fn write_redacted(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let scheme = if self.tls.is_some() { "amqps" } else { "amqp" };
-        let (user, vhost) = (encode(&self.user), encode(&self.virtual_host));
+        let user = encode(&self.user);
+        let vhost = encode(&self.virtual_host);
         if self.host.contains(':') {
             write!(formatter, "{scheme}://{user}:***@[{}]:{}/{vhost}", self.host, self.port)
         } else {
@@ -182,9 +183,11 @@ impl FromStr for ConnectOptions {
             _ => return Err(UriError::Scheme),
         };
         let [(host, port)] = parts.addresses.try_into().map_err(|_| UriError::Host)?;
-        (options.host, options.port) = (host, port.unwrap_or(options.port));
+        options.host = host;
+        options.port = port.unwrap_or(options.port);
         if let Some(user) = parts.user {
-            (options.user, options.password) = (user, parts.password.unwrap_or_default());
+            options.user = user;
+            options.password = parts.password.unwrap_or_default();
         }
         // By the specification `amqp://host/` names the empty virtual host, but other clients take the default one.
         options.virtual_host = parts.path.unwrap_or(options.virtual_host);

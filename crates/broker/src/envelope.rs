@@ -147,7 +147,8 @@ pub(crate) mod tests {
 
     #[test]
     fn the_content_type_is_the_events_own_or_the_default_and_never_json_by_mistake() {
-        let (avro, long) = ("application/avro", "a/".repeat(128));
+        let avro = "application/avro";
+        let long = "a/".repeat(128);
         let cases: [(&[u8], &str, &str, Option<&str>); 12] = [
             (b" {\"a\": [1e999]}\n", "", JSON, Some(JSON)),
             (b"\xef\xbb\xbf7", "", JSON, Some(JSON)),

@@ -155,7 +155,8 @@ async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) 
             }
         }
         progress.update(|| {
-            let (relays, consumers) = (processes.kills(Kind::Relay), processes.kills(Kind::Consumer));
+            let relays = processes.kills(Kind::Relay);
+            let consumers = processes.kills(Kind::Consumer);
             let world::Counts { sent, undelivered, applied, .. } = seen;
             format!(
                 "produced {made}  sent {sent}  undelivered {undelivered}  applied {applied}  \

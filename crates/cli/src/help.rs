@@ -15,7 +15,8 @@ const GROUPS: [(&str, &[&str]); 5] = [
 
 /// Replaces the flat list of subcommands with groups. A subcommand without a group is listed under "Other".
 pub fn grouped(cli: Command) -> Command {
-    let (header, literal) = (*cli.get_styles().get_header(), *cli.get_styles().get_literal());
+    let header = *cli.get_styles().get_header();
+    let literal = *cli.get_styles().get_literal();
     let mut commands: Vec<&Command> =
         cli.get_subcommands().filter(|command| !command.is_hide_set()).collect();
     commands.sort_by_key(|command| position(command));

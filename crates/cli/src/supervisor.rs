@@ -25,7 +25,8 @@ pub fn listens() -> bool {
 pub async fn report_health(dashboard: Arc<Dashboard>, mut shutdown: Shutdown) {
     let every = sd_notify::watchdog_enabled().map_or(REPORT_INTERVAL, |limit| REPORT_INTERVAL.min(limit / 3));
     let mut ticks = interval(every.max(Duration::from_millis(1)));
-    let (mut has_started, mut is_stopping) = (false, false);
+    let mut has_started = false;
+    let mut is_stopping = false;
     loop {
         tokio::select! {
             _ = ticks.tick() => {}

@@ -165,7 +165,8 @@ impl<'a> Checker<'a> {
         match N::try_from(number) {
             Ok(number) if range.contains(&number) => number,
             _ => {
-                let (low, high) = (range.start(), range.end());
+                let low = range.start();
+                let high = range.end();
                 self.reject(key, format!("{number} is out of range: use {low} to {high}"));
                 *low
             }

@@ -244,8 +244,8 @@ fn dead_letter(
     raw: RawDeadLetter,
     context: &Context<'_>,
 ) -> Option<Route> {
-    let (destination_key, route_key) =
-        (format!("{key}.dead_letter.destination"), format!("{key}.dead_letter.key"));
+    let destination_key = format!("{key}.dead_letter.destination");
+    let route_key = format!("{key}.dead_letter.key");
     let destination = checker.required(&destination_key, raw.destination, "destination = \"NAME\"");
     let route = checker.required(&route_key, raw.key, "key = \"points-award.dead\"");
     let destination = destination?;

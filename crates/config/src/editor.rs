@@ -25,7 +25,8 @@ pub fn json_schema() -> Value {
 
 /// Parses the page's key tables, indexed by the text in backticks in the preceding heading.
 pub fn reference() -> BTreeMap<&'static str, Section> {
-    let (mut sections, mut heading) = (BTreeMap::<_, Section>::new(), "");
+    let mut sections = BTreeMap::<_, Section>::new();
+    let mut heading = "";
     for line in REFERENCE.lines() {
         if line.starts_with('#') {
             heading = line.split('`').nth(1).unwrap_or("");

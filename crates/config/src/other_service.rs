@@ -26,7 +26,8 @@ impl Neighbour {
     /// that an error in that file cannot prevent a relay from starting.
     pub fn config(&self) -> anyhow::Result<Option<Config>> {
         let Some(file) = &self.config else { return Ok(None) };
-        let (shown, directory) = (file.display().to_string(), file.parent().unwrap_or(Path::new("")));
+        let shown = file.display().to_string();
+        let directory = file.parent().unwrap_or(Path::new(""));
         let text = text::read(file, text::Limit::CONFIG).map_err(|problem| anyhow!("{shown} {problem}"))?;
         // The file may leave its URL to the service's own DATABASE_URL, which differs from ours.
         let url = self.store.as_ref().map(|store| match &store.database {

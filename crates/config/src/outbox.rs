@@ -176,7 +176,8 @@ fn different_prefixes(checker: &mut Checker<'_>, outboxes: &[OutboxConfig]) {
         let same =
             |other: &&OutboxConfig| outbox.ids.prefix.is_some() && other.ids.prefix == outbox.ids.prefix;
         if let Some(other) = outboxes[..index].iter().find(same) {
-            let (prefix, other) = (outbox.ids.prefix.as_deref().unwrap_or_default(), &other.name);
+            let prefix = outbox.ids.prefix.as_deref().unwrap_or_default();
+            let other = &other.name;
             checker.reject(
                 &format!("outbox[{index}].id_prefix"),
                 format!(

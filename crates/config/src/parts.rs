@@ -67,7 +67,8 @@ impl Broker {
         clock: ProcessClock,
         publishes_to: &(dyn Fn(&DestinationName) -> bool + Sync),
     ) -> anyhow::Result<Self> {
-        let (mut destinations, mut brokers) = (BTreeMap::new(), BTreeMap::new());
+        let mut destinations = BTreeMap::new();
+        let mut brokers = BTreeMap::new();
         for (name, destination) in &config.destinations {
             let Some(broker) = destination.open(At { config, name }).await? else { continue };
             if publishes_to(name) {

@@ -151,7 +151,8 @@ fn order(checker: &mut Checker<'_>, raw: &RawRelay) -> Order {
 
 fn check_consistency(checker: &mut Checker<'_>, settings: &RelaySettings) {
     let PublishLimits { deadline, margin } = settings.publish;
-    let (lease, needed) = (settings.lease.as_secs(), deadline.as_secs() + margin.as_secs());
+    let lease = settings.lease.as_secs();
+    let needed = deadline.as_secs() + margin.as_secs();
     if needed > lease {
         checker.reject(
             "relay.lease_seconds",
@@ -165,7 +166,8 @@ fn check_consistency(checker: &mut Checker<'_>, settings: &RelaySettings) {
         );
     }
     if settings.poll_min > settings.poll_max {
-        let (low, high) = (settings.poll_min.as_millis(), settings.poll_max.as_millis());
+        let low = settings.poll_min.as_millis();
+        let high = settings.poll_max.as_millis();
         checker.reject(
             "relay.poll_min_milliseconds",
             format!("{low} exceeds poll_max_milliseconds ({high}): lower this value or raise the maximum"),

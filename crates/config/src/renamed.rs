@@ -17,7 +17,7 @@ pub const KEYS: [(&str, &str); 3] = [
 pub fn apply(value: &mut Spanned<DeValue<'_>>, shape: &Shape, text_end: usize) {
     match (shape, value.get_mut()) {
         (Shape::List(entry), DeValue::Array(items)) => {
-            items.iter_mut().for_each(|item| apply(item, entry, text_end))
+            items.iter_mut().for_each(|item| apply(item, entry, text_end));
         }
         (_, DeValue::Table(table)) => {
             // A consumer's `external` is another key, and so is a name that the user chooses, such as a header's.

@@ -93,7 +93,8 @@ pub fn overridden(
         policy.unroutable = checker.choice(&at("unroutable"), word, &unroutable).unwrap_or_default();
     }
     if policy.base > policy.cap && (raw.base_seconds.is_some() || raw.cap_seconds.is_some()) {
-        let (base, cap) = (policy.base.as_secs(), policy.cap.as_secs());
+        let base = policy.base.as_secs();
+        let cap = policy.cap.as_secs();
         if raw.base_seconds.is_some() {
             checker.reject(
                 &at("base_seconds"),

@@ -86,7 +86,8 @@ pub fn server_url(
     password_file: Option<String>,
     tls: &Tls,
 ) -> Option<ConnectionUrl> {
-    let (key, password_key) = (format!("{section}.url"), format!("{section}.password_file"));
+    let key = format!("{section}.url");
+    let password_key = format!("{section}.password_file");
     let schemes = ["postgres", "postgresql", "mysql", "mariadb"];
     let mut url = checker.url(&key, url, &schemes, (&password_key, password_file))?;
     let syntax = if url.is_postgres() { &POSTGRES } else { &MYSQL };

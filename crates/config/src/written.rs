@@ -72,12 +72,14 @@ impl Written {
     /// Compares this config with `new`. Only reloadable values are shown, because the others may be secret.
     pub fn difference(&self, new: &Self) -> Difference {
         let keys: BTreeSet<&String> = self.0.keys().chain(new.0.keys()).collect();
-        let (mut changed, mut fixed) = (Vec::new(), Vec::new());
+        let mut changed = Vec::new();
+        let mut fixed = Vec::new();
         let is_exclusive = self.0.get("relay.mode").is_some_and(|mode| mode == "\"exclusive\"")
             || self.0.keys().any(|key| key.ends_with("].append_only.table"));
         for key in keys {
             let shown = |written: &Self| written.0.get(key).map_or("none", String::as_str).to_owned();
-            let (before, after) = (shown(self), shown(new));
+            let before = shown(self);
+            let after = shown(new);
             if before == after {
                 continue;
             }

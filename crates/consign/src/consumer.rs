@@ -187,7 +187,8 @@ where
             resting,
         };
         let name = self.consumer.name().to_owned();
-        let (settings, filter) = (self.settings, self.filter);
+        let settings = self.settings;
+        let filter = self.filter;
         let worker = Worker::new(name, self.inbox, self.dead_letters, filter, settings, process);
         let running = Running {
             worker: Arc::new(worker),
@@ -251,7 +252,8 @@ where
         mut shutdown: Shutdown,
         mut halted: watch::Receiver<Option<String>>,
     ) -> ConsumerEnd {
-        let (mut stopping, mut ended) = (false, false);
+        let mut stopping = false;
+        let mut ended = false;
         let mut unstarted = Vec::new();
         while !ended || !self.working.is_empty() || !self.lanes.idle() {
             let full = self.lanes.full() || *self.rest.borrow_and_update();
@@ -339,7 +341,8 @@ where
         self.worker.surroundings.progress.record_start();
         let worker = Arc::clone(&self.worker);
         self.working.push(tokio::spawn(async move {
-            let (lane, begun) = (batch.lane, Instant::now());
+            let lane = batch.lane;
+            let begun = Instant::now();
             let report = BEGUN.scope(begun.into_std(), worker.process(batch)).await;
             (Some(lane), report, begun.elapsed())
         }));

@@ -48,7 +48,8 @@ impl Effects {
             relay.send(outcome)
             && let Err(error) = self.doubts.hear(Arc::clone(&ending)).await
         {
-            let (event_id, reference) = (ending.event.id.as_str(), ending.answer.done_as());
+            let event_id = ending.event.id.as_str();
+            let reference = ending.answer.done_as();
             tracing::warn!(
                 event_id, reference, %error,
                 "cannot record an HTTP response that arrived after the deadline"
@@ -59,7 +60,8 @@ impl Effects {
 
 impl Destination for Effects {
     async fn publish(&self, _: PublishMode, Publish { event, route, deadline }: Publish) -> Outcome {
-        let (options, deadline) = (self.provider.options(), self.clock.instant(deadline));
+        let options = self.provider.options();
+        let deadline = self.clock.instant(deadline);
         let Ok(_turn) = timeout(options.limits.deadline / 3, self.provider.turn()).await else {
             return Outcome::Refused { reason: FailureReason::ConcurrencyUsed.into(), retry_after: None };
         };

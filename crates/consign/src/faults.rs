@@ -93,7 +93,8 @@ mod tests {
     #[test]
     fn a_fault_is_logged_hourly_and_immediately_when_it_returns() {
         let fault = |rows: u32| vec![Finding::error("c", "outbox_event.status", format!("{rows} rows"), "")];
-        let (mut last_logged, start) = (BTreeMap::new(), Instant::now());
+        let mut last_logged = BTreeMap::new();
+        let start = Instant::now();
         let mut logged =
             |minutes: u64, faults| due(&mut last_logged, faults, start + Duration::from_mins(minutes)).len();
 

@@ -295,7 +295,9 @@ where
             .map_err(|error| match Json::parse(&message.body) {
                 Err(invalid) => format!("the payload is {invalid}"),
                 Ok(json) => {
-                    let (kind, line, column) = (json.kind(), error.line(), error.column());
+                    let kind = json.kind();
+                    let line = error.line();
+                    let column = error.column();
                     format!(
                         "the payload is {kind} that does not match the expected type at line {line} column \
                          {column}"

@@ -66,7 +66,8 @@ pub async fn keep<O: Partitioned, D: Destination>(
         let rests = store.is_idle() && Instant::now() < rests_until;
         if accepted.elapsed() < lease && !rests {
             takes_part = true;
-            let (asked, held) = (Instant::now(), store.hold(lease).await);
+            let asked = Instant::now();
+            let held = store.hold(lease).await;
             rests_until = if held.is_ok() { asked + (lease / 3).min(IDLE_RENEW_EVERY_MAX) } else { asked };
             match held {
                 Ok(None) => return,
@@ -175,7 +176,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_relay_that_reaches_no_broker_leaves_its_share_to_others_until_it_does() {
         let unavailable = || Readiness::Unavailable("no route to host".into());
-        let (share, near, far) = (Arc::new(Share::default()), Broker::new(), Broker::new());
+        let share = Arc::new(Share::default());
+        let near = Broker::new();
+        let far = Broker::new();
         let (trigger, shutdown) = shutdown();
         let destinations = vec![Arc::clone(&near), Arc::clone(&far)];
         let keeper = tokio::spawn(keep("outbox".into(), Arc::clone(&share), destinations, LEASE, shutdown));

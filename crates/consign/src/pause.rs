@@ -91,7 +91,8 @@ async fn check(database: &Database, known: &watch::Sender<Option<Vec<Pause>>>) {
 fn log(before: &[Pause], now: &[Pause]) {
     let is_in = |pauses: &[Pause], one: &Pause| pauses.iter().any(|other| other.is(one.kind, &one.name));
     for Pause { kind, name, by, .. } in now.iter().filter(|pause| !is_in(before, pause)) {
-        let (actor, note) = (by.actor.as_str(), by.detail.as_deref());
+        let actor = by.actor.as_str();
+        let note = by.detail.as_deref();
         tracing::info!(name, actor, note, "{} is paused by an operator; see `consign status`", kind.word());
     }
     for Pause { kind, name, .. } in before.iter().filter(|pause| !is_in(now, pause)) {

@@ -87,7 +87,8 @@ where
         pauses: Pauses,
         table: Outbox<B>,
     ) -> Totals {
-        let ((sender, changes), late) = (mpsc::channel(1), Notify::new());
+        let (sender, changes) = mpsc::channel(1);
+        let late = Notify::new();
         let names = self.destinations.keys().cloned().collect();
         let following = pausing::follow((pauses, table), names, self.settings.order, sender, &late);
         // The relay's loop is polled for every message, and this set polls `following` only when it was woken.

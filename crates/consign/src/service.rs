@@ -83,7 +83,9 @@ pub enum StartError {
     #[error("{0}; alternatively, call `Consign::create_tables` to create what is missing")]
     Tables(StoreError),
     /// No broker was configured.
-    #[error("no broker is configured: call `Consign::rabbitmq`, `kafka`, `rocketmq` or `embedded`")]
+    #[error(
+        "no broker is configured: call `Consign::rabbitmq`, `kafka`, `rocketmq`, `embedded` or `custom_destination`"
+    )]
     NoBroker,
     /// Two consumers have the same name, so they would share deduplication records.
     #[error("two consumers are named {0:?}: give each a unique name")]
@@ -206,7 +208,8 @@ impl<DB: Supported> Consign<DB> {
     /// the URL's credentials and TLS settings.
     #[cfg(feature = "rocketmq")]
     pub fn rocketmq(self, url: &str, name_servers: Option<&str>, topic: impl Into<String>) -> Self {
-        let (url, name_servers) = (url.into(), name_servers.map(str::to_owned));
+        let url = url.into();
+        let name_servers = name_servers.map(str::to_owned);
         Self { broker: Some(Broker::RocketMq { url, name_servers, topic: topic.into() }), ..self }
     }
 

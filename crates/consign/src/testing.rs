@@ -82,7 +82,8 @@ impl<DB: Supported> Scenario<DB> {
         if let Some(seed) = seed {
             order.sort_by_cached_key(|(number, copy)| hash(&format!("{seed} {number} {copy}")));
         }
-        let (mut report, mut pending) = (Report::default(), Vec::new());
+        let mut report = Report::default();
+        let mut pending = Vec::new();
         for (number, copy) in order {
             let event_type = messages[number].message_type.as_deref().unwrap_or_default();
             let before = pending.len();
@@ -93,7 +94,8 @@ impl<DB: Supported> Scenario<DB> {
             report.order.push(number);
         }
         loop {
-            let (tried, mut failures) = (pending.len(), Vec::new());
+            let tried = pending.len();
+            let mut failures = Vec::new();
             for (number, copy, (name, consumer)) in std::mem::take(&mut pending) {
                 let message =
                     Message { redelivered: copy > 0, source: name.into(), ..messages[number].clone() };

@@ -66,7 +66,8 @@ impl Message {
 
     /// Returns the partition and offset of a Kafka record. Its topic is [`Message::source`].
     pub fn position(&self) -> Option<Position> {
-        let (partition, offset) = (self.header(PARTITION_HEADER)?, self.header(OFFSET_HEADER)?);
+        let partition = self.header(PARTITION_HEADER)?;
+        let offset = self.header(OFFSET_HEADER)?;
         Some(Position::new(partition.parse().ok()?, offset.parse().ok()?))
     }
 

@@ -323,7 +323,8 @@ impl Attempt {
     }
 
     fn ending(&self, key: String, answer: Answer, conclusive: bool) -> Arc<Ending> {
-        let (event, destination) = (Arc::clone(&self.event), self.destination.clone());
+        let event = Arc::clone(&self.event);
+        let destination = self.destination.clone();
         let harmless = self.terms.second_copy == SecondCopy::Harmless;
         Arc::new(Ending { event, destination, key, answer, conclusive, harmless })
     }

@@ -95,7 +95,8 @@ impl Transitions {
         for text in texts {
             let malformed = || InvalidTransition::Malformed(text.to_owned());
             let (from, to) = text.split_once("->").ok_or_else(malformed)?;
-            let (from, to) = (from.trim(), to.trim());
+            let from = from.trim();
+            let to = to.trim();
             if to.is_empty() || to.contains("->") {
                 return Err(malformed());
             }

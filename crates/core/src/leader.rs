@@ -61,7 +61,8 @@ pub enum FetchMode {
 impl Leader {
     /// Creates a standby. `held_max` is the most rows that any relay of this outbox holds.
     pub fn new(held_max: usize) -> Self {
-        let (held, locked) = (HashMap::new(), HashMap::new());
+        let held = HashMap::new();
+        let locked = HashMap::new();
         Self { held_max, tenure: None, inherited: 0, fallback_until: Monotonic::default(), held, locked }
     }
 
@@ -74,7 +75,8 @@ impl Leader {
     /// an earlier lease can no longer be settled.
     pub fn begin(&mut self, token: u128, until: Monotonic, expired: bool) {
         self.held.retain(|_, held| held.checksum.is_none());
-        (self.tenure, self.inherited) = (Some((token, until)), if expired { self.held_max } else { 0 });
+        self.tenure = Some((token, until));
+        self.inherited = if expired { self.held_max } else { 0 };
     }
 
     /// Extends the leader lease, if `token` is current.

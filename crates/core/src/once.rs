@@ -81,7 +81,8 @@ impl Call {
         token: impl Into<String>,
         fingerprint: Fingerprint,
     ) -> Result<Self, Refusal> {
-        let (caller, token) = (caller.into(), token.into());
+        let caller = caller.into();
+        let token = token.into();
         for (what, bytes, max) in
             [("caller's name", caller.len(), HASHED_CALLER_BYTES_MAX), ("key", token.len(), TOKEN_BYTES_MAX)]
         {

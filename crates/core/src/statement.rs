@@ -192,7 +192,8 @@ impl Statement {
         if !merges && !matches!(word.as_str(), "INSERT" | "UPDATE" | "DELETE" | "REPLACE" | "WITH") {
             return Err(InvalidStatement::Kind { word });
         }
-        let (shape, upsert) = (shape::recognize(&pieces), upsert::recognize(&pieces));
+        let shape = shape::recognize(&pieces);
+        let upsert = upsert::recognize(&pieces);
         Ok(Self { sql: out.trim().to_owned(), parameters, shape, upsert, expect_rows })
     }
 

@@ -99,7 +99,8 @@ impl Gate {
     pub fn token(&self, peer: IpAddr, secret: &str) -> Result<&Token, Refusal> {
         let (since, guesses) = &mut *lock(&self.guesses);
         if since.elapsed() >= GUESSES.1 || guesses.is_empty() {
-            (*since, *guesses) = (Instant::now(), HashMap::new());
+            *since = Instant::now();
+            *guesses = HashMap::new();
         }
         let guesser =
             Some(peer).filter(|peer| guesses.len() < GUESSERS_MAX || guesses.contains_key(&Some(*peer)));

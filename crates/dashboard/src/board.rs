@@ -75,7 +75,8 @@ impl Board {
 
     /// Combines all processes by adding their rates and taking the worst value of each gauge.
     pub fn figures(&self) -> Figures {
-        let (mut all, mut all_causes) = (BTreeMap::new(), BTreeMap::new());
+        let mut all = BTreeMap::new();
+        let mut all_causes = BTreeMap::new();
         for Process { levels, rates, causes, .. } in self.processes() {
             all_causes.extend(causes);
             for (series, rate) in rates {
@@ -144,7 +145,8 @@ impl Figures {
 
 /// Updates this process's report from memory.
 pub async fn count(dashboard: Arc<Dashboard>) {
-    let (board, started) = (&dashboard.board, Instant::now());
+    let board = &dashboard.board;
+    let started = Instant::now();
     let mut recent = VecDeque::from([(Snapshot::default(), started)]);
     loop {
         // Take the first snapshots sooner, so that the page has numbers right after startup.
@@ -206,7 +208,8 @@ pub async fn exchange(dashboard: Arc<Dashboard>) {
 }
 
 async fn others(dashboard: &Dashboard) -> anyhow::Result<Vec<Process>> {
-    let (home, id) = (&dashboard.store().await?.home, &dashboard.id);
+    let home = &dashboard.store().await?.home;
+    let id = &dashboard.id;
     let facts = serde_json::to_string(&*lock(&dashboard.board.own))?;
     // A read-only account can still see the other processes.
     if let Err(error) = home.hold(id, id, &facts, REPORT_TTL).await {
@@ -232,7 +235,8 @@ mod tests {
 
     #[test]
     fn a_failed_probe_stays_in_the_failure_rate_after_its_interval() {
-        let (registry, mut process) = (Registry::default(), Process::default());
+        let registry = Registry::default();
+        let mut process = Process::default();
         let counter = |outcome| {
             registry.counter(PUBLISHES, &[("outbox", "a"), ("destination", "b"), ("outcome", outcome)])
         };
@@ -256,7 +260,8 @@ mod tests {
     #[test]
     fn rates_of_processes_add_up_and_the_worst_level_counts() {
         let process = |applied, waiting, accepting| {
-            let (registry, mut process) = (Registry::default(), Process::default());
+            let registry = Registry::default();
+            let mut process = Process::default();
             let counter = registry.counter(DELIVERIES, &[("consumer", "sms"), ("result", "applied")]);
             counter.add(1000);
             let before = registry.snapshot();

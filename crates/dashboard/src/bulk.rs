@@ -66,7 +66,8 @@ impl Task {
     async fn work(&self, dashboard: &Dashboard, audit: Audit) -> anyhow::Result<End> {
         let decider = Decider { store: dashboard.store().await?, config: &dashboard.config, audit };
         let inbox = decider.store.inbox(decider.config)?;
-        let (mut rest, mut sizes) = (self.letters.as_slice(), FIRST_STEPS.into_iter());
+        let mut rest = self.letters.as_slice();
+        let mut sizes = FIRST_STEPS.into_iter();
         while !rest.is_empty() {
             if self.is_stopped.load(Ordering::Relaxed) {
                 return Ok(End::Stopped);

@@ -125,7 +125,8 @@ mod tests {
         let (_trigger, shutdown) = shutdown();
         let health = Arc::new(Health::new(shutdown));
         let run = |name: &str, work: futures_util::future::BoxFuture<'static, ()>| {
-            let (health, name) = (Arc::clone(&health), name.to_owned());
+            let health = Arc::clone(&health);
+            let name = name.to_owned();
             tokio::spawn(async move { health.with_heartbeat(name, work).await })
         };
         run("relay a", std::future::pending().boxed());

@@ -43,7 +43,8 @@ struct Samples {
 }
 
 pub async fn keep(dashboard: Arc<Dashboard>) {
-    let (history, serves) = (&dashboard.history, dashboard.config.dashboard.is_some());
+    let history = &dashboard.history;
+    let serves = dashboard.config.dashboard.is_some();
     let mut last_statement = Instant::now();
     if serves {
         read(&dashboard).await;
@@ -126,8 +127,8 @@ impl Samples {
         if error.as_ref().is_none_or(|it| matches!(it.downcast_ref(), Some(StoreError::CommitUnknown(_)))) {
             self.unwritten.clear();
         }
-        let (error, known) =
-            (error.map(|error| format!("{error:#}")), &mut lock(&dashboard.history.errors)[1]);
+        let error = error.map(|error| format!("{error:#}"));
+        let known = &mut lock(&dashboard.history.errors)[1];
         if let (Some(error), None) = (&error, &known) {
             tracing::info!(error, "cannot record this process's numbers for the dashboard's charts");
         }

@@ -162,7 +162,8 @@ pub fn poll_brokers(
     for (source, queues) in queues {
         let Some(counter) = broker.counter(config, source)? else { continue };
         let gauges = queues.iter().flat_map(|(consumer, _)| {
-            let (own, registry) = (("consumer", consumer.as_str()), &dashboard.registry);
+            let own = ("consumer", consumer.as_str());
+            let registry = &dashboard.registry;
             let partitions =
                 ["late", "lost"].map(|state| registry.gauge(QUEUE_PARTITIONS, &[own, ("state", state)]));
             [QUEUE_MESSAGES, QUEUE_CONSUMERS]
@@ -206,7 +207,8 @@ pub fn poll_other_queues(
             tasks.spawn(async move {
                 let mut pace = Pace::default();
                 loop {
-                    let (started, mut answers) = (Instant::now(), true);
+                    let started = Instant::now();
+                    let mut answers = true;
                     for (gauge, queue, due) in queues.iter_mut().filter(|(.., due)| *due <= started) {
                         let counted = counter.count(queue).await;
                         // A broker logs each request for a queue that is missing or forbidden.
@@ -305,7 +307,8 @@ impl Query {
                 let Some((intake, table)) = append_only.as_deref() else {
                     return Ok([new, sending, dead].map(number).into());
                 };
-                let (rows, deleted) = (intake.status(100_000).await?, outbox.deleted_by_others(table).await?);
+                let rows = intake.status(100_000).await?;
+                let deleted = outbox.deleted_by_others(table).await?;
                 let not_adopted = if rows.adopted.is_none() { rows.waiting } else { 0 };
                 [new + rows.waiting, sending, dead, rows.waiting, not_adopted, rows.passed_by, deleted]
                     .map(number)

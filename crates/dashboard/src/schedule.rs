@@ -53,10 +53,12 @@ impl Schedule {
 
 /// Keeps the metrics of all checks up to date, and runs the checks that are due.
 pub async fn keep(dashboard: Arc<Dashboard>) {
-    let (schedule, every) = (&dashboard.schedule, dashboard.config.reconcile.every);
+    let schedule = &dashboard.schedule;
+    let every = dashboard.config.reconcile.every;
     let mut checks = reconcile::checks(&dashboard.config);
     // A run that cannot be recorded stays due, so `ran` keeps it from being repeated immediately.
-    let (mut is_requested, mut ran) = (false, None::<Instant>);
+    let mut is_requested = false;
+    let mut ran = None::<Instant>;
     loop {
         let due = due(&dashboard, &checks).await;
         let is_time = every.is_some_and(|every| ran.is_none_or(|ran| ran.elapsed() >= every));
@@ -79,7 +81,8 @@ pub async fn keep(dashboard: Arc<Dashboard>) {
 
 /// Updates the metrics from the history, and returns the checks that are due.
 async fn due(dashboard: &Dashboard, checks: &[String]) -> anyhow::Result<Vec<String>> {
-    let (home, every) = (&dashboard.store().await?.home, dashboard.config.reconcile.every);
+    let home = &dashboard.store().await?.home;
+    let every = dashboard.config.reconcile.every;
     let mut due = Vec::new();
     for name in checks {
         let own = ("check", name.as_str());

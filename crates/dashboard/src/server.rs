@@ -42,7 +42,9 @@ pub async fn listen(address: SocketAddr) -> anyhow::Result<TcpListener> {
 }
 
 pub async fn answer(listener: TcpListener, site: Site) {
-    let (site, mut requests, mut open) = (Arc::new(site), JoinSet::new(), VecDeque::<AbortHandle>::new());
+    let site = Arc::new(site);
+    let mut requests = JoinSet::new();
+    let mut open = VecDeque::<AbortHandle>::new();
     loop {
         match listener.accept().await {
             Ok((stream, peer)) => {

@@ -25,7 +25,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
         let operations: Vec<Operation> = (0..size).map(operation).collect();
         let operations: Vec<&Operation> = operations.iter().collect();
         let rounds = rounds.min(200_000 / size);
-        let (mut writes, mut lookups) = (Vec::new(), Vec::new());
+        let mut writes = Vec::new();
+        let mut lookups = Vec::new();
         for _ in 0..rounds {
             let begun = Instant::now();
             filter.remember(&operations).await;

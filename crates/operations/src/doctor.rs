@@ -154,7 +154,8 @@ fn of_messages(group: &Group, truncated: bool) -> Option<Finding> {
 
 fn describe(group: &Group, noun: &str, truncated: bool) -> String {
     let example = group.example.as_ref().map(|id| format!(", such as {id:?}")).unwrap_or_default();
-    let (members, seconds) = (counted(group.count, noun), group.age.as_secs());
+    let members = counted(group.count, noun);
+    let seconds = group.age.as_secs();
     let at_least = if truncated { "at least " } else { "" };
     format!("{at_least}{members} waiting for up to {seconds} s{example}: {}", group.error)
 }

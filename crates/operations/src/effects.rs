@@ -90,7 +90,8 @@ fn provider<'c>(config: &'c Config, name: &str) -> Option<&'c Options> {
 }
 
 fn operator_action(config: &Config, record: &InDoubtRecord) -> Option<String> {
-    let (options, doubt) = (provider(config, &record.destination)?, record.doubt.as_ref()?);
+    let options = provider(config, &record.destination)?;
+    let doubt = record.doubt.as_ref()?;
     options.terms().needs_people(&doubt.destination, doubt, options.limits.deadline)
 }
 
@@ -190,7 +191,8 @@ pub async fn resolve(
         "the event was never sent, because its id was used before for another request: run `consign dead requeue ID \
          --new-effect`, or discard it"
     );
-    let (key, harmless) = (records.key(id), options.second_copy == SecondCopy::Harmless);
+    let key = records.key(id);
+    let harmless = options.second_copy == SecondCopy::Harmless;
     let ending = Ending { event: Arc::new(event), destination, key, answer, conclusive: true, harmless };
     ensure!(
         outbox.resolve_effect(ending, audit).await?,

@@ -28,7 +28,8 @@ pub fn together<'c>(config: &'c Config, kind: Pausable, name: &'c str) -> Vec<&'
 
 /// Returns all pauses, or `None` if the table is missing. An outbox's own database is skipped if it is unavailable.
 pub async fn list(config: &Config, store: &Store) -> Result<Option<Vec<Pause>>, StoreError> {
-    let (mut all, mut has_table) = (Vec::<Pause>::new(), true);
+    let mut all = Vec::<Pause>::new();
+    let mut has_table = true;
     for &kind in Pausable::ALL {
         for (outbox, database) in store.pause_places(config, kind) {
             let is_elsewhere =
@@ -56,14 +57,16 @@ pub async fn set(
     paused: bool,
     audit: &Audit,
 ) -> anyhow::Result<(bool, String)> {
-    let (word, known) = (kind.word(), names(config, kind));
+    let word = kind.word();
+    let known = names(config, kind);
     let pauses = list(config, store).await?.unwrap_or_default();
     let is_paused = |name: &str| pauses.iter().any(|pause| pause.is(kind, name));
     // A name that has left the config can still be resumed.
     if !known.contains(&name) && (paused || !is_paused(name)) {
         bail!("there is no {word} {name:?} to pause or resume: this config has {known:?}");
     }
-    let (mut changed, mut failure) = (false, Ok(()));
+    let mut changed = false;
+    let mut failure = Ok(());
     let places = store.pause_places(config, kind);
     for &(outbox, database) in &places {
         match database.set_paused(kind, name, paused, audit).await {

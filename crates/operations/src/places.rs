@@ -66,7 +66,8 @@ impl Places {
         let neighbours = neighbours(config);
         let others = neighbours.iter().filter_map(|(name, config)| Some((Some(name), config.as_ref().ok()?)));
         let services: Vec<_> = std::iter::once((None, config)).chain(others).collect();
-        let (mut senders, mut receivers) = (Vec::new(), Vec::new());
+        let mut senders = Vec::new();
+        let mut receivers = Vec::new();
         for (neighbour, config) in services {
             for outbox in config.outboxes.iter().filter(|_| neighbour.is_none() || config.produces()) {
                 senders.push(async move {
@@ -163,7 +164,8 @@ impl Receiver {
             Some(source) => query(source.has_passed(&self.consumer.queue, position)).await?,
             None => false,
         };
-        let (queue, offset) = (position.partition.unsigned_abs(), position.offset.unsigned_abs());
+        let queue = position.partition.unsigned_abs();
+        let offset = position.offset.unsigned_abs();
         Ok(QueueInfo::Stored { unit: "partition", queue, offset, is_passed })
     }
 

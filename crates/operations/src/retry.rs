@@ -21,7 +21,9 @@ pub async fn matching(
     criteria: &Criteria,
     limit: u32,
 ) -> anyhow::Result<(Vec<EventId>, bool)> {
-    let (mut ids, mut scan, limit) = (Vec::new(), Scan::default(), limit as usize);
+    let mut ids = Vec::new();
+    let mut scan = Scan::default();
+    let limit = limit as usize;
     while !scan.has_ended() && ids.len() <= limit {
         ids.extend(outbox.retriable(criteria, &mut scan).await?);
     }

@@ -130,8 +130,8 @@ pub async fn events(config: &Config, outbox: &Outbox, limit: u32) -> Result<Grou
     for member in &mut members {
         let Some(name) = &member.target else { continue };
         if pauses.iter().any(|pause| pause.is(Pausable::Destination, name)) && member.cause != Cause::Failed {
-            (member.cause, member.error) =
-                (Cause::Paused, pause_reason(&DestinationName::new(name.as_str())));
+            member.cause = Cause::Paused;
+            member.error = pause_reason(&DestinationName::new(name.as_str()));
         }
     }
     Ok(Groups::of(members, truncated))

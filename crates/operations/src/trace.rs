@@ -79,7 +79,8 @@ impl Tracer<'_> {
 
     async fn follow(self, report: &mut Report, found: &Found<'_>) {
         let Found { sender, store, traced } = found;
-        let (config, event_id) = (&sender.config, traced.event_id.as_str());
+        let config = &sender.config;
+        let event_id = traced.event_id.as_str();
         let mut lines = Lines::of(event_id, report);
         judge::intent(&mut lines, &sender.name, traced);
         let attempts = query(store.attempts(&EventId::stored(event_id), ATTEMPTS_MAX)).await;

@@ -123,7 +123,8 @@ impl Consumer {
             orphans: None,
         };
         let session = Session::start(options, identity, role).await?;
-        let (turn, lost_attempts) = (AtomicUsize::new(0), Mutex::default());
+        let turn = AtomicUsize::new(0);
+        let lost_attempts = Mutex::default();
         Ok(Self { inner: Arc::new(Inner { session, group, subscriptions, turn, lost_attempts }) })
     }
 
@@ -283,7 +284,8 @@ async fn collect(
     link: &Arc<Link>,
     broker: &Broker,
 ) -> Result<Vec<Received>, CallError> {
-    let (mut received, mut status) = (Vec::new(), None);
+    let mut received = Vec::new();
+    let mut status = None;
     let ended = loop {
         match messages.next().await {
             Ok(Some(response)) => match response.content {
@@ -344,7 +346,8 @@ impl<'a> Attempt<'a> {
 impl Drop for Attempt<'_> {
     fn drop(&mut self) {
         if self.lost {
-            let (target, id) = (std::mem::take(&mut self.target), std::mem::take(&mut self.id));
+            let target = std::mem::take(&mut self.target);
+            let id = std::mem::take(&mut self.id);
             lock(&self.inner.lost_attempts).entry(target).or_default().push(id);
         }
     }

@@ -115,7 +115,8 @@ pub(crate) fn duration(span: Duration) -> prost_types::Duration {
 /// Converts a protobuf timestamp. Returns `None` if it is out of range.
 pub(crate) fn date(timestamp: Option<&Timestamp>) -> Option<SystemTime> {
     let timestamp = timestamp?;
-    let (seconds, nanos) = (u64::try_from(timestamp.seconds).ok()?, u32::try_from(timestamp.nanos).ok()?);
+    let seconds = u64::try_from(timestamp.seconds).ok()?;
+    let nanos = u32::try_from(timestamp.nanos).ok()?;
     if nanos >= 1_000_000_000 {
         return None;
     }

@@ -38,7 +38,9 @@ pub(crate) struct Broker {
 
 impl Route {
     pub(crate) fn new(response: QueryRouteResponse) -> Self {
-        let (mut writable, mut readable, mut accepts) = (Vec::new(), Vec::new(), Vec::new());
+        let mut writable = Vec::new();
+        let mut readable = Vec::new();
+        let mut accepts = Vec::new();
         for queue in response.message_queues {
             for kind in queue.accept_message_types.iter().map(|kind| topic_kind(*kind)) {
                 if !accepts.contains(&kind) {

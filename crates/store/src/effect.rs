@@ -136,7 +136,8 @@ fn duration(row: &Row, column: &str) -> Result<Option<Duration>, sqlx::Error> {
 }
 
 fn answer(row: &Row) -> Result<Answer, sqlx::Error> {
-    let (outcome, learnt_by): (String, String) = (row.get("outcome")?, row.get("learnt_by")?);
+    let outcome: String = row.get("outcome")?;
+    let learnt_by: String = row.get("learnt_by")?;
     let mut others = [LearntBy::Lookup, LearntBy::Person].into_iter();
     Ok(Answer {
         verdict: if outcome == Verdict::Rejected.word() { Verdict::Rejected } else { Verdict::Confirmed },

@@ -140,7 +140,8 @@ async fn portable_findings(
     is_view: bool,
     indexed: bool,
 ) -> Result<Vec<Finding>, UnitError> {
-    let (table, mut findings) = (mapping.table(), Vec::new());
+    let table = mapping.table();
+    let mut findings = Vec::new();
     findings.extend(match ids::read(session.dialect(), mapping, shape) {
         Ok((_, finding)) => finding,
         Err(finding) => Some(finding),

@@ -230,7 +230,8 @@ impl<D: Backend> Outbox<D> {
     ) -> Result<Claimed, StoreError> {
         let Shared { empty_claims, bookmark, .. } = &*self.shared;
         // After an error the count stays at zero, because only a claim limits its waits on the server.
-        let (mut empty, began) = (empty_claims.swap(0, Ordering::Relaxed), Instant::now());
+        let mut empty = empty_claims.swap(0, Ordering::Relaxed);
+        let began = Instant::now();
         // A poll starts at the oldest row, so the bookmark's limit on full scans applies to it.
         if self.dialect().locks_all || empty >= EMPTY_CLAIMS_UNTIL_IDLE && bookmark.may_scan(began) {
             if !self.poll(poll).await? {

@@ -194,7 +194,8 @@ impl<D: Backend> Schema<D> {
 
     /// Like [`Schema::apply`], but `rebuilds` decides whether a step may rebuild a table or block writes.
     pub async fn apply_with(&self, rebuilds: Rebuilds) -> Result<Vec<String>, StoreError> {
-        let (database, tables): (Database, _) = (self.database.clone().into(), self.tables.clone());
+        let database: Database = self.database.clone().into();
+        let tables = self.tables.clone();
         run_uncancelled(async move {
             let mut connection = database.open_dedicated().await?;
             let result = tables.migrate(&database, &mut connection.session(), rebuilds).await;
@@ -240,7 +241,8 @@ impl Tables {
     fn migration<'a>(&'a self, session: &'a mut Session<'_>) -> BoxFuture<'a, Result<Migration, UnitError>> {
         Box::pin(async move {
             let statements = self.missing_statements(session).await?;
-            let (mut migration, server) = (Migration::default(), session.features().await?);
+            let mut migration = Migration::default();
+            let server = session.features().await?;
             if let Some(mapping) = &self.outbox {
                 let mapped = *mapping != OutboxMapping::default();
                 migration
@@ -321,7 +323,8 @@ impl Tables {
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
     ) -> Result<Vec<String>, UnitError> {
-        let (dialect, server) = (session.dialect(), session.features().await?);
+        let dialect = session.dialect();
+        let server = session.features().await?;
         let mut names = with_index_names(server, mapping);
         let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await? else {
             let words = [
@@ -334,13 +337,15 @@ impl Tables {
             ];
             return Ok(vec![render(dialect, CREATE_OUTBOX_EVENT, &names, &enabled_flags(words).collect())]);
         };
-        let (table, lacking) = (mapping.table(), shape.missing(&OUTBOX_REQUIRED));
+        let table = mapping.table();
+        let lacking = shape.missing(&OUTBOX_REQUIRED);
         let is_view = catalog::is_view(session, table).await?;
         if is_view && lacking.is_empty() {
             return Ok(Vec::new());
         }
         if is_view || lacking.iter().any(|column| OUTBOX_CONTENT.contains(column)) {
-            let (columns, remedy) = (lacking.join(", "), missing_columns_fix(&lacking, is_view));
+            let columns = lacking.join(", ");
+            let remedy = missing_columns_fix(&lacking, is_view);
             return Err(StoreError::Schema(format!("{table} exists and lacks {columns}: {remedy}")).into());
         }
         let mut present = shape.present();
@@ -410,7 +415,8 @@ async fn missing_markers(
     session: &mut Session<'_>,
     mapping: &MarkerMapping,
 ) -> Result<Option<String>, UnitError> {
-    let (dialect, names) = (session.dialect(), mapping.names());
+    let dialect = session.dialect();
+    let names = mapping.names();
     let Some(shape) = catalog::shape(session, MarkerMapping::TABLE, names).await? else {
         return Ok(Some(render(dialect, CREATE_CONSUMED_OPERATION, names, &BTreeSet::new())));
     };

@@ -403,7 +403,8 @@ mod tests {
 
     #[test]
     fn lists_rows_and_placeholders_are_repeated() {
-        let (a, b) = (Identifier::column("a").unwrap(), Identifier::column("b").unwrap());
+        let a = Identifier::column("a").unwrap();
+        let b = Identifier::column("b").unwrap();
         let rendering = Rendering::new('`').list("comparison", vec![&a, &b]).rows(2).placeholders(3);
 
         let sql = rendering.render(

@@ -153,7 +153,8 @@ impl Database {
     pub async fn fill(&self, fill: Fill) -> anyhow::Result<()> {
         const PRINT_INTERVAL: Duration = Duration::from_secs(10);
         let Fill { table, prefix, status, rows, due_seconds } = fill;
-        let (started, mut last_printed) = (Instant::now(), Instant::now());
+        let started = Instant::now();
+        let mut last_printed = Instant::now();
         let object = self.either("JSON_OBJECT", "jsonb_build_object");
         let micros = self.either("INTERVAL number MICROSECOND", "number * INTERVAL '1 microsecond'");
         let due = format!("CURRENT_TIMESTAMP(6) + INTERVAL '{due_seconds}' SECOND");
@@ -199,7 +200,8 @@ pub fn mapping(table: &str) -> anyhow::Result<OutboxMapping> {
 
 /// Claims [`CLAIM_ROWS`] rows and returns the duration in seconds.
 pub async fn timed_claim(outbox: &Outbox) -> anyhow::Result<f64> {
-    let (lease, now) = (Duration::from_mins(5), ProcessClock::start().now());
+    let lease = Duration::from_mins(5);
+    let now = ProcessClock::start().now();
     let request = ClaimRequest::new(CLAIM_ROWS, usize::MAX, lease, SystemDraw.bits(), now);
     let started = Instant::now();
     let claims = outbox.claim(request).await?.claims;

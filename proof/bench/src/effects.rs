@@ -83,7 +83,8 @@ pub async fn run(config: Option<&Config>, arguments: &Arguments) -> anyhow::Resu
         setup::set_up(&own).await?;
         (None, parts::open_store(&own).await?.home)
     };
-    let (config, outbox) = (config.unwrap_or(&own), Outbox::new(store, mapping(TABLE)?, "bench"));
+    let config = config.unwrap_or(&own);
+    let outbox = Outbox::new(store, mapping(TABLE)?, "bench");
     let bench = Bench { config, server, outbox, folder: folder.path(), effects: arguments.effects };
     let measured = interruptible(bench.measure(arguments.kill)).await;
     bench.clear().await?;
@@ -98,7 +99,8 @@ pub fn has_failed(report: &Report) -> bool {
 impl Bench<'_> {
     async fn measure(&self, kill: bool) -> anyhow::Result<Report> {
         let keyed = self.round(HONOURS_KEYS, kill).await?;
-        let (mut lost, mut kills) = (keyed.lost + keyed.dead, keyed.kills);
+        let mut lost = keyed.lost + keyed.dead;
+        let mut kills = keyed.kills;
         let report = Report::default().figure("effects", self.effects).figure("connections", CONNECTIONS);
         let report = if kill {
             let keyless = self.round(IGNORES_KEYS, kill).await?;
@@ -107,7 +109,8 @@ impl Bench<'_> {
             report.figure("blind_repeats", keyless.twice).figure("left_to_people", keyless.dead)
         } else {
             // Run in a task, as request handlers do. On the main thread, every reply would need a wake-up.
-            let (server, outbox) = (self.server.clone(), self.outbox.clone());
+            let server = self.server.clone();
+            let outbox = self.outbox.clone();
             let cost = tokio::spawn(async move { requests::cost(server, &outbox).await }).await??;
             report
                 .figure("effects_per_second", rounded(keyed.per_second))
@@ -130,7 +133,9 @@ impl Bench<'_> {
             if kill { SHORT_LEASES } else { "" },
             stub.address
         );
-        let (mut charges, mut progress, mut kills) = (stub.charges(), Progress::start(), 0);
+        let mut charges = stub.charges();
+        let mut progress = Progress::start();
+        let mut kills = 0;
         let mut relay = RelayProcess::with_sections(self.config, &sections)?;
         // A kill may leave one call per connection uncharged, and a few more are charged before it takes
         // effect.
@@ -150,7 +155,8 @@ impl Bench<'_> {
             relay = RelayProcess::with_sections(self.config, &sections)?;
         }
         more(1).await?;
-        let (began, mut moved) = (Instant::now(), Instant::now());
+        let began = Instant::now();
+        let mut moved = Instant::now();
         loop {
             sleep(POLL_INTERVAL).await;
             relay.check()?;
@@ -177,7 +183,8 @@ impl Bench<'_> {
         let event = |order| {
             NewEvent::new("RefundRequested", order, json!({ "order": order, "amount": 100 }).to_string())
         };
-        let (events, mapping) = ((0..self.effects).map(event).collect(), self.outbox.mapping().clone());
+        let events = (0..self.effects).map(event).collect();
+        let mapping = self.outbox.mapping().clone();
         match (&self.server, self.outbox.database().clone()) {
             (Some(server), _) => on_server!(server, |store, pool| {
                 let mut tx = pool.begin().await?;

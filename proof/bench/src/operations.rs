@@ -141,9 +141,11 @@ impl Bench<'_> {
 
     async fn reconcile(&mut self, sent: u32) -> anyhow::Result<()> {
         let (mut run, _folder) = self.start("reconcile", &["--json", "--rows-per-second", "0"])?;
-        let (begun, id) = (Instant::now(), run.id().context("reconcile exited early")?);
+        let begun = Instant::now();
+        let id = run.id().context("reconcile exited early")?;
         let mut output = run.stdout.take().context("cannot read the output of reconcile")?;
-        let (mut printed, mut peak) = (Vec::new(), f64::NAN);
+        let mut printed = Vec::new();
+        let mut peak = f64::NAN;
         while !matches!(
             tokio::time::timeout(POLL_INTERVAL, output.read_buf(&mut printed)).await,
             Ok(Ok(0) | Err(_))
@@ -163,7 +165,8 @@ impl Bench<'_> {
         let (mut relay, _folder) = self.start("relay", &[])?;
         self.wait_until_serving().await?;
         self.rate().await?;
-        let (mut alone, mut beside) = (Vec::new(), Vec::new());
+        let mut alone = Vec::new();
+        let mut beside = Vec::new();
         for _ in 0..ROUNDS {
             alone.push(self.rate().await?);
             let (mut run, _folder) = self.start("reconcile", &[])?;
@@ -182,7 +185,8 @@ impl Bench<'_> {
             number(&self.get("/metrics").await?, &series)
                 .context("the relay's metrics have no count of sent events")
         };
-        let (before, begun) = (sent().await?, Instant::now());
+        let before = sent().await?;
+        let begun = Instant::now();
         sleep(DRAIN_ROUND).await;
         Ok((sent().await? - before) / begun.elapsed().as_secs_f64())
     }
@@ -225,7 +229,8 @@ impl Bench<'_> {
     }
 
     async fn get(&self, path: &str) -> anyhow::Result<String> {
-        let (mut stream, mut answer) = (TcpStream::connect(&self.address).await?, String::new());
+        let mut stream = TcpStream::connect(&self.address).await?;
+        let mut answer = String::new();
         stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes()).await?;
         stream.read_to_string(&mut answer).await?;
         let status = answer.split(' ').nth(1).unwrap_or_default();

@@ -60,7 +60,8 @@ impl Queue {
     pub fn of(config: &Config, name: &str, bench: &str, brokers: &[&str]) -> anyhow::Result<Self> {
         let fits =
             |it: &DestinationConfig| brokers.iter().any(|broker| broker.eq_ignore_ascii_case(it.kind()));
-        let (titles, types) = (brokers.join(" and "), brokers.join(" or ").to_lowercase());
+        let titles = brokers.join(" and ");
+        let types = brokers.join(" or ").to_lowercase();
         let mut all = config.destinations.iter();
         match (all.clone().find(|(_, it)| fits(it)), all.find(|(_, it)| it.reads() == Reads::Groups)) {
             (Some((destination, DestinationConfig::RocketMq(cluster))), _) => {
@@ -119,7 +120,8 @@ impl Queue {
 
     /// Returns the config sections that route all events to this queue.
     pub fn sections(&self) -> String {
-        let (section, name) = (self.scratch.section(), &self.scratch.name);
+        let section = self.scratch.section();
+        let name = &self.scratch.name;
         format!("{section}[[route]]\nevent_type = \"*\"\ndestination = \"{name}\"\nkey = \"{name}\"\n")
     }
 
@@ -151,7 +153,8 @@ impl Queue {
 
     /// Consumes the queue, and fails unless it has this many distinct events.
     pub async fn expect(&self, events: usize) -> anyhow::Result<()> {
-        let (mut source, mut ids) = (self.source(5000).await?, HashSet::new());
+        let mut source = self.source(5000).await?;
+        let mut ids = HashSet::new();
         while ids.len() < events {
             let Ok(Some(delivery)) = timeout(PATIENCE, source.next()).await else {
                 bail!("only {} of {events} SENT events arrived at the broker", ids.len())

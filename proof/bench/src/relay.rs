@@ -72,7 +72,8 @@ fn report(arguments: &Arguments, figures: &Figures) -> Report {
     let postponed = figures.drains[3].iter().map(|drain| (drain.postponed.rows, drain.postponed.seconds));
     let (postponed_rows, postponed_seconds): (Vec<_>, Vec<_>) = postponed.unzip();
     let memory = figures.drains.iter().flatten().map(|drain| drain.peak_rss_mib).fold(0.0, f64::max);
-    let (logged, unlogged) = (&figures.logged_per_second, &figures.unlogged_per_second);
+    let logged = &figures.logged_per_second;
+    let unlogged = &figures.unlogged_per_second;
     let mut report = Report::default()
         .detail("rows", arguments.rows)
         .detail("payload_bytes", arguments.payload_bytes)

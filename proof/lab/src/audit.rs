@@ -145,7 +145,8 @@ async fn collect(sandbox: &Sandbox, database: &Database) -> anyhow::Result<()> {
     let queue = QueueClient::open(sandbox, database, None).await?;
     if let Broker::RocketMq(_) = &sandbox.broker {
         for message in queue.topic()?.stored().await? {
-            let (id, order) = (message.message_id().unwrap_or_default(), Paid::read(&message.body)?.order_id);
+            let id = message.message_id().unwrap_or_default();
+            let order = Paid::read(&message.body)?.order_id;
             arrived(database, id, order).await?;
         }
         return Ok(());

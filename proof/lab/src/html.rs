@@ -81,7 +81,9 @@ fn overview(page: &mut String, report: &Report<'_>, language: Language) {
 }
 
 fn story(page: &mut String, compared: &Comparison, language: Language) {
-    let (story, words, id) = (language.story(compared.id), language.words(), escaped(compared.id.name()));
+    let story = language.story(compared.id);
+    let words = language.words();
+    let id = escaped(compared.id.name());
     let _ = writeln!(page, "<h2 id=\"{id}\">{} <code>{id}</code></h2>", escaped(story.title));
     let _ = writeln!(page, "<p>{}</p>", escaped(story.failure));
     let backends = language.backends(compared.id);

@@ -180,7 +180,8 @@ async fn compare_all(
 
 /// Returns every scenario on every available backend, filtered by `--only`.
 fn choose(only: &[String], servers: &Servers) -> anyhow::Result<Vec<(Scenario, Backend)>> {
-    let (mut ids, mut backends) = (Vec::new(), Vec::new());
+    let mut ids = Vec::new();
+    let mut backends = Vec::new();
     for word in only {
         match (
             Scenario::from_str(word, false),

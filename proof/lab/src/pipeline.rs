@@ -252,7 +252,8 @@ impl Running {
             routes.insert(0, (CHARGE, DestinationName::new("provider"), http));
         }
         let key = Template::parse(process.sandbox.route()).expect("the route key is a valid template");
-        let (mut rules, mut destinations) = (Vec::new(), BTreeMap::new());
+        let mut rules = Vec::new();
+        let mut destinations = BTreeMap::new();
         for (event_type, name, inner) in routes {
             rules.push(Rule {
                 event_type: event_type.into(),
@@ -285,7 +286,8 @@ impl Running {
         let source = process.sandbox.source(setup.prefetch).await?;
         let inbox = Inbox::new(inbox.clone());
         let consumer = consumer(process, &inbox, setup);
-        let (actor, crashes) = (setup.actor, setup.crashes.clone());
+        let actor = setup.actor;
+        let crashes = setup.crashes.clone();
         let runtime = ConsumerRuntime {
             inbox: Arc::new(inbox),
             consumer: Arc::new(consumer),
@@ -364,8 +366,10 @@ where
     S: InboxStore + 'static,
 {
     let on_read = Arc::clone(&setup.on_read);
-    let (before_commit, effect) = (Arc::clone(&setup.before_commit), setup.effect);
-    let (process, actor) = (process.clone(), setup.actor);
+    let before_commit = Arc::clone(&setup.before_commit);
+    let effect = setup.effect;
+    let process = process.clone();
+    let actor = setup.actor;
     let keyed = match effect {
         Effect::Award => inbox.consumer::<Paid>("points-award").key(move |event| {
             on_read(event.payload);
@@ -383,7 +387,9 @@ where
         vec![column("user_id", event.payload.user_id), column("amount", event.payload.amount)]
     });
     keyed.handle(move |tx, event| {
-        let (paid, before_commit, process) = (event.payload, Arc::clone(&before_commit), process.clone());
+        let paid = event.payload;
+        let before_commit = Arc::clone(&before_commit);
+        let process = process.clone();
         Box::pin(async move {
             match effect {
                 Effect::Award => award(tx, paid).await?,

@@ -141,7 +141,8 @@ impl Provisioner {
     }
 
     pub async fn create(&self, backend: Backend, id: Scenario) -> anyhow::Result<Sandbox> {
-        let (bindings, messages) = (id.bindings(), id.messages());
+        let bindings = id.bindings();
+        let messages = id.messages();
         let number = self.created.fetch_add(1, Ordering::Relaxed);
         let name = format!("{}_{number}", self.name);
         let sandbox = match backend {

@@ -148,8 +148,10 @@ impl QueueClient {
     pub fn send_blindly(&self, id: &str, body: &str) {
         match &self.kind {
             Kind::File(file) => {
-                let (file, name, id, body) =
-                    (file.clone(), self.name.clone(), id.to_owned(), body.to_owned());
+                let file = file.clone();
+                let name = self.name.clone();
+                let id = id.to_owned();
+                let body = body.to_owned();
                 tokio::spawn(async move {
                     let queue = Self { name, kind: Kind::File(file) };
                     let _ = queue.publish(&id, &body, REPLY_TIMEOUT).await;

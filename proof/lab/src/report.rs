@@ -80,7 +80,8 @@ mod tests {
 
     #[test]
     fn a_run_passes_only_when_the_naive_side_fails_and_the_other_does_not() {
-        let (clean, lost) = (Found::default(), Found { lost: 1, ..Found::default() });
+        let clean = Found::default();
+        let lost = Found { lost: 1, ..Found::default() };
         let wrong = Found { wrong: 1, ..Found::default() };
         let passed = |naive, consign| Report { compared: &[compared(naive, consign)] }.passed();
 

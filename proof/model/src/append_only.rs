@@ -178,7 +178,8 @@ impl AppendOnly {
     }
 
     fn lead(self, state: &mut State, relay: usize, step: Step) -> Option<()> {
-        let (mut term, held) = (*state.term(relay)?, state.held[relay]);
+        let mut term = *state.term(relay)?;
+        let held = state.held[relay];
         let receipt = state.events.iter().position(|event| event.receipt);
         match step {
             Step::BeginPass => {
@@ -251,7 +252,8 @@ impl AppendOnly {
     }
 
     fn step(self, state: &mut State, relay: usize, step: Step) -> Option<()> {
-        let (held, term) = (state.held[relay], state.term(relay).copied());
+        let held = state.held[relay];
+        let term = state.term(relay).copied();
         let at = |stages: &[Stage]| held.filter(|held| stages.contains(&held.stage));
         let to = |stage| held.map(|held| Held { stage, ..held });
         state.faults +=
@@ -291,14 +293,16 @@ impl AppendOnly {
                 state.events[event].receipt |= stage == Stage::Receipting;
                 state.events[event].moved |= stage == Stage::Moving;
                 if stage != Stage::Receipting {
-                    (state.row, state.passed_by) = (Row::Deleted, false);
+                    state.row = Row::Deleted;
+                    state.passed_by = false;
                 }
                 let again = to(if stage == Stage::Moving { Stage::Failed } else { Stage::Confirmed });
                 state.held[relay] = again.filter(|_| step == Step::CommitUnanswered);
             }
             Step::Refuse => {
                 at(&[Stage::Failed]).and(term)?;
-                (state.held[relay], state.passed_by) = (None, true);
+                state.held[relay] = None;
+                state.passed_by = true;
                 if !self.has(Guard::KeepsRefused) {
                     state.row = Row::Deleted;
                 }
@@ -362,7 +366,8 @@ impl Model for AppendOnly {
                         && matches!(state.row, Row::Waiting | Row::Deleted)
                         && !state.is_locked(),
                 )?;
-                (next.row, next.current) = (Row::Uncommitted, 1);
+                next.row = Row::Uncommitted;
+                next.current = 1;
             }
             Action::Expire => next.leader.take().map(drop)?,
             Action::Relay { relay, step } => self.step(&mut next, relay, step)?,

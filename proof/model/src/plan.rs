@@ -281,8 +281,8 @@ fn ownership(faults: owner::Faults) -> ModelReport {
 }
 
 fn append_only(faults: u8) -> ModelReport {
-    let (bounds, model) =
-        (json!({ "relays": 2, "keys": 1, "faults": faults }), AppendOnly { faults, removed: None });
+    let bounds = json!({ "relays": 2, "keys": 1, "faults": faults });
+    let model = AppendOnly { faults, removed: None };
     with_trace(every_state("append-only", bounds, &model), &model)
 }
 

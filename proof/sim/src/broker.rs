@@ -48,7 +48,9 @@ impl SimBroker {
     /// Ends all faults of all destinations.
     pub fn heal(&mut self) {
         for destination in &mut self.destinations {
-            (destination.down, destination.blocked, destination.unbound) = (false, false, false);
+            destination.down = false;
+            destination.blocked = false;
+            destination.unbound = false;
         }
     }
 }

@@ -36,7 +36,8 @@ pub fn run(seed: u64, log: &mut RunLog) {
         draw.pick(&[SecondCopy::Harmful, SecondCopy::Recognised(Duration::from_secs(KEY_KEPT))]);
     let terms = Terms { second_copy, settled: draw.chance(50).then_some(Duration::from_secs(SETTLED)) };
     let state = State { honours_keys: second_copy != SecondCopy::Harmful, ..State::default() };
-    let (world, event) = (&World(Mutex::new(state)), Arc::new(event()));
+    let world = &World(Mutex::new(state));
+    let event = Arc::new(event());
     let mut attempts: Vec<Pin<Box<dyn Future<Output = Outcome>>>> = Vec::new();
     for token in 0..STEPS {
         let mut confirmed = false;
@@ -137,7 +138,8 @@ impl State {
 impl InDoubtLog for World {
     async fn depart(&self, copy: &Departure) -> Result<(String, Past), StoreError> {
         let mut state = self.step("records an in-doubt call").await;
-        let (now, settled) = (state.now, state.settled);
+        let now = state.now;
+        let settled = state.settled;
         let ago = |then| Duration::from_secs(now.saturating_sub(then));
         let row = state.in_doubt.get_or_insert(InDoubtRow {
             token: copy.token.clone(),
@@ -194,11 +196,13 @@ impl Conversation for SimConversation<'_> {
 
     async fn send(&mut self, _: &str) -> Reply {
         let mut state = self.world.step("sends the request").await;
-        let (now, roll) = (state.now, state.roll);
+        let now = state.now;
+        let roll = state.roll;
         if now >= self.deadline || roll < 25 {
             return Reply::Undone(Outcome::Refused { reason: String::new(), retry_after: None });
         }
-        let (arrives, answers) = (roll >= 45, roll >= 80);
+        let arrives = roll >= 45;
+        let answers = roll >= 80;
         let known = state.honours_keys && state.effects.iter().any(|(came, _)| now - came < KEY_KEPT);
         if arrives && !known {
             state.effects.push((now, now + SETTLED));

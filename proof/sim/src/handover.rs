@@ -41,7 +41,8 @@ pub fn run(seed: u64, log: &mut RunLog) {
         return;
     }
     let settings = RelaySettings { poll_max: STEP * 2, ..RelaySettings::default() };
-    let (mut store, mut own) = (SimStore::new(&settings, None), RunLog::new(log.now, false));
+    let mut store = SimStore::new(&settings, None);
+    let mut own = RunLog::new(log.now, false);
     let mut processes: Vec<Process> =
         (0..2 + draw.index(2)).map(|_| Process::start(&settings, &mut draw, own.now)).collect();
     let kill_at = draw.index(2 * BUSY_STEPS);

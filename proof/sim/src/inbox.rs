@@ -66,8 +66,10 @@ impl Consumers {
         log: &mut RunLog,
     ) -> Self {
         let mut state = State::new(options.seed, faults, options.rule, options.processes);
-        (state.deliveries.prefetch, state.deliveries.counts) = (options.prefetch, options.counts);
-        (state.facts, state.missing) = (outbox, missing);
+        state.deliveries.prefetch = options.prefetch;
+        state.deliveries.counts = options.counts;
+        state.facts = outbox;
+        state.missing = missing;
         state.cut = cut.clone();
         state.attempts_max = options.settings.attempts_max;
         let consumer = facts::consumer(options.rule, options.accounts, options.fingerprint);
@@ -147,7 +149,8 @@ impl Consumers {
             Alarm::Wake { task, ticket, wake } => self.wake(task, ticket, wake),
             Alarm::Turn(process) => {
                 let mut state = self.shared.state();
-                let (now, at) = (state.log.now, state.processes[process].turn_at);
+                let now = state.log.now;
+                let at = state.processes[process].turn_at;
                 if !state.processes[process].alive || at.is_none_or(|at| at > now) {
                     return;
                 }
@@ -185,7 +188,8 @@ impl Consumers {
             if !state.at_await(task, ticket) {
                 return;
             }
-            let (now, stalled) = (state.log.now, state.processes[process].stalled_until);
+            let now = state.log.now;
+            let stalled = state.processes[process].stalled_until;
             if stalled > now {
                 return state.schedule(stalled.since(now), Alarm::Wake { task, ticket, wake });
             }

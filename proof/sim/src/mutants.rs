@@ -104,7 +104,8 @@ fn run_mutant(mutant: Mutant, seeds: u64) -> Verdict {
 pub fn json(verdicts: &[Verdict]) -> String {
     let caught = verdicts.iter().filter(|verdict| verdict.caught.is_some()).count();
     let mutants = verdicts.iter().map(|verdict| {
-        let (name, place) = (verdict.mutant.name(), verdict.mutant.place());
+        let name = verdict.mutant.name();
+        let place = verdict.mutant.place();
         let (seeds, invariant) = match verdict.caught {
             Some((seeds, invariant)) => (seeds.to_string(), quoted(invariant)),
             None => ("null".into(), "null".into()),
@@ -125,7 +126,8 @@ pub fn text(verdicts: &[Verdict]) -> String {
             Some((seeds, invariant)) => (format!("{seeds} seeds"), invariant),
             None => ("never".into(), "nothing"),
         };
-        let (name, place) = (verdict.mutant.name(), verdict.mutant.place());
+        let name = verdict.mutant.name();
+        let place = verdict.mutant.place();
         let _ = writeln!(text, "{name:<28}  {place:<6}  {seeds:<12}  {invariant}");
     }
     let caught = verdicts.iter().filter(|verdict| verdict.caught.is_some()).count();

@@ -95,7 +95,8 @@ impl Group {
     fn step(&mut self, faulty: bool) -> Result<(), Broken> {
         self.now = self.now.plus(Duration::from_millis(100));
         let number = self.draw.pick(&[0, 1]);
-        let (slot, member) = (index(number), self.draw.index(2));
+        let slot = index(number);
+        let member = self.draw.index(2);
         let Partition { owner, revoked, .. } = self.partitions[slot];
         match self.draw.below(50) {
             0..15 if !revoked => return self.read(number),
@@ -146,7 +147,8 @@ impl Group {
     fn assign(&mut self, number: i32) {
         let partition = &mut self.partitions[index(number)];
         let Partition { assignment, committed, .. } = *partition;
-        let (owner, cursor) = (self.draw.index(2), committed.unwrap_or(0));
+        let owner = self.draw.index(2);
+        let cursor = committed.unwrap_or(0);
         *partition =
             Partition { owner, assignment: assignment + 1, cursor, committed, ..Partition::default() };
         self.members[owner].0.assign(number, committed);
@@ -188,7 +190,8 @@ impl Group {
         }
         let (ticket, record, assignment) = work.swap_remove(self.draw.index(work.len()));
         let partition = &mut self.partitions[index(record.partition)];
-        let (current, stale) = (assignment == partition.assignment, offsets.is_stale(&ticket));
+        let current = assignment == partition.assignment;
+        let stale = offsets.is_stale(&ticket);
         require(stale == (!current || partition.revoked), "I33", "a receipt was wrong about being stale")?;
         let result = if (faulty || stale) && self.draw.chance(30) {
             offsets.retry(ticket, self.now.plus(Duration::from_secs(self.draw.below(3))))

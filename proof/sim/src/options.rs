@@ -240,7 +240,8 @@ impl Options {
         let relays = if draw.chance(8) { 3 + draw.index(3) } else { 1 + draw.index(2) };
         let stage = Stage::draw(seed);
         let (relays, rows) = if stage == Stage::Consumers { (0, 0) } else { (relays, rows) };
-        let (destinations, faults_end) = (1 + draw.index(2), millis(1_000 + draw.below(8_000)));
+        let destinations = 1 + draw.index(2);
+        let faults_end = millis(1_000 + draw.below(8_000));
         let settings = settings(&mut draw, rows > 12);
         Self {
             seed,
@@ -273,7 +274,8 @@ impl ExclusiveOptions {
     fn draw(seed: u64) -> Option<Self> {
         const OF_OWNERS: u64 = 0x6f77_6e65_7273;
         let mut draw = Seeded::new(seed ^ OF_OWNERS);
-        let (lease, mixed) = (millis(draw.pick(&[1_000, 1_000, 3_000, 10_000])), draw.chance(20));
+        let lease = millis(draw.pick(&[1_000, 1_000, 3_000, 10_000]));
+        let mixed = draw.chance(20);
         draw.chance(40).then_some(Self { lease, mixed, append_only: draw.chance(33) })
     }
 }

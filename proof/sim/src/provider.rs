@@ -124,7 +124,8 @@ pub fn run(seed: u64, faults: Faults, injections: &mut Injections, log: &mut Run
     }
     kinds.into_iter().filter(|fault| faults.may(*fault)).for_each(|fault| injections.count(fault));
     // Record steps in the seed's log only on failure, so that they are not confused with those of `world`.
-    let (scenario, mut own) = (Scenario::draw(seed, faults), RunLog::new(log.now, false));
+    let scenario = Scenario::draw(seed, faults);
+    let mut own = RunLog::new(log.now, false);
     let results = scenario.run(&mut own);
     if own.violation.is_some() {
         scenario.run(log);
@@ -152,7 +153,8 @@ impl Scenario {
         let mut outages = Vec::new();
         let mut end = Duration::ZERO;
         for _ in 0..if faults.may(Fault::ProviderOutages) { 1 + draw.below(OUTAGES_MAX) } else { 0 } {
-            let (up, down) = (draw.pick(&[1, 500, 3_000]), draw.pick(&[500, 3_000, 20_000]));
+            let up = draw.pick(&[1, 500, 3_000]);
+            let down = draw.pick(&[500, 3_000, 20_000]);
             let start = end + millis(draw.below(up));
             end = start + millis(down / 2 + draw.below(down));
             outages.push(start..end);
@@ -187,7 +189,8 @@ impl Scenario {
 
     /// Returns the results for the batch, followed by those for added events. Violations go to the log.
     pub fn run(&self, log: &mut RunLog) -> Vec<EventResult> {
-        let (start, name) = (log.now, DestinationName::new(DESTINATIONS[0]));
+        let start = log.now;
+        let name = DestinationName::new(DESTINATIONS[0]);
         let routes = routes(1).with_limits(name.clone(), Limits { window: self.window, deadline: DEADLINE });
         let mut draw = Seeded::new(self.seed);
         let relay = |_| Relay::new(self.settings.clone(), routes.clone(), Seeded::new(draw.number()), start);
@@ -306,7 +309,8 @@ impl Run<'_> {
     }
 
     fn call(&mut self, relay: usize, publish: &Publish) -> Outcome {
-        let (row, since_start) = (number(&publish.event.id), self.log.now.since(self.start));
+        let row = number(&publish.event.id);
+        let since_start = self.log.now.since(self.start);
         let down = self.scenario.outages.iter().any(|outage| outage.contains(&since_start));
         self.log.note(Actor::Relay(relay), if down { "calls in an outage" } else { "calls" }, Some(row), 0);
         let event = &mut self.results[row];
@@ -352,7 +356,8 @@ impl Run<'_> {
         let successes = self.results.iter().filter(|event| event.status == Status::Sent);
         let has_evidence = successes.take(3).count() == 3;
         let event = &mut self.results[row];
-        (event.took, event.attempts) = (self.log.now.since(event.inserted_at), self.store.row(row).attempts);
+        event.took = self.log.now.since(event.inserted_at);
+        event.attempts = self.store.row(row).attempts;
         let error = match to {
             Transition::Sent(_) => {
                 event.status = Status::Sent;

@@ -57,7 +57,8 @@ pub fn world(options: &Options, cut: &Cut) -> String {
     let faults: Vec<&str> = kinds.map(Fault::name).collect();
     let settings = &options.settings;
     let consumers = options.consumers.as_ref().map_or_else(String::new, |consumers| {
-        let (processes, facts) = (consumers.processes - cut.consumers.len(), consumers.facts);
+        let processes = consumers.processes - cut.consumers.len();
+        let facts = consumers.facts;
         format!("\nconsumers: {processes}, messages from other producers: {}", facts - cut.messages.len())
     });
     format!(

@@ -37,7 +37,8 @@ impl Report {
         let missed = self.missed().into_iter().map(|entry| quoted(entry.name));
         let _ = write!(json, r#","missed":[{}]"#, joined(missed));
         let failed = self.violations.iter().take(NAMED_MAX).map(|(seed, violation)| {
-            let (invariant, what) = (quoted(violation.invariant), quoted(&violation.what));
+            let invariant = quoted(violation.invariant);
+            let what = quoted(&violation.what);
             format!(r#"{{"seed":{seed},"invariant":{invariant},"what":{what}}}"#)
         });
         let _ = write!(json, r#","failed":[{}]}}"#, joined(failed));

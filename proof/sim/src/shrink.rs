@@ -80,7 +80,8 @@ impl Shrinker<'_> {
         let outcome = run_options(self.options.clone(), cut.clone(), true);
         let fails = outcome.violation.as_ref().is_some_and(|violation| same(violation, &self.failure));
         if fails {
-            (self.cut, self.best) = (cut, outcome);
+            self.cut = cut;
+            self.best = outcome;
         }
         fails
     }

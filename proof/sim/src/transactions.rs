@@ -75,8 +75,10 @@ impl Table {
     }
 
     fn commit(&mut self) {
-        (self.marker, self.marked_at) = (Some(Marker::Committed), self.now);
-        (self.held, self.committed) = (false, true);
+        self.marker = Some(Marker::Committed);
+        self.marked_at = self.now;
+        self.held = false;
+        self.committed = true;
         let rolled_back = self.rolled_back;
         self.require(!rolled_back, "the transaction committed after the broker received a rollback");
     }
@@ -134,7 +136,8 @@ impl MarkerStore for Markers {
             return Ok(Fence::Taken);
         }
         table.note(Actor::Store, "a member inserts a rollback marker");
-        (table.marker, table.marked_at) = (Some(Marker::RolledBack), table.now);
+        table.marker = Some(Marker::RolledBack);
+        table.marked_at = table.now;
         let old = table.now >= Spans::default().longest();
         table.require(old, "a rollback marker was inserted while the transaction could still be running");
         Ok(Fence::Inserted)

@@ -221,7 +221,8 @@ impl World {
 
     fn draw_row(&mut self, number: usize, hot: bool) -> Row {
         let odd = [RowKind::Invalid, RowKind::Unroutable, RowKind::Malformed, RowKind::NoRoute];
-        let (poison, oddity) = (self.draw.chance(20), self.draw.chance(25));
+        let poison = self.draw.chance(20);
+        let oddity = self.draw.chance(25);
         let odd = self.draw.pick(&odd);
         let kind = if self.faults.may(Fault::Poison) && poison {
             RowKind::Poison
@@ -387,7 +388,8 @@ impl World {
     fn fails_alone(&self, row: &Row) -> bool {
         // Allowance for the latency with which relays share successes.
         const LATE: Duration = Duration::from_millis(100);
-        let (now, owner) = (self.log.now, self.store.owner(self.log.now));
+        let now = self.log.now;
+        let owner = self.store.owner(self.log.now);
         let works =
             |slot: &&Slot| slot.alive() && (owner.is_none() || slot.leader.leader_token(now) == owner);
         let alive = || self.slots.iter().filter(works).map(|slot| &slot.history);
@@ -417,7 +419,8 @@ impl World {
     /// Shuts down every relay gracefully.
     fn stop_relays(&mut self) {
         let bound = self.log.now.plus(self.options.settings.drain).plus(Duration::from_mins(1));
-        (self.table_suspect_at_stop, self.finishing) = (self.suspects_table(), true);
+        self.table_suspect_at_stop = self.suspects_table();
+        self.finishing = true;
         for relay in 0..self.slots.len() {
             if self.passing() {
                 self.drain(relay);

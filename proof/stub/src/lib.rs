@@ -118,7 +118,9 @@ impl Stub {
             released: watch::Sender::default(),
             charges: watch::Sender::default(),
         });
-        let (address, serving, mut server) = (listener.local_addr()?, Arc::clone(&shared), JoinSet::new());
+        let address = listener.local_addr()?;
+        let serving = Arc::clone(&shared);
+        let mut server = JoinSet::new();
         server.spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
@@ -160,7 +162,8 @@ impl Shared {
         let mut stream = BufReader::new(stream);
         loop {
             let request = Message::read(&mut stream).await?;
-            let (path, stream) = (request.word(1), stream.get_mut());
+            let path = request.word(1);
+            let stream = stream.get_mut();
             match (path.strip_prefix("/charges?key="), serde_json::from_str(&request.body)) {
                 (Some(key), _) => self.look_up(key, stream).await?,
                 _ if !matches!(path, "/refunds" | "/messages") => wire::answer(stream, 404, "", "{}").await?,
@@ -181,7 +184,8 @@ impl Shared {
     }
 
     async fn post(&self, request: &Message, charge: &Charge, stream: &mut TcpStream) -> anyhow::Result<()> {
-        let (path, key) = (request.word(1), request.header("idempotency-key"));
+        let path = request.word(1);
+        let key = request.header("idempotency-key");
         let quirk = {
             let mut memory = self.memory();
             let seen = memory.requests.entry(charge.order).or_default();

@@ -18,7 +18,8 @@ pub struct Message {
 
 impl Message {
     pub(crate) async fn read(stream: &mut BufReader<TcpStream>) -> anyhow::Result<Self> {
-        let (mut message, mut stream) = (Self::default(), stream.take(BYTES_MAX));
+        let mut message = Self::default();
+        let mut stream = stream.take(BYTES_MAX);
         while !message.head.ends_with("\r\n\r\n") {
             ensure!(
                 stream.read_line(&mut message.head).await? > 0,

@@ -76,7 +76,8 @@ impl Process {
     ///
     /// Mapped files do not count: a test build's own code takes over 50 MiB, and grows with every feature.
     pub async fn peak_heap_kib(&self, work: impl Future<Output = ()>) -> u64 {
-        let (mut work, mut peak) = (Box::pin(work), 0);
+        let mut work = Box::pin(work);
+        let mut peak = 0;
         loop {
             let ended = tokio::time::timeout(QUICKLY, &mut work).await.is_ok();
             let status =

@@ -202,7 +202,8 @@ async fn accept(listener: TcpListener, mut faults: watch::Receiver<Faults>, coun
             end(&client, Cut::Reset);
             continue;
         }
-        let (faults, counts) = (faults.clone(), Arc::clone(&counts));
+        let faults = faults.clone();
+        let counts = Arc::clone(&counts);
         let upstream = faults.borrow().upstream;
         tokio::spawn(async move {
             let Ok(server) = TcpStream::connect(upstream).await else {
@@ -243,7 +244,8 @@ async fn forward(client: TcpStream, server: TcpStream, faults: watch::Receiver<F
 
 /// A connection ends when a byte budget is spent, or when both directions reached their end.
 async fn both_finished(up: &mut Pump<'_>, down: &mut Pump<'_>) -> Cut {
-    let (mut up_open, mut down_open) = (true, true);
+    let mut up_open = true;
+    let mut down_open = true;
     while up_open || down_open {
         let (cut, open) = tokio::select! {
             cut = up.run(), if up_open => (cut, &mut up_open),

@@ -103,8 +103,8 @@ async fn advertising(url: &str, port: u16) -> SocketAddr {
 async fn rewrite(mut client: TcpStream, node: SocketAddr, old: Vec<u8>, new: Vec<u8>) -> io::Result<()> {
     let mut server = TcpStream::connect(node).await?;
     let _ = (client.set_nodelay(true), server.set_nodelay(true));
-    let ((mut from_client, mut to_client), (mut from_server, mut to_server)) =
-        (client.split(), server.split());
+    let (mut from_client, mut to_client) = client.split();
+    let (mut from_server, mut to_server) = server.split();
     let responses = async {
         loop {
             let length = from_server.read_u32().await?;

@@ -91,7 +91,8 @@ impl Database {
 
     /// Like [`Self::transact`], with a two-phase commit. The transaction stays prepared for `hold`.
     pub async fn transact_prepared(&self, sql: &str, hold: Duration, commit: bool) -> sqlx::Result<()> {
-        let (kind, id) = (self.kind(), unique_suffix());
+        let kind = self.kind();
+        let id = unique_suffix();
         let prepare = kind.either(
             format!("XA START '{id}'; {sql}; XA END '{id}'; XA PREPARE '{id}'"),
             format!("BEGIN; {sql}; PREPARE TRANSACTION '{id}'"),

@@ -209,7 +209,8 @@ impl Shared {
         let rows = |row: &dyn Fn(u64) -> String| numbers.clone().map(row).collect::<Vec<_>>().join("), (");
         let orders = rows(&|number| format!("{number}, {}, {}", user(number), amount(number)));
         let events = rows(&|number| {
-            let (user, amount) = (user(number), amount(number));
+            let user = user(number);
+            let amount = amount(number);
             let payload = format!(r#"{{"number": {number}, "userId": {user}, "amount": {amount}}}"#);
             let aggregate = format!("{writer}-{}", number % AGGREGATES_PER_WRITER);
             format!("'{}', '{aggregate}', 'OrderPaid', '{payload}', {rest}", id(number))

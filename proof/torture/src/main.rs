@@ -181,7 +181,8 @@ fn plan(arguments: &Arguments, faults: &[Entry], (place, mode): (Setup, Mode), s
     }
     // The other setups each get a tenth of the events.
     let others = Setup::ALL.iter().filter(|&&other| other != Setup::Usual && here(other).next().is_some());
-    let (others, usual) = (others.count() as u64, here(Setup::Usual).next().is_some());
+    let others = others.count() as u64;
+    let usual = here(Setup::Usual).next().is_some();
     let events = match place {
         Setup::Usual if arguments.short => arguments.events / 5 * if mode.has_leader() { 1 } else { 3 },
         Setup::Usual => arguments.events - arguments.events / 10 * others,

@@ -66,7 +66,8 @@ impl Report {
 
 pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Report> {
     let started = Instant::now();
-    let (events, seed) = (plan.events, plan.seed);
+    let events = plan.events;
+    let seed = plan.seed;
     let mut stage = Stage::set(scenery, program, plan).await?;
     eprintln!(
         "torture: setup {:?}, {}, mode {:?}, seed {seed}, {events} events, faults: {}",
@@ -80,7 +81,8 @@ pub async fn run(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Repor
         Err(error) => return Err(abandon(stage, error)),
     };
     let kills = stage.fleet.kills() + stage.server_kills;
-    let (rolled_back, unknown_commits) = (stage.load.rolled_back(), stage.load.unknown());
+    let rolled_back = stage.load.rolled_back();
+    let unknown_commits = stage.load.unknown();
     let findings = match conclude(&mut stage).await {
         Ok(findings) => findings,
         Err(error) => return Err(abandon(stage, error)),

@@ -131,8 +131,10 @@ pub struct Stage {
 impl Stage {
     /// Creates the database, the queues and the configs, and starts the processes and producers.
     pub async fn set(scenery: &Scenery, program: &Path, plan: &Plan) -> Result<Self> {
-        let (kind, mode, events, mut random) =
-            (plan.database, plan.mode, plan.events, Random::new(plan.seed));
+        let kind = plan.database;
+        let mode = plan.mode;
+        let events = plan.events;
+        let mut random = Random::new(plan.seed);
         let name = format!("torture_{}", unique_suffix());
         let store_url = scenery.store.url(kind.server()).await?;
         let [relays, consumers] = scenery.nodes;
@@ -272,7 +274,8 @@ fn config(name: &str, store: &str, broker: &str, plan: &Plan) -> String {
         mode => (format!("{mode:?}").to_lowercase(), "batch_rows = 200", ""),
     };
     let slowness = plan.broker.slowness();
-    let (lease, partition_lease) = (2 * slowness, 3 * slowness);
+    let lease = 2 * slowness;
+    let partition_lease = 3 * slowness;
     let store = with_database(store, name);
     format!(
         r#"[store]

@@ -56,7 +56,8 @@ pub fn initialisation(site: &Site, service: Service, program: &Program) -> Comma
 }
 
 pub fn server(site: &Site, service: Service, program: &Program) -> Result<Command> {
-    let (folder, tls) = (site.data(service), site.certificates(service));
+    let folder = site.data(service);
+    let tls = site.certificates(service);
     fs::write(folder.join("hba.conf"), ACCESS)?;
     let mut command = site.command(program.path(BIN).join("postgres"), service);
     command.args(["-D", "data", "-h", "127.0.0.1", "-p", &service.port(site.port_base).to_string()]);

@@ -254,7 +254,8 @@ fn broker(site: &Site, service: Service, ports: RocketmqPorts, data: &Path) -> S
 }
 
 fn proxy(site: &Site, service: Service, ports: RocketmqPorts) -> Value {
-    let (port, data) = (service.port(site.port_base), &site.data(service));
+    let port = service.port(site.port_base);
+    let data = &site.data(service);
     let mut settings = json!({
         "rocketMQClusterName": "DefaultCluster",
         "proxyMode": "LOCAL",

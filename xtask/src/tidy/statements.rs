@@ -19,7 +19,8 @@ pub fn check(files: &[(&Path, String)]) -> Vec<String> {
     let mut findings = Vec::new();
     let mut report =
         |file: &Path, line: usize, text| findings.push(format!("{}:{line}: {text}", file.display()));
-    let (mut rust, mut identifiers) = (String::new(), BTreeSet::new());
+    let mut rust = String::new();
+    let mut identifiers = BTreeSet::new();
     for (file, content) in of_type("rs") {
         rust += content;
         // The crate's root names every feature in a lint attribute.

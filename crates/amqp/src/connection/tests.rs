@@ -157,7 +157,8 @@ async fn acks_go_before_what_is_published_after_the_socket_moved_again() {
     let _second = publisher.publish(message("second"), deadline);
     idle().await;
 
-    let (_header, body) = (frame(&mut server).await, frame(&mut server).await);
+    let _header = frame(&mut server).await;
+    let body = frame(&mut server).await;
     assert_eq!(body, [b'x'; 100]);
     assert_eq!(frame(&mut server).await, ack(1, 0));
     assert_eq!(frame(&mut server).await[..4], *b"\0\x3c\0\x28");

@@ -72,7 +72,8 @@ impl World {
         let now = Instant::now();
         let settings =
             Settings { incarnation: 1, frame_max: 4096, channel_max: 9, heartbeat: Duration::from_mins(1) };
-        let (block, close) = (watch::channel(None).0, watch::channel(None).0);
+        let block = watch::channel(None).0;
+        let close = watch::channel(None).0;
         let mut session = Session::new(settings, commands.downgrade(), block, close, now);
         let (reply, mut opened) = oneshot::channel();
         session.command(Command::OpenChannel { reply }, now);

@@ -149,7 +149,8 @@ async fn old_handle_does_not_reach_the_channel_that_took_over_its_number() {
     let mut options = listener.options();
     options.channel_max = 1;
     let (connection, peer) = tokio::join!(Connection::open(&options), listener.serve(Tune::default()));
-    let (connection, mut peer) = (connection.unwrap(), peer);
+    let connection = connection.unwrap();
+    let mut peer = peer;
     let old = peer.publisher(&connection).await;
     let full = connection.open_channel().await.unwrap_err();
     assert!(matches!(&full, ChannelError::Invalid(text) if text.contains("all 1 channels")), "{full:?}");

@@ -131,7 +131,8 @@ async fn declarations_differ_with_406_and_bindings_route() {
         let connection = connect(broker).await;
         let channel = connection.open_channel().await.unwrap();
         let queue = quorum_queue(&channel, "topology").await;
-        let (outer, inner) = (format!("{queue}.outer"), format!("{queue}.inner"));
+        let outer = format!("{queue}.outer");
+        let inner = format!("{queue}.inner");
         let topic = ExchangeDeclaration::durable("topic");
         let none = FieldTable::new();
         channel.exchange_declare(&outer, &topic).await.unwrap();

@@ -29,7 +29,7 @@ pub(super) async fn connect(path: &Path) -> Result<SqliteConnection, sqlx::Error
     loop {
         match connect_once(&options).await {
             Err(error) if is_busy(&error) && Instant::now() < deadline => {
-                sleep(Duration::from_millis(20)).await
+                sleep(Duration::from_millis(20)).await;
             }
             opened => return opened,
         }

@@ -29,7 +29,8 @@ impl Response {
         };
         if let Some(plain) = plain {
             self.headers.remove(CONTENT_ENCODING);
-            (self.complete, self.body) = (plain.len() <= BODY_BYTES_MAX, plain);
+            self.complete = plain.len() <= BODY_BYTES_MAX;
+            self.body = plain;
         }
     }
 

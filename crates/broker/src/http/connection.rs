@@ -85,7 +85,8 @@ pub(super) struct Host {
 impl Host {
     pub async fn new(url: &Url, options: &Options) -> Result<Self, TlsError> {
         let tls = if url.encrypted { Some(Tls::load(&options.tls, Some("http/1.1")).await?) } else { None };
-        let (proxy, trusts_proxy) = (options.proxies.select(url), options.proxies.trusted);
+        let proxy = options.proxies.select(url);
+        let trusts_proxy = options.proxies.trusted;
         Ok(Self {
             url: url.clone(),
             tls,
@@ -247,7 +248,8 @@ impl Connection {
         }
         {
             let mut gate = lock(&self.gate);
-            (gate.open_until, gate.wrote) = (Some(deadline), false);
+            gate.open_until = Some(deadline);
+            gate.wrote = false;
         }
         let (head, mut body) =
             match timeout_at(deadline + grace, self.sender.send_request(request.map(Full::new))).await {

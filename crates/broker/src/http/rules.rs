@@ -196,7 +196,9 @@ pub(super) fn reply_to_retry(options: &Options, response: &Response) -> Reply {
 }
 
 fn read(options: &Options, response: &Response, is_retry: bool) -> Reply {
-    let (status, body, retry_after) = (response.status, response.json(), response.retry_after());
+    let status = response.status;
+    let body = response.json();
+    let retry_after = response.retry_after();
     let answer = |verdict| {
         // A declined event's reason quotes the recorded body, which must not contain a credential.
         let bytes_max = match verdict {

@@ -223,8 +223,8 @@ fn a_request_is_signed_with_every_key() {
     let keys =
         ["whsec_C2FVsBQIhrscChlQIMV+b5sSYspob7oD", "whsk_nWGxne/9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A="]
             .map(|key| key.parse().unwrap());
-    let (id, body) =
-        ("msg_27UH4WbU6Z5A5EzD8u03UvzRbpk", r#"{"email":"test@example.com","username":"test_user"}"#);
+    let id = "msg_27UH4WbU6Z5A5EzD8u03UvzRbpk";
+    let body = r#"{"email":"test@example.com","username":"test_user"}"#;
 
     let signatures = signing::sign(&keys, id, 1_649_367_553, body.as_bytes());
 

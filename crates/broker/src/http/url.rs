@@ -84,7 +84,8 @@ impl Url {
     /// Adds the scheme and host to `target`, as a proxy needs for a request without TLS.
     pub(super) fn absolute_target(&self, target: &Uri) -> Uri {
         let mut parts = target.clone().into_parts();
-        (parts.scheme, parts.authority) = (Some(Scheme::HTTP), Some(self.authority.clone()));
+        parts.scheme = Some(Scheme::HTTP);
+        parts.authority = Some(self.authority.clone());
         Uri::from_parts(parts).expect("a target has a path")
     }
 

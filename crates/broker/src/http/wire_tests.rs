@@ -25,7 +25,9 @@ pub(super) struct Earlier(pub Option<Duration>);
 
 impl InDoubtLog for Earlier {
     async fn depart(&self, copy: &Departure) -> Result<(String, Past), StoreError> {
-        let (destination, token, at) = (copy.destination.clone(), String::new(), String::new());
+        let destination = copy.destination.clone();
+        let token = String::new();
+        let at = String::new();
         let in_doubt =
             |quiet| Past::Doubted(InDoubtCall { destination, token, at, since: quiet, quiet, heard: None });
         Ok(("k".into(), self.0.map_or(Past::Clear, in_doubt)))
@@ -48,10 +50,12 @@ pub(super) fn http(status: u16, headers: &str, body: &[u8]) -> Vec<u8> {
 /// Starts a server that always sends `answer`. Returns its address and the request heads.
 pub(super) async fn serve(answer: Vec<u8>) -> (SocketAddr, UnboundedReceiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, (seen, heads)) = (listener.local_addr().unwrap(), unbounded_channel());
+    let address = listener.local_addr().unwrap();
+    let (seen, heads) = unbounded_channel();
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
-            let (answer, seen) = (answer.clone(), seen.clone());
+            let answer = answer.clone();
+            let seen = seen.clone();
             tokio::spawn(async move {
                 let mut head = Vec::new();
                 while !head.ends_with(b"\r\n\r\n") {
@@ -79,14 +83,16 @@ async fn attempt(answer: Vec<u8>, earlier: Earlier) -> (Outcome, Vec<String>) {
         event: None,
         reference: reference.clone(),
     }];
-    let (found, absent) = (condition(200, &[]), condition(404, &[]));
+    let found = condition(200, &[]);
+    let absent = condition(404, &[]);
     options.lookup =
         Some(Lookup { url: options.url.clone(), found, reference, event: None, absent, settled: MINUTE });
     (run(options, earlier).await, std::iter::from_fn(|| heads.try_recv().ok()).collect())
 }
 
 pub(super) async fn run(options: Options, earlier: Earlier) -> Outcome {
-    let (destination, terms) = (DestinationName::new("pay"), options.terms());
+    let destination = DestinationName::new("pay");
+    let terms = options.terms();
     let provider = Provider::new(destination.clone(), options).await.unwrap();
     let attempt = Attempt { event: Arc::new(event("1", "{}")), destination, terms, token: 1 };
     attempt.run(&mut provider.talk(&attempt.event, Instant::now() + 3 * MINUTE), &earlier).await
@@ -104,8 +110,10 @@ fn gzip(plain: &[u8]) -> Vec<u8> {
 
 #[tokio::test]
 async fn the_reference_is_read_from_unusual_responses() {
-    let (plain, level) = (padded(0), Compression::fast());
-    let (mut zlib, mut raw) = (ZlibEncoder::new(Vec::new(), level), DeflateEncoder::new(Vec::new(), level));
+    let plain = padded(0);
+    let level = Compression::fast();
+    let mut zlib = ZlibEncoder::new(Vec::new(), level);
+    let mut raw = DeflateEncoder::new(Vec::new(), level);
     zlib.write_all(&plain).and_then(|()| raw.write_all(&plain)).unwrap();
     for (case, answer) in [
         ("long head", http(200, &format!("X: {}\r\n", "x".repeat(60_000)), &plain)),
@@ -179,7 +187,8 @@ async fn a_cached_absent_lookup_is_backdated_by_its_age() {
 #[test]
 fn trace_headers_are_passed_on_in_any_case_and_never_stop_a_request() {
     const PARENT: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
-    let (long, later) = ("a=b,".repeat(600), PARENT.replacen("00", "01", 1) + "-more");
+    let long = "a=b,".repeat(600);
+    let later = PARENT.replacen("00", "01", 1) + "-more";
     for (parent, state, wanted) in [
         (PARENT, "a=b", [Some(PARENT), Some("a=b")]),
         (&later, "a=b", [Some(&later), Some("a=b")]),

@@ -148,7 +148,8 @@ impl Admin {
         group: &str,
         work: impl FnOnce(&Session) -> Result<T, Finding> + Send + 'static,
     ) -> Result<T, Finding> {
-        let (admin, group) = (self.clone(), group.to_owned());
+        let admin = self.clone();
+        let group = group.to_owned();
         let task = tokio::task::spawn_blocking(move || {
             let idle = lock(&admin.idle.0).remove(&group);
             let consumer = idle.map_or_else(|| client(&admin.connect, &group, "read_uncommitted"), Ok)?;

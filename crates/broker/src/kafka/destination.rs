@@ -173,7 +173,8 @@ impl KafkaDestination {
         named: Option<i32>,
         deadline: Instant,
     ) -> Result<Option<i32>, Outcome> {
-        let (started, mut changes) = (std::time::Instant::now(), self.readiness.clone());
+        let started = std::time::Instant::now();
+        let mut changes = self.readiness.clone();
         loop {
             if let Readiness::Unavailable(reason) = &*changes.borrow_and_update() {
                 return Err(refused(reason.as_str()));

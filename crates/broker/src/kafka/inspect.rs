@@ -82,7 +82,8 @@ impl PartitionLag {
 
     /// Describes a committed offset that is outside the partition.
     pub fn loss(&self) -> Option<String> {
-        let (Self { partition, first, end, .. }, committed) = (self, self.committed?);
+        let Self { partition, first, end, .. } = self;
+        let committed = self.committed?;
         if committed > *end {
             let cause = "the topic was recreated or truncated";
             return Some(format!(
@@ -108,7 +109,8 @@ impl Admin {
 
     /// Searches the records around the time `sent` for the event id. Reads at most 200,000 records.
     pub async fn find(&self, topic: &str, event_id: &str, sent: SystemTime) -> Result<Search, KafkaError> {
-        let (topic, event_id) = (topic.to_owned(), event_id.to_owned());
+        let topic = topic.to_owned();
+        let event_id = event_id.to_owned();
         Ok(self.run(NO_GROUP, move |session| session.find(&topic, &event_id, sent)).await?)
     }
 
@@ -134,7 +136,8 @@ impl Admin {
         partition: i32,
         offset: i64,
     ) -> Result<Option<Message>, KafkaError> {
-        let (group, topic) = (group.to_owned(), topic.to_owned());
+        let group = group.to_owned();
+        let topic = topic.to_owned();
         let read = self.run("", move |Session { deadline, connect, .. }| {
             // The record of an aborted transaction must never reach a handler, not even as a requeued dead letter.
             let consumer = client(connect, &group, "read_committed")?;

@@ -105,7 +105,8 @@ impl Topology {
     pub async fn apply(&self, admin: &Admin) -> Result<usize, KafkaError> {
         let topics = self.topics.clone();
         let created = admin.run("", move |session| {
-            let (mut missing, mut differing) = (Vec::new(), None);
+            let mut missing = Vec::new();
+            let mut differing = None;
             for topic in &topics {
                 match partitions(&session.metadata(Some(&topic.name))?)?.len() {
                     0 => missing.push(topic.to_create()),
@@ -140,7 +141,8 @@ impl Topology {
             let Some(found) = topics.get(&group.topic) else { continue };
             findings.extend(rules::group(group, found, &topics));
             if found.partitions.iter().all(|partition| partition.has_leader) {
-                let (topic, near) = (group.topic.clone(), found.near_retention());
+                let topic = group.topic.clone();
+                let near = found.near_retention();
                 match admin.run(&group.name, move |session| session.lag(&topic, near)).await {
                     Ok(lags) => findings.extend(rules::offsets(group, &lags)),
                     Err(finding) => {
@@ -162,12 +164,13 @@ impl Topology {
         for broker in brokers.brokers() {
             check_address(broker.host(), u16::try_from(broker.port()).unwrap_or(0), session.remaining())?;
         }
-        let (mut findings, mut topics) = (Vec::new(), BTreeMap::new());
+        let mut findings = Vec::new();
+        let mut topics = BTreeMap::new();
         for name in names {
             let metadata = session.metadata(Some(name))?;
             match partitions(&metadata) {
                 Ok(ids) if ids.is_empty() => {
-                    findings.push(rules::missing_topic_finding(name, self.topic(name).is_some()))
+                    findings.push(rules::missing_topic_finding(name, self.topic(name).is_some()));
                 }
                 Ok(_) => drop(topics.insert(name.to_owned(), read_metadata(&metadata))),
                 Err(denied) => findings.push(denied),

@@ -110,7 +110,8 @@ impl RabbitMqSource {
     }
 
     fn start_opening(&self) -> State {
-        let (mut connections, queue) = (self.connections.clone(), self.options.queue.clone());
+        let mut connections = self.connections.clone();
+        let queue = self.options.queue.clone();
         let options =
             ConsumeOptions { bytes_max: self.bytes_max, ..ConsumeOptions::new(self.options.prefetch) };
         State::Opening(tokio::spawn(async move {

@@ -273,7 +273,8 @@ mod tests {
         /// A slow conversion would block the relay's task, and with it every destination of the outbox.
         #[test]
         fn too_many_headers_are_rejected_quickly() {
-            let (many, too_many) = (with_headers(18_000), with_headers(100_000));
+            let many = with_headers(18_000);
+            let too_many = with_headers(100_000);
             let began = thread_cpu_time();
 
             let refused = publication(&too_many).unwrap_err();

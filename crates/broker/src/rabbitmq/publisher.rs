@@ -106,7 +106,8 @@ impl RabbitMqDestination {
     fn message(&self, publish: Publish) -> Result<Publication, Outcome> {
         let rejected = |reason| Outcome::Rejected { reason };
         let publication = self.mapping.publication(&publish.event, publish.route.key).map_err(rejected)?;
-        let (bytes, limit) = (publication.body.len(), self.message_bytes_max.load(Ordering::Relaxed));
+        let bytes = publication.body.len();
+        let limit = self.message_bytes_max.load(Ordering::Relaxed);
         if bytes > limit {
             return Err(rejected(format!(
                 "the payload has {bytes} bytes, but the broker accepts at most {limit}: shrink it, or raise \
@@ -137,7 +138,8 @@ impl RabbitMqDestination {
         if let Some(publisher) = open(slot.borrow().as_ref()) {
             return Ok(publisher);
         }
-        let (mut slot, mut readiness) = (slot.clone(), self.supervisor.readiness());
+        let mut slot = slot.clone();
+        let mut readiness = self.supervisor.readiness();
         loop {
             if let Some(publisher) = open(slot.borrow_and_update().as_ref()) {
                 return Ok(publisher);

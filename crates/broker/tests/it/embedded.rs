@@ -325,8 +325,10 @@ async fn eight_writers_and_consumers_on_one_file_lose_and_duplicate_nothing() {
     let acknowledged = watch::Sender::new(0);
 
     for writer in 0..WRITERS {
-        let (queue, origin) = (fixture.other().await, fixture.origin);
-        let (reader, acknowledged) = (queue.clone(), acknowledged.clone());
+        let queue = fixture.other().await;
+        let origin = fixture.origin;
+        let reader = queue.clone();
+        let acknowledged = acknowledged.clone();
         publishers.spawn(async move {
             for number in 0..EACH {
                 let outcome = publish_to(&queue, origin, format!("e-{writer}-{number}"), "order.paid").await;
@@ -335,7 +337,8 @@ async fn eight_writers_and_consumers_on_one_file_lose_and_duplicate_nothing() {
         });
         consumers.spawn(async move {
             let mut source = source(&reader, "points", 4, LEASE);
-            let (mut ids, mut of_all) = (Vec::new(), acknowledged.subscribe());
+            let mut ids = Vec::new();
+            let mut of_all = acknowledged.subscribe();
             loop {
                 let delivery = tokio::select! {
                     delivery = source.next() => delivery.expect("the source is not stopped"),
@@ -364,7 +367,8 @@ async fn concurrent_publishes_share_transactions() {
     let mut publishes = JoinSet::new();
 
     for number in 0..500 {
-        let (queue, origin) = (fixture.queue.clone(), fixture.origin);
+        let queue = fixture.queue.clone();
+        let origin = fixture.origin;
         publishes.spawn(async move { publish_to(&queue, origin, format!("e-{number}"), "order.paid").await });
     }
     let outcomes = publishes.join_all().await;
@@ -391,7 +395,8 @@ async fn rate_of_publishing_and_acknowledging_with_a_window_of_256() {
         if publishes.len() >= usize::from(WINDOW) {
             assert!(confirmed(&publishes.join_next().await.unwrap().unwrap()));
         }
-        let (queue, origin) = (fixture.queue.clone(), fixture.origin);
+        let queue = fixture.queue.clone();
+        let origin = fixture.origin;
         publishes.spawn(async move { publish_to(&queue, origin, format!("e-{number}"), "order.paid").await });
     }
     assert!(publishes.join_all().await.iter().all(confirmed));

@@ -93,7 +93,8 @@ pub fn freeze(proxy: &Proxy) {
 /// Imitates an orderly restart without touching the shared server: bytes in transit arrive, the connections close, and at
 /// least one reconnect is refused.
 pub async fn restart(proxy: &Proxy, destination: &impl Destination) {
-    let (mut seen, mut silent) = (0, 0);
+    let mut seen = 0;
+    let mut silent = 0;
     eventually("the connection going idle", || {
         let now = proxy.bytes(Direction::ToServer);
         silent = if now == seen { silent + 1 } else { 0 };

@@ -53,7 +53,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         return Ok(Exit::Usage);
     };
     let intake = parts::open_store(&config).await?.outbox(outbox)?.intake(table.clone());
-    let (name, word) = (&table.table, &arguments.existing_rows);
+    let name = &table.table;
+    let word = &arguments.existing_rows;
     let choice = if word == "delete" { ExistingRows::Delete } else { ExistingRows::Publish };
     if choice == ExistingRows::Delete && !arguments.yes && intake.status(0).await?.adopted.is_none() {
         if !stdin().is_terminal() || !stderr().is_terminal() {
@@ -65,7 +66,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         eprint!("Delete all rows of {name} without publishing them? [y/N] ");
         ensure!(super::migrate::agrees()?, "the command was cancelled, and nothing was changed");
     }
-    let (audit, started, mut progress) = (arguments.actor.audit(), Instant::now(), Progress::start());
+    let audit = arguments.actor.audit();
+    let started = Instant::now();
+    let mut progress = Progress::start();
     let mut adopting = Box::pin(intake.adopt(choice, &audit));
     let deleted = loop {
         match timeout(Duration::from_millis(100), &mut adopting).await {

@@ -56,7 +56,8 @@ pub fn print(findings: &[Finding], json: bool) -> anyhow::Result<()> {
         let word = word(finding.severity);
         output::print(lines(finding).replacen(word, &style.paint(&std::io::stdout(), word), 1))?;
     }
-    let (errors, warnings) = (count(findings, Severity::Error), count(findings, Severity::Warning));
+    let errors = count(findings, Severity::Error);
+    let warnings = count(findings, Severity::Warning);
     output::print(format!("{}, {}\n", counted(errors, "error"), counted(warnings, "warning")))?;
     Ok(())
 }

@@ -46,7 +46,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let store = parts::open_store(&config).await?;
     match arguments.action {
         Action::List { limit } => {
-            let (mut all, mut table) = (Vec::new(), Table::new(["ID", "PROVIDER", "KEY", "DETAILS"]));
+            let mut all = Vec::new();
+            let mut table = Table::new(["ID", "PROVIDER", "KEY", "DETAILS"]);
             for outbox in &config.outboxes {
                 let open = effects::open(&config, &store.outbox(outbox)?, limit).await;
                 for open in open.with_context(|| format!("outbox {:?}", outbox.name))? {

@@ -25,7 +25,8 @@ pub struct Man {
 
 pub fn completions(arguments: &Completions) -> anyhow::Result<Exit> {
     // The generator would also offer hidden commands, and it panics if it cannot write.
-    let (all, mut script) = (Cli::command(), Vec::new());
+    let all = Cli::command();
+    let mut script = Vec::new();
     let mut visible = Command::new("consign")
         .version(env!("CARGO_PKG_VERSION"))
         .args(all.get_arguments())

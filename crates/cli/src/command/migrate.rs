@@ -97,7 +97,9 @@ async fn triggers(config: &Config, store: &parts::Store, wanted: bool) -> anyhow
     let mut texts = Vec::new();
     for outbox in &config.outboxes {
         let Some(table) = &outbox.append_only else { continue };
-        let (name, from, to) = (&outbox.name, &table.table, &outbox.table);
+        let name = &outbox.name;
+        let from = &table.table;
+        let to = &outbox.table;
         texts.push(if wanted {
             format!(
                 "-- In the database of outbox {name}: copies each new row of {from} into {to}.\n\

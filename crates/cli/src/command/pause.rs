@@ -38,7 +38,8 @@ pub async fn run(arguments: Arguments, paused: bool) -> anyhow::Result<Exit> {
     let store = parts::open_store(&config).await?;
     let (changed, text) =
         pause::set((&config, &store), kind, &name, paused, &arguments.actor.audit()).await?;
-    let (kind, state) = (kind.word(), if paused { "paused" } else { "resumed" });
+    let kind = kind.word();
+    let state = if paused { "paused" } else { "resumed" };
     if arguments.json {
         output::print_json(
             &json!({ "kind": kind, "name": name, "paused": paused, "changed": changed, "text": text }),

@@ -78,7 +78,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             return Ok(Exit::Usage);
         }
     };
-    let (store, form, grace) = (parts::open_store(&config).await?, Form::of(arguments.json), options.grace);
+    let store = parts::open_store(&config).await?;
+    let form = Form::of(arguments.json);
+    let grace = options.grace;
     if arguments.history {
         report::history(&store.home, &options.checks, form).await?;
         return Ok(Exit::Fine);
@@ -103,7 +105,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 
 impl Arguments {
     fn options(&self, config: &Config) -> Result<Options, String> {
-        let (mut checks, usual) = (reconcile::checks(config), Options::of(config));
+        let mut checks = reconcile::checks(config);
+        let usual = Options::of(config);
         if checks.is_empty() {
             return Err(
                 "there is nothing to compare: add the config of the producing or consuming service under \

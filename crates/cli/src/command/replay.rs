@@ -118,7 +118,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     }
     let outbox = outbox(&config, &arguments.selection)?;
     if let Some(table) = &outbox.append_only {
-        let (table, retries) = (&table.table, &outbox.table);
+        let table = &table.table;
+        let retries = &outbox.table;
         eprintln!(
             "note: published rows of {table} are not kept, so only events that moved to {retries} can be replayed"
         );

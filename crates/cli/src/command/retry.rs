@@ -60,7 +60,9 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     } = arguments;
     let config = config.load()?;
     let store = parts::open_store(&config).await?;
-    let (mut decisions, mut chosen, mut more) = (Decisions::new(Form::of(json)), Vec::new(), false);
+    let mut decisions = Decisions::new(Form::of(json));
+    let mut chosen = Vec::new();
+    let mut more = false;
     for text in &ids {
         let (outbox, id) = letter::event(&config, text)?;
         match retry::check(&store.outbox(outbox)?, &id).await {
@@ -78,7 +80,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             );
         }
         let mut criteria = Criteria::new("NEW");
-        (criteria.event_type, criteria.error) = (event_type, error);
+        criteria.event_type = event_type;
+        criteria.error = error;
         criteria.destination = destination.map(|name| DestinationFilter::new(name, &config.routes));
         for outbox in config.outboxes.iter().filter(|outbox| only.is_none_or(|only| only == *outbox)) {
             let (ids, has_more) = retry::matching(&store.outbox(outbox)?, &criteria, limit).await?;

@@ -91,7 +91,8 @@ async fn skip(
     (topic, id): (&str, &str),
     arguments: &Arguments,
 ) -> anyhow::Result<(&'static str, String)> {
-    let (group, partition) = (&consumer.queue, arguments.partition);
+    let group = &consumer.queue;
+    let partition = arguments.partition;
     let partitions = admin.lag(group, topic).await?.partitions;
     let lag = partitions.iter().find(|lag| lag.partition == partition);
     let lag =

@@ -64,8 +64,12 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 }
 
 async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
-    let (mut outboxes, mut orders, mut notes) = (Vec::new(), Vec::new(), Vec::new());
-    let (mut stuck, mut effects, mut waiting_events) = (Vec::new(), Vec::new(), Vec::new());
+    let mut outboxes = Vec::new();
+    let mut orders = Vec::new();
+    let mut notes = Vec::new();
+    let mut stuck = Vec::new();
+    let mut effects = Vec::new();
+    let mut waiting_events = Vec::new();
     for outbox in &config.outboxes {
         let name = &outbox.name;
         let status = match store.outbox_status(config, outbox).await {
@@ -127,7 +131,8 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         })
     });
     let transactions = transaction_documents(config, store).await?;
-    let (mut queues, mut groups) = (Vec::new(), Vec::new());
+    let mut queues = Vec::new();
+    let mut groups = Vec::new();
     for (name, destination) in &config.destinations {
         queues.extend(destination.status(At { config, name }).await?);
         for mut group in destination.lag().await? {

@@ -50,7 +50,8 @@ pub async fn run(
     world: &World,
     processes: &mut Processes,
 ) -> anyhow::Result<bool> {
-    let (address, path) = (listener.local_addr()?, world.config());
+    let address = listener.local_addr()?;
+    let path = world.config();
     let variables = [("CONSIGN__DASHBOARD__LISTEN".into(), address.to_string())].into();
     let config = Arc::new(Config::load(&path, &Environment { variables })?);
     let quoted = path.display().to_string().replace('\'', r"'\''");
@@ -87,7 +88,8 @@ async fn produce(
     mut stop: Shutdown,
 ) -> anyhow::Result<()> {
     let mut service = OrderService::open(world).await?;
-    let (mut purchases, mut plan) = (Purchases::new(arguments.seed, true), KillPlan::new(arguments.seed));
+    let mut purchases = Purchases::new(arguments.seed, true);
+    let mut plan = KillPlan::new(arguments.seed);
     let until = arguments.seconds.map(|seconds| Instant::now() + Duration::from_secs(seconds));
     while timeout(EVENT_INTERVAL, stop.requested()).await.is_err()
         && until.is_none_or(|end| Instant::now() < end)

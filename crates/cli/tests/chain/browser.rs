@@ -33,7 +33,8 @@ async fn dashboard_works_by_keyboard_on_a_phone_and_without_javascript_and_escap
     deployment.insert_payment("e-42-again", 42, 7, 100).await;
     deployment.dead_letter_orders(77..=79).await;
     let address = Client::of(&program).await.address;
-    let (browser, home) = (Browser::start().await, format!("http://{address}"));
+    let browser = Browser::start().await;
+    let home = format!("http://{address}");
     browser.resize(1200, 720).await;
 
     sign_in(&browser, &format!("{home}/dead")).await;
@@ -213,7 +214,8 @@ async fn check_html_escaping(browser: &Browser, deployment: &Deployment, home: &
     const MARKUP: &str =
         "\"'></title></pre><img class=x src=//x.test onerror=alert(1)><script class=x>alert(1)</script>";
     let sql = |text: &str| format!("'{}'", text.replace('\'', "''"));
-    let (text, object) = (sql(MARKUP), sql(&json!({ MARKUP: MARKUP }).to_string()));
+    let text = sql(MARKUP);
+    let object = sql(&json!({ MARKUP: MARKUP }).to_string());
     let all = |columns: &str| {
         columns.split(' ').map(|column| format!("{column} = {text}")).collect::<Vec<_>>().join(", ")
     };

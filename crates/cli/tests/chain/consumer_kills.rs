@@ -178,7 +178,8 @@ async fn randomly_killed_consumers_apply_each_order_once() {
     let mut consumers: Vec<Child> =
         (0..CONSUMERS).map(|_| Child::start("consume", &config, &quiet)).collect();
 
-    let (mut kills, mut sequence) = (0_u32, Random::new(7));
+    let mut kills = 0_u32;
+    let mut sequence = Random::new(7);
     let sending = rabbitmq.send_all(&queue, "OrderPaid", traffic.messages.iter().cloned());
     let storm = async {
         let mut seen = 0;

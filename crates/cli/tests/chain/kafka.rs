@@ -64,7 +64,8 @@ async fn the_example_awards_points_skips_other_types_and_moves_a_poison_record_a
     let poison = deployment.records("").into_iter().find(|record| record["payload"] == "not JSON").unwrap();
     let letter = &deployment.records("-dead")[0];
     assert_eq!((&letter["key"], &letter["payload"]), (&poison["key"], &poison["payload"]));
-    let (partition, offset) = (poison["partition"].to_string(), poison["offset"].to_string());
+    let partition = poison["partition"].to_string();
+    let offset = poison["offset"].to_string();
     assert_eq!(
         ["origin", "consign-dead-source", "consign-dead-partition", "consign-dead-offset"]
             .map(|name| header(letter, name)),

@@ -127,7 +127,8 @@ async fn each_language_runs_a_request_once_and_replays_what_the_others_answered(
 
     let toolchains = std::env::var("CONSIGN_TEST_LANGUAGES").unwrap_or_else(|_| "php java go python3".into());
     for (order, toolchain) in (1..).zip(toolchains.split_whitespace()) {
-        let (own, body) = (request(toolchain, &first), format!("{{\"id\":{order}}}"));
+        let own = request(toolchain, &first);
+        let body = format!("{{\"id\":{order}}}");
         known.push((own.clone(), format!("201 {body} replayed\n")));
         let (requests, answers): (String, String) = known.iter().cloned().unzip();
 

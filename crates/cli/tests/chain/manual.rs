@@ -36,7 +36,8 @@ async fn follow(page: &str, deployment: &Deployment, environment: &[(&str, &str)
         shell.args(["-ec", script]).current_dir(folder).env("PATH", &path).envs(environment.iter().copied());
         shell.output().unwrap()
     };
-    let (mut running, mut checked) = (Vec::new(), 0);
+    let mut running = Vec::new();
+    let mut checked = 0;
     for (language, code) in blocks(page) {
         match language {
             "toml" => std::fs::write(folder.join("consign.toml"), code).unwrap(),

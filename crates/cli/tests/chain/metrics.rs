@@ -42,7 +42,8 @@ async fn metrics_count_sent_applied_and_dead_lettered_events() {
     deployment.until(WAIT_LIMIT, "SELECT COUNT(*) FROM consign_parked_delivery", 1).await;
     deployment.insert_paid_events(ORDERS).await;
     let address = Client::of(&program).await.address;
-    let (sent, all) = (f64::from(ORDERS) + 1.0, f64::from(ORDERS));
+    let sent = f64::from(ORDERS) + 1.0;
+    let all = f64::from(ORDERS);
     let expected = [
         ("consign_settles_total{outbox=\"outbox\",result=\"sent\"}", sent),
         ("consign_settles_total{outbox=\"outbox\",result=\"fenced\"}", 0.0),

@@ -145,7 +145,8 @@ async fn the_topology_is_checked_and_created() {
         let findings = document["findings"].as_array().unwrap().iter();
         findings.map(|finding| finding["code"].as_str().unwrap().to_owned()).collect()
     };
-    let (found, made) = (codes(&before.stdout), codes(&after.stdout));
+    let found = codes(&before.stdout);
+    let made = codes(&after.stdout);
     assert_eq!(before.code, 3, "{}", before.stdout);
     assert_eq!(found.iter().filter(|code| *code == "topic-missing").count(), 3, "{found:?}");
     assert_eq!(found.iter().filter(|code| *code == "group-missing").count(), 2, "{found:?}");

@@ -77,8 +77,8 @@ impl Client {
 impl Http {
     /// Reads one message, or returns `None` if the peer closes the connection first.
     pub async fn read(stream: &mut TcpStream) -> Option<Self> {
-        let (mut stream, mut read) =
-            (BufReader::new(stream), Self { head: String::new(), body: String::new() });
+        let mut stream = BufReader::new(stream);
+        let mut read = Self { head: String::new(), body: String::new() };
         while !read.head.ends_with("\r\n\r\n") {
             stream.read_line(&mut read.head).await.ok().filter(|bytes| *bytes > 0)?;
         }

@@ -76,9 +76,11 @@ fn tear_a_record(topic: &str) {
     // Each file is named by the offset at which it begins.
     let mut files: Vec<PathBuf> = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()).collect();
     files.sort();
-    let (mut torn, mut end) = (None, None);
+    let mut torn = None;
+    let mut end = None;
     for file in &files {
-        let (log, mut at) = (fs::read(file).unwrap(), 0);
+        let log = fs::read(file).unwrap();
+        let mut at = 0;
         while log[at + 4..at + 8] == MESSAGE {
             let record = &log[at..at + number(&log[at..at + 4])];
             let name = BODY_LENGTH + 4 + number(&record[BODY_LENGTH..BODY_LENGTH + 4]) + 1;
@@ -93,7 +95,8 @@ fn tear_a_record(topic: &str) {
             end = Some((file, at, log.len() - at));
         }
     }
-    let (mut torn, (file, at, room)) = (torn.expect("the log has a message of the topic"), end.unwrap());
+    let mut torn = torn.expect("the log has a message of the topic");
+    let (file, at, room) = end.unwrap();
     let begin: usize = file.file_name().unwrap().to_string_lossy().parse().unwrap();
     let next = number(&torn[QUEUE_OFFSET..LOG_OFFSET]) + 1;
     torn[QUEUE_OFFSET..LOG_OFFSET].copy_from_slice(&(next as u64).to_be_bytes());

@@ -102,7 +102,8 @@ fn url(checker: &mut Checker<'_>, key: &str, text: Option<String>) -> Option<Url
 fn deadline(checker: &mut Checker<'_>, key: &str, seconds: Option<u64>, relay: &RelaySettings) -> Duration {
     let Some(seconds) = seconds else { return relay.publish.deadline };
     let deadline = checker.seconds(key, seconds, 1..=3600);
-    let (lease, needed) = (relay.lease.as_secs(), (deadline + relay.publish.margin).as_secs());
+    let lease = relay.lease.as_secs();
+    let needed = (deadline + relay.publish.margin).as_secs();
     if needed > lease {
         checker.reject(
             key,
@@ -121,7 +122,8 @@ fn second_copy(
     raw: &Keys,
     deadline: Duration,
 ) -> Option<SecondCopy> {
-    let (key, hours_key) = (format!("{section}.duplicates"), format!("{section}.key_hours"));
+    let key = format!("{section}.duplicates");
+    let hours_key = format!("{section}.key_hours");
     let example = "how the provider treats a duplicate request: \"recognised\" (deduplicated by idempotency key), \
          \"harmful\" or \"harmless\"";
     let word = checker.required(&key, raw.duplicates.clone(), example)?;

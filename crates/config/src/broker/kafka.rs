@@ -110,7 +110,9 @@ fn connect(
     let mut connect =
         checker.valid(&url_key, ConnectOptions::parse(&is_kafka(&url.scheme).then(|| url.expose())?))?;
     if let Some(tls) = &mut connect.tls {
-        (tls.ca_file, tls.client_cert, tls.client_key) = (files.ca, files.client_cert, files.client_key);
+        tls.ca_file = files.ca;
+        tls.client_cert = files.client_cert;
+        tls.client_key = files.client_key;
     }
     if mechanism == SaslMechanism::OAuthBearer {
         connect.sasl = Some(token_login(checker, key, token_file, &connect)?);
@@ -191,7 +193,8 @@ fn group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, config: &KafkaConf
     let session_timeout =
         checker.seconds(&format!("{key}.session_timeout_seconds"), raw.session_timeout_seconds, 1..=1800);
     let fetch_bytes = checker.within(&format!("{key}.fetch_bytes"), raw.fetch_bytes, 4 << 10..=64 << 20);
-    let (name_key, topic_key) = (format!("{key}.name"), format!("{key}.topic"));
+    let name_key = format!("{key}.name");
+    let topic_key = format!("{key}.topic");
     let topic = checker.required(&topic_key, raw.topic, "topic = \"orders\"");
     let topic = topic.inspect(|topic| routes::require_topic(checker, &topic_key, topic, config));
     let name = checker.required(&name_key, raw.name, "name = \"points-award\"")?;

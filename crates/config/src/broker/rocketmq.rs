@@ -207,7 +207,8 @@ fn secure_administration(
     url: &ConnectionUrl,
     has_name_servers: bool,
 ) -> bool {
-    let (url_key, tls_key) = (format!("{key}.url"), format!("{key}.remoting_tls"));
+    let url_key = format!("{key}.url");
+    let tls_key = format!("{key}.remoting_tls");
     let behind_tls = url.scheme == "rocketmqs";
     let Some(word) = word else {
         if behind_tls && has_name_servers {
@@ -335,7 +336,8 @@ fn message_type(
         ("delay", Some(MessageType::Delay(Duration::ZERO))),
         ("transaction", None),
     ];
-    let (type_key, delay_key) = (format!("{key}.message_type"), format!("{key}.delay_seconds"));
+    let type_key = format!("{key}.message_type");
+    let delay_key = format!("{key}.delay_seconds");
     let word = word.unwrap_or("normal");
     let chosen = checker.choice(&type_key, word, &words)?;
     if chosen.is_none() {
@@ -389,7 +391,8 @@ fn topic(checker: &mut Checker<'_>, key: &str, raw: RawTopic) -> Option<Topic> {
 }
 
 fn group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, topics: &[Topic]) -> Option<GroupConfig> {
-    let (name_key, topic_key) = (format!("{key}.name"), format!("{key}.topic"));
+    let name_key = format!("{key}.name");
+    let topic_key = format!("{key}.topic");
     let name = checker.required(&name_key, raw.name, "name = \"points-award\"");
     if let Some(name) = &name {
         names::check_group(checker, &name_key, name);

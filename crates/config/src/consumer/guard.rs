@@ -40,7 +40,8 @@ pub fn guard(
     let rule = word.as_deref().and_then(|word| checker.choice(&rule_key, word, &rules));
     let aggregate =
         template(checker, &format!("{key}.aggregate"), raw.aggregate, "aggregate = \"order:{order_id}\"");
-    let (rule, word) = (rule?, word?);
+    let rule = rule?;
+    let word = word?;
     let inapplicable: &[&str] = match rule {
         Rule::ApplyIfNewer => &["first", "gap_seconds", "state", "allowed"],
         Rule::Sequential => &["state", "allowed"],

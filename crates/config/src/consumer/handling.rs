@@ -42,7 +42,8 @@ pub fn handling(
             checker.reject(&unused, format!("has no effect with {why}: remove it"));
         }
     }
-    (raw.statement, raw.statements) = (Vec::new(), Some("none".into()));
+    raw.statement = Vec::new();
+    raw.statements = Some("none".into());
     raw.key.get_or_insert_with(|| "{event_id}".into());
     if raw.fingerprint.is_none() {
         raw.compare.get_or_insert(RawCompare::Names(Vec::new()));

@@ -61,7 +61,8 @@ fn check_events(checker: &mut Checker<'_>, key: &str, consumer: &RawConsumer) {
 /// Validates two consumers that read the same queue.
 fn check_pair(checker: &mut Checker<'_>, key: &str, consumer: &RawConsumer, earlier: &RawConsumer) {
     let name = |consumer: &RawConsumer| consumer.name.clone().unwrap_or_default();
-    let (this, other) = (name(consumer), name(earlier));
+    let this = name(consumer);
+    let other = name(earlier);
     let queue = consumer.queue.as_deref().unwrap_or_default();
     if consumer.external != earlier.external {
         let text = format!(
@@ -100,7 +101,8 @@ fn check_pair(checker: &mut Checker<'_>, key: &str, consumer: &RawConsumer, earl
 
 /// Identifies a consumer's queue by broker address and name, because two destinations may share a broker.
 fn place(consumer: &RawConsumer, context: &Context<'_>) -> Option<(String, String)> {
-    let (source, queue) = (consumer.source.as_ref()?, consumer.queue.clone()?);
+    let source = consumer.source.as_ref()?;
+    let queue = consumer.queue.clone()?;
     let address =
         context.destinations.get(&DestinationName::new(source.as_str())).and_then(|it| it.address());
     Some((address.unwrap_or_else(|| source.clone()), queue))

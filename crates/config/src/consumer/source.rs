@@ -13,10 +13,12 @@ pub fn source(
     raw: &mut RawConsumer,
     context: &Context<'_>,
 ) -> Option<(DestinationName, String)> {
-    let (source_key, queue_key, group_key) =
-        (format!("{key}.source"), format!("{key}.queue"), format!("{key}.group"));
+    let source_key = format!("{key}.source");
+    let queue_key = format!("{key}.queue");
+    let group_key = format!("{key}.group");
     let source = checker.required(&source_key, raw.source.take(), "source = \"DESTINATION\"");
-    let (queue, group) = (raw.queue.take(), raw.group.take());
+    let queue = raw.queue.take();
+    let group = raw.group.take();
     let named = |name: &str| context.destinations.get(&DestinationName::new(name));
     let of_group = match source.as_deref().and_then(named).map(DestinationConfig::reads) {
         Some(Reads::Groups) => true,

@@ -97,7 +97,8 @@ fn unsafe_access_rules_and_invalid_checks_are_rejected() {
     let check = |left: &str, right: &str, more: &str| {
         format!("[[reconcile.check]]\nname = \"c\"\nleft = {{ {left} }}\nright = {{ {right} }}\n{more}")
     };
-    let (rows, events) = ("table = \"t\", key = \"{id}\"", "events = \"Paid\", key = \"{aggregate_id}\"");
+    let rows = "table = \"t\", key = \"{id}\"";
+    let events = "events = \"Paid\", key = \"{aggregate_id}\"";
     assert_eq!(problems(&check(rows, events, "")), Vec::<String>::new());
 
     for (keys, expected) in [

@@ -80,7 +80,8 @@ fn a_sqlite_path_that_may_be_relative_is_reported_until_fixed() {
     let variables = environment(&[("DATABASE_URL", "sqlite:///a.db")]);
     let read = |text| Config::read("consign.toml", text, folder.path(), &variables).unwrap();
 
-    let (absolute, fixed) = (read(""), read("store.url = 'sqlite:a.db'"));
+    let absolute = read("");
+    let fixed = read("store.url = 'sqlite:a.db'");
 
     assert_eq!((&*database_url(&absolute), absolute.findings[0].code), ("/a.db", "sqlite-path-absolute"));
     assert!(fixed.findings.is_empty() && Path::new(&database_url(&fixed)).exists());

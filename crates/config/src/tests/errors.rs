@@ -199,7 +199,8 @@ fn invalid_stores_are_rejected() {
     ] {
         let found = error_messages(&format!("[store]\n{store}\n"));
 
-        let (line, key) = (store.lines().count() + 1, expected);
+        let line = store.lines().count() + 1;
+        let key = expected;
         assert_eq!(found, [format!("consign.toml:{line}: {key}")]);
     }
     for zone in ["+09:00", "-13:59", "+14:00", "Asia/Tokyo", "SYSTEM", "Etc/GMT+5"] {

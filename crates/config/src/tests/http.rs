@@ -59,7 +59,8 @@ fn credentials_change_without_a_restart_and_are_never_shown() {
         )
         .unwrap()
     };
-    let (before, after) = (with("Bearer ${PAY}"), with("Bearer s3cret-2"));
+    let before = with("Bearer ${PAY}");
+    let after = with("Bearer s3cret-2");
 
     assert_eq!(
         before.written.difference(&after.written),

@@ -75,7 +75,9 @@ fn each_mistake_is_one_error_at_its_key() {
                           group = [{ name = 'points', topic = 'a' }]\n[[consumer]]";
     const OTHER: &str =
         "[[consumer]]\nname = 'b'\nsource = 'bus'\ngroup = 'points'\nexternal = true\n[[consumer]]";
-    let (url, topic, route) = ("url = \"kafkas:", "topic = [", "key = \"orders\" ");
+    let url = "url = \"kafkas:";
+    let topic = "topic = [";
+    let route = "key = \"orders\" ";
     let long = format!("topic = [{{ name = '{}' }}, ", "a".repeat(250));
     #[rustfmt::skip]
     let cases = [
@@ -123,10 +125,8 @@ fn each_mistake_is_one_error_at_its_key() {
             "{to}: {found:#?}"
         );
     }
-    let (strings, json) = (
-        "key_converter = 'string', value_converter = 'string'",
-        "key_converter = 'json', value_converter = 'json'",
-    );
+    let strings = "key_converter = 'string', value_converter = 'string'";
+    let json = "key_converter = 'json', value_converter = 'json'";
     let no_letter = replaced(CLUSTER, "dead_letter =", "# ");
     for (config, keys, expected) in [
         (CLUSTER, strings.to_owned(), "dead_letter.key: Debezium's format would change"),

@@ -5,7 +5,8 @@ use super::*;
 #[test]
 fn every_file_has_a_limit_that_its_error_names() {
     let folder = tempfile::tempdir().unwrap();
-    let (config, large) = (folder.path().join("consign.toml"), folder.path().join("large"));
+    let config = folder.path().join("consign.toml");
+    let large = folder.path().join("large");
     let mysql = "[store]\nurl = \"mysql://app@db/shop";
     let http = format!(
         "{LEAST}[destination.pay]\ntype = \"http\"\nurl = \"https://pay.example\"\nduplicates = \"harmless\"\n"

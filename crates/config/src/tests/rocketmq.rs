@@ -43,7 +43,8 @@ bind.order_id = { pointer = "/orderId", type = "integer" }
 #[test]
 fn an_ordered_relay_over_messages_without_order_is_reported() {
     let reported = |written: &str| {
-        let (config, name) = (read(written).unwrap(), DestinationName::new("points"));
+        let config = read(written).unwrap();
+        let name = DestinationName::new("points");
         crate::parts::rocketmq::order_lost(&config, &name, &cluster(written)).map(|finding| finding.code)
     };
     let ordered = format!("{CLUSTER}\n[relay]\nmode = \"ordered\"\n");

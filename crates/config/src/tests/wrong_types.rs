@@ -34,7 +34,8 @@ fn documents(shape: &Shape, value: &str) -> Vec<String> {
 fn no_error_names_a_rust_type() {
     const RUST: [&str; 11] =
         ["Raw", "struct", "enum", ": sequence,", "a sequence", "a map", "u16", "u32", "u64", "i64", "f64"];
-    let (mut wrong, mut leaks) = (0, Vec::new());
+    let mut wrong = 0;
+    let mut leaks = Vec::new();
     for value in ["\"shop\"", "-1.5", "[true]"] {
         for table in documents(&Raw::shape(), value) {
             let Some(text) = table.strip_prefix('{').and_then(|table| table.strip_suffix('}')) else {

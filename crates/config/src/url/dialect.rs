@@ -55,9 +55,12 @@ pub fn without_driver(text: &str) -> Option<String> {
 pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
     let is_postgres = url.is_postgres();
     let known = if is_postgres { postgres::Options::PARAMETERS } else { &MYSQL_KEYS };
-    let (mut stated, mut implied, mut follows_password) = (None, Vec::new(), false);
+    let mut stated = None;
+    let mut implied = Vec::new();
+    let mut follows_password = false;
     for (name, value) in std::mem::take(&mut url.query) {
-        let (lower, word) = (name.to_ascii_lowercase(), value.to_ascii_lowercase().replace('-', "_"));
+        let lower = name.to_ascii_lowercase();
+        let word = value.to_ascii_lowercase().replace('-', "_");
         let mut keep = |name: &str| url.query.push((name.into(), value.clone()));
         match (is_postgres, lower.as_str(), word.as_str()) {
             (_, "user", _) => url.user = Some(value),

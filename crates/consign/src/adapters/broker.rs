@@ -50,7 +50,8 @@ impl OpenError {
 impl AnyBroker {
     /// Starts a destination, which connects in the background. `sender` is the source of each message.
     pub async fn destination(&self, sender: &str, clock: ProcessClock) -> Result<AnyDestination, OpenError> {
-        let (source, origin) = (std::sync::Arc::<str>::from(sender), clock.origin());
+        let source = std::sync::Arc::<str>::from(sender);
+        let origin = clock.origin();
         Ok(match self {
             #[cfg(feature = "rabbitmq")]
             Self::RabbitMq(options) => {
@@ -116,12 +117,15 @@ impl AnyBroker {
                 let group = groups.iter().find(|options| options.group == queue).cloned();
                 let mut group =
                     group.ok_or_else(|| OpenError(format!("group {queue:?} is not configured")))?;
-                (group.prefetch, group.held_bytes) = (prefetch, held_bytes);
+                group.prefetch = prefetch;
+                group.held_bytes = held_bytes;
                 AnySource::Kafka(KafkaSource::new(group).map_err(OpenError::new)?)
             }
             #[cfg(feature = "embedded")]
             Self::Embedded(file) => {
-                let (queue, prefetch, lease) = (queue.into(), prefetch.get(), super::EMBEDDED_LEASE);
+                let queue = queue.into();
+                let prefetch = prefetch.get();
+                let lease = super::EMBEDDED_LEASE;
                 let options = embedded::SourceOptions { queue, prefetch, lease };
                 AnySource::Embedded(Box::new(file.source(options).holding(held_bytes)))
             }

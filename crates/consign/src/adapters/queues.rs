@@ -66,7 +66,8 @@ pub async fn consume<S: InboxStore + Parking + Clone + 'static>(
         let name = UnhandledPolicy::name_of(&reader.broker_name, &reader.queue);
         by_queue.entry(name).or_default().push((reader, start));
     }
-    let (mut running, mut stop) = (Vec::new(), shutdown.clone());
+    let mut running = Vec::new();
+    let mut stop = shutdown.clone();
     tokio::select! {
         () = pauses.until(|_| true) => {}
         () = stop.requested() => return Ok(running),
@@ -101,7 +102,8 @@ impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
     }
 
     async fn open(&self) -> Result<Opened<S>, OpenError> {
-        let (mut sources, mut shared) = (Vec::new(), None);
+        let mut sources = Vec::new();
+        let mut shared = None;
         let total = self.consumers.iter().fold(0_u16, |sum, (it, _)| sum.saturating_add(it.prefetch.get()));
         for (reader, _) in &self.consumers {
             let Some(event_types) = &reader.event_types else {

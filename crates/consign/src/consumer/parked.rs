@@ -105,7 +105,8 @@ impl<S: Parking + 'static> ParkedSource<S> {
                 self.query = Some((self.poll(limit), until));
                 continue;
             };
-            let (polled, until) = (query.await, *until);
+            let polled = query.await;
+            let until = *until;
             self.query = None;
             let polled = polled.unwrap_or_else(|error| Err(StoreError::Unavailable(error.to_string())));
             self.handle_poll(polled, until);
@@ -113,8 +114,10 @@ impl<S: Parking + 'static> ParkedSource<S> {
     }
 
     fn poll(&self, limit: usize) -> Query {
-        let (store, consumer) = (Arc::clone(&self.store), self.consumer.clone());
-        let (limit, wake) = (u32::try_from(limit).unwrap_or(u32::MAX), Arc::clone(&self.wake));
+        let store = Arc::clone(&self.store);
+        let consumer = self.consumer.clone();
+        let limit = u32::try_from(limit).unwrap_or(u32::MAX);
+        let wake = Arc::clone(&self.wake);
         tokio::spawn(async move {
             if wake.held.swap(false, Ordering::Relaxed) {
                 // If held deliveries remain, the next poll releases them. After an error they wait until due.

@@ -47,7 +47,7 @@ impl Process {
                 self.progress.record_failure(&error.to_string());
             }
             News::Unread { reason, .. } | News::NotDead { why: reason, .. } => {
-                self.progress.record_failure(reason)
+                self.progress.record_failure(reason);
             }
         }
     }

@@ -110,7 +110,8 @@ impl Progress {
     }
 
     pub(super) fn record_failure(&self, error: &str) {
-        let (mut state, last) = (self.state(), Instant::now());
+        let mut state = self.state();
+        let last = Instant::now();
         // During an outage one batch keeps running, and its retries may be minutes apart.
         let busy = state.busy_since.is_some_and(|since| since.elapsed() >= BUSY_FOR);
         let earlier =

@@ -102,8 +102,9 @@ where
 {
     /// Creates a queue without consumers. Add them with [`part`](Self::part).
     pub fn new(source: Q, store: S, policy: UnhandledPolicy, clock: ProcessClock) -> Self {
-        let (store, stop, stage) =
-            (Arc::new(store), Arc::new(Notify::new()), watch::Sender::new(Stage::Open));
+        let store = Arc::new(store);
+        let stop = Arc::new(Notify::new());
+        let stage = watch::Sender::new(Stage::Open);
         Self {
             source,
             store,
@@ -133,9 +134,11 @@ where
     ) -> SharedSource<Q::Receipt> {
         let (sender, deliveries) = mpsc::channel(prefetch.max(1).into());
         let (unfinished, finished) = oneshot::channel();
-        let (consumer, event_types) = (consumer.to_owned(), event_types.to_vec());
+        let consumer = consumer.to_owned();
+        let event_types = event_types.to_vec();
         self.subscribers.push(Subscriber { consumer, event_types, deliveries: sender, finished });
-        let (stop, stage) = (Arc::clone(&self.stop), self.stage.subscribe());
+        let stop = Arc::clone(&self.stop);
+        let stage = self.stage.subscribe();
         SharedSource {
             deliveries,
             stop,
@@ -154,7 +157,8 @@ where
         adopting.set_missed_tick_behavior(MissedTickBehavior::Delay);
         // Spawned tasks, so that no transaction is cancelled.
         let mut working: FuturesUnordered<JoinHandle<()>> = FuturesUnordered::new();
-        let (mut stopping, mut logged) = (false, HashSet::new());
+        let mut stopping = false;
+        let mut logged = HashSet::new();
         // The delivery that is being dispatched, and the index of its consumer.
         let mut held: Option<(usize, Delivery<Q::Receipt>)> = None;
         loop {
@@ -226,11 +230,13 @@ where
 
     /// Parks an unhandled message, and leaves it unacknowledged until that succeeds.
     fn park<R: Receipt + 'static>(&self, unhandled: Delivery<R>, mut shutdown: Shutdown) -> JoinHandle<()> {
-        let (store, UnhandledPolicy { name, patience }) = (Arc::clone(&self.store), self.policy.clone());
+        let store = Arc::clone(&self.store);
+        let UnhandledPolicy { name, patience } = self.policy.clone();
         tokio::spawn(async move {
             let mut failed = refused(unhandled);
             loop {
-                let (detail, message) = (failed.error.to_string(), Message::default());
+                let detail = failed.error.to_string();
+                let message = Message::default();
                 let parked = ParkDelivery {
                     consumer: &name,
                     business_key: None,
@@ -268,13 +274,15 @@ where
 
     /// Dead-letters an unhandled message under the queue's name. If it is requeued, it is parked again.
     fn dead_letter<R: Receipt + 'static>(&self, unhandled: Delivery<R>) -> JoinHandle<()> {
-        let (store, name) = (Arc::clone(&self.store), self.policy.name.clone());
+        let store = Arc::clone(&self.store);
+        let name = self.policy.name.clone();
         tokio::spawn(async move { record_dead(refused(unhandled), &*store, &name).await })
     }
 
     /// Takes over parked unhandled messages that a consumer in this process can handle.
     fn adopt(&self) -> JoinHandle<()> {
-        let (store, name) = (Arc::clone(&self.store), self.policy.name.clone());
+        let store = Arc::clone(&self.store);
+        let name = self.policy.name.clone();
         let subscribers = self
             .subscribers
             .iter()

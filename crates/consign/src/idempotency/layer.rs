@@ -77,7 +77,8 @@ impl<F: Fn(&Parts) -> Option<String>> IdempotencyLayer<F> {
 
 /// The value of a structured-field string, given without its quotes; `None` if it is malformed (RFC 8941, 4.2.5).
 fn unescape_string(quoted: &str) -> Option<String> {
-    let (mut key, mut characters) = (String::new(), quoted.chars());
+    let mut key = String::new();
+    let mut characters = quoted.chars();
     while let Some(character) = characters.next() {
         key.push(match character {
             '\\' => characters.next().filter(|escaped| matches!(escaped, '"' | '\\'))?,
@@ -126,7 +127,8 @@ where
         let spare = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, spare);
         let (mut head, body) = request.into_parts();
-        let (caller, key) = ((self.layer.caller)(&head), self.layer.key(&head));
+        let caller = (self.layer.caller)(&head);
+        let key = self.layer.key(&head);
         let caller = caller.ok_or_else(|| self.layer.challenge.clone());
         let reading = Limited::new(body, BODY_BYTES_MAX).collect();
         let reading: BoxFuture<'static, _> = Box::pin(reading);

@@ -33,8 +33,8 @@ pub fn measured<S, D>(
     let own = [("outbox", outbox)];
     let database_clock = Arc::new(DatabaseClock { origin: Instant::now(), ahead: AtomicI64::new(0) });
     let destinations = destinations.iter().map(|(name, destination)| {
-        let (of_both, of_destination) =
-            ([("outbox", outbox), ("destination", name.as_str())], [("destination", name.as_str())]);
+        let of_both = [("outbox", outbox), ("destination", name.as_str())];
+        let of_destination = [("destination", name.as_str())];
         let measured = MeasuredDestination {
             destination: Arc::clone(destination),
             database_clock: Arc::clone(&database_clock),

@@ -157,8 +157,9 @@ impl<D: Backend> RelayOutbox<D> {
     pub async fn report_faults(&self, outbox: &str, stop: Shutdown) {
         let deletes = async {
             let Some(both) = self.with_intake() else { return };
-            let (mut watch, mut stop, mut last_logged) =
-                (DeleteWatch::default(), stop.clone(), None::<Instant>);
+            let mut watch = DeleteWatch::default();
+            let mut stop = stop.clone();
+            let mut last_logged = None::<Instant>;
             loop {
                 match watch.look(both).await {
                     Ok(rows @ 1..) if last_logged.is_none_or(|at| at.elapsed() >= Duration::from_mins(1)) => {

@@ -61,7 +61,8 @@ fn paused_destinations(pauses: &[Pause]) -> Vec<DestinationName> {
 /// Repeats until a pass finds no events or the same events, which then wait for another reason. One pass is not
 /// enough: it takes a bounded number, and meanwhile an ordered claim may postpone new events behind them.
 async fn wake<B: Backend>(outbox: &Outbox<B>, paused: &[DestinationName], order: Order) {
-    let (mut passes, mut last) = (0, None);
+    let mut passes = 0;
+    let mut last = None;
     while passes < PASSES_MAX {
         match outbox.wake_except(paused, order).await {
             Ok(woken) if woken.is_none() && order == Order::Competing || last == Some(woken) => return,

@@ -49,7 +49,8 @@ pub(super) fn check(subscriptions: &Subscriptions) -> Result<(), StartError> {
             }
             let taken = one.event_types.iter().find(|event_type| other.event_types.contains(event_type));
             if let Some(event_type) = taken.filter(|_| one.queue == other.queue) {
-                let (queue, event_type) = (one.queue.clone(), event_type.clone());
+                let queue = one.queue.clone();
+                let event_type = event_type.clone();
                 return Err(StartError::SameEvents { queue, event_type });
             }
         }

@@ -271,7 +271,9 @@ where
     /// Resends a missing message. Returns its key if the message is too old to resend.
     async fn repair(&self, ledger: &L, missing: Missing, counters: &Counters) -> Option<TransactionKey> {
         let Unconfirmed { key, topic, attempts, .. } = missing.transaction();
-        let (key, topic, attempts) = (key.clone(), topic.clone(), *attempts);
+        let key = key.clone();
+        let topic = topic.clone();
+        let attempts = *attempts;
         match repair(&self.markers, ledger, &*self.broker, missing, self.settings.send_again).await {
             Ok(Repaired::SentAgain) => {
                 count(&counters.sent_again, 1);

@@ -38,8 +38,8 @@ fn declared(sql: &str) -> DeclaredConsumer {
     };
     let bindings = Bindings::new(BTreeMap::from(["id", "t"].map(text))).unwrap();
     let statement = Statement::parse(sql, bindings.known_names(), ExpectRows::Exactly(1)).unwrap();
-    let (key, comparison) =
-        (KeyTemplate::parse("{id}").unwrap(), DeclaredComparison::Fingerprint(vec!["t".into()]));
+    let key = KeyTemplate::parse("{id}").unwrap();
+    let comparison = DeclaredComparison::Fingerprint(vec!["t".into()]);
     DeclaredConsumer::new("declared", key, bindings, comparison, vec![statement]).unwrap()
 }
 
@@ -121,7 +121,8 @@ async fn a_character_that_a_column_cannot_hold_or_compare_costs_one_dead_letter(
         (mariadb, INSERT, "(1366)"),
         (mariadb, compares, "(1267)"),
     ] {
-        let (shop, world) = (Shop::on(server).await, World::new().await);
+        let shop = Shop::on(server).await;
+        let world = World::new().await;
         shop.run(&format!("{NOTE}; CREATE TABLE legacy (t TEXT) CHARSET latin1")).await;
         shop.run("INSERT INTO legacy VALUES ('fine')").await;
 
@@ -151,7 +152,8 @@ async fn any_server_error_that_one_message_causes_ends_in_a_dead_letter() {
     let branches = branches.collect::<Vec<_>>().join(" ");
     let bad = cases.each_ref().map(|(text, _, reason)| (*text, *reason));
     for server in SERVERS {
-        let (shop, world) = (Shop::on(server).await, World::new().await);
+        let shop = Shop::on(server).await;
+        let world = World::new().await;
         shop.run(&format!("{NOTE}; CREATE TABLE strict (id INT, needed INT NOT NULL)")).await;
         shop.run(&format!("CREATE TRIGGER picky BEFORE INSERT ON note FOR EACH ROW BEGIN {branches} END"))
             .await;
@@ -199,7 +201,8 @@ async fn an_error_that_every_message_gets_dead_letters_nothing() {
         ("RENAME TABLE note TO gone".to_owned(), "RENAME TABLE gone TO note"),
         (format!("{full} = 1114"), "DROP TRIGGER no_room"),
     ];
-    let (shop, world) = (Shop::new().await, World::new().await);
+    let shop = Shop::new().await;
+    let world = World::new().await;
     shop.run(NOTE).await;
     publish(&world, "before", "fine").await;
     let running = start(&world, shop.inbox(), declared(INSERT));

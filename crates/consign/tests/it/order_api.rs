@@ -50,7 +50,8 @@ async fn one_idempotency_key_creates_one_order() {
     );
     assert_eq!(answers.iter().filter(|answer| answer.header("idempotent-replayed") == "true").count(), 31);
     assert_eq!(post("\"k\"", r#"{"note":"x", "amount":100}"#).await.header("idempotent-replayed"), "true");
-    let (long_key, long_body) = ("k".repeat(256), " ".repeat((1 << 20) + 1));
+    let long_key = "k".repeat(256);
+    let long_body = " ".repeat((1 << 20) + 1);
     for (key, body, status) in [
         ("k", r#"{"amount":250}"#, "422"),
         ("", ORDER, "400"),

@@ -31,7 +31,8 @@ fn payload(order: i64, user: i64) -> String {
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn restarts_during_a_backlog_use_no_attempts() {
     for &variable in rabbitmq_variables() {
-        let (shop, rabbit) = (Shop::new().await, Rabbit::new(variable, 20).await);
+        let shop = Shop::new().await;
+        let rabbit = Rabbit::new(variable, 20).await;
         rabbit.publish(&payload(1, 8)).await;
         for restart in 0..4 {
             let mut source = rabbit.source();
@@ -60,7 +61,8 @@ async fn restarts_during_a_backlog_use_no_attempts() {
 #[tokio::test]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn a_store_outage_of_any_length_counts_as_one_delivery() {
-    let (shop, rabbit) = (Shop::new().await, Rabbit::new("CONSIGN_TEST_RABBITMQ4_URL", 1).await);
+    let shop = Shop::new().await;
+    let rabbit = Rabbit::new("CONSIGN_TEST_RABBITMQ4_URL", 1).await;
     shop.proxy.refuse();
     shop.proxy.cut(Cut::Reset);
     rabbit.publish(&payload(1, 7)).await;
@@ -100,7 +102,8 @@ impl Destination for Refusing {
 #[tokio::test]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn rejected_dead_letters_are_recorded_and_do_not_block_other_messages() {
-    let (shop, rabbit) = (Shop::new().await, Rabbit::new("CONSIGN_TEST_RABBITMQ4_URL", 20).await);
+    let shop = Shop::new().await;
+    let rabbit = Rabbit::new("CONSIGN_TEST_RABBITMQ4_URL", 20).await;
     for _ in 0..5 {
         rabbit.publish("no json").await;
     }
@@ -113,7 +116,8 @@ async fn rejected_dead_letters_are_recorded_and_do_not_block_other_messages() {
     let dead_letters = DeadLetters::Destination(Arc::new(Refusing), route);
     // One worker keeps the order. Failures count against a message only after a later delivery succeeds.
     let consumer = shop.start(rabbit.source(), dead_letters, |settings| {
-        (settings.workers, settings.attempts_max) = (1, 1);
+        settings.workers = 1;
+        settings.attempts_max = 1;
     });
     shop.until(AWARDS, 1).await;
     shop.until(DEAD, 10).await;
@@ -165,7 +169,8 @@ async fn a_dead_letter_larger_than_the_packet_limit_is_stored_in_parts() {
 #[ignore = "needs MySQL"]
 async fn a_lock_timeout_or_a_lost_connection_in_a_handler_uses_no_attempt() {
     let interrupted = async |runs: u64, cuts: bool| {
-        let (shop, world) = (Shop::new().await, World::new().await);
+        let shop = Shop::new().await;
+        let world = World::new().await;
         let lock = shop.lock(7).await;
         world.publish(&paid(1, 5)).await;
 
@@ -195,7 +200,8 @@ async fn a_lock_timeout_or_a_lost_connection_in_a_handler_uses_no_attempt() {
 #[tokio::test]
 #[ignore = "needs MySQL"]
 async fn a_deadlock_uses_no_attempt_of_any_message_in_the_batch() {
-    let (shop, world) = (Shop::new().await, World::new().await);
+    let shop = Shop::new().await;
+    let world = World::new().await;
     shop.open_account(8).await;
     shop.run("CREATE TABLE ballast (id BIGINT AUTO_INCREMENT PRIMARY KEY)").await;
     let mut other = shop.lock(7).await;
@@ -207,7 +213,8 @@ async fn a_deadlock_uses_no_attempt_of_any_message_in_the_batch() {
     }
 
     let consumer = shop.start(world.source(), TABLE, |settings| {
-        (settings.workers, settings.attempts_max) = (1, 1);
+        settings.workers = 1;
+        settings.attempts_max = 1;
         settings.linger = Duration::from_millis(200);
     });
     shop.until_run(2).await;
@@ -226,7 +233,8 @@ async fn a_deadlock_uses_no_attempt_of_any_message_in_the_batch() {
 #[tokio::test]
 #[ignore = "needs MySQL"]
 async fn a_missing_row_is_a_failure_that_is_dead_lettered_after_all_attempts() {
-    let (shop, world) = (Shop::new().await, World::new().await);
+    let shop = Shop::new().await;
+    let world = World::new().await;
     world.publish(&Paid { user: 8, ..paid(1, 5) }).await;
 
     let consumer = shop.start(world.source(), TABLE, |settings| settings.attempts_max = 2);

@@ -47,7 +47,8 @@ async fn a_publish_that_is_never_answered_is_unknown_soon_after_its_deadline() {
     let (settled, mut settlements) = mpsc::unbounded_channel();
 
     let settings = RelaySettings::default();
-    let (deadline, lease) = (settings.publish.deadline, settings.lease);
+    let deadline = settings.publish.deadline;
+    let lease = settings.lease;
     let store = Arc::new(OneRow { claimed: AtomicBool::new(false), settled });
     let started = Instant::now();
     let (trigger, relay) = spawn_relay(store, Wakeup::default());

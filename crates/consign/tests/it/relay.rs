@@ -138,7 +138,8 @@ async fn an_idle_relay_claims_about_every_90_milliseconds() {
 async fn a_wake_up_makes_an_idle_relay_claim_at_once() {
     let running = Running::start(Semaphore::MAX_PERMITS / 2);
     sleep(Duration::from_millis(10_100)).await;
-    let (before, started) = (running.claims(), Instant::now());
+    let before = running.claims();
+    let started = Instant::now();
 
     running.wakeup.wake();
     running.reach(before + 1).await;

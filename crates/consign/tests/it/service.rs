@@ -206,9 +206,10 @@ async fn award_in_mysql(tx: &mut Transaction<'_, MySql>, paid: &Paid) -> Result<
 #[tokio::test]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn an_ordered_service_on_mysql_and_rabbitmq_creates_its_tables_and_topology() {
-    let (database, broker) =
-        (TestDatabase::new(Server::MySql).await, environment("CONSIGN_TEST_RABBITMQ4_URL"));
-    let (name, pool) = (database.name.clone(), MySqlPool::connect(&database.url()).await.unwrap());
+    let database = TestDatabase::new(Server::MySql).await;
+    let broker = environment("CONSIGN_TEST_RABBITMQ4_URL");
+    let name = database.name.clone();
+    let pool = MySqlPool::connect(&database.url()).await.unwrap();
     pool.execute("CREATE TABLE award (`order` BIGINT, amount BIGINT)").await.unwrap();
 
     let consign = Consign::new(&pool).create_tables().declare_queues().rabbitmq(&broker, &name);
@@ -233,7 +234,8 @@ async fn an_ordered_service_on_mysql_and_rabbitmq_creates_its_tables_and_topolog
 async fn a_service_on_rocketmq_declares_its_group_and_receives_only_its_event_types() {
     let (_folder, pool) = files().await;
     let url = environment("CONSIGN_TEST_ROCKETMQ_URL") + "?request_timeout=20";
-    let (name_servers, name) = (environment("CONSIGN_TEST_ROCKETMQ_NAMESRV"), unique("service"));
+    let name_servers = environment("CONSIGN_TEST_ROCKETMQ_NAMESRV");
+    let name = unique("service");
     let consign =
         Consign::new(&pool).create_tables().declare_queues().rocketmq(&url, Some(&name_servers), &name);
     let service = consign.consumer(&name, "OrderPaid", Paid::key, award).start().await.unwrap();
@@ -257,7 +259,8 @@ async fn a_service_on_rocketmq_declares_its_group_and_receives_only_its_event_ty
 #[ignore = "needs Kafka"]
 async fn a_service_on_kafka_creates_its_topic_and_handles_only_its_event_types() {
     let (_folder, pool) = files().await;
-    let (url, name) = (environment("CONSIGN_TEST_KAFKA_URL"), unique("service"));
+    let url = environment("CONSIGN_TEST_KAFKA_URL");
+    let name = unique("service");
     let start = |url: &str, topic: &str| {
         let consign = Consign::new(&pool).create_tables().declare_queues().kafka(url, topic);
         consign.consumer(&name, "OrderP*", Paid::key, award).start()
@@ -340,8 +343,8 @@ async fn an_exclusive_service_on_postgres_takes_the_leader_lease() {
         sqlx::query("INSERT INTO award VALUES ($1)").bind(paid.amount).execute(&mut **tx).await?;
         Ok(())
     }
-    let (database, folder) =
-        (consign_testkit::postgres::TestDatabase::new().await, tempfile::tempdir().unwrap());
+    let database = consign_testkit::postgres::TestDatabase::new().await;
+    let folder = tempfile::tempdir().unwrap();
     database.run("CREATE TABLE award (amount bigint)").await;
     let consign =
         || Consign::new(&database.pool).create_tables().embedded(folder.path().join("queue.db")).exclusive();

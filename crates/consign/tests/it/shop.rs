@@ -44,7 +44,8 @@ async fn a_shop_that_is_killed_repeatedly_loses_and_duplicates_nothing() {
     let file = SqliteConnectOptions::new().filename(folder.path().join("shop.db"));
     let eye = SqlitePool::connect_lazy_with(file);
     let count = |sql: &'static str| sqlx::query_scalar::<_, i64>(sql).fetch_one(&eye);
-    let (mut paid, mut interrupted) = (0, 0);
+    let mut paid = 0;
+    let mut interrupted = 0;
 
     for _ in 0..KILLS {
         let mut process = shop(folder.path());

@@ -25,7 +25,8 @@ struct Relay {
 
 impl Relay {
     fn start(address: &Address) -> Result<Self, ListenError> {
-        let (first, second) = (Wakeup::default(), Wakeup::default());
+        let first = Wakeup::default();
+        let second = Wakeup::default();
         let wakeups =
             BTreeMap::from([("first".to_owned(), first.clone()), ("second".to_owned(), second.clone())]);
         let (trigger, asked) = shutdown();
@@ -181,7 +182,8 @@ async fn a_flood_of_packets_ends_in_a_wake_up() {
 async fn a_silent_postgres_connection_is_replaced_and_the_relay_is_woken() {
     let (proxy, url) = proxied(&environment("CONSIGN_TEST_POSTGRES_URL")).await;
     let database = Database::open(&Options::new(url + "?connect_timeout=1&sslmode=disable")).unwrap();
-    let (wakeup, (_trigger, shutdown)) = (Wakeup::default(), shutdown());
+    let wakeup = Wakeup::default();
+    let (_trigger, shutdown) = shutdown();
     tokio::spawn(listen_postgres(database, "unused".into(), wakeup.clone(), shutdown));
     within(wakeup.woken()).await;
 

@@ -186,7 +186,8 @@ impl Attribution {
         if !is_enabled(Safeguard::OthersSucceed) {
             return Verdict::Poison;
         }
-        let (known, applied) = (self.failed.get(&id.name).copied(), self.applied);
+        let known = self.failed.get(&id.name).copied();
+        let applied = self.applied;
         let record = self.type_record(id.event_type);
         let alone = record.in_a_row.iter().all(|other| *other == id.name);
         let verdict = if let Some(circuit) = &mut record.circuit {
@@ -303,7 +304,8 @@ impl Attribution {
                 return None;
             }
             circuit.log_at = Some(now.plus(LOG_EVERY));
-            let (event_type, reason) = (event_type.clone(), circuit.reason.clone());
+            let event_type = event_type.clone();
+            let reason = circuit.reason.clone();
             Some(CircuitReport { event_type, reason, since: circuit.timer.open_since })
         })
     }

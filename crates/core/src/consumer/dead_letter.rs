@@ -65,7 +65,8 @@ where
             // Parking would lose the decoding error.
             return Some(failed);
         }
-        let (reason, now) = (failed.error.to_string(), self.surroundings.now());
+        let reason = failed.error.to_string();
+        let now = self.surroundings.now();
         let verdict = {
             let mut attribution = self.attribution();
             let begun = attribution.applied_count();
@@ -107,7 +108,8 @@ where
         key: Option<&str>,
         report: &mut Report,
     ) -> Result<(), Failed<R>> {
-        let (reason, suspect) = (failed.error.to_string(), DeliveryId::new(&failed.message, key).name);
+        let reason = failed.error.to_string();
+        let suspect = DeliveryId::new(&failed.message, key).name;
         let DeadLetters::Destination(destination, route) = self.dead_letters.as_ref() else {
             return self.store_dead_letter(failed, key, report).await;
         };
@@ -149,7 +151,8 @@ where
         key: Option<&str>,
         report: &mut Report,
     ) -> Result<(), Failed<R>> {
-        let (reason, suspect) = (failed.error.to_string(), DeliveryId::new(&failed.message, key).name);
+        let reason = failed.error.to_string();
+        let suspect = DeliveryId::new(&failed.message, key).name;
         let id = failed.message.id.clone();
         match failed.record_dead(self.inbox.store(), &self.name, key).await {
             Ok(settled) => {

@@ -33,7 +33,8 @@ where
         if !self.attribution().any_open() {
             return units;
         }
-        let (mut admitted, now) = (Vec::with_capacity(units.len()), self.surroundings.now());
+        let mut admitted = Vec::with_capacity(units.len());
+        let now = self.surroundings.now();
         for unit in units {
             let admission = self.attribution().admit_delivery(type_of(&unit.delivery.message), now);
             let Admission::Waits(delay, reason) = admission else {
@@ -58,7 +59,8 @@ where
 
     /// Records a committed result, and wakes the deliveries that were waiting for a success.
     pub(super) fn record_result<R>(&self, committed: &Committed<R>, key: &str, round: &mut Round) {
-        let (now, processed) = (self.surroundings.now(), committed.processed);
+        let now = self.surroundings.now();
+        let processed = committed.processed;
         let (ended, releases) = {
             let mut attribution = self.attribution();
             if processed == Processed::Applied {
@@ -92,7 +94,8 @@ where
             // Always use the dead-letter table: an operator can release the message only from there.
             return self.store_dead_letter(failed, Some(&operation.key), report).await.err();
         }
-        let (attempt, now) = (failed.message.delivery_count, self.surroundings.now());
+        let attempt = failed.message.delivery_count;
+        let now = self.surroundings.now();
         if matches!(failed.error, ProcessError::Gap { .. }) {
             let left = self.attribution().step_may_come_for(self.settings.gap_wait, now);
             if overdue && left.is_zero() && is_enabled(Safeguard::GapEnds) {
@@ -128,7 +131,8 @@ where
 
     /// Attributes a failure. A database error becomes a handler failure if the message provably causes it.
     fn attribute_failure<R>(&self, failed: &mut Failed<R>, key: &str, round: &mut Round) -> Verdict {
-        let (id, now) = (DeliveryId::new(&failed.message, Some(key)), self.surroundings.now());
+        let id = DeliveryId::new(&failed.message, Some(key));
+        let now = self.surroundings.now();
         let mut attribution = self.attribution();
         let verdict = attribution.record_failure(id, round.applied, &failed.error.to_string(), now);
         let (
@@ -229,7 +233,8 @@ where
         wait: RetryPlan,
         report: &mut Report,
     ) -> Result<(), (Failed<R>, StoreError)> {
-        let (detail, message) = (failed.error.to_string(), Message::default());
+        let detail = failed.error.to_string();
+        let message = Message::default();
         let key = operation.map(|operation| operation.key.as_str());
         let delivery = ParkDelivery {
             consumer: &self.name,

@@ -134,7 +134,9 @@ impl<R, H> WorkerQueues<R, H> {
         let bytes_max = self.bounds.bytes;
         let queue = &mut self.queues[index];
         let mut units = Vec::with_capacity(queue.target.min(queue.waiting.len()));
-        let (mut bytes, mut redelivered, mut overdue) = (0, false, false);
+        let mut bytes = 0;
+        let mut redelivered = false;
+        let mut overdue = false;
         while let Some(next) = queue.waiting.front() {
             let size = next.unit.delivery.message.body.len();
             let fits = units.len() < queue.target && bytes + size <= bytes_max && !next.suspect;

@@ -82,7 +82,8 @@ where
         settings: ConsumerSettings,
         surroundings: E,
     ) -> Self {
-        let (name, attempts) = (name.into(), Mutex::new(Attempts::default()));
+        let name = name.into();
+        let attempts = Mutex::new(Attempts::default());
         let attribution = Mutex::new(Attribution::new(surroundings.now()));
         Self { name, inbox, dead_letters, filter, settings, surroundings, attempts, attribution }
     }
@@ -123,7 +124,9 @@ where
         let Batch { mut units, mut look_first, overdue, .. } = batch;
         drop_stale(&mut units, report);
         let mut units = self.filter_admitted(units, report).await;
-        let (mut tries, mut began, mut stuck) = (0, None, false);
+        let mut tries = 0;
+        let mut began = None;
+        let mut stuck = false;
         #[cfg(feature = "mutants")]
         if !is_enabled(Safeguard::CommitBeforeAck) {
             mutants::acknowledge_early(&mut units).await;
@@ -264,7 +267,8 @@ where
     ) -> Vec<Concluded<R, H>> {
         let operations: Vec<&Operation> = units.iter().map(|unit| &unit.operation).collect();
         let hints = self.filter.hints(&operations).await;
-        let (mut known, mut unknown) = (Vec::new(), Vec::new());
+        let mut known = Vec::new();
+        let mut unknown = Vec::new();
         for (unit, hint) in units.into_iter().zip(hints) {
             match hint {
                 Hint::Unknown => unknown.push(unit),
@@ -298,7 +302,8 @@ where
         round: &mut Round,
         report: &mut Report,
     ) -> Option<Failed<R>> {
-        let (key, processed) = (&operation.key, committed.processed);
+        let key = &operation.key;
+        let processed = committed.processed;
         self.attempts().forget(key);
         self.record_result(&committed, key, round);
         self.report_news(&News::Processed { operation, processed, message: &committed.message });

@@ -371,7 +371,8 @@ mod tests {
     #[test]
     fn an_envelope_without_an_id_or_a_type_gives_null_and_an_empty_one_too() {
         let read = |text: Option<&str>| {
-            let (id, message_type) = (text.map(str::to_owned), text.map(str::to_owned));
+            let id = text.map(str::to_owned);
+            let message_type = text.map(str::to_owned);
             let fields =
                 Bindings::default().read(&Message { id, message_type, ..Message::default() }).unwrap();
             (fields["event_id"].clone(), fields["event_type"].clone())

@@ -353,7 +353,8 @@ mod tests {
         assert!(matches!(check("{id}:{maybe}"), Err(InvalidKey::Optional { name, .. }) if name == "maybe"));
         assert!(matches!(check("{whole}"), Err(InvalidKey::Structured { name, .. }) if name == "whole"));
         let fix = "did you mean \"id\"?".to_owned();
-        let (template, name) = ("{di}".to_owned(), "di".to_owned());
+        let template = "{di}".to_owned();
+        let name = "di".to_owned();
         assert_eq!(check("{di}"), Err(InvalidKey::UnknownName { template, name, fix }));
     }
 

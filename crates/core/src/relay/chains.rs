@@ -139,7 +139,8 @@ impl Chains {
     }
 
     pub(super) fn release_followers(&mut self) -> Vec<Settlement> {
-        (self.rows, self.weight) = (0, 0);
+        self.rows = 0;
+        self.weight = 0;
         let all = self.followers.values_mut().flat_map(|followers| followers.drain(..));
         all.map(|claim| claim.release(Duration::ZERO, "")).collect()
     }

@@ -71,7 +71,8 @@ impl<D: RandomSource> Relay<D> {
     }
 
     pub(super) fn handle_claimed(&mut self, now: Monotonic, claimed: Claimed) {
-        (self.claiming, self.backlog) = (false, claimed.more);
+        self.claiming = false;
+        self.backlog = claimed.more;
         self.claim_backoff.record_success();
         let rows = claimed.claims.len() + claimed.malformed.len();
         self.totals.claimed += rows as u64;
@@ -146,7 +147,8 @@ impl<D: RandomSource> Relay<D> {
     fn queue_claim(&mut self, now: Monotonic, claim: Claim, route: Route) {
         const SURPLUS_DELAY: Duration = Duration::from_secs(1);
         let shared = self.destinations.len() > 1;
-        let (rows, bytes) = (self.settings.batch_rows as usize, self.settings.batch_bytes);
+        let rows = self.settings.batch_rows as usize;
+        let bytes = self.settings.batch_bytes;
         let destination = self.destination(&route.destination);
         if shared && destination.is_crowded(rows, bytes) {
             let delay = destination.return_delay(now, SURPLUS_DELAY);

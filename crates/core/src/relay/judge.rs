@@ -46,7 +46,8 @@ impl<D: RandomSource> Relay<D> {
             return;
         };
         self.alone_publish.take_if(|alone| *alone == id);
-        let (name, call) = (publish.route.destination.clone(), publish.call);
+        let name = publish.route.destination.clone();
+        let call = publish.call;
         match self.is_provider(&name).then(|| Failure::of(&outcome)).flatten() {
             Some(failure) => self.call_failed(now, publish, failure),
             None => self.judge_outcome(now, publish, &name, outcome),
@@ -253,7 +254,8 @@ impl<D: RandomSource> Relay<D> {
         why: String,
         when: DeadLetterWhen,
     ) -> Transition {
-        let (pending, name) = (&publish.pending, &publish.route.destination);
+        let pending = &publish.pending;
+        let name = &publish.route.destination;
         let policy = self.retry_policy(&pending.event, name);
         let delay = policy.delay(pending.attempt, &mut self.draw);
         let at_once = when == DeadLetterWhen::AtOnce;

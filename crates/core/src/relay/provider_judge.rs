@@ -100,17 +100,21 @@ impl Failure {
 
 impl<D: RandomSource> Relay<D> {
     pub(super) fn call_failed(&mut self, now: Monotonic, publish: InFlight, failure: Failure) {
-        let (name, pending) = (&publish.route.destination, &publish.pending);
-        let (event, attempt) = (&pending.event, pending.attempt);
+        let name = &publish.route.destination;
+        let pending = &publish.pending;
+        let event = &pending.event;
+        let attempt = pending.attempt;
         let policy = self.retry_policy(event, name);
-        let (sent, busy) = (!matches!(failure.kind, Kind::Unsent), matches!(failure.kind, Kind::Busy));
+        let sent = !matches!(failure.kind, Kind::Unsent);
+        let busy = matches!(failure.kind, Kind::Busy);
         let destination = self.destination(name);
         let strike = sent
             && publish.call.tests_event
             && destination.circuit.is_healthy()
             && is_enabled(Safeguard::StrikeCounts);
         let asks_to_wait = failure.retry_after.is_some() && !busy;
-        let (started, in_doubt) = (publish.started, matches!(failure.kind, Kind::Unknown));
+        let started = publish.started;
+        let in_doubt = matches!(failure.kind, Kind::Unknown);
         let call = FailedCall { event: &event.id, attempt, started, strike, in_doubt, asks_to_wait };
         let proven = destination.provider.evidence.record_failure(now, call) == Verdict::Poison && sent;
         let tolerable = publish.call.group == Group::Backlog && sent && !asks_to_wait;
@@ -151,7 +155,8 @@ impl<D: RandomSource> Relay<D> {
     fn count_against_provider(&mut self, now: Monotonic, publish: &InFlight, failure: &Failure) {
         let name = &publish.route.destination;
         let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
-        let (state, was_closed) = (&mut destination.provider, destination.circuit.is_healthy());
+        let state = &mut destination.provider;
+        let was_closed = destination.circuit.is_healthy();
         let pause = failure.retry_after.filter(|_| !(was_closed && state.evidence.delays_single_events()));
         // A rejected first attempt leaves nothing in doubt, so keep searching for a healthy event.
         let refused = matches!(failure.kind, Kind::Refused | Kind::Unroutable | Kind::Rejected(_));
@@ -184,7 +189,8 @@ impl<D: RandomSource> Relay<D> {
             Kind::Unroutable => self.totals.unroutable += 1,
             Kind::Busy | Kind::Rejected(_) => {}
         }
-        let (name, event) = (&publish.route.destination, &publish.pending.event);
+        let name = &publish.route.destination;
+        let event = &publish.pending.event;
         let unroutable = matches!(failure.kind, Kind::Unroutable);
         if (strike || unroutable) && self.log_limiter.should_log(now, Some(name), &event.event_type) {
             let report = if strike { Report::Accused } else { Report::Unroutable };

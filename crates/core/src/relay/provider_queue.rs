@@ -79,7 +79,8 @@ impl DestinationState {
 impl<D: RandomSource> Relay<D> {
     /// Starts the calls that the window and the circuits allow, and releases the rows that would have to wait long.
     pub(super) fn pump_calls(&mut self, now: Monotonic, name: &DestinationName, window: usize) {
-        let (lease, window_bytes) = (self.settings.lease, self.settings.window_bytes);
+        let lease = self.settings.lease;
+        let window_bytes = self.settings.window_bytes;
         loop {
             let destination = self.destination(name);
             let Some(position) = destination.next_call(now, window, lease) else { break };
@@ -104,7 +105,8 @@ impl<D: RandomSource> Relay<D> {
 
     /// Releases the rows behind an open circuit or hanging calls, so that claims go on and find the new events.
     fn release_blocked(&mut self, now: Monotonic, name: &DestinationName) {
-        let (lease, batch_rows) = (self.settings.lease, self.settings.batch_rows as usize);
+        let lease = self.settings.lease;
+        let batch_rows = self.settings.batch_rows as usize;
         // Keep half of the row count at which the relay would stop claiming or start releasing new rows.
         let kept =
             if self.destinations.len() > 1 { batch_rows } else { self.settings.held_max() - batch_rows } / 2;

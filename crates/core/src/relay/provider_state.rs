@@ -80,7 +80,9 @@ impl ProviderState {
 
     pub(super) fn record_response(&mut self, now: Monotonic) {
         self.backlog_circuit.record_response(now);
-        (self.probes, self.tolerated, self.awaited) = (0, TOLERATED_FAILURES, None);
+        self.probes = 0;
+        self.tolerated = TOLERATED_FAILURES;
+        self.awaited = None;
     }
 
     /// Returns true if a failed first attempt in the backlog should not count towards its circuit, so that
@@ -99,7 +101,8 @@ impl ProviderState {
             // The probe is the youngest new event. If it succeeds, that says little about the older ones.
             Group::New => self.backlog_until = Some(now),
             Group::Backlog | Group::Retry => {
-                (self.probes, self.awaited) = (self.probes.wrapping_add(1), None);
+                self.probes = self.probes.wrapping_add(1);
+                self.awaited = None;
             }
         }
     }
@@ -157,7 +160,8 @@ fn created(claim: &Claim, lease: Duration) -> i128 {
 
 /// Sorts younger events last. Events of one INSERT share a timestamp, but their ids often count up.
 pub(super) fn insertion_order(claim: &Claim, lease: Duration) -> (i128, usize, &str) {
-    let (id, stored) = (claim.event.id.as_str(), claim.event.created_at_micros);
+    let id = claim.event.id.as_str();
+    let stored = claim.event.created_at_micros;
     (stored.map_or_else(|| created(claim, lease), i128::from), id.len(), id)
 }
 

@@ -102,8 +102,8 @@ impl<D: RandomSource> Relay<D> {
         route: Route,
         mode: PublishMode,
     ) -> Option<PublishId> {
-        let (is_provider, destination) =
-            (self.is_provider(&route.destination), &self.destinations[&route.destination]);
+        let is_provider = self.is_provider(&route.destination);
+        let destination = &self.destinations[&route.destination];
         let group =
             if is_provider { destination.provider.group(&claim, self.settings.lease) } else { Group::New };
         let admission = destination.admission(now, group);

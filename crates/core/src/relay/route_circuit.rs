@@ -219,7 +219,8 @@ impl OpenCircuit {
     fn failed_again(&mut self, now: Monotonic, why: &str) {
         self.timer.postpone(now, self.timer.backoff(now, PROBE_INTERVAL_MAX));
         self.why = why.into();
-        (self.asked, self.may_probe_since) = (false, None);
+        self.asked = false;
+        self.may_probe_since = None;
     }
 
     pub(super) fn time_to_probe(&self, now: Monotonic) -> Duration {

@@ -154,7 +154,8 @@ impl RouteCircuits {
         let circuit = self.circuit(routes, destination, event);
         let admission = circuit.admission(now, &event.id, probe_timeout);
         if let (RouteAdmission::ProbeDue, Some(open)) = (admission, &mut circuit.open) {
-            (open.may_probe_since, open.asked) = (alone.then_some(now), !alone);
+            open.may_probe_since = alone.then_some(now);
+            open.asked = !alone;
             if alone {
                 return circuit.admission(now, &event.id, probe_timeout) == RouteAdmission::Admit;
             }

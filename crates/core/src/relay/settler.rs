@@ -94,7 +94,8 @@ impl<D: RandomSource> Relay<D> {
                 Settled::Applied | Settled::AlreadyApplied => match settlement.to() {
                     Transition::Sent(_) => {
                         self.totals.sent += 1;
-                        (self.sent_at, self.refusing) = (Some(now), None);
+                        self.sent_at = Some(now);
+                        self.refusing = None;
                         self.start_next_in_chain(now, settlement);
                     }
                     Transition::Retry { .. } => self.totals.retried += 1,
@@ -168,7 +169,8 @@ impl<D: RandomSource> Relay<D> {
     /// Handles a row whose new status the database always rejects, as when an ENUM lacks the value. The row
     /// returns to NEW and is published again, so its attempts count. If NEW fails too, its lease expires.
     fn put_back(&mut self, now: Monotonic, refused: Settlement, error: &StoreError) {
-        let (status, tries) = (refused.to().status(), refused.tries());
+        let status = refused.to().status();
+        let tries = refused.tries();
         if self.unsettled_log_limiter.should_log(now, None, refused.id().as_str()) {
             self.report(Report::Unsettled(refused.id().clone(), status, error.clone()));
         }

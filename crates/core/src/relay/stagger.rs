@@ -19,7 +19,8 @@ pub(super) struct Stagger {
 impl Default for Stagger {
     /// Schedules 2,000 rows per second.
     fn default() -> Self {
-        let (last, rows) = (Monotonic::default(), 0);
+        let last = Monotonic::default();
+        let rows = 0;
         Self { last, rows, rows_per_step: 500, wait_max: Duration::from_mins(5) }
     }
 }
@@ -39,9 +40,11 @@ impl Stagger {
         // Start over if a long `Retry-After` for other rows has pushed the schedule far ahead.
         let beyond = self.last.since(earliest) > self.wait_max + Self::STEP;
         if beyond || earliest >= self.last.plus(Self::STEP) {
-            (self.last, self.rows) = (earliest, 0);
+            self.last = earliest;
+            self.rows = 0;
         } else if self.rows >= self.rows_per_step && self.last.since(earliest) < self.wait_max {
-            (self.last, self.rows) = (self.last.plus(Self::STEP), 0);
+            self.last = self.last.plus(Self::STEP);
+            self.rows = 0;
         }
         self.rows += 1;
         self.last.since(now)

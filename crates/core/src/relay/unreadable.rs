@@ -23,7 +23,8 @@ impl Unreadable {
     /// Returns true if the row may be marked DEAD: it is among the first few, or other events were sent.
     pub(super) fn is_at_fault(&mut self, row: &EventId, now: Monotonic, sent_at: Option<Monotonic>) -> bool {
         if self.rows.is_empty() || now.since(self.last) > MEMORY {
-            (self.first, self.rows) = (now, BTreeSet::new());
+            self.first = now;
+            self.rows = BTreeSet::new();
         }
         self.last = now;
         if self.rows.len() < FAILURES_TO_OPEN {

@@ -56,7 +56,8 @@ where
     L: Ledger,
 {
     let answers = ledger.holds(&page).await;
-    let (mut looked, mut found) = (Looked::default(), Vec::new());
+    let mut looked = Looked::default();
+    let mut found = Vec::new();
     for (unconfirmed, answer) in page.into_iter().zip(answers) {
         match answer {
             Ok(true) => found.push(unconfirmed.key),

@@ -35,7 +35,8 @@ fn lengths_are_counted_in_bytes() {
 
 #[test]
 fn ids_and_names_are_displayed_plain_and_debugged_in_quotes() {
-    let (id, destination) = (EventId::stored("e 1"), DestinationName::new("shop"));
+    let id = EventId::stored("e 1");
+    let destination = DestinationName::new("shop");
 
     assert_eq!((id.to_string(), format!("{id:?}")), ("e 1".into(), "EventId(\"e 1\")".into()));
     assert_eq!((destination.to_string(), format!("{destination:?}")), ("shop".into(), "\"shop\"".into()));

@@ -106,7 +106,8 @@ fn broken_json() {
 fn payload_selection() {
     run("payload_selection", |source| {
         let value = Json::parse(json(source, 0).as_bytes()).expect("generated text is JSON");
-        let (mut place, mut pointer) = (&value, String::new());
+        let mut place = &value;
+        let mut pointer = String::new();
         loop {
             match place {
                 Json::Object(entries) if !entries.is_empty() && !source.one_in(4) => {
@@ -197,7 +198,8 @@ fn key_templates() {
             };
             ["a", "b", "c"].into_iter().map(|name| (name.to_owned(), value(source))).collect()
         };
-        let (one, other) = (fields(source), fields(source));
+        let one = fields(source);
+        let other = fields(source);
         let (Ok(first), Ok(second)) = (template.render(&one, 1000), template.render(&other, 1000)) else {
             return;
         };

@@ -116,7 +116,8 @@ fn a_conflict_that_cannot_be_recorded_is_not_acknowledged() {
 #[test]
 fn concurrent_duplicates_are_applied_once() {
     let memory = Memory::default();
-    let (one, other) = (operation("order:1:paid", 100), operation("order:1:paid", 100));
+    let one = operation("order:1:paid", 100);
+    let other = operation("order:1:paid", 100);
 
     let (first, second) = run_both(applied(&memory, &one), applied(&memory, &other));
 
@@ -127,7 +128,8 @@ fn concurrent_duplicates_are_applied_once() {
 #[test]
 fn a_concurrent_duplicate_is_applied_when_the_first_rolls_back() {
     let memory = Memory::default();
-    let (one, other) = (operation("order:1:paid", 100), operation("order:1:paid", 100));
+    let one = operation("order:1:paid", 100);
+    let other = operation("order:1:paid", 100);
 
     let (first, second) = run_both(process(&memory, &one, refused()), applied(&memory, &other));
 

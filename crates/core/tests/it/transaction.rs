@@ -40,7 +40,8 @@ fn answer(store: &Markers, question: &Question) -> Verdict {
 
 #[test]
 fn a_committed_marker_is_answered_with_commit_and_a_rollback_marker_with_rollback() {
-    let (store, question) = (store_at(1), question(0));
+    let store = store_at(1);
+    let question = question(0);
 
     store.put(&question.key, Marker::Committed);
     assert!(matches!(answer(&store, &question), Verdict::Commit(_)));
@@ -205,7 +206,8 @@ fn a_transaction_past_its_time_limit_fails_before_inserting_its_marker() {
 
 #[test]
 fn a_retention_within_the_check_back_horizon_is_rejected() {
-    let (minute, day) = (Duration::from_mins(1), Duration::from_hours(24));
+    let minute = Duration::from_mins(1);
+    let day = Duration::from_hours(24);
     let hour = Duration::from_hours(1);
 
     assert!(Spans::new(minute, day, day + hour, day + hour).is_ok());
@@ -277,7 +279,8 @@ fn round(store: &Markers, broker: &Broker, unconfirmed: Unconfirmed) -> Option<R
 /// Covers the model rule `EndIsNoProof`. The resent message keeps its id.
 #[test]
 fn a_message_that_is_not_in_its_topic_is_sent_again_and_confirmed_only_when_it_is_found() {
-    let (store, mut broker) = (store_at(60), Broker { ends_get_lost: true, ..Broker::default() });
+    let store = store_at(60);
+    let mut broker = Broker { ends_get_lost: true, ..Broker::default() };
     let key = unconfirmed(None).key;
     let round = |broker: &Broker| round(&store, broker, unconfirmed(Some(order())));
 
@@ -299,7 +302,8 @@ fn a_message_that_is_not_in_its_topic_is_sent_again_and_confirmed_only_when_it_i
 /// A message that was consumed and then deleted cannot be distinguished from a lost one.
 #[test]
 fn a_message_that_the_broker_may_have_deleted_is_reported_and_not_sent_again() {
-    let (store, broker) = (store_at(60), Broker::default());
+    let store = store_at(60);
+    let broker = Broker::default();
     let aged = |age| Unconfirmed { age, ..unconfirmed(Some(order())) };
 
     assert_eq!(round(&store, &broker, aged(AGAIN)), Some(Repaired::TooOld));
@@ -327,7 +331,8 @@ fn the_search_delay_grows_with_every_search() {
 /// A producer commits thousands of transactions per second, so queries and writes are batched.
 #[test]
 fn a_page_of_messages_is_confirmed_at_once_and_only_what_is_missing_is_repaired() {
-    let (store, broker) = (store_at(60), Broker::default());
+    let store = store_at(60);
+    let broker = Broker::default();
     let numbered =
         |number| Unconfirmed { key: TransactionKey::draw([7; 8], 1, number), ..unconfirmed(Some(order())) };
     for number in [1, 2, 4] {
@@ -344,7 +349,8 @@ fn a_page_of_messages_is_confirmed_at_once_and_only_what_is_missing_is_repaired(
 /// A message can be both in its topic and among the discarded half messages (apache/rocketmq#8158).
 #[test]
 fn a_message_that_is_in_its_topic_is_not_sent_again_though_the_broker_gave_up_on_it_too() {
-    let (store, broker) = (store_at(60), Broker::default());
+    let store = store_at(60);
+    let broker = Broker::default();
     let key = unconfirmed(None).key;
     broker.topics.lock().unwrap().insert(key.clone(), vec![order()]);
     broker.given_up.lock().unwrap().insert(key, order());
@@ -355,7 +361,8 @@ fn a_message_that_is_in_its_topic_is_not_sent_again_though_the_broker_gave_up_on
 
 #[test]
 fn a_message_the_store_does_not_keep_is_taken_from_the_discarded_ones_if_it_is_the_same() {
-    let (store, broker) = (store_at(60), Broker::default());
+    let store = store_at(60);
+    let broker = Broker::default();
     let key = unconfirmed(None).key;
     let round = || round(&store, &broker, unconfirmed(None));
 
@@ -373,7 +380,8 @@ fn a_message_the_store_does_not_keep_is_taken_from_the_discarded_ones_if_it_is_t
 
 #[test]
 fn a_broker_that_does_not_answer_changes_nothing() {
-    let (store, broker) = (store_at(60), Broker { silent: true, ..Broker::default() });
+    let store = store_at(60);
+    let broker = Broker { silent: true, ..Broker::default() };
 
     let looked = run(look(&store, &broker, vec![unconfirmed(Some(order()))])).unwrap();
 

@@ -87,7 +87,8 @@ fn user_and_group_headers_are_trusted_only_from_the_proxy() {
     let may = |peer: &str, lines: &[_]| {
         gate.visitor(peer.parse().unwrap(), &headers(lines)).ok().map(|it| it.permission)
     };
-    let (mei, sre) = (("x-forwarded-user", "mei"), ("x-forwarded-groups", "dev, sre"));
+    let mei = ("x-forwarded-user", "mei");
+    let sre = ("x-forwarded-groups", "dev, sre");
 
     assert_eq!(may("10.1.0.255", &[mei, sre]), Some(Permission::Operator));
     assert_eq!(
@@ -121,7 +122,8 @@ fn other_hosts_and_origins_are_rejected() {
     let is_addressed = |host| gate.is_addressed(&headers(&[("host", host)]));
     let is_same_origin =
         |lines: &[_]| gate.is_same_origin(&headers(&[&[("host", "ops.example.com")], lines].concat()));
-    let (own, same) = (("origin", "https://ops.example.com"), ("sec-fetch-site", "same-origin"));
+    let own = ("origin", "https://ops.example.com");
+    let same = ("sec-fetch-site", "same-origin");
 
     assert!(
         ["ops.example.com", "localhost:9185", "127.0.0.1", "[::1]:9185", "[::1]"]
@@ -149,8 +151,8 @@ fn metrics_need_a_token_under_a_name_that_the_public_dns_could_rebind() {
         let headers = headers(&[("host", host), ("authorization", &bearer), ("x-forwarded-user", "ada")]);
         gate.may_scrape(&gate.visitor(HERE, &headers).unwrap(), HERE, &headers)
     };
-    let (open, proxied) =
-        (gate("url = \"https://ops.example.com\""), gate("proxy = { from = [\"127.0.0.1\"] }"));
+    let open = gate("url = \"https://ops.example.com\"");
+    let proxied = gate("proxy = { from = [\"127.0.0.1\"] }");
 
     for host in [
         "10.1.2.3:9185",

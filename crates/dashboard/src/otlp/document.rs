@@ -98,7 +98,9 @@ pub fn metrics(resource: &Resource, started: Duration, snapshot: &Snapshot) -> E
 
 /// Converts all series of one metric, which are of one kind.
 fn data<'a>(series: impl Iterator<Item = (&'a Labels, &'a Value)>, [start, now]: [u64; 2]) -> Data {
-    let (mut counters, mut gauges, mut histograms) = (Vec::new(), Vec::new(), Vec::new());
+    let mut counters = Vec::new();
+    let mut gauges = Vec::new();
+    let mut histograms = Vec::new();
     for (labels, value) in series {
         let attributes =
             || Attributes::from(labels.iter().map(|(key, value)| KeyValue::new(*key, value.clone()))).0;

@@ -119,7 +119,8 @@ mod tests {
 
     #[test]
     fn each_signal_follows_its_own_variables_before_the_general_ones() {
-        let (traces, metrics) = ("http://c/o/v1/traces k=1", "http://c/o/v1/metrics k=1");
+        let traces = "http://c/o/v1/traces k=1";
+        let metrics = "http://c/o/v1/metrics k=1";
         for (set, expected) in [
             ("*TRACES_ENDPOINT=", [traces, metrics]),
             (

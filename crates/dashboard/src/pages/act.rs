@@ -112,7 +112,8 @@ pub async fn retry_matching(
     if status != "NEW" || !visit.may_act() || !visit.config.produces() {
         return Ok(html! {});
     }
-    let (criteria, mut scan) = (filter::criteria(visit, Some(outbox), "NEW").await?, Scan::default());
+    let criteria = filter::criteria(visit, Some(outbox), "NEW").await?;
+    let mut scan = Scan::default();
     let found = visit.store(Some(outbox)).await?.outbox(outbox)?.retriable(&criteria, &mut scan).await?.len();
     let number = format!("{}{}", grouped(real(found as u64)), if scan.has_ended() { "" } else { "+" });
     let label = visit.say(format!("Retry {number} now"), format!("立即重试 {number} 个事件"));
@@ -125,7 +126,8 @@ pub async fn retry_matching(
 }
 
 pub async fn retry(visit: &Visit<'_>) -> Answer {
-    let (chosen, audit) = (visit.outbox()?, visit.audit());
+    let chosen = visit.outbox()?;
+    let audit = visit.audit();
     let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
     match (visit.field("action"), filter::value(visit, "event")?) {
         (Some("retry"), Some(id)) => {

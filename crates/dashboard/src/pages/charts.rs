@@ -117,7 +117,8 @@ pub fn section(visit: &Visit<'_>) -> Markup {
     if visit.page.is_empty() {
         *lock(&history.watched) = Some(Instant::now());
     }
-    let (window, [unread, unwritten]) = (Window::of(visit), lock(&history.errors).clone());
+    let window = Window::of(visit);
+    let [unread, unwritten] = lock(&history.errors).clone();
     let is_shown = unread.is_none() || !window.slots.is_empty();
     let problem = match (&unread, &unwritten) {
         (Some(error), _) => {

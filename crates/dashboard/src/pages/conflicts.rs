@@ -102,7 +102,8 @@ fn payloads(visit: &Visit<'_>, conflict: &ConflictRecord) -> Vec<[Markup; 3]> {
 }
 
 pub async fn resolve(visit: &Visit<'_>) -> Answer {
-    let (id, inbox) = (visit.numbered()?, visit.store(None).await?.inbox(visit.config)?);
+    let id = visit.numbered()?;
+    let inbox = visit.store(None).await?.inbox(visit.config)?;
     let is_resolved = match visit.field("action") {
         Some("keep") => inbox.keep_conflict(id, &visit.audit()).await?,
         Some("reprocess") => inbox.reprocess_conflict(id, &visit.audit_with_note()?).await?,

@@ -29,11 +29,15 @@ pub async fn list(visit: &Visit<'_>) -> Answer {
 }
 
 async fn listed(visit: &Visit<'_>, news: &Markup) -> Answer {
-    let (config, fields) = (visit.config, filter::fields(visit));
+    let config = visit.config;
+    let fields = filter::fields(visit);
     // Each letter has the time that the filter compares. `further` has a link for each table with more rows.
-    let (mut letters, mut further, mut notes) = (Vec::new(), Vec::new(), notes_on_queues(config, None));
+    let mut letters = Vec::new();
+    let mut further = Vec::new();
+    let mut notes = notes_on_queues(config, None);
     // A later page continues in one table.
-    let (position, after) = (filter::position(visit)?, visit.field("after").and_then(|id| id.parse().ok()));
+    let position = filter::position(visit)?;
+    let after = visit.field("after").and_then(|id| id.parse().ok());
     let link = |more: &[(&str, &str)]| visit.link("dead", &[&*fields, more].concat());
     let is_continued = |name: &str| visit.field("outbox").is_none_or(|only| only == name) && after.is_none();
     for outbox in config.outboxes.iter().filter(|outbox| is_continued(&outbox.name)) {
@@ -51,8 +55,8 @@ async fn listed(visit: &Visit<'_>, news: &Markup) -> Answer {
         }));
     }
     if position.is_none() {
-        let (criteria, inbox) =
-            (filter::criteria(visit, None, "DEAD").await?, visit.store(None).await?.inbox(config)?);
+        let criteria = filter::criteria(visit, None, "DEAD").await?;
+        let inbox = visit.store(None).await?.inbox(config)?;
         let page = or_note(
             config.consumes(),
             inbox.find_dead(&criteria, after.unwrap_or(0), SHOWN).await,
@@ -203,7 +207,8 @@ fn in_form(id: &LetterId) -> String {
 pub async fn delivery(visit: &Visit<'_>) -> Answer {
     let number = visit.numbered()?;
     let found = visit.store(None).await?.inbox(visit.config)?.dead_delivery(number).await?;
-    let (dead, id) = (found.ok_or_else(|| visit.not_found())?, LetterId::Delivery(number));
+    let dead = found.ok_or_else(|| visit.not_found())?;
+    let id = LetterId::Delivery(number);
     let headings = visit.say(
         ["Consumer", "Key", "Event", "Type", "Time", "Resolution"],
         ["消费者", "业务键", "事件", "类型", "时间", "处理结果"],
@@ -246,7 +251,8 @@ pub async fn act(visit: &Visit<'_>) -> Answer {
 
 /// Dry-runs a dead delivery and renders the result.
 async fn dry_run(visit: &Visit<'_>, id: &LetterId) -> Result<Markup, Failure> {
-    let (store, config) = (visit.store(None).await?, visit.config);
+    let store = visit.store(None).await?;
+    let config = visit.config;
     let letter = find(store, config, id).await?.ok_or_else(|| visit.not_found())?;
     let consumer = config.consumers.iter().find(|consumer| consumer.consumer.name() == owner(&letter));
     let (consumer, message) = consumer.zip(letter.message()).ok_or_else(|| {

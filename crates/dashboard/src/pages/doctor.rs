@@ -48,7 +48,8 @@ fn renewed(visit: &Visit<'_>, shared: &Arc<Mutex<Inspection>>) -> Inspection {
     let mut inspection = lock(shared);
     if !inspection.is_running && inspection.last.as_ref().is_none_or(|(ended, _)| ended.elapsed() >= FRESH) {
         inspection.is_running = true;
-        let (config, shared) = (visit.site.dashboard.latest_config(), Arc::clone(shared));
+        let config = visit.site.dashboard.latest_config();
+        let shared = Arc::clone(shared);
         tokio::spawn(async move {
             let found = findings(&config).await.map_err(|error| format!("{error:#}"));
             *lock(&shared) = Inspection { is_running: false, last: Some((Instant::now(), found)) };

@@ -16,7 +16,8 @@ use super::{filter, frame, task};
 use crate::reply::Reply;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
-    let (config, chosen) = (visit.config, visit.outbox()?);
+    let config = visit.config;
+    let chosen = visit.outbox()?;
     let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
     let open = effects::open(config, &outbox, ROWS).await?;
     let results = if config.has_effects() { outbox.latest_results(ROWS).await? } else { Vec::new() };
@@ -84,7 +85,8 @@ pub async fn withheld(
     visit: &Visit<'_>,
     letters: &[(Letter, Option<String>)],
 ) -> Result<Vec<LetterId>, Failure> {
-    let (config, mut found) = (visit.config, Vec::new());
+    let config = visit.config;
+    let mut found = Vec::new();
     for chosen in config.outboxes.iter().filter(|_| visit.may_act()) {
         let own = letters.iter().filter_map(|(letter, _)| match letter {
             Letter::Event { outbox, event, .. } if *outbox == chosen.name => {
@@ -123,7 +125,8 @@ pub async fn decisions(
     store: &Outbox,
     id: &str,
 ) -> Result<Option<Markup>, Failure> {
-    let (config, ids) = (visit.config, [EventId::stored(id)]);
+    let config = visit.config;
+    let ids = [EventId::stored(id)];
     if !visit.may_act() || !config.has_effects() {
         return Ok(None);
     }
@@ -169,7 +172,8 @@ pub async fn decisions(
 }
 
 pub async fn act(visit: &Visit<'_>) -> Answer {
-    let (config, chosen) = (visit.config, visit.outbox()?);
+    let config = visit.config;
+    let chosen = visit.outbox()?;
     let id = filter::value(visit, "id")?.ok_or_else(|| incomplete(visit))?;
     let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
     let verb = match visit.field("action") {

@@ -21,7 +21,8 @@ use crate::reply::Reply;
 pub const DEPTH: u32 = 4000;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
-    let (id, places) = (id(visit)?, places(visit).await);
+    let id = id(visit)?;
+    let places = places(visit).await;
     let report = Tracer { places: &places, contents: visit.contents(), depth: DEPTH }.id_or_key(id).await;
     if !search::has_trace(&report, id) && report.facts.iter().all(|fact| fact.evidence == Evidence::Missing) {
         let content = html! {
@@ -46,7 +47,9 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
 }
 
 pub async fn replay(visit: &Visit<'_>) -> Answer {
-    let (id, outbox, config) = (id(visit)?, visit.outbox()?, visit.config);
+    let id = id(visit)?;
+    let outbox = visit.outbox()?;
+    let config = visit.config;
     let outbox = visit.store(Some(outbox)).await?.outbox(outbox)?;
     horizon::replay(config, config.inbox.replay_horizon, &outbox, id, &visit.audit()).await?;
     Ok(Reply::see_other(&visit.link("event", &[("id", id)])))

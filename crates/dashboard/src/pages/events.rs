@@ -25,7 +25,8 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     let mut criteria = filter::criteria(visit, Some(outbox), "NEW").await?;
     let counts = counts(visit, &store, &criteria).await?;
     let count = |status| counts.iter().find(|(counted, _)| *counted == status).map(|(_, count)| *count);
-    let (stuck, matched) = (stuck_events(visit, &outbox.name), |it| count(it).unwrap_or_default().matched);
+    let stuck = stuck_events(visit, &outbox.name);
+    let matched = |it| count(it).unwrap_or_default().matched;
     let needs_attention = !stuck.0.is_empty() || matched("NEW") > EVENTS.into();
     let preferred =
         [if needs_attention { "NEW" } else { "SENT" }, "NEW", "DEAD", "SENT", "SENDING", "DISCARDED"];
@@ -96,7 +97,8 @@ pub async fn counts(
     store: &Outbox,
     criteria: &Criteria,
 ) -> Result<Vec<(&'static str, Count)>, Failure> {
-    let (mut counts, mut criteria) = (Vec::new(), criteria.clone());
+    let mut counts = Vec::new();
+    let mut criteria = criteria.clone();
     if of_half(visit.config.produces(), store.has_pending_index().await.map_err(Into::into))? {
         for status in STATUSES {
             criteria.status = status;

@@ -15,7 +15,8 @@ use crate::board::Figures;
 use crate::sampler;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
-    let (config, mut orders) = (visit.config, Vec::new());
+    let config = visit.config;
+    let mut orders = Vec::new();
     if config.relay.settings.order != Order::Competing {
         for outbox in &config.outboxes {
             orders.push(
@@ -26,7 +27,8 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         }
     }
     let board = &visit.site.dashboard.board;
-    let (figures, unknown) = (board.figures(), visit.say("unknown", "未知"));
+    let figures = board.figures();
+    let unknown = visit.say("unknown", "未知");
     let number = |metric, labels: &[&str]| {
         text(figures.sum(metric, labels).map(grouped).as_deref().unwrap_or(unknown))
     };

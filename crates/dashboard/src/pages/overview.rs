@@ -57,8 +57,8 @@ fn outboxes(visit: &Visit<'_>, figures: &Figures) -> Markup {
 fn destinations(visit: &Visit<'_>, figures: &Figures) -> Markup {
     let destinations = visit.config.destinations.keys().map(|name| {
         let name = name.as_str();
-        let (all, confirmed) =
-            (figures.sum(PUBLISHES, &["*", name]), figures.sum(PUBLISHES, &["*", name, "confirmed"]));
+        let all = figures.sum(PUBLISHES, &["*", name]);
+        let confirmed = figures.sum(PUBLISHES, &["*", name, "confirmed"]);
         let failed = all.zip(confirmed).map(|(all, confirmed)| (all - confirmed).max(0.0));
         (
             name,

@@ -68,7 +68,8 @@ pub fn linked(visit: &Visit<'_>, message: &str) -> Markup {
 fn with_code(message: &str, link: &dyn Fn(&str) -> Option<String>) -> Markup {
     let is_word =
         |word: &str| !word.is_empty() && word.bytes().all(|it| it.is_ascii_lowercase() || it == b'_');
-    let (mut html, mut rest) = (String::new(), message);
+    let mut html = String::new();
+    let mut rest = message;
     while let Some((before, after)) = rest.split_once('`') {
         // In a sentence, a key follows a word in lower case. In SQL, an identifier follows a keyword or a comma.
         let follows_word = before.strip_suffix(' ').and_then(|it| it.rsplit(' ').next()).is_some_and(is_word);
@@ -121,7 +122,8 @@ pub fn clock(time: Duration) -> String {
 /// Renders a table. Each cell carries its heading, which narrow screens show beside it. They show the rows of a
 /// long table compactly, without the empty cells.
 pub fn table<const N: usize>(headings: [&str; N], rows: impl IntoIterator<Item = [Markup; N]>) -> Markup {
-    let (rows, empty): (Vec<_>, _) = (rows.into_iter().collect(), text(None));
+    let rows: Vec<_> = rows.into_iter().collect();
+    let empty = text(None);
     html! {
         @if !rows.is_empty() {
             table.long[rows.len() >= LONG] {

@@ -55,7 +55,8 @@ pub fn members<'p>(visit: &Visit<'_>, payload: &'p [u8]) -> Option<Members<'p>> 
 fn flatten<'p>(payload: &'p [u8], redact: &[String]) -> Option<Members<'p>> {
     BYTES_MAX.checked_sub(payload.len())?;
     let whole: &RawValue = serde_json::from_slice(unmarked(payload)).ok()?;
-    let (mut members, mut open) = (Members::new(), vec![(String::new(), whole.get(), 0)]);
+    let mut members = Members::new();
+    let mut open = vec![(String::new(), whole.get(), 0)];
     // Limit the total size, because a long key above a long array is repeated in every item's pointer.
     let mut budget = 4 * BYTES_MAX;
     while let Some((place, value, depth)) = open.pop() {

@@ -23,7 +23,8 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     }
     // Read the state first, so that the history is at least as recent.
     let state = visit.site.dashboard.schedule.state();
-    let (home, mut last) = (&visit.store(None).await?.home, Vec::new());
+    let home = &visit.store(None).await?.home;
+    let mut last = Vec::new();
     for check in checks(visit.config) {
         last.push((home.runs(&check, 1).await?.pop(), check));
     }
@@ -60,7 +61,8 @@ pub async fn run(visit: &Visit<'_>) -> Answer {
 async fn one(visit: &Visit<'_>, check: &str) -> Answer {
     let home = &visit.store(None).await?.home;
     let from: u32 = visit.field("from").and_then(|from| from.parse().ok()).unwrap_or(0);
-    let (found, history) = (home.discrepancies(check, from, ROWS).await?, home.runs(check, RUNS).await?);
+    let found = home.discrepancies(check, from, ROWS).await?;
+    let history = home.runs(check, RUNS).await?;
     let rows = found.iter().map(|found| {
         let shows_values = found.kind == "different" && found.place.is_none();
         [

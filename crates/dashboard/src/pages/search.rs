@@ -95,7 +95,8 @@ async fn by_type_or_prefix(visit: &Visit<'_>, outbox: &OutboxConfig, sought: &st
     let store = visit.store(Some(outbox)).await?.outbox(outbox)?;
     let mut criteria = Criteria::new("NEW");
     criteria.event_type = Some(sought.into());
-    let (mut types, mut is_partial) = (Vec::new(), false);
+    let mut types = Vec::new();
+    let mut is_partial = false;
     for (status, count) in events::counts(visit, &store, &criteria).await? {
         let link = visit.link("events", &[("outbox", &outbox.name), ("status", status), ("type", sought)]);
         is_partial |= count.is_capped && count.matched == 0;

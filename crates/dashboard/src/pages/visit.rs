@@ -152,7 +152,8 @@ impl<'v> Visit<'v> {
 
     /// Renders a value that the page's script refreshes.
     pub fn live(&self, name: impl Into<String>, text: impl Into<String>) -> Markup {
-        let (name, text) = (name.into(), text.into());
+        let name = name.into();
+        let text = text.into();
         let shown = html! { span data-live=(name) { (text) } };
         lock(&self.live).insert(name, text);
         shown

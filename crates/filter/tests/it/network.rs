@@ -70,7 +70,8 @@ async fn half_open_connection_is_replaced() {
     let filter = RedisFilter::new(through(&proxy, Duration::from_millis(500))).unwrap();
     let operation = points("order-1", "1");
     eventually("the filter works", async || works(&filter, &operation).await).await;
-    let (connections, errors) = (proxy.connections(), filter.totals().errors);
+    let connections = proxy.connections();
+    let errors = filter.totals().errors;
 
     proxy.set(Direction::ToClient, Flow::Swallow);
     assert_eq!(hint(&filter, &operation).await, Hint::Unknown);

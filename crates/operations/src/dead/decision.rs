@@ -127,7 +127,8 @@ impl Decider<'_> {
 
     /// Updates the batch and returns the dead letters that changed.
     async fn execute(&self, verb: Verb, batch: &[LetterId]) -> anyhow::Result<HashSet<LetterId>> {
-        let (store, audit) = (self.store, &self.audit);
+        let store = self.store;
+        let audit = &self.audit;
         let mut decided = HashSet::new();
         match batch {
             [LetterId::Event { outbox: name, .. }, ..] => {

@@ -48,7 +48,8 @@ impl Decisions {
 
     /// Reports a record that could not be changed.
     pub fn failed(&mut self, id: impl Into<Value>, error: &anyhow::Error) {
-        let (id, text) = (id.into(), format!("{error:#}"));
+        let id = id.into();
+        let text = format!("{error:#}");
         if self.form == Form::Lines {
             print_error(format_args!("{}: {}", plain(&id), printable(&text)));
         }

@@ -40,9 +40,11 @@ struct Tally {
 pub async fn check(run: &Reconciler<'_>, check: &DeclaredCheck, folder: &Folder) -> anyhow::Result<Outcome> {
     let left = segments(run, check, "left", [&check.left, &check.right]).await.context("left")?;
     let right = segments(run, check, "right", [&check.right, &check.left]).await.context("right")?;
-    let (mut outcome, mut passes) = (Outcome::default(), Vec::new());
+    let mut outcome = Outcome::default();
+    let mut passes = Vec::new();
     for pass in ["first", "second"] {
-        let (folder, name) = (folder.inner(pass)?, &check.name);
+        let folder = folder.inner(pass)?;
+        let name = &check.name;
         let right = run
             .walk(&format!("{name}, {pass} pass, right"), &right, folder.inner("right")?)
             .await
@@ -104,7 +106,9 @@ async fn segments(
         let by_url = side.database.as_ref().and_then(|name| run.config.neighbours[name].store.as_ref());
         let store = by_url.unwrap_or(&neighbour.as_deref().unwrap_or(run.config).store);
         let table = parts::open_to_look(store, None).await?.walk(rows).await?;
-        let (side, is_repaired, walk) = (side.clone(), check.repair.is_some(), table.clone());
+        let side = side.clone();
+        let is_repaired = check.repair.is_some();
+        let walk = table.clone();
         let entry = move |TypedRow { position, cells, age, .. }| {
             let is_whole = !cells.contains(&Cell::Null);
             let row = || format!("the row {}", walk.describe(&position));
@@ -205,13 +209,14 @@ async fn compare(
     mut rights: Sorted,
     folder: &Folder,
 ) -> anyhow::Result<Outcome> {
-    let (mut outcome, mut candidates) = (Outcome::default(), folder.draft("suspects")?);
+    let mut outcome = Outcome::default();
+    let mut candidates = folder.draft("suspects")?;
     // Templates of different shapes, such as "{shop}/{id}" and "{reference}", are compared as text only.
     let shape = |side: &Side| side.key.fill(std::iter::repeat("{}"));
     let same_shape = shape(&check.left) == shape(&check.right);
     while let Some(key) = lefts.next_key(&rights) {
-        let (left, right) =
-            (tally(&mut lefts, &key, &check.left).await?, tally(&mut rights, &key, &check.right).await?);
+        let left = tally(&mut lefts, &key, &check.left).await?;
+        let right = tally(&mut rights, &key, &check.right).await?;
         outcome.counts.left += u64::from(left.rows > 0);
         outcome.counts.right += u64::from(right.rows > 0);
         let Some((kind, detail)) = disagreement(check, &left, &right, same_shape) else { continue };
@@ -243,7 +248,8 @@ fn disagreement(
     right: &Tally,
     same_shape: bool,
 ) -> Option<(Kind, String)> {
-    let (here, there) = (|| side_name(&check.left), || side_name(&check.right));
+    let here = || side_name(&check.left);
+    let there = || side_name(&check.right);
     if left.flaw.is_some() || right.flaw.is_some() {
         let flaws = [(&left.flaw, here()), (&right.flaw, there())];
         let flaws: Vec<_> =
@@ -270,7 +276,8 @@ fn disagreement(
 }
 
 async fn tally(entries: &mut Sorted, key: &str, side: &Side) -> anyhow::Result<Tally> {
-    let (mut tally, mut sum) = (Tally::default(), None::<BigDecimal>);
+    let mut tally = Tally::default();
+    let mut sum = None::<BigDecimal>;
     while let Some(Entry { parts, value, weight, origin, .. }) = entries.next_of(key).await? {
         if tally.rows == 0 {
             tally.parts = parts;

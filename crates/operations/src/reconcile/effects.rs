@@ -34,8 +34,8 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
         || run.places.neighbours.values().any(Result::is_err);
     let senders: Vec<_> =
         run.places.senders.iter().enumerate().filter(|(_, sender)| sender.config.publishes()).collect();
-    let (grace, kept) =
-        (run.options.grace, if is_fed { Some(Duration::ZERO) } else { events_kept(&senders) });
+    let grace = run.options.grace;
+    let kept = if is_fed { Some(Duration::ZERO) } else { events_kept(&senders) };
     let markers = [markers(receiver, Window { grace, kept }).await?];
     let window = Window { grace, kept: receiver.config.inbox.retention };
     let since = run.config.reconcile.since.get(name).copied();
@@ -55,7 +55,8 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
         && let Some(why) = may_be_queued(receiver, first).await
     {
         for found in outcome.named.iter_mut().filter(|found| is_nowhere(found)) {
-            (found.place, found.detail) = (Some(Place::Queued), why.clone());
+            found.place = Some(Place::Queued);
+            found.detail.clone_from(&why);
         }
     }
     Ok(outcome)
@@ -68,7 +69,8 @@ fn marker_rows(receiver: &Receiver, columns: Vec<String>) -> Rows {
 }
 
 async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Segment> {
-    let (inbox, table) = (receiver.inbox.clone()?, &receiver.config.inbox);
+    let inbox = receiver.inbox.clone()?;
+    let table = &receiver.config.inbox;
     let actual = |column| table.actual(column).to_owned();
     let names_events = inbox.keeps("event_id").await?;
     let mut columns = vec![actual("consumer_name"), actual("business_key")];
@@ -81,7 +83,8 @@ async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Segment>
     }
     let at = inbox.keeps("applied_at").await?.then(|| actual("applied_at"));
     let rows = Rows { at, ..marker_rows(receiver, columns) };
-    let (walk, consumer) = (inbox.database().walk(rows).await?, receiver.consumer.consumer.name().to_owned());
+    let walk = inbox.database().walk(rows).await?;
+    let consumer = receiver.consumer.consumer.name().to_owned();
     let table = Box::new(walk.clone());
     let entry = move |TypedRow { position, cells, age, .. }| {
         let mut cells = cells.into_iter();
@@ -111,7 +114,8 @@ fn events(
     since: Option<i64>,
 ) -> anyhow::Result<Segment> {
     let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
-    let (producer, receiver) = (Arc::clone(&sender.config), receiver.clone());
+    let producer = Arc::clone(&sender.config);
+    let receiver = receiver.clone();
     let entry = move |OutboxRow { walked, .. }| {
         let event = &walked.event;
         let at_most = match reach::of_consumer(&producer, event, &receiver) {
@@ -159,7 +163,8 @@ fn content(values: impl IntoIterator<Item = Cell>) -> Cell {
 
 /// Counts the keys and writes the candidate discrepancies to a file.
 async fn compare(mut events: Sorted, mut markers: Sorted, folder: &Folder) -> anyhow::Result<Outcome> {
-    let (mut outcome, mut candidates) = (Outcome::default(), folder.draft("suspects")?);
+    let mut outcome = Outcome::default();
+    let mut candidates = folder.draft("suspects")?;
     while let Some(key) = events.next_key(&markers) {
         let marker = markers.next_of(&key).await?;
         outcome.counts.right += u64::from(marker.is_some());
@@ -211,7 +216,8 @@ async fn recheck(
     folder: &Folder,
     outcome: &mut Outcome,
 ) -> anyhow::Result<()> {
-    let (mut candidates, mut seen) = (folder.lines("suspects")?, 0);
+    let mut candidates = folder.lines("suspects")?;
+    let mut seen = 0;
     let mut counted = None;
     loop {
         let asked = Instant::now();

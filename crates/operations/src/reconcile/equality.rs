@@ -66,7 +66,8 @@ mod tests {
     fn timestamps_are_compared_by_instant_and_with_other_types_as_the_session_writes_them() {
         let at = |local: &str, instant: &str| Cell::Timestamp(format!("2026-10-25 {local}"), instant.into());
         let summer = at("02:30:00", "1792888200");
-        let (winter, utc) = (at("02:30:00", "1792891800"), at("00:30:00", "1792888200"));
+        let winter = at("02:30:00", "1792891800");
+        let utc = at("00:30:00", "1792888200");
 
         assert!(!are_equal(&summer, &winter) && are_equal(&summer, &utc));
         assert!(are_equal(&summer, &Cell::Text("2026-10-25 02:30:00".into())));

@@ -43,7 +43,8 @@ impl Work {
             Database::MySql { url, .. } if url.is_postgres() => digest(&(url.to_string(), &url.query)),
             Database::MySql { url, .. } => digest(&url.to_string()),
         };
-        let (within, user) = (config.reconcile.work_folder.clone(), geteuid().as_raw());
+        let within = config.reconcile.work_folder.clone();
+        let user = geteuid().as_raw();
         let path = within
             .unwrap_or_else(std::env::temp_dir)
             .join(format!("consign-reconcile-{user}-{database:016x}"));

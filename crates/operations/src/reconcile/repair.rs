@@ -48,7 +48,8 @@ pub fn refusal(all: &[Checked], plan: &[Repair<'_>]) -> Option<String> {
     let mut repaired = all.iter().filter(|checked| plan.iter().any(|repair| repair.check == checked.name));
     repaired.find_map(|Checked { name, outcome }| {
         let counts @ Counts { left, right, .. } = outcome.as_ref().ok()?.counts;
-        let (found, keys) = (counts.discrepancies(), left.max(right));
+        let found = counts.discrepancies();
+        let keys = left.max(right);
         (found > PLAUSIBLE.0 || found * PLAUSIBLE.1 > keys).then(|| {
             let keys = counted(keys, "key");
             format!(

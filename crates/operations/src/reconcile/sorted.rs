@@ -67,7 +67,8 @@ pub fn write(folder: &Folder, piece: u32, mut entries: Vec<Entry>) -> anyhow::Re
 
 /// Merges several pieces into one.
 pub async fn join(folder: &Folder, pieces: Range<u32>, into: u32) -> anyhow::Result<()> {
-    let (mut sorted, mut draft) = (Sorted::open(folder, pieces)?, folder.draft(&into.to_string())?);
+    let mut sorted = Sorted::open(folder, pieces)?;
+    let mut draft = folder.draft(&into.to_string())?;
     while let Some(entry) = sorted.next().await? {
         entry.write(&mut draft)?;
     }

@@ -75,8 +75,10 @@ impl Reconciler<'_> {
     /// Scans a side from its checkpoint in `folder`, and returns all its entries in key order.
     pub(super) async fn walk(&self, what: &str, side: &[Segment], folder: Folder) -> anyhow::Result<Sorted> {
         let mut mark: Bookmark = folder.read("bookmark")?.unwrap_or_default();
-        let (mut entries, mut bytes) = (Vec::new(), 0);
-        let (mut rows, mut piece_bytes) = (ROWS.start, PIECE_BYTES.start);
+        let mut entries = Vec::new();
+        let mut bytes = 0;
+        let mut rows = ROWS.start;
+        let mut piece_bytes = PIECE_BYTES.start;
         while let Some(segment) = side.get(mark.segment) {
             let started = Instant::now();
             let page = segment.page_with_retries(&mark.behind, &mut rows).await?;
@@ -88,11 +90,14 @@ impl Reconciler<'_> {
             (mark.segment, mark.behind) =
                 if is_last { (mark.segment + 1, Position::new()) } else { (mark.segment, page.end) };
             if is_last || bytes >= piece_bytes {
-                let (to, piece, entries) = (folder.clone(), mark.pieces.end, std::mem::take(&mut entries));
+                let to = folder.clone();
+                let piece = mark.pieces.end;
+                let entries = std::mem::take(&mut entries);
                 spawn_blocking(move || sorted::write(&to, piece, entries)).await??;
                 mark.pieces.end += 1;
                 folder.write("bookmark", &mark)?;
-                (bytes, piece_bytes) = (0, PIECE_BYTES.end.min(piece_bytes * 4));
+                bytes = 0;
+                piece_bytes = PIECE_BYTES.end.min(piece_bytes * 4);
                 consign_failpoint::pass("reconcile.mid_walk");
             }
             (self.progress)(format!("{what}: rows read: {}", mark.rows));

@@ -8,7 +8,9 @@ const ANSWERING: [&str; 3] = ["answered", "status", "http"];
 
 /// Returns the pattern of `error`, which concerns the event or message `id`.
 pub fn of(error: &str, id: Option<&str>) -> String {
-    let (mut pattern, mut rest, mut previous) = (String::new(), error, "");
+    let mut pattern = String::new();
+    let mut rest = error;
+    let mut previous = "";
     let follows =
         |previous: &str, words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(previous));
     while let Some(first) = rest.chars().next() {

@@ -123,7 +123,8 @@ pub fn attempts(lines: &mut Lines<'_>, destination: &str, attempts: &[TracedAtte
     };
     for run in attempts.chunk_by(same_failure).rev() {
         let attempt = &run[0];
-        let (relay, at) = (&attempt.relay, attempt.recorded_at.as_ref());
+        let relay = &attempt.relay;
+        let at = attempt.recorded_at.as_ref();
         let times = if run.len() > 1 { format!(" ({} times)", run.len()) } else { String::new() };
         if attempt.outcome == "confirmed" {
             let after = attempt.took.map(|took| format!(" {} ms after the claim", took.as_millis()));

@@ -116,7 +116,9 @@ async fn by_id(tracer: Tracer<'_>, report: &mut Report, text: &str) -> Answer<bo
 async fn by_waiting_row(tracer: Tracer<'_>, report: &mut Report, id: &str) -> bool {
     for Sender { name, outbox, store, .. } in &tracer.places.senders {
         let (Ok(store), Some(table)) = (store, &outbox.append_only) else { continue };
-        let (intake, table, mut lines) = (store.intake(table.clone()), &table.table, Lines::of(id, report));
+        let intake = store.intake(table.clone());
+        let table = &table.table;
+        let mut lines = Lines::of(id, report);
         let why = query(async {
             if !intake.is_waiting(id).await? {
                 return Ok::<_, StoreError>(None);
@@ -238,7 +240,8 @@ async fn searched(Tracer { places, depth, .. }: Tracer<'_>, sought: Sought<'_>) 
         };
         (sender, answer)
     });
-    let (mut events, mut report) = (Vec::new(), Report::default());
+    let mut events = Vec::new();
+    let mut report = Report::default();
     for (sender, answer) in join_all(queries).await {
         let mut lines = Lines::of(name, &mut report);
         let here = (Handoff::Intent, sender.name.as_str());

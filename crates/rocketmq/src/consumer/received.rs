@@ -84,7 +84,8 @@ pub struct Received {
 impl Received {
     pub(super) fn new(message: messages::Message, link: &Link, broker: &Broker) -> Self {
         let messages::Message { topic, user_properties, system_properties, body } = message;
-        let (topic, system) = (topic.unwrap_or_default(), system_properties.unwrap_or_default());
+        let topic = topic.unwrap_or_default();
+        let system = system_properties.unwrap_or_default();
         let (body, undecodable) = body::decode(body, &system);
         let others = broker.addresses.iter().filter(|address| *address != link.address());
         let addresses = std::iter::once(link.address()).chain(others).cloned().collect();

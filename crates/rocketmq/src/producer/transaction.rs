@@ -208,9 +208,10 @@ impl Orphan {
     fn new(recovered: Recovered) -> Option<Self> {
         let Recovered { command, link } = recovered;
         let WireMessage { topic, user_properties, system_properties, body } = command.message?;
-        let (resource, system) = (topic?, system_properties?);
-        let (born_at, stored_at) =
-            (date(system.born_timestamp.as_ref()), date(system.store_timestamp.as_ref()));
+        let resource = topic?;
+        let system = system_properties?;
+        let born_at = date(system.born_timestamp.as_ref());
+        let stored_at = date(system.store_timestamp.as_ref());
         Some(Self {
             topic: resource.name.clone(),
             message_id: system.message_id,

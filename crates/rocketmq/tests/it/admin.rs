@@ -48,7 +48,8 @@ async fn topics_of_every_kind_are_made_found_routed_and_deleted() {
 async fn groups_keep_their_order_flag_retries_and_offsets() {
     let admin = admin();
     let broker = master(&admin).await;
-    let (group, topic) = (unique("group"), unique("topic"));
+    let group = unique("group");
+    let topic = unique("topic");
     admin.create_topic(&topic, TopicKind::Fifo, 1).await.unwrap();
     assert_eq!(admin.group_offset(&broker, &group, &topic, 0).await.unwrap(), None);
     assert_eq!(admin.group(&broker, &group).await.unwrap(), None);
@@ -97,7 +98,9 @@ async fn a_broker_reports_its_settings_version_and_disk_usage() {
 async fn a_message_is_found_by_its_id_and_pulled_from_its_queue() {
     let admin = admin();
     let broker = master(&admin).await;
-    let (group, topic, id) = (unique("group"), unique("topic"), unique("id"));
+    let group = unique("group");
+    let topic = unique("topic");
+    let id = unique("id");
     admin.create_topic(&topic, TopicKind::Normal, 1).await.unwrap();
     admin.create_group(&group, false, 3).await.unwrap();
     let before = admin.pull(&broker, &group, &topic, 0, 0, 32).await.unwrap();
@@ -130,13 +133,16 @@ async fn a_message_is_found_by_its_id_and_pulled_from_its_queue() {
 async fn a_discarded_half_message_is_found_and_its_checks_can_be_resumed() {
     let admin = admin();
     let broker = master(&admin).await;
-    let (topic, id) = (unique("half"), unique("id"));
+    let topic = unique("half");
+    let id = unique("id");
     admin.create_topic(&topic, TopicKind::Transaction, 1).await.unwrap();
 
     send_expired_half(&broker, &topic, &id, b"order 1").await;
 
     let discarded = |wanted: usize| {
-        let (admin, broker, id) = (&admin, &broker, &id);
+        let admin = &admin;
+        let broker = &broker;
+        let id = &id;
         async move || {
             let copies = admin.copies(broker, DISCARDED_TOPIC, id).await.unwrap();
             Some(copies).filter(|copies| copies.len() == wanted)

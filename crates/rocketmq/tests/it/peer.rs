@@ -30,7 +30,8 @@ pub fn far() -> Instant {
 }
 
 pub fn message(id: &str) -> consign_rocketmq::Message {
-    let (topic, message_id) = ("t".to_owned(), id.to_owned());
+    let topic = "t".to_owned();
+    let message_id = id.to_owned();
     consign_rocketmq::Message { topic, message_id, body: "{}".into(), ..Default::default() }
 }
 

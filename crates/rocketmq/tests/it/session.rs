@@ -103,7 +103,8 @@ async fn unanswered_checks_do_not_block_the_stream() {
 /// apache/rocketmq#9431: only the proxy that accepted a half message knows its location.
 #[tokio::test]
 async fn end_goes_to_the_proxy_that_took_the_half_message() {
-    let (mut one, mut other) = (Peer::start().await, Peer::start().await);
+    let mut one = Peer::start().await;
+    let mut other = Peer::start().await;
     one.route(&[&one.address, &other.address]);
     let producer = producer(&one.options()).await;
     for id in ["1", "2", "3", "4"] {

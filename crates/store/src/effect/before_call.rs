@@ -182,7 +182,8 @@ impl Call {
 }
 
 fn read_call_history(records: &EffectRecords, copy: &Departure) -> Result<(String, Past), StoreError> {
-    let (id, here) = (copy.id.as_str(), copy.destination.as_str());
+    let id = copy.id.as_str();
+    let here = copy.destination.as_str();
     let past = match (records.done(id), records.doubt(id)) {
         (Some(result), _) if result.destination == here => Past::Done(result.answer.clone(), result.since),
         // Another destination confirmed the call, so this provider has never seen its idempotency key.

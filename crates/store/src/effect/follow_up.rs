@@ -50,7 +50,8 @@ impl Detail {
             let json = if is_narrow { escaped(&json) } else { json.into_owned() };
             if column.excess(&json).is_none() || level >= Self::NoReference {
                 if level != self {
-                    let (event_id, omitted) = (ending.event.id.as_str(), level.describe_omitted());
+                    let event_id = ending.event.id.as_str();
+                    let omitted = level.describe_omitted();
                     tracing::warn!(
                         event_id,
                         omitted,

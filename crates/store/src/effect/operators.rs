@@ -48,7 +48,8 @@ impl<D: Backend> Outbox<D> {
 
     /// Returns the records of this event's HTTP call, ignoring a result of another request with its id.
     pub async fn effects_of(&self, event: &Event) -> Result<EffectRecords, StoreError> {
-        let (mut known, prepared) = (self.known(vec![event.id.clone()]).await?, self.prepared().await?);
+        let mut known = self.known(vec![event.id.clone()]).await?;
+        let prepared = self.prepared().await?;
         if known.result_conflict(event.id.as_str(), &Fingerprint::new(event, false), &prepared).is_some() {
             known.records.results.clear();
         }
@@ -130,7 +131,8 @@ impl<D: Backend> Outbox<D> {
     ///
     /// A result is kept as long as its event exists, because it stops a replay from repeating the call.
     pub(crate) async fn purge_results(&self, before: &str) -> Result<bool, StoreError> {
-        let (prepared, before) = (self.prepared().await?, before.to_owned());
+        let prepared = self.prepared().await?;
+        let before = before.to_owned();
         if !self.store().read(|session| result_table_exists(session).boxed()).await? {
             return Ok(false);
         }

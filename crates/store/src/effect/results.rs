@@ -48,7 +48,8 @@ impl Endings {
         if self.0.is_empty() {
             return Ok(());
         }
-        let (tables, mut ended) = (Tables::of(session, prepared).await?, Vec::new());
+        let tables = Tables::of(session, prepared).await?;
+        let mut ended = Vec::new();
         for (place, ending, ends) in &self.0 {
             if *ends && answers[*place] == Settled::Applied {
                 ended.push(&**ending);

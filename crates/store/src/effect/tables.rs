@@ -52,7 +52,8 @@ impl Table {
 
 /// Returns the statements that create or migrate the tables, or none if both are up to date.
 pub(crate) async fn migration(session: &mut Session<'_>) -> Result<Vec<String>, UnitError> {
-    let (dialect, mut statements) = (session.dialect(), Vec::new());
+    let dialect = session.dialect();
+    let mut statements = Vec::new();
     for (table, file) in
         Table::BOTH.into_iter().zip([CREATE_CONSIGN_EFFECT_DOUBT, CREATE_CONSIGN_EFFECT_RESULT])
     {

@@ -26,7 +26,8 @@ pub(super) async fn key(
         return Ok(None);
     }
     let repeated = find_repeated_ids(session, mapping, shape, true).await?;
-    let (dialect, table) = (session.dialect(), mapping.table());
+    let dialect = session.dialect();
+    let table = mapping.table();
     let add = fix_sql(dialect, mapping, &[], &format!("@add_id_key({}_outbox-key)", table.local()));
     let mut text =
         "the column has no unique key of its own, so duplicate ids are possible: relays do not publish \

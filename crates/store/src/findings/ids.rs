@@ -20,7 +20,8 @@ pub(crate) fn read(
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<(Ids, Option<Finding>), Finding> {
-    let (table, settings) = (mapping.table(), mapping.ids());
+    let table = mapping.table();
+    let settings = mapping.ids();
     let column = &shape.columns["event_id"];
     let Some(kind) = IdKind::of(column, settings.bytes) else {
         let text = format!("has type {}, which consign cannot use as an event id", column.declared);
@@ -77,7 +78,8 @@ pub(crate) async fn byte_order_finding(
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<Option<Finding>, UnitError> {
-    let (column, order) = (&shape.columns["event_id"], mapping.ids().bytes);
+    let column = &shape.columns["event_id"];
+    let order = mapping.ids().bytes;
     Ok(other_order(session, mapping, shape).await?.map(|right| {
         Finding::warning(
             "outbox-id-bytes",

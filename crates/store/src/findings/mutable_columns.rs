@@ -131,7 +131,8 @@ fn columns_assigned_by(body: &str, table: &str) -> Vec<String> {
     let mut columns = Vec::new();
     for statement in tokens.split(|token| token == ";") {
         let Some(set) = statement.iter().position(|token| token == "set") else { continue };
-        let (own_table, mut depth) = (statement[..set].ends_with(&table), 0);
+        let own_table = statement[..set].ends_with(&table);
+        let mut depth = 0;
         let list = statement[set + 1..].split(|token| {
             depth += i32::from(token == "(") - i32::from(token == ")");
             token == "," && depth == 0

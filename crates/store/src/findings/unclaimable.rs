@@ -86,7 +86,8 @@ impl Search<'_, '_> {
             words.retain(|word| statuses.status(word).is_none());
             return Ok(words);
         }
-        let (mut unknown, mut last) = (Vec::new(), None::<String>);
+        let mut unknown = Vec::new();
+        let mut last = None::<String>;
         for _ in 0..STATUS_VALUES_MAX {
             let select =
                 query(&self.text(sql::UNTAKEN_WORD, ("after", last.is_some()))).set("after", last.as_deref());
@@ -179,7 +180,8 @@ impl Search<'_, '_> {
 
     /// Reports rows with malformed timestamps, or with a due time or lease expiry far in the future.
     async fn report_late_rows(&mut self) -> Result<(), UnitError> {
-        let (dialect, mapping) = (self.session.dialect(), self.mapping);
+        let dialect = self.session.dialect();
+        let mapping = self.mapping;
         let and_producers = |update: String| {
             let now = fix_sql(dialect, mapping, &[], "@now");
             format!("make producers write UTC timestamps in the format of {now}, and: {update}")
@@ -194,7 +196,8 @@ impl Search<'_, '_> {
             self.add(counted, Finding::error("outbox-date-form", self.subject("available_at"), text, fix));
         }
         if let Some(counted) = self.count(sql::UNTAKEN_AHEAD, None).await? {
-            let (hours, minutes) = (counted.minutes / 60, counted.minutes % 60);
+            let hours = counted.minutes / 60;
+            let minutes = counted.minutes % 60;
             let text = counted.describe(&format!(
                 "found {{}} with status NEW created in the future, up to {hours} h {minutes} min from now: \
                  producers write timestamps in another time zone, so their events are published late"

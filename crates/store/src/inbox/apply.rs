@@ -109,7 +109,8 @@ impl<D: SqlxBackend> Inbox<D> {
         let found = if let Some(reading) = self.shared.cutoffs.cached_cutoff(consumer) {
             reading.cutoff
         } else {
-            let (cutoffs, consumer) = (self.shared.cutoffs.clone(), consumer.to_owned());
+            let cutoffs = self.shared.cutoffs.clone();
+            let consumer = consumer.to_owned();
             let found = self.store().read(move |session| cutoffs.read(session, consumer).boxed()).await;
             found.map_err(|error| NotApplied::Process(ProcessError::Store(error)))?
         };

@@ -97,7 +97,8 @@ impl<D: Backend> Inbox<D> {
 
     /// Reports the requirements of a consumer that the marker table does not meet.
     pub async fn consumer_findings(&self, demand: &MarkerDemand) -> Result<Vec<Finding>, StoreError> {
-        let (mapping, demand) = (self.mapping().clone(), demand.clone());
+        let mapping = self.mapping().clone();
+        let demand = demand.clone();
         let reading = self.store().read(move |session| {
             async move {
                 let shape = catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await?;

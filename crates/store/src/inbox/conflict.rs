@@ -51,7 +51,8 @@ impl<D: Backend> Inbox<D> {
     /// The changes of the first message are not undone. Fails with [`StoreError::Data`] if the stored message
     /// is truncated. An error changes nothing.
     pub async fn reprocess_conflict(&self, id: i64, audit: &Audit) -> Result<bool, StoreError> {
-        let (audit, mapping) = (audit.clone(), self.mapping().clone());
+        let audit = audit.clone();
+        let mapping = self.mapping().clone();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let Some(mut conflict) = find(session, id, true).await? else { return Ok(false) };

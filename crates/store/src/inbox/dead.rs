@@ -35,7 +35,8 @@ impl<D: Backend> Inbox<D> {
         after: i64,
         limit: u32,
     ) -> Result<Page<DeadDeliveryRecord, i64>, StoreError> {
-        let (store, dialect) = (self.store(), self.store().dialect());
+        let store = self.store();
+        let dialect = self.store().dialect();
         let mut edge = None;
         if *criteria != Criteria::new(criteria.status) {
             let select = query(&Text::own(dialect, DEAD_DELIVERY_EDGE)).set("after_id", after);

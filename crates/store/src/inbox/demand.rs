@@ -47,7 +47,8 @@ impl MarkerDemand {
         };
         let mut findings = Vec::new();
         findings.extend(self.key_lengths(table, shape));
-        let (typing, time_type) = (dialect.typing, dialect.marker_time_type);
+        let typing = dialect.typing;
+        let time_type = dialect.marker_time_type;
         for wanted in &self.columns {
             match shape.others.get(&wanted.name.as_str().to_ascii_lowercase()) {
                 Some(column) if (dialect.stores_exactly)(wanted.kind, column) => {}

@@ -75,7 +75,8 @@ pub(crate) async fn read_held_deliveries(
 
 pub(crate) fn finding(held: &HeldDeliveries) -> Finding {
     let HeldDeliveries { consumer, deliveries, age, reason } = held;
-    let (messages, seconds) = (counted(*deliveries, "message"), age.as_secs());
+    let messages = counted(*deliveries, "message");
+    let seconds = age.as_secs();
     if *deliveries == 1 {
         return Finding::warning(
             "delivery-held",

@@ -41,7 +41,8 @@ pub(super) fn conflict<'a>(
     Box::pin(async move {
         let existing = match (outbox, &draft.existing_event_id) {
             (Some(outbox), Some(event_id)) => {
-                let (outbox, event_id) = (outbox.clone(), event_id.clone());
+                let outbox = outbox.clone();
+                let event_id = event_id.clone();
                 // Errors are ignored, because the conflict record is useful without the payload.
                 attempt(session, |session| payload(session, outbox, event_id).boxed()).await.ok().flatten()
             }

@@ -57,7 +57,8 @@ impl<D: Backend> Inbox<D> {
         let keys: Vec<String> = operations.iter().map(|operation| operation.key.clone()).collect();
         let guards = operations.iter().filter_map(|operation| operation.guard.as_ref());
         let aggregates: Vec<String> = guards.map(|guard| guard.aggregate.clone()).collect();
-        let (name, sought) = (consumer.to_owned(), digests.clone());
+        let name = consumer.to_owned();
+        let sought = digests.clone();
         // Read the tables in the order that a message moves through them, so a move cannot hide it.
         let reading = self.store().read(move |session| {
             async move {
@@ -96,7 +97,8 @@ impl<D: Backend> Inbox<D> {
     /// Returns the marker and the conflicts that a consumer has for a business key.
     pub async fn trace_key(&self, consumer: &str, key: &str) -> Result<TracedKey, StoreError> {
         let prepared = self.prepared().await?;
-        let (consumer, key) = (consumer.to_owned(), key.to_owned());
+        let consumer = consumer.to_owned();
+        let key = key.to_owned();
         let reading = self.store().read(move |session| {
             async move {
                 let row = applied(session, &prepared, &consumer, &key).await?;

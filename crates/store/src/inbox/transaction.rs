@@ -237,7 +237,8 @@ impl Open {
         if let Some(reading) = self.shared.cutoffs.cached_cutoff(consumer) {
             return Ok(reading.cutoff);
         }
-        let (cutoffs, consumer) = (self.shared.cutoffs.clone(), consumer.to_owned());
+        let cutoffs = self.shared.cutoffs.clone();
+        let consumer = consumer.to_owned();
         let step = self.step(move |session| cutoffs.read(session, consumer).boxed());
         step.await.map_err(|error| self.classify(&error))
     }
@@ -356,7 +357,9 @@ impl Open {
             }
             let check = may_end && self.database().dialect().errors_abort;
             let is_first_use = self.record_statement(sql);
-            let (prepared, sql, values) = (Arc::clone(&self.prepared), sql.to_owned(), values.to_vec());
+            let prepared = Arc::clone(&self.prepared);
+            let sql = sql.to_owned();
+            let values = values.to_vec();
             let step = self.step(move |session| {
                 async move {
                     if is_first_use {
@@ -404,7 +407,8 @@ impl Open {
                 return Err(CommitError::RolledBack(error));
             }
             let Some(live) = self.live.take() else { return Err(CommitError::RolledBack(abandoned_error())) };
-            let (limit, watched) = (self.database().unit_timeout(), self.watched);
+            let limit = self.database().unit_timeout();
+            let watched = self.watched;
             failpoint::pass("consume.before_commit");
             let unknown = |reason: &str| CommitError::Unknown(StoreError::CommitUnknown(reason.into()));
             match run_uncancelled(async move { tokio::time::timeout(limit, live.commit(watched)).await })

@@ -26,7 +26,8 @@ const STOP_DELETING: &str = "make producers keep their rows (Quarkus: \
 impl<D: Backend> Outbox<D> {
     /// Checks the append-only `table`, and this outbox as its retry table.
     pub async fn append_only_findings(&self, table: &AppendOnlyTable) -> Result<Vec<Finding>, StoreError> {
-        let (intake, name) = (self.intake(table.clone()), table.table.as_str());
+        let intake = self.intake(table.clone());
+        let name = table.table.as_str();
         let status = match intake.status(1).await {
             Err(StoreError::Schema(text)) => {
                 let fix = "run `consign migrate`, or correct [outbox.append_only] or the table";
@@ -48,7 +49,9 @@ impl<D: Backend> Outbox<D> {
             findings.push(Finding::error("append-only-not-adopted", name, text, fix));
         }
         if let Some(row) = intake.passed_by(None, 1).await?.pop() {
-            let (rows, id, reason) = (counted(status.passed_by, "row"), row.event_id, row.reason);
+            let rows = counted(status.passed_by, "row");
+            let id = row.event_id;
+            let reason = row.reason;
             let text = format!("the relay passes by {rows}, such as {id:?}: {reason}");
             let fix = "remove that cause; the relay tries again by itself";
             findings.push(Finding::error("append-only-passed-by", name, text, fix));
@@ -93,8 +96,11 @@ impl<D: Backend> Outbox<D> {
             Err(StoreError::Schema(_)) => return Ok(Vec::new()),
             shape => shape?,
         };
-        let (mut findings, quote, retries) = (Vec::new(), self.dialect().quote, self.mapping().table());
-        let (from, to) = (table.table.quoted(quote), retries.quoted(quote));
+        let mut findings = Vec::new();
+        let quote = self.dialect().quote;
+        let retries = self.mapping().table();
+        let from = table.table.quoted(quote);
+        let to = retries.quoted(quote);
         let id = self.mapping().names()["event_id"].quoted(quote);
         // EXPLAIN checks the privileges, and fires no trigger.
         for (right, subject, probe) in [
@@ -148,7 +154,8 @@ impl<D: Backend> Outbox<D> {
 
     /// Returns the SQL of a trigger that copies each new row of `table` into this outbox, as migrated.
     pub async fn copy_trigger(&self, table: &AppendOnlyTable) -> Result<String, StoreError> {
-        let (dialect, mut names) = (self.dialect(), self.mapping().names().clone());
+        let dialect = self.dialect();
+        let mut names = self.mapping().names().clone();
         let sources = self.store().table_columns(table.table.clone()).await?;
         let is_bytes = |name: &Identifier| {
             sources

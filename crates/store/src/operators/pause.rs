@@ -64,7 +64,8 @@ impl Database {
             // A later release may pause other things.
             let Some(&kind) = Pausable::ALL.iter().find(|kind| kind.word() == word) else { return Ok(None) };
             let by = Audit { actor: row.get("actor")?, detail: row.get("note")? };
-            let (since, age) = (row.get("paused_at")?, age(row, "age_seconds")?.unwrap_or_default());
+            let since = row.get("paused_at")?;
+            let age = age(row, "age_seconds")?.unwrap_or_default();
             Ok(Some(Pause { kind, name: name.into(), by, since, age }))
         };
         let pauses = self.list(query(&Text::own(self.dialect(), PAUSE_SELECT)), read).await?;

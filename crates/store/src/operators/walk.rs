@@ -152,7 +152,8 @@ impl Database {
     pub async fn walk(&self, rows: Rows) -> Result<TableWalk, StoreError> {
         let table = Identifier::table(&rows.table).map_err(unusable_table_error)?;
         let mut names = Names::from([(MarkerMapping::TABLE, table.clone())]);
-        let (asked, of) = (names.clone(), table.clone());
+        let asked = names.clone();
+        let of = table.clone();
         let reading = self.read(move |session| {
             async move {
                 let shape = catalog::shape(session, MarkerMapping::TABLE, &asked).await?;
@@ -379,7 +380,8 @@ impl TableWalk {
 
     /// Converts one column of a position to a bind value.
     fn bind<'v>(&self, position: &'v Position, place: usize) -> Result<Bind<'v>, StoreError> {
-        let (read, value) = (&self.key[place], &position[place]);
+        let read = &self.key[place];
+        let value = &position[place];
         let Some(class) = position.get(self.key.len()).and_then(|classes| classes.get(place)) else {
             return Ok(read.bind(value));
         };
@@ -394,7 +396,8 @@ impl TableWalk {
     /// Each column of the table takes two columns of the result; see [`Form::selected`].
     fn row(&self, row: &Row) -> Result<(Position, Option<TypedRow>), sqlx::Error> {
         let mut places = (LEADING..).step_by(2);
-        let (mut position, mut classes) = (Position::new(), Vec::new());
+        let mut position = Position::new();
+        let mut classes = Vec::new();
         for place in places.by_ref().take(self.key.len()) {
             position.push(if self.database.dialect().scanning.has_storage_classes {
                 let class = StorageClass::read(row, place)?;

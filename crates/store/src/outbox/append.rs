@@ -156,8 +156,8 @@ impl Appending<'_> {
         session: &mut Session<'_>,
         event: &Appended,
     ) -> Result<EventId, sqlx::Error> {
-        let (ids, insert) =
-            (&self.prepared.ids, self.statement(session.dialect(), std::slice::from_ref(event)));
+        let ids = &self.prepared.ids;
+        let insert = self.statement(session.dialect(), std::slice::from_ref(event));
         if session.dialect().returns_ids {
             return Ok(EventId::stored(ids.read(&insert.fetch_one(session).await?, "event_id")?));
         }

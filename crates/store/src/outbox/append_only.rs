@@ -114,7 +114,8 @@ impl<D: Backend> AppendOnlyOutbox<D> {
     pub async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
         let (is_due, has_waited) = {
             let mut poll = self.retry_poll();
-            let (is_due, has_waited) = (self.now() >= poll.due, poll.has_waited);
+            let is_due = self.now() >= poll.due;
+            let has_waited = poll.has_waited;
             poll.has_waited = is_due && !has_waited;
             (is_due, has_waited)
         };
@@ -133,7 +134,8 @@ impl<D: Backend> AppendOnlyOutbox<D> {
             }
         }
         let claimed = self.retries.claim(request).await;
-        let (mut poll, [least, most]) = (self.retry_poll(), RETRY_POLL);
+        let mut poll = self.retry_poll();
+        let [least, most] = RETRY_POLL;
         let is_busy = claimed.as_ref().is_ok_and(|it| it.claims.len() + it.malformed.len() + it.deferred > 0);
         let interval = if is_busy { Duration::ZERO } else { (2 * poll.interval).clamp(least, most) };
         *poll = RetryPoll { due: self.now().plus(interval), interval, has_waited: false };
@@ -142,7 +144,8 @@ impl<D: Backend> AppendOnlyOutbox<D> {
 
     /// Returns `None` if another relay is the leader, or if this one is resigning.
     async fn lead_and_take(&self, request: &ClaimRequest) -> Result<Option<Claimed>, StoreError> {
-        let (table, turn) = (self.retries.table().await?, self.retries.shared.turn.lock().await);
+        let table = self.retries.table().await?;
+        let turn = self.retries.shared.turn.lock().await;
         if turn.leaving {
             return Ok(None);
         }
@@ -156,7 +159,8 @@ impl<D: Backend> AppendOnlyOutbox<D> {
 
     /// Records the results of publishes. Unlike an ordinary settle, it may commit several times.
     pub async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {
-        let (mut answers, mut turn) = (vec![None; batch.settlements.len()], None);
+        let mut answers = vec![None; batch.settlements.len()];
+        let mut turn = None;
         let holds_rows = !self.term().held.is_empty();
         if holds_rows && let Some(leased) = self.leader_lease().await? {
             for (how, (places, keys)) in self.removals(batch, &leased) {
@@ -195,7 +199,8 @@ impl<D: Backend> AppendOnlyOutbox<D> {
 
     /// Groups the batch's rows of the append-only table, each with its place in the batch.
     fn removals(&self, batch: &SettleBatch, leased: &Leased) -> BTreeMap<Removal, (Vec<usize>, Vec<Key>)> {
-        let (term, mut groups) = (self.term(), BTreeMap::<_, (Vec<_>, Vec<_>)>::new());
+        let term = self.term();
+        let mut groups = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
         // The retry table also records the response to an HTTP call.
         let is_sent = |one: &Settlement| matches!(one.to(), Transition::Sent(_)) && one.ending().is_none();
         for (place, one) in batch.settlements.iter().enumerate().filter(|_| term.token == Some(leased.token))
@@ -264,7 +269,8 @@ impl<D: Backend> AppendOnlyOutbox<D> {
     /// Returns `None` unless this relay is the leader.
     async fn leader_lease(&self) -> Result<Option<Leased>, StoreError> {
         let Some(token) = self.retries.shared.leader_token() else { return Ok(None) };
-        let (layout, lease) = (self.intake.layout().await?, self.retries.table().await?.leader_lease.clone());
+        let layout = self.intake.layout().await?;
+        let lease = self.retries.table().await?.leader_lease.clone();
         Ok(Some(Leased { intake: self.intake.clone(), layout, lease, token }))
     }
 

@@ -36,8 +36,10 @@ pub(crate) fn claim(
     Box::pin(async move {
         let request = Arc::new(request);
         let unit = |skipped: Skipped| {
-            let (request, bookmark) = (Arc::clone(&request), Arc::clone(&bookmark));
-            let (table, to_reset) = (Arc::clone(&prepared), Arc::clone(&bookmark));
+            let request = Arc::clone(&request);
+            let bookmark = Arc::clone(&bookmark);
+            let table = Arc::clone(&prepared);
+            let to_reset = Arc::clone(&bookmark);
             let claiming = database.transact(Purpose::Claim, move |session| {
                 async move { claim_in(session, &table, &bookmark, &skipped, &request).await }.boxed()
             });
@@ -63,10 +65,12 @@ async fn claim_in(
         .collect::<Result<_, _>>()?;
     due.retain(|row| !skipped.contains(&row.id));
     due.truncate(request.limit as usize);
-    let (found, short) = (due.len(), u64::from(request.limit) > due.len() as u64);
+    let found = due.len();
+    let short = u64::from(request.limit) > due.len() as u64;
     let repeated = duplicate_ids::postpone(session, prepared, due.iter().map(|row| &row.id)).await?;
     due.retain(|row| !repeated.contains(&row.id));
-    let (taken, deferred) = (rows_that_fit(&due, prepared, request), found - due.len());
+    let taken = rows_that_fit(&due, prepared, request);
+    let deferred = found - due.len();
     let more = taken < due.len() || (found > 0 && !short);
     due.truncate(taken);
     bookmark.record_last_row(due.last().and_then(Due::place), short);
@@ -97,7 +101,8 @@ pub(super) async fn into_claims(
     due: Vec<Due>,
     repeats: bool,
 ) -> Result<Claimed, UnitError> {
-    let (token, longest) = (request.token().to_hex(), prepared.payload_bytes_max);
+    let token = request.token().to_hex();
+    let longest = prepared.payload_bytes_max;
     let unread = due.iter().filter(|row| row.stored.is_none() && row.payload_bytes <= longest);
     let unread = unread.map(|row| row.id.as_str()).collect::<Vec<_>>();
     let mut read = fetch(session, prepared, &token, &unread).await?;

@@ -73,12 +73,15 @@ impl<D: Backend> Outbox<D> {
         call_update: Option<CallUpdate>,
         audit: &Audit,
     ) -> Result<Vec<EventId>, StoreError> {
-        let (dialect, names, prepared) = (self.dialect(), self.mapping().names(), self.prepared().await?);
+        let dialect = self.dialect();
+        let names = self.mapping().names();
+        let prepared = self.prepared().await?;
         let shape = &prepared.shape;
         let eligible = Text::with_words(dialect, EVENTS_LOCK, names, shape, [(decision.eligible, true)]);
         let words = prepared.update_words().chain([prepared.log.moved_word()]);
         let update = Text::with_words(dialect, decision.file, names, shape, words);
-        let (audit, mut ids) = (audit.clone(), ids.to_vec());
+        let audit = audit.clone();
+        let mut ids = ids.to_vec();
         // Change rows in key order to avoid deadlocks.
         ids.sort_unstable_by(|one, other| one.as_str().cmp(other.as_str()));
         ids.dedup();
@@ -97,7 +100,8 @@ impl<D: Backend> Outbox<D> {
                 if decision.action == REPLAY.action {
                     prepared.log.log_before_replay(session, &found).await?;
                 }
-                let (changed, wanted) = (listed(&update, &found).execute(session).await?, found.len());
+                let changed = listed(&update, &found).execute(session).await?;
+                let wanted = found.len();
                 if changed != wanted as u64 {
                     let text = format!("the operator action changed {changed} rows instead of {wanted}");
                     return Err(StoreError::Mismatch(text).into());

@@ -45,7 +45,8 @@ pub(crate) async fn postpone<'i>(
     let all: Vec<String> = repeated.iter().cloned().collect();
     if !all.is_empty() {
         prepared.rejected_rows.change(&Postponing { prepared, texts }, session, &all).await?;
-        let (count, event_ids) = (all.len(), &all[..all.len().min(NAMED_MAX)]);
+        let count = all.len();
+        let event_ids = &all[..all.len().min(NAMED_MAX)];
         tracing::error!(count, ?event_ids, "{REASON}");
     }
     Ok(repeated)

@@ -146,7 +146,8 @@ impl<D: Backend> ExclusiveOutbox<D> {
     /// Returns due rows if this relay is the leader. A standby relay takes over an expired lease here,
     /// because only a relay that is able to publish calls this method.
     pub async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
-        let (table, mut turn) = (self.table().await?, self.shared.turn.lock().await);
+        let table = self.table().await?;
+        let mut turn = self.shared.turn.lock().await;
         if turn.leaving {
             return Ok(Claimed::default());
         }
@@ -233,7 +234,9 @@ impl<D: Backend> ExclusiveOutbox<D> {
 
     pub(super) async fn renew_lease(&self, length: Duration, named: bool) -> Result<(), StoreError> {
         let Some(token) = self.shared.leader_token() else { return Ok(()) };
-        let (table, relay, asked) = (self.table().await?, self.shared.relay.clone(), self.shared.now());
+        let table = self.table().await?;
+        let relay = self.shared.relay.clone();
+        let asked = self.shared.now();
         let known = Lease { relay: None, token: Some(hex(token)), live: true };
         let changing = self.write_lease(move |session| {
             async move {
@@ -248,11 +251,13 @@ impl<D: Backend> ExclusiveOutbox<D> {
     }
 
     pub(super) async fn take_over(&self, table: &Arc<Table>) -> Result<(), StoreError> {
-        let (table, shared) = (Arc::clone(table), Arc::clone(&self.shared));
+        let table = Arc::clone(table);
+        let shared = Arc::clone(&self.shared);
         let taking = self.write_lease(move |session| {
             async move {
-                let (known, token, asked) =
-                    (table.leader_lease.lease(session).await?, Uuid::new_v4().as_u128(), shared.now());
+                let known = table.leader_lease.lease(session).await?;
+                let token = Uuid::new_v4().as_u128();
+                let asked = shared.now();
                 if !known.live
                     && table
                         .leader_lease
@@ -296,7 +301,9 @@ impl<D: Backend> ExclusiveOutbox<D> {
                     .into(),
             )
         };
-        let (dialect, names, shape) = (self.outbox.dialect(), &prepared.names, &prepared.shape);
+        let dialect = self.outbox.dialect();
+        let names = &prepared.names;
+        let shape = &prepared.shape;
         let words = || prepared.update_words().chain([("unclaimed", true)]);
         let text = |file| Text::with_words(dialect, file, names, shape, words());
         let table = Table {

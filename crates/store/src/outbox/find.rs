@@ -81,7 +81,8 @@ impl<D: Backend> Outbox<D> {
         // Some collations sort other ids between those with the prefix, so read more than the limit.
         let depth = if is_uuid { EXAMINED_MAX } else { limit.saturating_mul(10) };
         let start = format!("{}{}", ids.prefix(), prefix.strip_prefix(ids.prefix()).unwrap_or(prefix));
-        let (mut found, mut edge) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut edge = None;
         for (first, last) in ids.ranges(&start) {
             let flags =
                 [("ranged", last.is_some()), ("newest", is_uuid), ("resumed", is_uuid && after.is_some())];

@@ -52,7 +52,8 @@ impl LeaderLease {
     }
 
     pub(super) async fn lease(&self, session: &mut Session<'_>) -> Result<Lease, UnitError> {
-        let (mut own, mut copy) = (Lease::default(), Lease::default());
+        let mut own = Lease::default();
+        let mut copy = Lease::default();
         for row in query(&self.select)
             .set("outbox", &self.outbox)
             .set("spelled", &self.spelled)
@@ -73,7 +74,8 @@ impl LeaderLease {
     ) -> Result<(), UnitError> {
         let Lease { relay, token, live } = self.lease(session).await?;
         if live && token != leader_token.map(hex) {
-            let (outbox, relay) = (&self.outbox, relay.unwrap_or_default());
+            let outbox = &self.outbox;
+            let relay = relay.unwrap_or_default();
             return Err(StoreError::Unavailable(format!(
                 "{relay} is the leader of {outbox} in exclusive mode, so this relay stands by: configure \
                  the same mode for all relays"

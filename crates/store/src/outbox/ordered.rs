@@ -114,7 +114,8 @@ impl<D: Backend> OrderedOutbox<D> {
 
     async fn texts(&self) -> Result<Arc<Texts>, StoreError> {
         let prepared = self.outbox.prepared().await?;
-        let (mapping, settings) = (self.outbox.mapping().clone(), self.shared.settings);
+        let mapping = self.outbox.mapping().clone();
+        let settings = self.shared.settings;
         let reading = self.outbox.store().read(move |session| {
             async move { Texts::read(session, &mapping, &prepared, settings).await }.boxed()
         });
@@ -131,7 +132,8 @@ impl<D: Backend> OutboxStore for OrderedOutbox<D> {
             return Ok(Claimed::default());
         }
         let prepared = self.outbox.prepared().await?;
-        let (poll, texts) = (prepared.idle_poll.clone(), self.texts().await?);
+        let poll = prepared.idle_poll.clone();
+        let texts = self.texts().await?;
         let claiming = claim::Claiming { prepared, texts, settings, fence }.run(self.outbox.store(), request);
         let result = self.outbox.unless_idle(&poll, claiming).await;
         self.shared.texts.reset_if_stale(self.outbox.reset_if_stale(result))
@@ -163,7 +165,8 @@ impl Texts {
         prepared: &Prepared,
         settings: OrderSettings,
     ) -> Result<Self, UnitError> {
-        let (dialect, shape) = (session.dialect(), &prepared.shape);
+        let dialect = session.dialect();
+        let shape = &prepared.shape;
         let repeats = prepared.repeated_ids.is_some();
         let mut names = mapping.names().clone();
         let index = aggregate_index(session, mapping, shape).await?;

@@ -80,7 +80,8 @@ impl<D: Backend> Outbox<D> {
     }
 
     async fn wake_paused(&self, woken: Woken<'_>, order: Order) -> Result<Option<u64>, StoreError> {
-        let (prepared, ordered) = (self.prepared().await?, order != Order::Competing);
+        let prepared = self.prepared().await?;
+        let ordered = order != Order::Competing;
         let (Woken::Of(listed) | Woken::Except(listed)) = woken;
         let is_except = matches!(woken, Woken::Except(_));
         // Each listed error, and whether its rows are woken. The statement needs at least one.
@@ -93,7 +94,8 @@ impl<D: Backend> Outbox<D> {
         let bind =
             |select: Query| select.cases("errors", &errors).cases("wakes", &wakes).set("pause", PAUSE_PREFIX);
         let all = Criteria::new("NEW");
-        let (mut rows, mut scan) = (Vec::new(), Scan::default());
+        let mut rows = Vec::new();
+        let mut scan = Scan::default();
         while !scan.ended && (ordered || !errors.is_empty() && (is_except || !listed.is_empty())) {
             rows.extend(self.scan(&all, &flags, bind, &mut scan).await?);
             if scan.ended || rows.len() >= 2 * WOKEN_MAX {
@@ -102,7 +104,8 @@ impl<D: Backend> Outbox<D> {
                 rows.truncate(WOKEN_MAX);
             }
         }
-        let (names, shape) = (&prepared.names, &prepared.shape);
+        let names = &prepared.names;
+        let shape = &prepared.shape;
         let update = Text::with_words(self.dialect(), EVENT_RETRY, names, shape, prepared.update_words());
         for page in rows.chunks(PAGE_ROWS as usize) {
             let mut ids: Vec<&str> = page.iter().map(|(_, id)| id.as_str()).collect();

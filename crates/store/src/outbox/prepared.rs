@@ -75,7 +75,8 @@ impl Prepared {
         relay: &str,
         careful: bool,
     ) -> Result<Self, UnitError> {
-        let (dialect, names) = (session.dialect(), mapping.names());
+        let dialect = session.dialect();
+        let names = mapping.names();
         let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, names).await? else {
             let table = mapping.table();
             let remedy = match names::dotted_name_findings(session, table).await? {
@@ -86,7 +87,8 @@ impl Prepared {
         };
         let lacking = shape.missing(&OUTBOX_REQUIRED);
         if !lacking.is_empty() {
-            let (table, columns) = (mapping.table(), lacking.join(", "));
+            let table = mapping.table();
+            let columns = lacking.join(", ");
             let remedy = missing_columns_fix(&lacking, catalog::is_view(session, table).await?);
             return Err(StoreError::Schema(format!("{table} lacks {columns}: {remedy}")).into());
         }

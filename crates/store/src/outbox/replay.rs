@@ -64,7 +64,8 @@ impl<D: Backend> Outbox<D> {
         let select = destination::bind_destination(select, filter.destination.as_ref());
         let reading = self.store().read(move |session| {
             async move {
-                let (ids, numbered) = (&prepared.ids, prepared.shape.has("sequence"));
+                let ids = &prepared.ids;
+                let numbered = prepared.shape.has("sequence");
                 let found = select.fetch_all(session).await?;
                 let mut page =
                     ReplayPage { more: found.len() as u64 == u64::from(limit), ..ReplayPage::default() };

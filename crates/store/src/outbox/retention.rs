@@ -40,7 +40,8 @@ impl<D: Backend> Retention for Outbox<D> {
         // Change rows in key order to avoid deadlocks.
         ids.sort_unstable();
         let prepared = self.prepared().await?;
-        let (names, shape) = (&prepared.names, &prepared.shape);
+        let names = &prepared.names;
+        let shape = &prepared.shape;
         let delete =
             query(&Text::with_words(self.dialect(), SENT_PURGE, names, shape, prepared.update_words()))
                 .list("ids", prepared.ids.bind_all(ids.iter().map(String::as_str)))

@@ -82,7 +82,8 @@ fn event(row: &Row, prepared: &Prepared) -> Result<Option<WaitingEvent>, sqlx::E
     else {
         return Ok(None);
     };
-    let (claimed, outcome): (bool, _) = (row.get("claimed")?, text("last_outcome")?);
+    let claimed: bool = row.get("claimed")?;
+    let outcome = text("last_outcome")?;
     // A claim increments `attempts` in advance.
     let has_attempts = row.get::<Option<i64>>("attempts")? > Some(claimed.into());
     let is_requeued = matches!(outcome.as_deref(), Some("requeued" | "replayed"));

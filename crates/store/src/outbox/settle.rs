@@ -39,7 +39,8 @@ pub(crate) fn settle<'a>(
             for detail in Detail::REDUCED {
                 match attempt(detail).await {
                     Ok(answers) => {
-                        let (event_id, omitted) = (only.id().as_str(), detail.describe_omitted());
+                        let event_id = only.id().as_str();
+                        let omitted = detail.describe_omitted();
                         tracing::warn!(
                             event_id, omitted, %error,
                             "the database rejected the provider's full response, so only part of it was recorded"
@@ -67,10 +68,13 @@ async fn settle_with(
     if batch.settlements.is_empty() {
         return Ok(Vec::new());
     }
-    let (orders, endings, repeat) = (Arc::new(batch.orders()), Endings::of(batch, detail), batch.repeat);
+    let orders = Arc::new(batch.orders());
+    let endings = Endings::of(batch, detail);
+    let repeat = batch.repeat;
     if !repeat {
-        let (prepared, orders, endings) =
-            (Arc::clone(&prepared), Arc::clone(&orders), Endings::of(batch, detail));
+        let prepared = Arc::clone(&prepared);
+        let orders = Arc::clone(&orders);
+        let endings = Endings::of(batch, detail);
         let unclaimed = unclaimed.clone();
         let quick = database
             .transact(Purpose::Settle, move |session| {

@@ -63,7 +63,8 @@ impl<D: Backend> Outbox<D> {
 
     async fn count_all(&self, several: bool) -> Result<OutboxStatus, StoreError> {
         let prepared = self.prepared().await?;
-        let (dialect, names) = (self.dialect(), self.mapping().names());
+        let dialect = self.dialect();
+        let names = self.mapping().names();
         let rows = |status| self.search_query(OUTBOX_STATUS, &prepared, [(status, true)]);
         let pending = Text::new(dialect, OUTBOX_PENDING, names, &prepared.shape);
         let expired = Text::new(dialect, OUTBOX_EXPIRED, names, &prepared.shape);
@@ -207,7 +208,8 @@ impl<'a> Counter<'a> {
         mapping: &OutboxMapping,
         shape: &TableShape,
     ) -> Result<Vec<UntakenRows>, StoreError> {
-        let (mapping, shape) = (mapping.clone(), shape.clone());
+        let mapping = mapping.clone();
+        let shape = shape.clone();
         let search = self.run("untaken", move |session| {
             async move { unclaimable::find(session, &mapping, &shape).await }.boxed()
         });

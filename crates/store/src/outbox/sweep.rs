@@ -44,7 +44,8 @@ async fn sweep_in(
 ) -> Result<Swept, UnitError> {
     let limit = request.limit.saturating_add(u32::try_from(skipped.len()).unwrap_or(u32::MAX));
     let rows = query(&prepared.sweep_select).set("limit", limit).fetch_all(session).await?;
-    let (mut returned, mut dead) = (Vec::new(), Vec::new());
+    let mut returned = Vec::new();
+    let mut dead = Vec::new();
     for row in &rows {
         let Some(id) = prepared.ids.find(row, "event_id")? else { continue };
         if skipped.contains(&id) || returned.len() + dead.len() >= request.limit as usize {

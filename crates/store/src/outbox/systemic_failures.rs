@@ -39,7 +39,8 @@ pub(crate) fn share<'a>(
                 .read(move |session| async move { read_failures(session, &owner).await }.boxed())
                 .await;
         }
-        let (notes, started) = (notes.to_vec(), Instant::now());
+        let notes = notes.to_vec();
+        let started = Instant::now();
         let unit = database.transact(purpose, move |session| {
             async move {
                 let mut probes = Vec::new();
@@ -139,7 +140,8 @@ async fn all_waiting(
 
 fn finding(failure: &SystemicFailure) -> Finding {
     let SystemicFailure { scope, since, reason, .. } = failure;
-    let (route, seconds) = (format!("route {}", route_name(scope)), since.as_secs());
+    let route = format!("route {}", route_name(scope));
+    let seconds = since.as_secs();
     if failure.paused.is_some() {
         return Finding::error(
             "way-paused",

@@ -22,7 +22,8 @@ use crate::table::mapping::STATUSES;
 impl<D: Backend> Outbox<D> {
     /// Returns the event's row, whatever its status.
     pub async fn trace(&self, event_id: &EventId) -> Result<Option<TracedEvent>, StoreError> {
-        let (id, prepared) = (event_id.as_str(), self.prepared().await?);
+        let id = event_id.as_str();
+        let prepared = self.prepared().await?;
         let select = self.search_query(EVENT_TRACE, &prepared, []).set("id", prepared.ids.bind(id));
         let traced = self.store().list(select, |row| event(row, &prepared)).await?;
         // The column's collation may treat different ids as equal, so compare them exactly.
@@ -35,7 +36,8 @@ impl<D: Backend> Outbox<D> {
         event_id: &EventId,
         limit: u32,
     ) -> Result<Option<Vec<TracedAttempt>>, StoreError> {
-        let (id, prepared) = (event_id.clone(), self.prepared().await?);
+        let id = event_id.clone();
+        let prepared = self.prepared().await?;
         let inline =
             has_inline_columns(&prepared.shape).then(|| self.search_query(ATTEMPT_INLINE, &prepared, []));
         let reading = self.store().read(move |session| {

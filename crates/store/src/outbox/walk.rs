@@ -95,7 +95,8 @@ impl<D: Backend> Outbox<D> {
         let uuid = uuid::Builder::from_custom_bytes(bytes).into_uuid();
         let id = EventId::stored(format!("{}{uuid}", self.prepared().await?.ids.prefix()));
         let draft = AuditDraft::new(audit, "event_append", id.as_str());
-        let (outbox, table) = (self.clone(), table.clone());
+        let outbox = self.clone();
+        let table = table.clone();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let payload = table.payload(session, &lacking).await?;

@@ -50,7 +50,8 @@ impl<D: Backend> Outbox<D> {
             }
             .boxed()
         });
-        let (tables, dialect) = (tables.await?, self.dialect());
+        let tables = tables.await?;
+        let dialect = self.dialect();
         let prepared =
             if tables[OutboxMapping::TABLE].is_some() { Some(self.prepared().await?) } else { None };
         let exists = |name: &str| {

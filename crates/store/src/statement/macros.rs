@@ -34,7 +34,10 @@ impl Macros {
 
 /// Splits the text up to the closing parenthesis into `count` arguments. The last one may contain commas.
 fn arguments(text: &str, count: usize) -> Option<(Vec<&str>, &str)> {
-    let (mut found, mut start, mut depth, mut quoted) = (Vec::new(), 0, 0_u32, false);
+    let mut found = Vec::new();
+    let mut start = 0;
+    let mut depth = 0_u32;
+    let mut quoted = false;
     for (at, next) in text.char_indices() {
         match next {
             '\'' => quoted = !quoted,

@@ -45,9 +45,11 @@ pub(crate) fn rows<T>(items: &[T], weigh: impl Fn(&T) -> usize) -> usize {
 
 /// Returns the number of items for the next `IN` list, allowing for padding: at least one, if any remain.
 pub(crate) fn list<T>(items: &[T], weigh: impl Fn(&T) -> usize) -> usize {
-    let (mut bytes, mut fitting) = (0_usize, 1);
+    let mut bytes = 0_usize;
+    let mut fitting = 1;
     for (index, item) in items.iter().take(LIST_MAX).enumerate() {
-        let (length, weight) = (index + 1, weigh(item));
+        let length = index + 1;
+        let weight = weigh(item);
         bytes = bytes.saturating_add(weight);
         if bytes > BYTES_MAX {
             break;

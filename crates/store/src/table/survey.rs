@@ -86,7 +86,8 @@ async fn review(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
 ) -> Result<(Vec<Finding>, Option<UuidBytes>), UnitError> {
-    let (shape, table) = (shape(session, mapping).await?, mapping.table());
+    let shape = shape(session, mapping).await?;
+    let table = mapping.table();
     let mut findings = session.outbox(mapping, &shape, false).await?;
     findings.retain(|finding| finding.severity == Severity::Error && finding.code != "outbox-claim-plan");
     findings.extend(ids::read(session.dialect(), mapping, &shape).err());

@@ -108,7 +108,8 @@ impl<D: Backend> MarkerStore for TransactionMarkers<D> {
     }
 
     async fn fence(&self, key: &TransactionKey, topic: &str) -> Result<Fence, StoreError> {
-        let (key, topic) = (key.clone(), topic.to_owned());
+        let key = key.clone();
+        let topic = topic.to_owned();
         let unit = self.database.transact(Purpose::General, move |session| {
             async move {
                 let insert = query(&session.own(TRANSACTION_FENCE)).set("key", &key).set("topic", topic);

@@ -97,7 +97,8 @@ fn names(claims: &[Claim]) -> String {
 /// Settles the next events as sent, and returns their names.
 async fn send(relay: &AppendOnlyOutbox, limit: u32) -> String {
     let claims = take(relay, limit).await;
-    let (names, applied) = (names(&claims), vec![Applied; claims.len()]);
+    let names = names(&claims);
+    let applied = vec![Applied; claims.len()];
     assert_eq!(settle(relay, claims.into_iter().map(sent)).await, applied);
     names
 }
@@ -111,9 +112,12 @@ async fn end_lease(site: &Site) {
 }
 
 async fn an_event_is_the_same_from_every_kind_of_table_and_from_the_retry_table(place: Place) {
-    let (site, long, text) = (site(place).await, "x".repeat(255), format!("'{UUID}'"));
+    let site = site(place).await;
+    let long = "x".repeat(255);
+    let text = format!("'{UUID}'");
     let binary = format!("X'{}'", UUID.replace('-', ""));
-    let (json, spaced) = ("'{\"a\":1}'", Some(&b"{\"a\": 1}"[..]));
+    let json = "'{\"a\":1}'";
+    let spaced = Some(&b"{\"a\": 1}"[..]);
     let plain = Some(&b"{\"a\":1}"[..]);
     let mut cases = vec![
         ("CHAR(36)", text.as_str(), UUID, "JSON", json, if place == Place::MYSQL { spaced } else { plain }),
@@ -136,10 +140,12 @@ async fn an_event_is_the_same_from_every_kind_of_table_and_from_the_retry_table(
              payload {payload_type}, tenant INT, extra TEXT, made TIMESTAMP(6) NULL)"
         ))
         .await;
-        let (mut table, column) = (table(&format!("t{number}")), |name| Identifier::column(name).unwrap());
+        let mut table = table(&format!("t{number}"));
+        let column = |name| Identifier::column(name).unwrap();
         table.header_columns =
             ["type", "tenant", "aggregateid"].map(|name| (name.into(), column(name))).into();
-        (table.headers, table.created_at) = (Some(column("extra")), Some(column("made")));
+        table.headers = Some(column("extra"));
+        table.created_at = Some(column("made"));
         table.ids.prefix = event_id.starts_with("n-").then(|| "n-".into());
         let relay = relay_of(&site, table).await;
         let row =
@@ -174,7 +180,8 @@ async fn an_event_is_the_same_from_every_kind_of_table_and_from_the_retry_table(
 }
 
 async fn existing_rows_wait_for_a_choice_and_unfit_tables_are_explained(place: Place) {
-    let (site, audit) = (site(place).await, Audit { actor: "eve".into(), detail: None });
+    let site = site(place).await;
+    let audit = Audit { actor: "eve".into(), detail: None };
     for (choice, deleted, published) in [(ExistingRows::Publish, 0, "abc"), (ExistingRows::Delete, 2, "c")] {
         site.run(&format!("DELETE FROM consign_intake; {}", insert("a b"))).await;
         let relay = relay(&site).await;
@@ -209,7 +216,8 @@ async fn existing_rows_wait_for_a_choice_and_unfit_tables_are_explained(place: P
 async fn only_committed_rows_are_published_however_late_they_commit(place: Place) {
     let site = site(place).await;
     let relay = relay(&site).await;
-    let (late, undone) = (site.hold(&insert("4")).await, site.hold(&insert("z")).await);
+    let late = site.hold(&insert("4")).await;
+    let undone = site.hold(&insert("z")).await;
     // With this many, a DELETE that may scan the table does so, and waits for the open transactions.
     site.run(&insert("5 6 7 8 9 a b c d e f g")).await;
     assert_eq!(send(&relay, 99).await, "56789abcdefg");
@@ -218,7 +226,8 @@ async fn only_committed_rows_are_published_however_late_they_commit(place: Place
     assert_eq!(send(&relay, 9).await, "4");
 
     if let Site::Server(bench) = &site {
-        let (mut producer, xid) = (bench.another_session().await, &bench.name);
+        let mut producer = bench.another_session().await;
+        let xid = &bench.name;
         for (id, end) in [("1", "ROLLBACK"), ("2", "COMMIT")] {
             let compress = "SET lock_wait_timeout = 60 /*!80020 , binlog_transaction_compression = ON */";
             let prepare =
@@ -236,7 +245,8 @@ async fn only_committed_rows_are_published_however_late_they_commit(place: Place
 
 async fn a_deposed_leader_settles_nothing_and_its_locks_block_nothing(place: Place) {
     let site = site(place).await;
-    let (old, new) = (relay(&site).await, relay(&site).await);
+    let old = relay(&site).await;
+    let new = relay(&site).await;
     site.run(&insert("a b c d e")).await;
     let [first, second] = take(&old, 2).await.try_into().unwrap();
     assert_eq!(names(&new.claim(request(9)).await.unwrap().claims), "");
@@ -261,20 +271,22 @@ async fn a_deposed_leader_settles_nothing_and_its_locks_block_nothing(place: Pla
 }
 
 async fn a_kill_after_a_receipt_repeats_nothing_and_a_reused_key_loses_nothing(place: Place) {
-    let (site, mut table) = (site(place).await, table("outboxevent"));
+    let site = site(place).await;
+    let mut table = table("outboxevent");
     site.run(&format!(
         "DROP TABLE outboxevent; CREATE TABLE outboxevent (id BIGINT PRIMARY KEY, {COLUMNS}, payload TEXT)"
     ))
     .await;
     table.ids.prefix = Some("n".into());
-    let (killed, next) = (relay_of(&site, table.clone()).await, relay_of(&site, table).await);
+    let killed = relay_of(&site, table.clone()).await;
+    let next = relay_of(&site, table).await;
     let reuse = |id| format!("DELETE FROM outboxevent WHERE id = {id}; {}", insert(id).replace("'T'", "'U'"));
     site.run(&insert("1 2 3 4")).await;
 
     assert_eq!(send(&killed, 3).await, "n1n2n3");
 
-    let (status, receipted) =
-        (next.intake().status(9).await.unwrap(), if place == Place::POSTGRES { 0 } else { 3 });
+    let status = next.intake().status(9).await.unwrap();
+    let receipted = if place == Place::POSTGRES { 0 } else { 3 };
     assert_eq!(
         (status.waiting, status.receipted, left(&site).await.len() as u64),
         (1, receipted, 1 + receipted)
@@ -322,14 +334,16 @@ async fn after_two_crashes_in_a_row_every_row_is_claimed_in_the_retry_table(plac
 }
 
 async fn rows_that_cannot_be_read_or_moved_are_passed_by_and_tried_again(place: Place) {
-    let (site, mut table) = (Site::migrated(place).await, table("outboxevent"));
+    let site = Site::migrated(place).await;
+    let mut table = table("outboxevent");
     site.schema(PayloadColumn::Json).await.with_append_only().apply().await.unwrap();
     site.run(&format!(
         "CREATE TABLE outboxevent (id VARCHAR(36) PRIMARY KEY, {COLUMNS}, payload TEXT, extra TEXT)"
     ))
     .await;
     table.headers = Identifier::column("extra").ok();
-    let (relay, observer) = (relay_of(&site, table.clone()).await, site.outbox().await.intake(table));
+    let relay = relay_of(&site, table.clone()).await;
+    let observer = site.outbox().await.intake(table);
     site.run(&format!(
         "INSERT INTO outboxevent (id, extra) SELECT CONCAT('0', number), 'x' FROM ({NUMBERS}) AS n WHERE number < 1200;
          {}; UPDATE outboxevent SET type = REPEAT('x', 99) WHERE id = 'a';

@@ -80,7 +80,8 @@ async fn a_concurrent_duplicate_waits_and_is_applied_when_the_first_rolls_back(p
 async fn a_session_that_truncates_values_is_rejected(place: Place) {
     let bench = Site::migrated(place).await.into_bench();
     bench.run("ALTER TABLE consumed_operation MODIFY amount INT").await;
-    let (inbox, mut tx) = (bench.inbox(), bench.begin().await);
+    let inbox = bench.inbox();
+    let mut tx = bench.begin().await;
     raw_sql("SET SESSION sql_mode = ''").execute(&mut *tx).await.unwrap();
 
     let refused = inbox.apply(&mut tx, &paid("order:1", 1 << 40), &Message::default()).await;

@@ -163,7 +163,8 @@ async fn a_callers_own_transaction_applies_once(place: Place) {
 async fn an_operation_that_the_caller_rolls_back_is_not_applied(place: Place) {
     for level in LEVELS {
         let site = Site::with_account(place).await;
-        let (first, other) = (award("order:1", 100), award("order:1", 250));
+        let first = award("order:1", 100);
+        let other = award("order:1", 250);
         let mut tx = site.begin_at(level).await;
         assert_eq!(tx.apply(&site, &first).await, Ok(Processed::Applied));
         assert_eq!(tx.apply(&site, &first).await, Ok(Processed::Duplicate));

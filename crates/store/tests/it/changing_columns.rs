@@ -107,8 +107,10 @@ mod on_update {
         .await;
         site.insert("e").await;
         let dates = "SELECT created_at, sent_at FROM outbox_event";
-        let (before, outbox) = (site.rows(dates).await, site.outbox().await);
-        let (id, audit) = ([EventId::stored("e")], Audit { actor: "ada".into(), detail: None });
+        let before = site.rows(dates).await;
+        let outbox = site.outbox().await;
+        let id = [EventId::stored("e")];
+        let audit = Audit { actor: "ada".into(), detail: None };
         let next = async || claim(&outbox, 1).await.claims.remove(0);
 
         settle(&outbox, vec![next().await.release(Duration::ZERO, "later")]).await;

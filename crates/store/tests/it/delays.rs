@@ -19,7 +19,8 @@ const HOUR: Duration = Duration::from_hours(1);
 /// An event that was created a day ago, and has been due for an hour.
 async fn insert_delayed(site: &Site, id: &str) {
     site.insert(id).await;
-    let (created, due) = (site.ago(24 * HOUR), site.ago(HOUR));
+    let created = site.ago(24 * HOUR);
+    let due = site.ago(HOUR);
     site.update(&format!("created_at = {created}, available_at = {due} WHERE event_id = '{id}'")).await;
 }
 

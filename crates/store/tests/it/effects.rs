@@ -81,7 +81,8 @@ async fn a_locked_in_doubt_record_does_not_block_calls_for_other_ids(place: Plac
 
 /// Claims the event and builds a provider response with this reference and a body that is invalid JSON.
 async fn answered(outbox: &Outbox, reference: u8, follow_up: &str) -> SettleBatch {
-    let (now, destination) = (Monotonic::new(HOUR), DestinationName::new("pay"));
+    let now = Monotonic::new(HOUR);
+    let destination = DestinationName::new("pay");
     let request = ClaimRequest::new(1, 1 << 20, HOUR, [reference; 16], now);
     let claim = outbox.claim(request).await.unwrap().claims.remove(0);
     let (key, _) = outbox.doubts().depart(&copy(reference.into())).await.unwrap();

@@ -86,8 +86,9 @@ async fn a_leader_writes_only_when_it_settles(place: Place) {
 
 async fn no_other_relay_claims_rows_until_the_leader_has_left(place: Place) {
     let site = site(place, "a b c").await;
-    let (owner, next, competing) =
-        (relay(&site, OnSent::Keep).await, relay(&site, OnSent::Keep).await, site.outbox().await);
+    let owner = relay(&site, OnSent::Keep).await;
+    let next = relay(&site, OnSent::Keep).await;
+    let competing = site.outbox().await;
     let held = all_sent(take(&owner, 1).await);
 
     let (left, ()) = tokio::join!(owner.release(), async {
@@ -104,7 +105,8 @@ async fn no_other_relay_claims_rows_until_the_leader_has_left(place: Place) {
 
 async fn a_paused_leader_settles_nothing_and_its_rows_are_claimed_as_possible_duplicates(place: Place) {
     let site = site(place, "a b c d").await;
-    let (paused, next) = (relay(&site, OnSent::Keep).await, relay(&site, OnSent::Keep).await);
+    let paused = relay(&site, OnSent::Keep).await;
+    let next = relay(&site, OnSent::Keep).await;
     let [a, b] = take(&paused, 2).await.try_into().unwrap();
     // Lock a row as a settle in progress would.
     let settling = site.hold("UPDATE outbox_event SET status = 'SENT' WHERE event_id IN ('a', 'b')").await;
@@ -188,7 +190,8 @@ async fn qualified(site: &Site) -> (ExclusiveOutbox, String) {
 
 async fn every_spelling_of_a_table_has_the_same_lease(place: Place) {
     let site = site(place, "a b").await;
-    let ((owner, _), next) = (qualified(&site).await, relay(&site, OnSent::Keep).await);
+    let (owner, _) = qualified(&site).await;
+    let next = relay(&site, OnSent::Keep).await;
     let held = all_sent(take(&owner, 1).await);
 
     assert_eq!(names(&take(&next, 9).await), "");

@@ -26,7 +26,8 @@ async fn site(place: Place) -> (Site, OnceSettings) {
     site.run("CREATE TABLE api_order (amount INT)").await;
     Schema::new(site.database().await).with_requests().apply().await.unwrap();
     let mut settings = OnceSettings::default();
-    (settings.wait, settings.connections) = (Duration::from_mins(1), 6);
+    settings.wait = Duration::from_mins(1);
+    settings.connections = 6;
     (site, settings)
 }
 
@@ -99,12 +100,14 @@ async fn an_unfinished_request_runs_again(place: Place) {
         };
         assert_eq!(statuses(&site, settings, vec![key()], work).await, [500]);
         let mut hasty = settings;
-        (hasty.wait, hasty.silent_max) = (Duration::ZERO, Duration::from_mins(5));
+        hasty.wait = Duration::ZERO;
+        hasty.silent_max = Duration::from_mins(5);
         let running = Once::new(server.clone(), settings).begin(key()).await.unwrap();
         let begun = Once::new(server.clone(), hasty).begin(key()).await;
         assert!(matches!(begun, Ok(Begun::Refused(Refusal::Running))));
         drop(running);
-        (hasty.wait, hasty.silent_max) = (settings.wait, Duration::from_secs(3));
+        hasty.wait = settings.wait;
+        hasty.silent_max = Duration::from_secs(3);
         macro_rules! hang {
             ($server:expr) => {{
                 let Ok(Begun::Run(mut run)) = Once::new($server, hasty).begin(key()).await else {

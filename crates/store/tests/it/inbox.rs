@@ -172,7 +172,8 @@ async fn a_recurring_conflict_is_counted_and_reopened(place: Place) {
     let columns = [("user_id", "7"), ("amount", "50")];
     let columns = columns.map(|(column, text)| (column.to_owned(), Some(text.to_owned())));
     let existing = StoredMarker { columns: columns.into(), ..StoredMarker::default() };
-    let (operation, message) = (award("k"), message(Vec::new()));
+    let operation = award("k");
+    let message = message(Vec::new());
     let record = || inbox.record_conflict(&operation, &message, &existing);
     record().await.unwrap();
     site.run("UPDATE consign_conflict SET resolved_at = NOW(), resolution = 'mine'").await;
@@ -230,7 +231,8 @@ async fn locked_rows_are_skipped(place: Place) {
     let inbox = site.inbox().await;
     advance(&inbox, 2, true).await;
     for id in ["held", "free"] {
-        let (due, next) = (parked::message(&format!("{id}-due")), parked::message(&format!("{id}-next")));
+        let due = parked::message(&format!("{id}-due"));
+        let next = parked::message(&format!("{id}-next"));
         inbox.park(&parked(&due)).await.unwrap();
         let step = Some(("order:1", 3));
         let gap =

@@ -44,7 +44,8 @@ async fn a_claim_with_an_unknown_commit_is_recovered_by_a_sweep(place: Place) {
     assert_eq!(ids(&claim(&proxied, 1).await), ["event-none"]);
     let total = proxy.bytes(Direction::ToClient) - before;
     site.run("DELETE FROM outbox_event").await;
-    let (mut unknown, mut applied) = (0, 0);
+    let mut unknown = 0;
+    let mut applied = 0;
     for cut in cuts(total) {
         let id = format!("event-{cut:04}");
         let proxied = warm(open(1)).await;
@@ -82,7 +83,8 @@ async fn a_settle_with_a_lost_commit_response_is_retried_and_never_fenced(place:
     let before = proxy.bytes(Direction::ToClient);
     settle(&proxied, dead(claims, "test")).await;
     let total = proxy.bytes(Direction::ToClient) - before;
-    let (mut unknown, mut already) = (0, 0);
+    let mut unknown = 0;
+    let mut already = 0;
     for cut in cuts(total) {
         let id = format!("event-{cut:04}");
         let proxied = warm(open(1)).await;

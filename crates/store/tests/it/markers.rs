@@ -28,7 +28,8 @@ async fn a_loose_collation_never_confuses_two_keys(place: Place) {
         site.run("CREATE EXTENSION citext; ALTER TABLE consumed_operation ALTER business_key TYPE citext")
             .await;
     }
-    let (inbox, other) = (site.inbox().await, paid("Order:42:paid", 1));
+    let inbox = site.inbox().await;
+    let other = paid("Order:42:paid", 1);
     assert_eq!(mark(&inbox, &paid("order:42:paid", 1)).await, Ok(Mark::Inserted));
 
     let errors = [mark(&inbox, &other).await.unwrap_err(), inbox.marker(&other).await.unwrap_err()];
@@ -55,7 +56,8 @@ async fn unknown_comparison_columns_are_named(place: Place) {
 }
 
 async fn status_counts_markers_and_records(place: Place) {
-    let (site, empty) = (Site::migrated(place).await, Site::empty(place).await);
+    let site = Site::migrated(place).await;
+    let empty = Site::empty(place).await;
     let operation = Operation { comparison: Comparison::Fingerprint("f".repeat(64)), ..paid("k", 1) };
     assert_eq!(mark(&site.inbox().await, &operation).await, Ok(Mark::Inserted));
 

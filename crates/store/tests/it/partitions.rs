@@ -55,7 +55,8 @@ async fn nothing_is_claimed_before_partitions_are_held(place: Place) {
 async fn two_relays_claim_only_from_their_own_partitions(place: Place) {
     let site = Site::migrated(place).await;
     fill(&site, 200).await;
-    let (first, second) = (ordered(&site).await, ordered(&site).await);
+    let first = ordered(&site).await;
+    let second = ordered(&site).await;
     for _ in 0..2 {
         hold(&first, "a").await;
         hold(&second, "b").await;
@@ -63,10 +64,11 @@ async fn two_relays_claim_only_from_their_own_partitions(place: Place) {
     let holdings = first.hold_partitions("a", LONG).await.expect("the query succeeds");
     assert_eq!((holdings.partitions.len(), holdings.taken, holdings.gone, holdings.relays), (8, 0, 0, 2));
 
-    let (mine, theirs) = (claim(&first, 500).await, claim(&second, 500).await);
+    let mine = claim(&first, 500).await;
+    let theirs = claim(&second, 500).await;
 
-    let (mine, theirs): (BTreeSet<_>, BTreeSet<_>) =
-        (ids(&mine).into_iter().collect(), ids(&theirs).into_iter().collect());
+    let mine: BTreeSet<_> = ids(&mine).into_iter().collect();
+    let theirs: BTreeSet<_> = ids(&theirs).into_iter().collect();
     assert_eq!(mine.len() + theirs.len(), 200);
     let counts = (mine.len(), theirs.len());
     assert!(mine.is_disjoint(&theirs) && counts.0 > 50 && counts.1 > 50, "{counts:?}");
@@ -105,7 +107,8 @@ async fn partitions_rebalance_within_two_rounds_when_relays_join_or_leave(place:
 async fn a_relay_claims_nothing_from_partitions_it_has_lost(place: Place) {
     let site = Site::migrated(place).await;
     fill(&site, 100).await;
-    let (paused, other) = (ordered(&site).await, ordered(&site).await);
+    let paused = ordered(&site).await;
+    let other = ordered(&site).await;
     hold(&paused, "paused").await;
 
     // Simulate a pause longer than the lease, during which another relay takes the partitions.
@@ -124,7 +127,8 @@ async fn a_relay_claims_nothing_from_partitions_it_has_lost(place: Place) {
 
 async fn a_killed_relays_partitions_are_taken_when_its_lease_ends(place: Place) {
     let site = Site::migrated(place).await;
-    let (killed, other) = (ordered(&site).await, ordered(&site).await);
+    let killed = ordered(&site).await;
+    let other = ordered(&site).await;
     killed.hold_partitions("killed", Duration::from_secs(45)).await.expect("the query succeeds");
 
     assert_eq!(hold(&other, "other").await, 0);
@@ -141,7 +145,8 @@ async fn a_killed_relays_partitions_are_taken_when_its_lease_ends(place: Place) 
 
 async fn a_partition_is_not_reassigned_during_a_claim(place: Place) {
     let site = Site::migrated(place).await;
-    let (holder, other) = (ordered(&site).await, ordered(&site).await);
+    let holder = ordered(&site).await;
+    let other = ordered(&site).await;
     hold(&holder, "holder").await;
     let shared = if place == Place::MARIADB { "LOCK IN SHARE MODE" } else { "FOR SHARE" };
     let claiming =

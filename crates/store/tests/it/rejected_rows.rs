@@ -154,7 +154,8 @@ async fn rows_that_cannot_be_claimed_do_not_block_the_others(place: Place) {
             rejecting(place, &["a1", "a2", "a3", "a4", "a5", "a6", "b1", "b2", "b3"], &rejection).await;
         let outbox = site.outbox().await;
 
-        let (first, second) = (claim(&outbox, 2).await, claim(&outbox, 2).await);
+        let first = claim(&outbox, 2).await;
+        let second = claim(&outbox, 2).await;
 
         assert_eq!([ids(&first), ids(&second)].concat(), ["b1", "b2", "b3"], "{rejection}");
         assert_eq!(site.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'NEW'").await, 6);

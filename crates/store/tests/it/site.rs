@@ -360,7 +360,8 @@ impl Site {
             Self::Postgres(_) => format!("statement_timestamp() + INTERVAL '1 millisecond' * {millis}"),
             Self::File(_) => {
                 let sign = if millis < 0 { '-' } else { '+' };
-                let (seconds, rest) = (millis.abs() / 1000, millis.abs() % 1000);
+                let seconds = millis.abs() / 1000;
+                let rest = millis.abs() % 1000;
                 format!("strftime('%Y-%m-%d %H:%M:%f000', 'now', '{sign}{seconds}.{rest:03} seconds')")
             }
         }
@@ -391,8 +392,9 @@ impl Site {
             |text: &Option<String>| text.as_ref().map_or("NULL".to_owned(), |text| self.text(text));
         let values = rows.iter().enumerate().map(|(place, row)| {
             let OrderedRow { status, attempts, .. } = row;
-            let (id, aggregate, due) =
-                (self.text(&row.id), optional(&row.aggregate), self.at(row.due_in_millis));
+            let id = self.text(&row.id);
+            let aggregate = optional(&row.aggregate);
+            let due = self.at(row.due_in_millis);
             let kind = if full { format!(", {}", optional(&row.kind)) } else { String::new() };
             let created = format!("'2026-01-01 00:00:00.{:06}'", before + place);
             format!(

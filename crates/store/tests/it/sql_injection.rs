@@ -74,7 +74,8 @@ async fn a_key_containing_sql_matches_only_its_own_conflict(place: Place) {
         assert_eq!(results, [Ok(Processed::Applied), Ok(Processed::Conflict)], "{text}");
     }
     for text in TEXTS {
-        let (consumer, key) = (Some(text.to_owned()), Some(text.to_owned()));
+        let consumer = Some(text.to_owned());
+        let key = Some(text.to_owned());
         for filter in [
             ConflictFilter { consumer, ..ConflictFilter::default() },
             ConflictFilter { key, ..ConflictFilter::default() },

@@ -296,8 +296,9 @@ impl StoreFixture for Fixture {
             Some(Err(_)) if checks_json && !file => return Err("not text".into()),
             Some(Err(other)) => Site::bytes(other.as_bytes()),
         };
-        let (id, kind, due) =
-            (self.site.text(&row.id), self.site.text(&row.event_type), self.site.at(row.due_in_millis));
+        let id = self.site.text(&row.id);
+        let kind = self.site.text(&row.event_type);
+        let due = self.site.at(row.due_in_millis);
         let (headers, value) = match &row.headers {
             Some(headers) => (", headers", format!(", {}", self.site.text(headers))),
             None => ("", String::new()),
@@ -314,7 +315,8 @@ impl StoreFixture for Fixture {
 
     async fn row(&self, id: &str) -> Option<StoredRow> {
         let error = if self.tables.full() { "last_error" } else { "NULL" };
-        let (id, due) = (self.site.text(id), self.site.millis_until("available_at"));
+        let id = self.site.text(id);
+        let due = self.site.millis_until("available_at");
         let select = format!(
             "SELECT status, attempts, lease_token, locked_until IS NOT NULL, {due}, {error} FROM outbox_event \
              WHERE event_id = {id}"
@@ -452,7 +454,8 @@ impl OrderedFixture for Fixture {
     }
 
     async fn due_in_millis(&self, id: &str) -> i64 {
-        let (id, due) = (self.site.text(id), self.site.millis_until("available_at"));
+        let id = self.site.text(id);
+        let due = self.site.millis_until("available_at");
         self.site.number(&format!("SELECT {due} FROM outbox_event WHERE event_id = {id}")).await
     }
 

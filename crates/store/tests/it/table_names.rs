@@ -33,7 +33,8 @@ async fn a_name_with_a_dot_is_reported_until_it_is_quoted(place: Place) {
         let schema = Schema::new(database.clone()).with_outbox(mapping.clone(), PayloadColumn::Json);
         (schema, Outbox::new(database.clone(), mapping, "relay-test"))
     };
-    let (advice, (schema, outbox)) = (format!("table = \"`{name}`\""), open(&name));
+    let advice = format!("table = \"`{name}`\"");
+    let (schema, outbox) = open(&name);
 
     let refusal = outbox.status().await.unwrap_err().to_string();
 

@@ -75,7 +75,9 @@ async fn produce(site: &Site, copy: MessageCopy, number: u32, meanwhile: impl Fu
 }
 
 async fn mark(site: &Site, tx: &mut Held) -> Result<Mark, StoreError> {
-    let (copy, key, order) = (MessageCopy::UntilConfirmed, &key(1), &order());
+    let copy = MessageCopy::UntilConfirmed;
+    let key = &key(1);
+    let order = &order();
     match (tx, site) {
         (Held::Server(tx), Site::Server(bench)) => markers(bench.database(), copy).mark(tx, key, order).await,
         (Held::Postgres(tx), Site::Postgres(own)) => markers(open(own), copy).mark(tx, key, order).await,
@@ -166,7 +168,8 @@ async fn an_old_snapshot_does_not_hide_the_rollback_marker(place: Place) {
 
 async fn an_unresponsive_server_makes_the_answer_unknown(place: Place) {
     let (site, direct) = migrated(place).await;
-    let (asked, limit) = (question(&direct).await, Duration::from_secs(1));
+    let asked = question(&direct).await;
+    let limit = Duration::from_secs(1);
     // Each proxy is dropped at once.
     let database: consign_store::Database = match &site {
         Site::Server(bench) => {
@@ -281,14 +284,15 @@ async fn markers_that_the_broker_may_still_check_are_not_purged(place: Place) {
         ("unconfirmed-old", "COMMITTED", 721, None),
     ];
     for (key, state, created, confirmed) in rows {
-        let (created, confirmed) =
-            (hours_ago(&site, created), confirmed.map_or("NULL".into(), |hours| hours_ago(&site, hours)));
+        let created = hours_ago(&site, created);
+        let confirmed = confirmed.map_or("NULL".into(), |hours| hours_ago(&site, hours));
         let columns = "transaction_key, state, topic, attempts, created_at, due_at, confirmed_at";
         let values = format!("'{key}', '{state}', 't', 0, {created}, {created}, {confirmed}");
         site.run(&format!("INSERT INTO consign_transaction ({columns}) VALUES ({values})")).await;
     }
 
-    let (mut ended, mut unconfirmed) = (0, 0);
+    let mut ended = 0;
+    let mut unconfirmed = 0;
     loop {
         let step = markers.forget(&spans, 1).await.expect("the purge step succeeds");
         ended += step.ended;

@@ -81,14 +81,16 @@ pub async fn consume(
     let mut figures = Figures::default();
     let plain = Arc::new(AnyFilter::None(NoFilter));
     let filter = config.filter.as_ref().map(|_| AnyFilter::open(config).map(Arc::new)).transpose()?;
-    let (workers, batch) = (usize::from(arguments.workers), usize::from(arguments.batch));
+    let workers = usize::from(arguments.workers);
+    let batch = usize::from(arguments.batch);
     // Enough for every open transaction and for the batch that follows it.
     let prefetch = u16::try_from(2 * batch * workers).unwrap_or(u16::MAX);
     let batched = Batching { workers, batch, prefetch };
     let single = Batching { workers: 1, batch: 1, prefetch };
     let per_round = arguments.messages / ROUNDS;
     // Use fewer deliveries for the slow configurations.
-    let (few, some) = ((per_round / 10).max(500), (per_round / 4).max(500));
+    let few = (per_round / 10).max(500);
+    let some = (per_round / 4).max(500);
     if let Some(against) = against {
         against.queue.create().await?;
     }

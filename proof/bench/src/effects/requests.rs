@@ -21,7 +21,9 @@ pub struct Cost {
 
 pub async fn cost(server: Option<Database>, outbox: &Outbox) -> anyhow::Result<Cost> {
     outbox.database().run("CREATE TABLE consign_bench_order (id BIGINT PRIMARY KEY, amount INT)").await?;
-    let (mut plain, mut marked, mut orders) = (Vec::new(), Vec::new(), 0_i64..);
+    let mut plain = Vec::new();
+    let mut marked = Vec::new();
+    let mut orders = 0_i64..;
     let millis = |began: Instant| began.elapsed().as_secs_f64() * 1000.0 / f64::from(REQUESTS);
     let id = server.as_ref().map_or("?", |server| server.either("?", "$1"));
     let insert =

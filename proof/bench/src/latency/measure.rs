@@ -95,7 +95,8 @@ async fn measure(
     await_deliveries(&mut relay, &timeline).await?;
     ensure!(consuming.try_join_next().is_none(), "the consumer stopped unexpectedly");
     relay.stop().await?;
-    let (latency, commit) = (timeline.latencies(warm_up), timeline.commits(warm_up));
+    let latency = timeline.latencies(warm_up);
+    let commit = timeline.commits(warm_up);
     Ok(Report::default()
         .detail("seconds", arguments.seconds)
         .detail("wakeup", !arguments.no_wakeup)
@@ -149,7 +150,9 @@ async fn produce(
     let next = Arc::new(AtomicU32::new(0));
     let mut workers = JoinSet::new();
     for _ in 0..connections {
-        let (producers, timeline, next) = (Arc::clone(producers), Arc::clone(timeline), Arc::clone(&next));
+        let producers = Arc::clone(producers);
+        let timeline = Arc::clone(timeline);
+        let next = Arc::clone(&next);
         workers.spawn(async move { producers.produce(&timeline, &next, events, 0).await });
     }
     while let Some(worker) = workers.join_next().await {
@@ -181,7 +184,8 @@ impl Producers {
                 }
                 tokio::time::sleep_until(timeline.due(event)).await;
                 timeline.begun(event);
-                let (order, mut tx) = (i64::from(first_order + event), connection.begin().await?);
+                let order = i64::from(first_order + event);
+                let mut tx = connection.begin().await?;
                 sqlx::query(AssertSqlSafe(Arc::clone(&insert))).bind(order).execute(&mut *tx).await?;
                 let payload = format!(r#"{{"event":{event},"orderId":{order},"userId":7,"amount":100}}"#);
                 outbox.append(&mut tx, NewEvent::new("OrderPaid", order, payload)).await?;
@@ -196,13 +200,15 @@ impl Producers {
 }
 
 async fn await_deliveries(relay: &mut RelayProcess, timeline: &Timeline) -> anyhow::Result<()> {
-    let (mut missing, mut since) = (timeline.missing(), Instant::now());
+    let mut missing = timeline.missing();
+    let mut since = Instant::now();
     while missing > 0 && since.elapsed() < QUIET {
         relay.check()?;
         tokio::time::sleep(Duration::from_millis(20)).await;
         let now = timeline.missing();
         if now != missing {
-            (missing, since) = (now, Instant::now());
+            missing = now;
+            since = Instant::now();
         }
     }
     Ok(())

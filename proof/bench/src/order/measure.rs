@@ -191,13 +191,15 @@ impl Consumer {
             let audit = lock();
             audit.events + audit.repeats
         };
-        let (mut last, mut since) = (seen(), Instant::now());
+        let mut last = seen();
+        let mut since = Instant::now();
         while lock().events < events && since.elapsed() < QUIET {
             ensure!(self.reading.try_join_next().is_none(), "the consumer stopped unexpectedly");
             tokio::time::sleep(Duration::from_millis(20)).await;
             let now = seen();
             if now != last {
-                (last, since) = (now, Instant::now());
+                last = now;
+                since = Instant::now();
             }
         }
         let audit = std::mem::take(&mut *lock());

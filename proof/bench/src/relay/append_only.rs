@@ -46,9 +46,12 @@ pub async fn take_rows(scratch: &Scratch) -> anyhow::Result<()> {
 
 /// Like [`draining`](super::measure::draining), and then waits until the table is empty.
 pub async fn draining(scratch: &Scratch) -> anyhow::Result<((Duration, u32), Postponed)> {
-    let (database, intake, outbox) = (&scratch.database, intake(scratch)?, scratch.database.outbox(OUTBOX)?);
+    let database = &scratch.database;
+    let intake = intake(scratch)?;
+    let outbox = scratch.database.outbox(OUTBOX)?;
     let last = database.text(&format!("SELECT id FROM {APPEND_ONLY} ORDER BY id DESC LIMIT 1")).await?;
-    let (asked, mut polls) = (Instant::now(), 0);
+    let asked = Instant::now();
+    let mut polls = 0;
     let mut pause = async || {
         ensure!(asked.elapsed() < DEADLINE, "the backlog was not drained within {DEADLINE:?}");
         polls += 1;
@@ -63,7 +66,8 @@ pub async fn draining(scratch: &Scratch) -> anyhow::Result<((Duration, u32), Pos
         pause().await?;
     }
     let (sent, rows) = loop {
-        let (at, status) = (started.elapsed(), intake.status(1).await?);
+        let at = started.elapsed();
+        let status = intake.status(1).await?;
         if status.waiting == 0 && database.is_drained(OUTBOX).await? {
             break (at, f64::from(u32::try_from(status.receipted)?));
         }

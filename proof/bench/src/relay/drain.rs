@@ -67,7 +67,8 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
         drained = append_only::draining(first), if is_append_only => drained.map(|(one, later)| (vec![one], later))?,
         (error, ..) = select_all(relays.iter_mut().map(|relay| relay.ended().boxed())) => return Err(error),
     };
-    let (mut per_event, mut peak_rss_mib) = (counters(first).await?, 0.0);
+    let mut per_event = counters(first).await?;
+    let mut peak_rss_mib = 0.0;
     for relay in &relays {
         let process = Path::new("/proc").join(relay.id()?.to_string());
         let (Cpu { own: micros, .. }, peak) = cpu(&process)
@@ -168,7 +169,8 @@ fn cpu_of_all(programs: [&str; 2], forks: bool) -> anyhow::Result<Option<f64>> {
             .filter_map(|entry| Some((entry.path(), cpu(&entry.path())?)));
         Ok(all.filter(|(_, cpu)| programs.contains(&cpu.program.as_str())).collect())
     };
-    let (mut earlier, mut processes) = (read()?, read()?);
+    let mut earlier = read()?;
+    let mut processes = read()?;
     // A process that exits during a reading may be missed, or counted twice.
     while forks
         && processes.iter().any(|(path, cpu)| earlier.get(path).is_some_and(|it| it.children < cpu.children))

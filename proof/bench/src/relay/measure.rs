@@ -138,7 +138,8 @@ impl Destination for NullDestination {
 }
 
 fn routes() -> anyhow::Result<RouteTable> {
-    let (destination, key) = (DestinationName::new(NAME), Template::parse("{event_type}")?);
+    let destination = DestinationName::new(NAME);
+    let key = Template::parse("{event_type}")?;
     let rule = Rule { event_type: "*".into(), destination: destination.clone(), key, retry: None };
     Ok(RouteTable::new(vec![rule], vec![destination]))
 }

@@ -85,7 +85,8 @@ async fn measure(
 fn report(arguments: &Arguments, layouts: &[Layout]) -> Report {
     let rates = |layout: &Layout| layout.drains.iter().map(|drain| drain.per_second).collect::<Vec<_>>();
     let keys = [&["mode", "shards", "relays_each", "per_second", "ratio"][..], &COSTS].concat();
-    let (mut table, mut lines) = (Table::new(keys.iter().copied()), Vec::new());
+    let mut table = Table::new(keys.iter().copied());
+    let mut lines = Vec::new();
     for layout in layouts {
         let single = layouts.iter().find(|other| other.mode == layout.mode).unwrap_or(layout);
         let mut line = json!({

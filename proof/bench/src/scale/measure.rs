@@ -91,7 +91,8 @@ struct Costs {
 }
 
 async fn in_turns(scratch: &Scratch, table: &str) -> anyhow::Result<Costs> {
-    let (table, empty) = (scratch.database.outbox(table)?, scratch.database.outbox(EMPTY)?);
+    let table = scratch.database.outbox(table)?;
+    let empty = scratch.database.outbox(EMPTY)?;
     for _ in 0..WARMING {
         timed_claim(&table).await?;
         timed_claim(&empty).await?;
@@ -111,7 +112,8 @@ async fn purge(scratch: &Scratch, report: Report) -> anyhow::Result<Report> {
         timed_claim(&outbox).await?;
     }
     let mut purge = Purge::new(scratch.database.outbox(SENT)?).await?;
-    let (mut resting, mut purging) = (Vec::new(), Vec::new());
+    let mut resting = Vec::new();
+    let mut purging = Vec::new();
     for round in 1..=RESTS {
         for _ in 0..RESTING_CLAIMS {
             resting.push(timed_claim(&outbox).await?);

@@ -31,7 +31,8 @@ impl Purge {
 
     /// Deletes about `rows` more rows. Returns false if none remain.
     pub async fn go_on(&mut self, rows: u64) -> anyhow::Result<bool> {
-        let (started, until) = (Instant::now(), self.rows + rows);
+        let started = Instant::now();
+        let until = self.rows + rows;
         let mut more = true;
         while self.rows < until && more {
             let took = match self.outbox.purge_sent(&self.before, self.after.as_ref(), self.size.rows()).await

@@ -43,7 +43,8 @@ pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::R
         run(&shop, side, 0..WARM_UP, arguments.concurrency, &mut Measured::default()).await?;
     }
     let per_round = arguments.transactions / ROUNDS;
-    let (mut local, mut producer) = (Measured::default(), Measured::default());
+    let mut local = Measured::default();
+    let mut producer = Measured::default();
     for round in 1..=ROUNDS {
         eprintln!("bench: round {round} of {ROUNDS}: {per_round} transactions with and without messages");
         let first = WARM_UP + (round - 1) * per_round;
@@ -61,7 +62,8 @@ pub async fn transactions(scratch: &Scratch, arguments: &Arguments) -> anyhow::R
     eprintln!("bench: auditing the topic");
     let findings = audit(scratch, &mut reader).await?;
     Arc::into_inner(shop).context("a transaction is still running")?.close().await?;
-    let (local_times, producer_times) = (Durations::of(local.durations), Durations::of(producer.durations));
+    let local_times = Durations::of(local.durations);
+    let producer_times = Durations::of(producer.durations);
     Ok(Report::default()
         .detail("connections", arguments.connections)
         .figure("transactions", per_round * ROUNDS)
@@ -93,7 +95,9 @@ async fn run(
     let started = Instant::now();
     let mut workers = JoinSet::new();
     for _ in 0..concurrency {
-        let (shop, next, end) = (Arc::clone(shop), Arc::clone(&next), orders.end);
+        let shop = Arc::clone(shop);
+        let next = Arc::clone(&next);
+        let end = orders.end;
         workers.spawn(async move {
             let mut durations = Vec::new();
             loop {
@@ -123,7 +127,8 @@ async fn audit(scratch: &Scratch, reader: &mut TopicReader) -> anyhow::Result<Fi
     let first_check = scratch.configured.as_ref().and_then(|transaction| transaction.first_check);
     let quiet = QUIET + first_check.unwrap_or_default();
     let mut audit = Audit::default();
-    let (mut last, mut since) = (Findings::default(), Instant::now());
+    let mut last = Findings::default();
+    let mut since = Instant::now();
     loop {
         reader.read_into(&mut audit).await?;
         let findings = audit.against(&committed);
@@ -131,7 +136,8 @@ async fn audit(scratch: &Scratch, reader: &mut TopicReader) -> anyhow::Result<Fi
             return Ok(findings);
         }
         if findings != last {
-            (last, since) = (findings, Instant::now());
+            last = findings;
+            since = Instant::now();
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

@@ -44,7 +44,8 @@ impl Scratch {
             database.has_table(MARKERS).await?,
             "the store has no table {MARKERS}: add a section [transaction] to the config and run `consign migrate`"
         );
-        let (topic, cluster) = (topic_of(&database).await?, cluster.clone());
+        let topic = topic_of(&database).await?;
+        let cluster = cluster.clone();
         let scratch = Self { database, cluster, topic, admin, configured: config.transaction.clone() };
         scratch.remove().await?;
         for table in [LOCAL, ANNOUNCED] {

@@ -59,11 +59,14 @@ impl Shop {
         let halves = Arc::new(halves);
         let keeping = MarkerKeeping { first_look: NEVER, ..MarkerKeeping::default() };
         let settings = ServiceSettings { spans, forget_every: NEVER, ..ServiceSettings::default() };
-        let ((trigger, asked), mut answering) = (shutdown(), JoinSet::new());
-        let (topic, id) = (scratch.topic.clone(), scratch.database.either("?", "$1"));
+        let (trigger, asked) = shutdown();
+        let mut answering = JoinSet::new();
+        let topic = scratch.topic.clone();
+        let id = scratch.database.either("?", "$1");
         let sell: Sell = on_server!(scratch.database, |store, pool| {
             let markers = TransactionMarkers::new(store.clone(), StoreName::new("consign-bench")?, keeping);
-            let (broker, ledger) = (Arc::clone(&halves), None::<RocketMqLedger>);
+            let broker = Arc::clone(&halves);
+            let ledger = None::<RocketMqLedger>;
             answering
                 .spawn(TransactionService { markers: markers.clone(), broker, ledger, settings }.run(asked));
             let producer = TransactionProducer::new(markers, Arc::clone(&halves), spans);

@@ -97,7 +97,8 @@ pub async fn two_sources_share_one_queue<F: BrokerFixture>(kind: F::Kind) {
     const MESSAGES: usize = 40;
     let ids: Vec<String> = (0..MESSAGES).map(|number| format!("event-{number:02}")).collect();
     let fixture = F::fresh(kind).await;
-    let (mut one, mut two) = (fixture.source().await, fixture.source().await);
+    let mut one = fixture.source().await;
+    let mut two = fixture.source().await;
     for id in &ids {
         assert_confirmed(&publish(&fixture, event(id.as_str(), "{}")).await);
     }

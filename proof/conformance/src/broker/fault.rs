@@ -148,7 +148,8 @@ pub async fn a_connection_cut_in_the_middle_of_a_message_is_never_confirmed<F: B
         return assert_confirmed_message_is_queued(&fixture).await;
     };
     ready(&fixture).await;
-    let (before, budget) = (proxy.bytes(Direction::ToServer), 100_000);
+    let before = proxy.bytes(Direction::ToServer);
+    let budget = 100_000;
     proxy.set(Direction::ToServer, Flow::CutAfter(budget));
 
     let body = Bytes::from(vec![b'x'; 1024 * 1024]);

@@ -90,7 +90,8 @@ pub async fn a_batch_gives_the_same_results_as_single_deliveries<F: InboxFixture
                 }
             });
         }
-        let (applied, duplicate) = (Some(Processed::Applied), Some(Processed::Duplicate));
+        let applied = Some(Processed::Applied);
+        let duplicate = Some(Processed::Duplicate);
         let conflict = Some(Processed::Conflict);
         assert_eq!(results, [applied, duplicate, applied, None, conflict, duplicate, conflict, applied]);
         assert_eq!(receipts.all(), [ReceiptCall::Acknowledged; 7]);

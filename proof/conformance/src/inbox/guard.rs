@@ -111,7 +111,8 @@ pub async fn versions_are_skipped_when_older_and_wait_when_early<F: InboxFixture
 /// Truncating the name would merge different aggregates.
 pub async fn an_aggregate_longer_than_its_column_is_rejected<F: InboxFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
-    let (longest, longer) = ("\u{4e2d}".repeat(255), "a".repeat(256));
+    let longest = "\u{4e2d}".repeat(255);
+    let longer = "a".repeat(256);
     save(&fixture, CONSUMER, &[(&longest, at(1))]).await;
 
     let mut tx = fixture.store().begin().await.expect("a transaction begins");

@@ -81,7 +81,8 @@ pub async fn a_parked_delivery_is_returned_unchanged_to_one_lease_holder<F: Inbo
 pub async fn a_parked_delivery_waits_for_its_time_and_its_consumer<F: InboxFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
     let store = fixture.store();
-    let (now, later) = (message("now"), message("later"));
+    let now = message("now");
+    let later = message("later");
     park(&fixture, &parked(&now)).await;
     park(&fixture, &ParkDelivery { delay: LATER, ..parked(&later) }).await;
     park(&fixture, &ParkDelivery { consumer: "sms", ..parked(&later) }).await;
@@ -115,7 +116,9 @@ pub async fn unhandled_messages_are_adopted_by_the_consumer_of_their_type<F: Inb
     let typed = |body, event_type: &str| Message { message_type: Some(event_type.into()), ..message(body) };
     let unhandled =
         |message| ParkDelivery { consumer: UNHANDLED, attempts: 0, delay: LATER, ..parked(message) };
-    let (refund, copy, held) = (typed("refund", "Refund"), typed("copy", "Refund"), typed("held", "Refund"));
+    let refund = typed("refund", "Refund");
+    let copy = typed("copy", "Refund");
+    let held = typed("held", "Refund");
     park(&fixture, &ParkDelivery { delay: Duration::ZERO, ..unhandled(&held) }).await;
     assert_eq!(due(&fixture, UNHANDLED).await.len(), 1, "the message is now leased");
     for message in [&refund, &copy, &typed("other case", "refund"), &message("no type")] {
@@ -190,7 +193,8 @@ pub async fn a_step_is_not_overdue_while_the_one_before_it_waits_for_its_next_tr
     kind: F::Kind,
 ) {
     let fixture = F::fresh(kind).await;
-    let (first, second) = (message("first"), message("second"));
+    let first = message("first");
+    let second = message("second");
     let held = ParkDelivery { delay: LATER, ..parked_step(&first, ParkReason::Held, 1) };
     let gap = parked_step(&second, ParkReason::Gap, 2);
     park(&fixture, &held).await;
@@ -218,7 +222,9 @@ pub async fn a_step_is_not_overdue_while_the_one_before_it_waits_for_its_next_tr
 /// `give_back` ends a lease early, and `release` makes held deliveries due early.
 pub async fn returned_and_released_deliveries_are_due_immediately<F: InboxFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
-    let (store, kept, held) = (fixture.store(), message("kept"), message("held"));
+    let store = fixture.store();
+    let kept = message("kept");
+    let held = message("held");
     park(&fixture, &parked(&kept)).await;
     park(&fixture, &ParkDelivery { delay: LATER, ..parked(&message("later")) }).await;
     let leased = due(&fixture, CONSUMER).await.remove(0);

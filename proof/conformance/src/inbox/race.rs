@@ -28,7 +28,8 @@ where
     let barrier = Arc::new(Barrier::new(CONSUMERS));
     let mut consumers = JoinSet::new();
     for number in 0..CONSUMERS {
-        let (store, barrier) = (fixture.another_store().await, Arc::clone(&barrier));
+        let store = fixture.another_store().await;
+        let barrier = Arc::clone(&barrier);
         let (operation, fails) = work(number);
         consumers.spawn(async move {
             let receipts = ReceiptLog::default();
@@ -104,7 +105,8 @@ pub async fn concurrent_batches_with_common_keys_make_one_effect_each<F: InboxFi
     let barrier = Arc::new(Barrier::new(CONSUMERS));
     let mut consumers = JoinSet::new();
     for number in 0..CONSUMERS {
-        let (store, barrier) = (fixture.another_store().await, Arc::clone(&barrier));
+        let store = fixture.another_store().await;
+        let barrier = Arc::clone(&barrier);
         consumers.spawn(async move {
             let mut left: Vec<i64> = (0..OPERATIONS).collect();
             let shift = number * 7 % left.len();
@@ -113,7 +115,8 @@ pub async fn concurrent_batches_with_common_keys_make_one_effect_each<F: InboxFi
                 left.reverse();
             }
             barrier.wait().await;
-            let (mut applied, mut look_first) = (0, false);
+            let mut applied = 0;
+            let mut look_first = false;
             while !left.is_empty() {
                 let receipts = ReceiptLog::default();
                 let units = left.iter().map(|order| Unit {

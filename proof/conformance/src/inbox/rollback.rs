@@ -43,7 +43,8 @@ pub async fn a_failing_handler_leaves_neither_marker_nor_effect<F: InboxFixture>
 /// The account does not exist, so the handler fails on the wrong row count.
 pub async fn an_update_that_matches_no_row_fails_and_rolls_back<F: InboxFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
-    let (store, receipts) = (fixture.store(), ReceiptLog::default());
+    let store = fixture.store();
+    let receipts = ReceiptLog::default();
 
     let failed =
         process(&store, &receipts, &award("42", 100), &Award(100)).await.expect_err("the handler fails");

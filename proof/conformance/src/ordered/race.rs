@@ -38,8 +38,9 @@ pub async fn concurrent_relays_keep_the_order_of_every_aggregate<F: OrderedFixtu
     let barrier = Arc::new(Barrier::new(CLAIMERS));
     let mut claimers = JoinSet::new();
     for me in 0..CLAIMERS {
-        let (store, seen, barrier) =
-            (fixture.store(DeadHead::Block).await, Arc::clone(&seen), Arc::clone(&barrier));
+        let store = fixture.store(DeadHead::Block).await;
+        let seen = Arc::clone(&seen);
+        let barrier = Arc::clone(&barrier);
         claimers.spawn(async move {
             barrier.wait().await;
             for round in me.. {

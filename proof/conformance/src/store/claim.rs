@@ -156,7 +156,8 @@ async fn all_claimed_once<F: StoreFixture>(kind: F::Kind, attempts: u32) {
     let barrier = Arc::new(Barrier::new(CLAIMERS));
     let mut claimers = JoinSet::new();
     for _ in 0..CLAIMERS {
-        let (store, barrier) = (fixture.another_store().await, Arc::clone(&barrier));
+        let store = fixture.another_store().await;
+        let barrier = Arc::clone(&barrier);
         claimers.spawn(async move {
             let mut mine = Vec::new();
             barrier.wait().await;

@@ -84,7 +84,8 @@ fn run_engine(
     let mut relay = Relay::new(settings, routes, MaxJitter, now);
     relay.handle(now, Input::Readiness(name, readiness));
     relay.handle(now, Input::Claimed(Claimed { claims: vec![claim], ..Claimed::default() }));
-    let (mut outcome, mut published_as) = (Some(outcome), None);
+    let mut outcome = Some(outcome);
+    let mut published_as = None;
     while let Some(command) = relay.next_command() {
         match command {
             Command::Publish(id, mode, _) => {

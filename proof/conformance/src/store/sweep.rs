@@ -224,7 +224,8 @@ pub async fn many_sweepers_sweep_every_row_once<F: StoreFixture>(kind: F::Kind) 
     let barrier = Arc::new(Barrier::new(SWEEPERS));
     let mut sweepers = JoinSet::new();
     for _ in 0..SWEEPERS {
-        let (store, barrier) = (fixture.another_store().await, Arc::clone(&barrier));
+        let store = fixture.another_store().await;
+        let barrier = Arc::clone(&barrier);
         sweepers.spawn(async move {
             barrier.wait().await;
             let mut total = 0;

@@ -44,7 +44,8 @@ async fn only<S: OutboxStore>(store: &S, notes: &[SystemicFailureNote]) -> Syste
 
 pub async fn a_failure_shared_by_one_relay_is_visible_to_others<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
-    let (store, another) = (fixture.store(), fixture.another_store().await);
+    let store = fixture.store();
+    let another = fixture.another_store().await;
     assert_eq!(share(&store, &[]).await, []);
 
     share(&store, &[failed(None)]).await;
@@ -67,7 +68,8 @@ pub async fn only_one_relay_probes_an_open_circuit<F: StoreFixture>(kind: F::Kin
 
     let mut relays = JoinSet::new();
     for _ in 0..RELAYS {
-        let (store, probe) = (fixture.another_store().await, probe.clone());
+        let store = fixture.another_store().await;
+        let probe = probe.clone();
         relays.spawn(async move { only(&store, &probe).await });
     }
     let answers = within(TIMEOUT, relays.join_all()).await;
@@ -78,7 +80,8 @@ pub async fn only_one_relay_probes_an_open_circuit<F: StoreFixture>(kind: F::Kin
 
 pub async fn a_success_closes_the_circuit_for_all_relays<F: StoreFixture>(kind: F::Kind) {
     let fixture = F::fresh(kind).await;
-    let (store, another) = (fixture.store(), fixture.another_store().await);
+    let store = fixture.store();
+    let another = fixture.another_store().await;
     share(&store, &[failed(Some(LONG))]).await;
 
     share(&another, &[succeeded(Duration::ZERO)]).await;

@@ -30,7 +30,8 @@ pub fn picture(page: &mut String, title: &str, timeline: &[TimedStep], language:
         Actor::ALL.into_iter().filter(|actor| rows.iter().any(|row| row.actor == *actor)).collect();
     let left_out = rows.len().saturating_sub(ROWS_MAX);
     let shown = rows.len() - left_out + usize::from(left_out > 0);
-    let (top, lanes) = (actors.len() * 16 + 12, TIME + actors.len() * LANE);
+    let top = actors.len() * 16 + 12;
+    let lanes = TIME + actors.len() * LANE;
     let height = top + shown * ROW + 8;
     let _ = writeln!(
         page,
@@ -38,7 +39,8 @@ pub fn picture(page: &mut String, title: &str, timeline: &[TimedStep], language:
         escaped(title)
     );
     for (lane, actor) in actors.iter().enumerate() {
-        let (x, y) = (TIME + lane * LANE + LANE / 2, lane * 16 + 12);
+        let x = TIME + lane * LANE + LANE / 2;
+        let y = lane * 16 + 12;
         let _ = writeln!(
             page,
             "<text x=\"{}\" y=\"{y}\">{}</text><line class=\"life\" x1=\"{x}\" y1=\"{}\" x2=\"{x}\" y2=\"{}\"/>",
@@ -81,7 +83,10 @@ fn draw(page: &mut String, row: &Row, (x, text_x, y): (usize, usize, usize), lan
         Tone::Plain => "",
     };
     if row.action == Action::Crashed {
-        let (left, right, above, below) = (x - 6, x + 6, y - 6, y + 6);
+        let left = x - 6;
+        let right = x + 6;
+        let above = y - 6;
+        let below = y + 6;
         let _ = write!(
             page,
             "<path class=\"cross\" d=\"M{left} {above}L{right} {below}M{left} {below}L{right} {above}\"/>"

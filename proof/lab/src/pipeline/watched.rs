@@ -82,7 +82,8 @@ pub struct Watched<T> {
 
 impl<T> Watched<T> {
     pub fn for_relay(inner: T, process: &Process, relay: &super::RelaySetup) -> Self {
-        let (actor, crashes) = (relay.actor, relay.crashes.clone());
+        let actor = relay.actor;
+        let crashes = relay.crashes.clone();
         Self { inner, process: process.clone(), actor, crashes, unacked: Unacked::default() }
     }
 }

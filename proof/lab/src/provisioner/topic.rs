@@ -54,7 +54,8 @@ pub async fn make(sandbox: &Sandbox, cluster: &Cluster) -> anyhow::Result<()> {
 
 /// Deletes the topic, its groups, and the retry and dead-letter topics that the broker created.
 pub async fn remove(sandbox: &Sandbox, cluster: &Cluster) -> anyhow::Result<()> {
-    let (admin, name) = (cluster.admin()?, &sandbox.name);
+    let admin = cluster.admin()?;
+    let name = &sandbox.name;
     for group in [name, &reader(name)] {
         admin.delete_group(group).await?;
     }

@@ -87,7 +87,8 @@ impl Log {
 
     /// Waits until the broker has the offset. All earlier records of the partition must be acknowledged.
     pub async fn ack(&self, delivery: Delivery<AnyReceipt>) -> anyhow::Result<()> {
-        let (before, deadline) = (self.left().await?, Instant::now() + TIMEOUT);
+        let before = self.left().await?;
+        let deadline = Instant::now() + TIMEOUT;
         // Without an inbox there is no commit to permit an ack, so use the dead-letter path to send it.
         let seen = Failed::refused(delivery, "seen");
         seen.dead_lettered(&Proof::Appended { partition: 0, offset: 0 }).await?;

@@ -174,7 +174,8 @@ impl Topic {
     }
 
     async fn stored_from(&self, mut offset: u64) -> anyhow::Result<(Vec<StoredMessage>, u64)> {
-        let (reader, topic) = (reader(&self.sandbox.name), &self.sandbox.name);
+        let reader = reader(&self.sandbox.name);
+        let topic = &self.sandbox.name;
         let mut stored = Vec::new();
         loop {
             let pulled = self.admin.pull(&self.master, &reader, topic, 0, offset, PULL).await?;

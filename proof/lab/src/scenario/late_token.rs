@@ -23,7 +23,8 @@ pub async fn consign(process: &Process) -> anyhow::Result<()> {
     api::record_response(process, api::consign_handler(process, settings, (&key, 100), async {}).await?, 100)
         .await?;
     // Simulate that a month has passed.
-    (settings.answers_kept, settings.markers_kept) = (Duration::ZERO, Duration::ZERO);
+    settings.answers_kept = Duration::ZERO;
+    settings.markers_kept = Duration::ZERO;
     while Once::new(process.database.file()?, settings).forget(1).await?.markers == 0 {}
     process.record(Actor::Operator, Action::MarkersPurged, None);
     api::record_response(process, api::consign_handler(process, settings, (&key, 100), async {}).await?, 100)

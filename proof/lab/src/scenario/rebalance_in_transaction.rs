@@ -18,7 +18,8 @@ const ORDERS: [i64; 2] = [1, 5];
 pub async fn naive(process: &Process) -> anyhow::Result<()> {
     fill(process).await?;
     let first = Consumer::open(process, Actor::Consumer).await?;
-    let (mut tx, mut batch) = (process.database.begin().await?, Vec::new());
+    let mut tx = process.database.begin().await?;
+    let mut batch = Vec::new();
     for _ in ORDERS {
         let (delivery, paid) = first.next().await?.context("a record was not delivered")?;
         award(&mut tx, paid).await?;
@@ -43,8 +44,10 @@ pub async fn naive(process: &Process) -> anyhow::Result<()> {
 
 pub async fn consign(process: &Process) -> anyhow::Result<()> {
     fill(process).await?;
-    let (open, moved) = (Arc::new(Semaphore::new(0)), Arc::new(SetOnce::new()));
-    let (opening, waiting) = (Arc::clone(&open), Arc::clone(&moved));
+    let open = Arc::new(Semaphore::new(0));
+    let moved = Arc::new(SetOnce::new());
+    let opening = Arc::clone(&open);
+    let waiting = Arc::clone(&moved);
     // The transactions stay open until the second consumer has received a record.
     let first = ConsumerSetup {
         before_commit: Arc::new(move |_| {

@@ -10,8 +10,8 @@ use crate::scenario::consumer::Consumer;
 
 pub async fn naive(process: &Process) -> anyhow::Result<()> {
     backlog::fill(process, 1..=5).await?;
-    let (consumer, mut cache) =
-        (Consumer::open(process, Actor::Consumer).await?, Cache::open(&process.sandbox).await?);
+    let consumer = Consumer::open(process, Actor::Consumer).await?;
+    let mut cache = Cache::open(&process.sandbox).await?;
     consumer.consume_marking_first(async |_, paid| cache.set_if_absent(&paid.key()).await).await?;
     flush_and_republish(process, &mut cache).await?;
     consumer.consume_marking_first(async |_, paid| cache.set_if_absent(&paid.key()).await).await

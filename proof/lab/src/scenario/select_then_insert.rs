@@ -44,9 +44,12 @@ async fn handle(process: &Process, actor: Actor, together: &Barrier) -> anyhow::
 
 pub async fn consign(process: &Process) -> anyhow::Result<()> {
     fill(process).await?;
-    let (read, met) = (Arc::new(AtomicU32::new(0)), Arc::new(AtomicBool::new(false)));
+    let read = Arc::new(AtomicU32::new(0));
+    let met = Arc::new(AtomicBool::new(false));
     let consumer = |actor| {
-        let (reading, read, met) = (Arc::clone(&read), Arc::clone(&read), Arc::clone(&met));
+        let reading = Arc::clone(&read);
+        let read = Arc::clone(&read);
+        let met = Arc::clone(&met);
         ConsumerSetup {
             actor,
             prefetch: NonZeroU16::MIN,

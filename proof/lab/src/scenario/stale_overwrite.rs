@@ -30,7 +30,8 @@ pub async fn consign(process: &Process) -> anyhow::Result<()> {
 
 /// Publishes version 2 of an order, then version 1.
 async fn fill(process: &Process) -> anyhow::Result<()> {
-    let (first, second) = (Paid::order(1), Paid { version: 2, amount: AMOUNT + 150, ..Paid::order(1) });
+    let first = Paid::order(1);
+    let second = Paid { version: 2, amount: AMOUNT + 150, ..Paid::order(1) };
     backlog::add_order(process, second).await?;
     backlog::publish(process, Actor::Relay, "message-1-second", second).await?;
     backlog::publish(process, Actor::Relay, "message-1-first", first).await

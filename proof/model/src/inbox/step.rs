@@ -189,7 +189,8 @@ impl Inbox {
             Action::RecordCutoff => next.cutoff = true,
             Action::Purge { key } => {
                 next.left.purges -= 1;
-                (next.keys[key].marker, next.keys[key].purged) = (None, true);
+                next.keys[key].marker = None;
+                next.keys[key].purged = true;
             }
             Action::RollBack { process } => next.workers[process].phase = Phase::Got,
             Action::SendCommit { process } => next.workers[process].phase = Phase::Committing,

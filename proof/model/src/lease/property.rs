@@ -26,7 +26,8 @@ pub(super) fn all(model: &Lease) -> Vec<Property<Lease>> {
             rows(model, state).all(|row| row.attempts == row.charged)
         }),
         Property::always("every duplicate is explained by a fault", |model: &Lease, state: &State| {
-            let (all, left) = (model.bounds.faults, state.left);
+            let all = model.bounds.faults;
+            let left = state.left;
             let had = usize::from(all.sum() - left.sum());
             let crashes = usize::from(all.crashes - left.crashes);
             // One crash can duplicate every row that the relay held.

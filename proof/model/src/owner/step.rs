@@ -108,7 +108,8 @@ impl Ownership {
             Action::Leave { relay } => {
                 let Relay { leader_token, inherits, attempt } = state.relays[relay];
                 when(state.owns(leader_token) && (attempt.is_none() || self.lacks(Guard::LeavesIdle)))?;
-                (state.live, state.token) = (false, state.token.filter(|_| inherits));
+                state.live = false;
+                state.token = state.token.filter(|_| inherits);
                 state.relays[relay] = Relay { attempt, ..Relay::default() };
                 Some(())
             }
@@ -139,8 +140,10 @@ impl Ownership {
         when(relay != COMPETING && (!state.live || self.lacks(Guard::LeaseIsFree)))?;
         spend(&mut state.left.takeovers)?;
         let inherits = state.token.is_some() && !self.lacks(Guard::FirstClaims);
-        (state.token, state.live) = (Some(state.left.takeovers), true);
-        (state.relays[relay].leader_token, state.relays[relay].inherits) = (state.token, inherits);
+        state.token = Some(state.left.takeovers);
+        state.live = true;
+        state.relays[relay].leader_token = state.token;
+        state.relays[relay].inherits = inherits;
         Some(())
     }
 
@@ -169,7 +172,9 @@ impl Ownership {
         let marked = inherits || state.tried;
         state.relays[relay].attempt =
             Some(Attempt { stage: Stage::Taken, read: None, version: state.version, marked });
-        (state.status, state.tried, state.relays[relay].inherits) = (Status::Sending(relay), true, false);
+        state.status = Status::Sending(relay);
+        state.tried = true;
+        state.relays[relay].inherits = false;
         Some(())
     }
 
@@ -184,7 +189,8 @@ impl Ownership {
         } else if !attempt.marked && state.unmarked && !state.unknown {
             state.broken = Some(Broken::UnmarkedRepeat);
         }
-        (state.copy, state.unmarked) = (true, state.unmarked || !attempt.marked);
+        state.copy = true;
+        state.unmarked = state.unmarked || !attempt.marked;
         Some(())
     }
 
@@ -239,7 +245,9 @@ fn operate(state: &mut State, from: &[Status], to: Status) -> Option<()> {
     when(from.contains(&state.status) && state.locker().is_none())?;
     spend(&mut state.left.operations)?;
     if to == Status::New {
-        (state.version, state.copy, state.unmarked) = (state.version + 1, false, false);
+        state.version += 1;
+        state.copy = false;
+        state.unmarked = false;
     }
     state.status = to;
     Some(())

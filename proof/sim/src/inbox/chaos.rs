@@ -105,7 +105,8 @@ impl Consumers {
     pub fn heal(&mut self) {
         let mut state = self.shared.state();
         state.faults = Faults::NONE;
-        (state.read_only_until, state.broken_until) = (Monotonic::default(), Monotonic::default());
+        state.read_only_until = Monotonic::default();
+        state.broken_until = Monotonic::default();
         state.rejections.full_until = Monotonic::default();
         let now = state.log.now;
         for process in &mut state.processes {

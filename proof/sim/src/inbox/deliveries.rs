@@ -153,7 +153,8 @@ pub fn next_delivery(shared: &Shared, process: usize) -> Option<Delivery<SimRece
     state.deliveries.latest = latest.max(copy);
     let carried = &mut state.deliveries.copies[copy];
     carried.stage = Stage::Held { process, channel };
-    let (fact, before) = (carried.fact, carried.deliveries);
+    let fact = carried.fact;
+    let before = carried.deliveries;
     carried.deliveries += 1;
     state.log.met.meet_if(before > 0 && copy < latest, Met::ReorderedOnRedelivery);
     let mut message = state.facts[fact].message(fact);

@@ -43,8 +43,9 @@ impl State {
             let mine = self.tables.parked.iter().find(|row| row.message.id.as_deref() == Some(id.as_str()));
             mine.is_some_and(|row| row.reason == reason)
         };
-        let (gap, retry, held) =
-            (waited(ParkReason::Gap), waited(ParkReason::Retry), waited(ParkReason::Held));
+        let gap = waited(ParkReason::Gap);
+        let retry = waited(ParkReason::Retry);
+        let held = waited(ParkReason::Held);
         let unknown = self.unknown_commits.iter().rev().find(|(known, _)| *known == order);
         let was_applied = unknown.map(|(_, applied)| *applied);
         match processed {
@@ -53,7 +54,8 @@ impl State {
                 self.log.met.meet_if(gap, Met::GapResumed);
                 self.log.met.meet_if(retry, Met::RetryApplied);
                 self.log.met.meet_if(held, Met::AppliedAfterAPause);
-                let (now, process) = (self.log.now, self.running.0);
+                let now = self.log.now;
+                let process = self.running.0;
                 self.processes[process].applied_at = Some(now);
                 self.log.met.meet_if(was_applied == Some(false), Met::UnknownCommitLost);
             }

@@ -122,11 +122,13 @@ fn arrive(state: &mut State, number: usize, at: Duration) {
 /// May send the operation again under another event id, or with different content.
 fn vary(state: &mut State, number: usize) {
     if state.inject(Fault::Rewraps, 30) {
-        let (fact, at) = (state.facts[number].clone(), state.span(LATEST_MILLIS));
+        let fact = state.facts[number].clone();
+        let at = state.span(LATEST_MILLIS);
         send(state, fact, at);
     }
     if state.inject(Fault::Conflicts, 30) {
-        let (mut fact, at) = (state.facts[number].clone(), state.span(LATEST_MILLIS));
+        let mut fact = state.facts[number].clone();
+        let at = state.span(LATEST_MILLIS);
         fact.amount += 1;
         send(state, fact, at);
     }

@@ -107,7 +107,9 @@ mod tests {
     #[test]
     fn a_cycle_of_waiters_is_a_deadlock_and_a_chain_is_not() {
         let mut locks = Locks::default();
-        let (one, two, three) = (LockKey::Account(1), LockKey::Account(2), LockKey::Account(3));
+        let one = LockKey::Account(1);
+        let two = LockKey::Account(2);
+        let three = LockKey::Account(3);
         for (transaction, key) in [(1, &one), (2, &two), (3, &three)] {
             assert_eq!(locks.request(transaction, key), LockResult::Granted);
         }

@@ -290,7 +290,8 @@ impl Consumers {
             std::mem::take(&mut known.release)
         };
         here.polling = true;
-        let (store, lease) = (SimInbox(self.shared.clone()), self.options.lease);
+        let store = SimInbox(self.shared.clone());
+        let lease = self.options.lease;
         let until = now.plus(lease);
         let limit = if pauses { 1 } else { u32::try_from(self.options.settings.batch).unwrap_or(u32::MAX) };
         self.spawn(process, async move {
@@ -367,7 +368,8 @@ impl Consumers {
         let Ended { process, done } = ended;
         match done {
             Done::Batch(lane, report) => {
-                let (course, totals) = (report.course, report.totals);
+                let course = report.course;
+                let totals = report.totals;
                 let mut state = self.shared.state();
                 let split = course.refused > 0 && course.rows > course.refused && totals.applied > 0;
                 state.log.met.meet_if(split, Met::SplitToCulprit);

@@ -50,8 +50,11 @@ impl State {
             return;
         }
         let created = self.purges.created.entry(self.facts[fact].order).or_insert(self.log.now);
-        let (seconds, micros) = (created.since_origin().as_secs(), created.since_origin().subsec_micros());
-        let (hour, minute, second) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
+        let seconds = created.since_origin().as_secs();
+        let micros = created.since_origin().subsec_micros();
+        let hour = seconds / 3600;
+        let minute = seconds / 60 % 60;
+        let second = seconds % 60;
         let time = format!("2026-01-01T{hour:02}:{minute:02}:{second:02}.{micros:06}Z");
         message.headers.push(("cloudEvents:time".into(), time));
     }

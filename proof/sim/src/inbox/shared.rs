@@ -277,7 +277,8 @@ impl State {
 
     /// Sets the task that is about to be polled and the await that may resume.
     pub fn wake(&mut self, process: usize, task: usize, woken: Option<(u64, Wake)>) {
-        (self.running, self.woken) = ((process, task), woken);
+        self.running = (process, task);
+        self.woken = woken;
     }
 
     /// Returns the wake reason if this await is being resumed.

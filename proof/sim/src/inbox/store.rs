@@ -127,7 +127,8 @@ impl InboxStore for SimInbox {
         self.change(|state| {
             let fact = state.fact_of(dead.message.id.as_deref());
             state.note("records a dead delivery", fact, 0);
-            let (consumer, message_id) = (dead.consumer.to_owned(), dead.message.id.clone());
+            let consumer = dead.consumer.to_owned();
+            let message_id = dead.message.id.clone();
             state.tables.dead.push(Dead { consumer, message_id });
             state.check_dead(fact);
         })

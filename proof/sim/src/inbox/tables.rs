@@ -153,7 +153,10 @@ impl Tables {
         let step = parked.step.map(|(aggregate, version)| (place(parked.consumer, aggregate), version));
         let due_at = now.plus(parked.delay);
         if let Some(row) = self.parked.iter_mut().find(same) {
-            (row.reason, row.attempts, row.step, row.due_at) = (parked.reason, parked.attempts, step, due_at);
+            row.reason = parked.reason;
+            row.attempts = parked.attempts;
+            row.step = step;
+            row.due_at = due_at;
             if ends_lease {
                 row.lease = None;
             }

@@ -146,7 +146,8 @@ impl SimTransaction {
             state.tables.locks.wait(self.number, key.clone(), 0, waker);
             return 0;
         }
-        let (ticket, task) = (state.await_ticket(), state.running.1);
+        let ticket = state.await_ticket();
+        let task = state.running.1;
         let longest = if state.inject(Fault::InboxLockWaits, 20) { 300 } else { LOCK_WAIT_MILLIS };
         state.tables.locks.wait(self.number, key.clone(), ticket, None);
         let timeout = state.span(longest);
@@ -163,7 +164,8 @@ impl SimTransaction {
             }
             _ => return Err(unknown_statement(sql)),
         };
-        let (points, user) = (number(points)?, number(user)?);
+        let points = number(points)?;
+        let user = number(user)?;
         if !holds || !self.shared.state().tables.accounts.contains_key(&user) {
             self.shared.state().missed_users.push(user);
             return Ok(0);
@@ -244,7 +246,8 @@ impl SimTransaction {
             // A slow server applies the COMMIT after the client has stopped waiting.
             _ => {
                 state.lost_commit(number, true);
-                let (delay, serial) = (state.span(2_500), state.serials[number]);
+                let delay = state.span(2_500);
+                let serial = state.serials[number];
                 state.schedule(delay, Alarm::LateCommit { transaction: number, serial });
             }
         }
@@ -442,7 +445,8 @@ impl Drop for SimTransaction {
         }
         state.tables.transaction(self.number).orphan = true;
         let slow = state.inject(Fault::SlowDisconnects, 40);
-        let (delay, serial) = (state.span(if slow { 4_000 } else { 5 }), state.serials[self.number]);
+        let delay = state.span(if slow { 4_000 } else { 5 });
+        let serial = state.serials[self.number];
         state.schedule(delay, Alarm::Notice { transaction: self.number, serial });
     }
 }

@@ -101,6 +101,7 @@ impl SimStore {
     pub fn pass_by(&mut self, log: &mut RunLog, number: usize) {
         log.note(Actor::Store, "passes by", Some(number), 0);
         log.met.meet(Met::PassedBy);
-        (self.rows[number].outcome, self.rows[number].read) = ("passed by", None);
+        self.rows[number].outcome = "passed by";
+        self.rows[number].read = None;
     }
 }

@@ -60,12 +60,14 @@ impl SimStore {
         (token, length): (u128, Duration),
         by: Claimer,
     ) {
-        let (now, owner) = (self.clock(log.now), self.owner(log.now));
+        let now = self.clock(log.now);
+        let owner = self.owner(log.now);
         let row = &mut self.rows[number];
         require!(log, "I28", Some(number), by.may_take(owner), "claimed while another relay is the leader");
         row.alone = row.suspect();
         row.turn(log, Actor::Store, "claim", Status::Sending);
-        (row.token, row.appended) = (Some(token), false);
+        row.token = Some(token);
+        row.appended = false;
         row.settled = None;
         row.attempts += 1;
         row.locked_until = now.plus(length);

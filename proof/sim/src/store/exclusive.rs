@@ -65,7 +65,8 @@ impl SimStore {
 
     /// Returns true if a relay other than the leader holds an unexpired claim.
     pub fn has_competing_claims(&self, now: Monotonic, owner: &Leader) -> bool {
-        let (now, own) = (self.clock(now), owner.claims());
+        let now = self.clock(now);
+        let own = owner.claims();
         let lasting = self.rows.iter().filter(|row| row.status == Status::Sending && now < row.locked_until);
         lasting.filter_map(|row| row.token).any(|token| !own.contains(&token))
     }
@@ -78,7 +79,9 @@ impl SimStore {
         owner: &mut Leader,
         (leader_token, pass): (u128, &mut Option<Pass>),
     ) -> Option<Taken> {
-        let (now, token, by) = (self.clock(log.now), request.token().bits(), Claimer::Leader(leader_token));
+        let now = self.clock(log.now);
+        let token = request.token().bits();
+        let by = Claimer::Leader(leader_token);
         owner.sweep(log.now);
         for row in self.rows.iter().filter(|row| row.locked && self.is_due(row, now)) {
             if owner.is_free(&row.number.to_string()) {
@@ -93,10 +96,11 @@ impl SimStore {
                 pass.flagged = 2;
             }
             // The tables take turns by chance while both have events.
-            let appended =
-                (plan.rows.is_empty() || token % 2 == 0).then(|| self.plan_pass(log, request, owner, pass));
+            let appended = (plan.rows.is_empty() || token.is_multiple_of(2))
+                .then(|| self.plan_pass(log, request, owner, pass));
             if let Some(appended) = appended.filter(|appended| !appended.rows.is_empty()) {
-                (plan, repeats) = (appended, repeats || pass.flagged > 0);
+                plan = appended;
+                repeats = repeats || pass.flagged > 0;
             }
         }
         let is_read = |row: &Row| match taking {
@@ -107,12 +111,14 @@ impl SimStore {
         if !self.admits(log.now, by) && plan.rows.iter().any(|&number| !is_read(&self.rows[number])) {
             return None;
         }
-        let (mut held, until) = (Vec::new(), log.now.plus(request.length));
+        let mut held = Vec::new();
+        let until = log.now.plus(request.length);
         for &number in &plan.rows {
             let row = &mut self.rows[number];
             let checksum = is_read(row).then(|| checksum(row));
             if checksum.is_some() {
-                (row.read, row.alone) = (Some(token), false);
+                row.read = Some(token);
+                row.alone = false;
                 log.note(Actor::Store, "read", Some(number), 0);
             } else {
                 self.mark(log, number, (token, request.length), by);
@@ -132,7 +138,8 @@ impl SimStore {
         receipt: bool,
     ) {
         let row = &self.rows[number(settlement.id())];
-        let (owns, same) = (self.owner(log.now) == Some(leader_token), checksum(row) == read);
+        let owns = self.owner(log.now) == Some(leader_token);
+        let same = checksum(row) == read;
         let waits = row.status == Status::New;
         log.met.meet_if(!owns, Met::OwnerFenced);
         log.met.meet_if(owns && waits && !same, Met::ChangedWhileRead);
@@ -160,7 +167,8 @@ impl SimStore {
         } else if let Some(row) = self.rows.iter_mut().find(|row| row.read.is_some()) {
             log.note(Actor::Producer, "edits", Some(row.number), 0);
             row.available_at = row.available_at.plus(Duration::from_millis(500));
-            (row.copies_since_reset, row.was_edited) = (0, true);
+            row.copies_since_reset = 0;
+            row.was_edited = true;
         }
     }
 }

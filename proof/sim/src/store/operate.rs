@@ -16,7 +16,8 @@ impl SimStore {
     pub fn commit(&mut self, log: &mut RunLog, number: usize) {
         let now = self.clock(log.now);
         let row = &mut self.rows[number];
-        (row.created_at, row.available_at) = (now, now);
+        row.created_at = now;
+        row.available_at = now;
         row.turn(log, Actor::Producer, "commit", Status::New);
     }
 

@@ -49,7 +49,9 @@ impl SimStore {
         due.truncate(page);
         let full = due.len() >= page;
 
-        let (mut chains, mut held, mut deferred) = (Vec::new(), Vec::new(), Vec::new());
+        let mut chains = Vec::new();
+        let mut held = Vec::new();
+        let mut deferred = Vec::new();
         for group in self.groups(&due) {
             let Some(aggregate) = group.aggregate else {
                 chains.push(group.due);

@@ -79,7 +79,8 @@ impl SimStore {
             }
             Transition::Dead { reason } => {
                 if reason.starts_with("given up") {
-                    let (attempts, least) = (row.attempts, self.attempts_max);
+                    let attempts = row.attempts;
+                    let least = self.attempts_max;
                     let what = attempts >= least;
                     require!(
                         log,

@@ -53,7 +53,9 @@ impl SimStore {
         match (note, known) {
             (SystemicFailureNote::Failed { scope, ago, reason, pause }, None) => {
                 let paused_until = pause.map(|pause| now.plus(pause));
-                let (began_at, failed_at, succeeded_at) = (now.minus(*ago + late), now, None);
+                let began_at = now.minus(*ago + late);
+                let failed_at = now;
+                let succeeded_at = None;
                 let known =
                     FailureRow { reason: reason.clone(), began_at, failed_at, paused_until, succeeded_at };
                 self.failures.insert(scope.clone(), known);

@@ -104,7 +104,8 @@ impl World {
     }
 
     fn jump(&mut self) {
-        let (forwards, span) = (self.draw.chance(60), self.span(10_000));
+        let forwards = self.draw.chance(60);
+        let span = self.span(10_000);
         self.jump_by(forwards, span);
     }
 
@@ -142,10 +143,13 @@ impl World {
         let other = Options::draw(self.draw.number()).settings;
         let mut settings = self.slots[relay].settings.clone();
         if self.options.owners.is_none() {
-            (settings.batch_rows, settings.held_rows) = (other.batch_rows, other.held_rows);
+            settings.batch_rows = other.batch_rows;
+            settings.held_rows = other.held_rows;
         }
-        (settings.window, settings.window_bytes) = (other.window, other.window_bytes);
-        (settings.batch_bytes, settings.held_bytes) = (other.batch_bytes, other.held_bytes);
+        settings.window = other.window;
+        settings.window_bytes = other.window_bytes;
+        settings.batch_bytes = other.batch_bytes;
+        settings.held_bytes = other.held_bytes;
         settings.publish.deadline = millis(500 + self.draw.below(2_500));
         self.log.note(Actor::Relay(relay), "is reconfigured", None, 0);
         let routes = super::relay::routes(self.options.destinations);

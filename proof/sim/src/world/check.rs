@@ -37,8 +37,11 @@ impl World {
         require!(self.log, "I11", Some(number), !confirmed, "published again after a confirm");
         let in_flight = lease.in_flight;
         require!(self.log, "I11", Some(number), !in_flight, "published twice concurrently under one lease");
-        (lease.in_flight, lease.published) = (true, true);
-        let (token, ends, read) = (lease.token, lease.ends, lease.read);
+        lease.in_flight = true;
+        lease.published = true;
+        let token = lease.token;
+        let ends = lease.ends;
+        let read = lease.read;
         require!(self.log, "I7", Some(number), now < publish.deadline, "published at or after its deadline");
         let in_time = publish.deadline.plus(margin) <= ends;
         require!(self.log, "I7", Some(number), in_time, "the deadline violates the lease margin");
@@ -173,14 +176,16 @@ impl World {
 
     /// Checks I3, I4 and I10: a settlement matches the result of its publish.
     pub(super) fn check_settlement(&mut self, relay: usize, settlement: &Settlement) {
-        let (number, token) = (number(settlement.id()), settlement.token().bits());
+        let number = number(settlement.id());
+        let token = settlement.token().bits();
         let row = Some(number);
         let Some(lease) = self.slots[relay].lease(number, token) else {
             let past_drain = self.slots[relay].drain_ends.is_some_and(|ends| self.log.now >= ends);
             require!(self.log, "I4", row, past_drain, "settled without a lease");
             return;
         };
-        let (result, published) = (lease.result, lease.published);
+        let result = lease.result;
+        let published = lease.published;
         let repeated = std::mem::replace(&mut lease.settled, true);
         let malformed = self.store.row(number).kind == RowKind::Malformed;
         match settlement.to() {
@@ -268,7 +273,8 @@ impl World {
         let Some(healed_at) = self.healed_at else { return };
         // Allow for a suspension of two leases, a restart of three seconds, and a slow earlier reply.
         let slack = self.options.settings.lease * 2 + std::time::Duration::from_secs(25);
-        let (now, healed) = (self.store.clock(self.log.now), self.store.clock(healed_at));
+        let now = self.store.clock(self.log.now);
+        let healed = self.store.clock(healed_at);
         for row in self.store.rows().iter().filter(|row| row.status == Status::Sending) {
             let late = now.since(row.locked_until.max(healed));
             require!(self.log, "L2", Some(row.number), late <= slack, "not swept {late:?} after expiry");
@@ -286,7 +292,8 @@ impl World {
     pub(super) fn check_at_the_end(&mut self) {
         for number in 0..self.store.rows().len() {
             let row = self.store.row(number);
-            let (status, at) = (row.status, Some(number));
+            let status = row.status;
+            let at = Some(number);
             // A stuck row may still be leased, because a slow relay leaves it for another relay to sweep.
             let stuck = self.is_stuck(number);
             // A faulty event may be marked DEAD at the last moment, which can unblock other rows.
@@ -295,7 +302,8 @@ impl World {
             let unjudged = status == Status::New && self.gone.is_none() && row.is_at_fault();
             self.log.met.meet_if(unjudged, Met::WaitedForOthers);
             require!(self.log, "I24", at, ended, "still {} after all relays stopped", status.word());
-            let (copies, publishes) = (row.copies, row.publishes);
+            let copies = row.copies;
+            let publishes = row.publishes;
             require!(self.log, "I11", at, copies <= publishes, "copies: {copies}, publishes: {publishes}");
             let deliverable = row.kind == RowKind::Plain;
             let sent = status == Status::Sent;

@@ -65,7 +65,8 @@ impl World {
             return Kind::Owns(owners.lease);
         }
         let mut draw = Seeded::new(self.options.seed ^ (incarnation << 48) ^ ((relay as u64) << 40));
-        let (old, competing) = (draw.chance(30), draw.chance(30));
+        let old = draw.chance(30);
+        let competing = draw.chance(30);
         if old && self.options.faults.may(Fault::OldRelays) && !self.cut.faults.contains(&Fault::OldRelays) {
             Kind::Claims(Claimer::Old)
         } else if competing && owners.mixed {
@@ -110,7 +111,8 @@ impl World {
     }
 
     fn take(&mut self, relay: usize, request: &ClaimRequest, lease: Duration) -> Option<Claimed> {
-        let (now, token) = (self.log.now, request.token().bits());
+        let now = self.log.now;
+        let token = request.token().bits();
         let LeaderState { owner, taken, pass, next_pass, .. } = &mut self.slots[relay].leader;
         if owner.token(now).is_none()
             && let Some(expired) = self.store.take_over(now, token, lease)
@@ -146,9 +148,10 @@ impl World {
         let mut passed = Vec::new();
         for (place, (settlement, read)) in batch.settlements.iter().zip(unclaimed).enumerate() {
             let Some(read) = read else { continue };
-            let (row, sent) =
-                (self.store.row(number(settlement.id())), matches!(settlement.to(), Transition::Sent(_)));
-            let (number, appended) = (row.number, row.appended && row.status == Status::New);
+            let row = self.store.row(number(settlement.id()));
+            let sent = matches!(settlement.to(), Transition::Sent(_));
+            let number = row.number;
+            let appended = row.appended && row.status == Status::New;
             let removes = appended && self.store.owner(self.log.now) == Some(read.0);
             let fault = if sent { Fault::IgnoredDeletes } else { Fault::RefusedMoves };
             if removes && self.inject(fault, 60) {
@@ -185,7 +188,7 @@ impl World {
                 batch.settlements.iter().for_each(|one| owner.settled(one.id().as_str(), one.token().bits()));
             }
             Input::SettleFailed(_, StoreError::Data(_) | StoreError::Mismatch(_)) => {
-                drop(owner.record_foreign_writer(now))
+                owner.record_foreign_writer(now);
             }
             _ => {}
         }
@@ -193,7 +196,8 @@ impl World {
 
     /// Releases the leader's lease after its engine has stopped, unless the leader still holds rows.
     pub(super) fn leave(&mut self, relay: usize) {
-        let (now, LeaderState { owner, pass, .. }) = (self.log.now, &self.slots[relay].leader);
+        let now = self.log.now;
+        let LeaderState { owner, pass, .. } = &self.slots[relay].leader;
         if let Some(token) = owner.token(now).filter(|_| owner.is_idle()) {
             let unfinished =
                 owner.fetch_mode(now) == FetchMode::Inherit || pass.is_some_and(|pass| pass.flagged > 0);

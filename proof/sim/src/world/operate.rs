@@ -14,7 +14,9 @@ impl World {
         let first = |status: Status| {
             (0..rows).map(|offset| (from + offset) % rows).find(|number| self.is(*number, status))
         };
-        let (dead, sent, new) = (first(Status::Dead), first(Status::Sent), first(Status::New));
+        let dead = first(Status::Dead);
+        let sent = first(Status::Sent);
+        let new = first(Status::New);
         // Operators may act on an outdated list, in which case the command matches no row.
         let stale = from;
         match self.draw.below(8) {

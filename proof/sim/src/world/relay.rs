@@ -274,7 +274,8 @@ impl World {
         let slot = &mut self.slots[relay];
         let in_flight = slot.flights.values().any(|flight| flight.edition == 0);
         let settling = slot.settle_open;
-        (slot.engine, slot.timer) = (None, None);
+        slot.engine = None;
+        slot.timer = None;
         self.log.note(Actor::Relay(relay), "is killed", None, 0);
         self.log.met.meet_if(in_flight, Met::CrashWithPublishesInFlight);
         self.log.met.meet_if(settling, Met::CrashWithSettleOpen);
@@ -330,7 +331,8 @@ impl World {
             return;
         }
         if slot.paused_until > self.log.now {
-            let (until, incarnation) = (slot.paused_until, slot.incarnation);
+            let until = slot.paused_until;
+            let incarnation = slot.incarnation;
             return self.schedule_at(until, Event::Reply(relay, incarnation, input));
         }
         if matches!(input, Input::Settled(..)) && self.maybe_crash(relay, Some(Met::CrashAfterSettle)) {
@@ -361,7 +363,9 @@ impl World {
                 let malformed = claimed.malformed.iter().map(|settlement| (number(settlement.id()), None));
                 slot.history.unreadable.extend(malformed.clone().map(|(row, _)| row));
                 for (row, claim) in whole.chain(malformed) {
-                    let (in_flight, published, result) = (false, false, None);
+                    let in_flight = false;
+                    let published = false;
+                    let result = None;
                     let read = slot.leader.has_read(row, token);
                     let lease =
                         Lease { row, token, claim, ends, read, in_flight, published, result, settled: false };
@@ -371,15 +375,18 @@ impl World {
             }
             Input::ClaimFailed(_) => slot.claiming = None,
             Input::Settled(batch, _) => {
-                (slot.settle_open, slot.settle_failing) = (false, false);
+                slot.settle_open = false;
+                slot.settle_failing = false;
                 for settlement in &batch.settlements {
-                    let (row, token) = (number(settlement.id()), settlement.token().bits());
+                    let row = number(settlement.id());
+                    let token = settlement.token().bits();
                     slot.leases.retain(|lease| lease.row != row || lease.token != token);
                 }
             }
             Input::SettleFailed(batch, error) => {
                 // A rejected row does not mean that the store is failing.
-                (slot.settle_open, slot.settle_failing) = (false, !matches!(error, StoreError::Data(_)));
+                slot.settle_open = false;
+                slot.settle_failing = !matches!(error, StoreError::Data(_));
                 let goes_on = !slot.settle_failing && slot.drain_ends.is_none_or(|ends| self.log.now < ends);
                 slot.refused_batch = Some(batch.settlements.len()).filter(|rows| goes_on && *rows > 1);
                 self.log.met.meet(Met::SettleFailed);
@@ -485,7 +492,8 @@ impl World {
         }
         let is_split = slot.refused_batch.take().is_none();
         require!(self.log, "L11", None, is_split, "a batch with a rejected row was not split immediately");
-        let (held, most) = (engine.held(), slot.held_max);
+        let held = engine.held();
+        let most = slot.held_max;
         require!(
             self.log,
             "B1",

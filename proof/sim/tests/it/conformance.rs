@@ -85,7 +85,8 @@ fn moment(clock: Monotonic, millis: i64) -> Monotonic {
 }
 
 fn millis(clock: Monotonic, moment: Monotonic) -> i64 {
-    let (ahead, behind) = (moment.since(clock), clock.since(moment));
+    let ahead = moment.since(clock);
+    let behind = clock.since(moment);
     i64::try_from(ahead.as_millis()).unwrap() - i64::try_from(behind.as_millis()).unwrap()
 }
 

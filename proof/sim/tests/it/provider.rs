@@ -51,11 +51,13 @@ fn a_batch_of_failing_events_ends_and_does_not_hold_up_later_events() {
     ]);
     for (symptom, failing, every, order) in cases {
         let mut scenario = scenario(symptom, &[(failing, Payload::Failing)]);
-        (scenario.healthy_every, scenario.settings.order) = (Some(every), order);
+        scenario.healthy_every = Some(every);
+        scenario.settings.order = order;
 
         let results = run(&scenario);
 
-        let (delay, end) = (longest(&results, Payload::Healthy), longest(&results, Payload::Failing));
+        let delay = longest(&results, Payload::Healthy);
+        let end = longest(&results, Payload::Failing);
         assert!(delay <= DEADLINE, "{symptom:?}, {failing}: delayed by {delay:?}");
         assert!(end <= seconds(120), "{symptom:?}, {failing}: ended after {end:?}");
         assert!(results[..failing].iter().all(|event| event.status == Status::Dead), "{symptom:?}");

@@ -49,8 +49,8 @@ async fn findings_in(mode: Mode, damage: &str) -> Findings {
             .expect("the SQL is valid");
         query_findings(&database, mode).await.expect("the audit queries succeed")
     };
-    let (mysql, postgres) =
-        (mysql::TestDatabase::new(mysql::Server::MySql).await, postgres::TestDatabase::new().await);
+    let mysql = mysql::TestDatabase::new(mysql::Server::MySql).await;
+    let postgres = postgres::TestDatabase::new().await;
     let found = audit(Database::Mysql(mysql.pool.clone())).await;
     assert_eq!(audit(Database::Postgres(postgres.pool.clone())).await, found, "{damage}");
     found

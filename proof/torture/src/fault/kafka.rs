@@ -84,7 +84,8 @@ async fn observe(
         let events = stage.mode.query("SELECT COUNT(*) FROM ledger JOIN outbox_event USING (event_id)");
         stage.database.number(&format!("{events} WHERE number >= {first} AND status {status}")).await
     };
-    let (sent, waiting) = (count("= 'SENT'").await?, count("<> 'SENT'").await?);
+    let sent = count("= 'SENT'").await?;
+    let waiting = count("<> 'SENT'").await?;
     eprintln!("torture: during the outage, {sent} events were sent and {waiting} had to wait");
     match target {
         Target::Leader | Target::Coordinator => {

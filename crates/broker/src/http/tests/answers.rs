@@ -90,7 +90,8 @@ fn the_empty_pointer_matches_a_plain_text_body() {
 #[test]
 fn statuses_409_and_410_are_in_doubt_only_on_a_retry() {
     let options = options("https://pay.example");
-    let (conflict, gone) = (response(409, &[], "already refunded"), response(410, &[], "this was done"));
+    let conflict = response(409, &[], "already refunded");
+    let gone = response(410, &[], "this was done");
 
     assert!(matches!(rules::reply(&options, &conflict), Reply::Invalid(_)));
     assert!(matches!(rules::reply(&options, &gone), Reply::Undone(Outcome::Unroutable { .. })));

@@ -174,8 +174,8 @@ mod tests {
         let mut event = event();
         event.headers =
             [("type", "Paid"), ("shard", "7"), ("id", "forged")].map(|(a, b)| (a.into(), b.into())).into();
-        (event.aggregate.id, event.payload) =
-            (key.map(Into::into), payload.map(|text| text.to_owned().into()));
+        event.aggregate.id = key.map(Into::into);
+        event.payload = payload.map(|text| text.to_owned().into());
         format.convert(&mut event).unwrap();
         event
     }
@@ -211,7 +211,8 @@ mod tests {
 
     #[test]
     fn values_have_the_bytes_of_their_converter() {
-        let (plain, json) = (DebeziumFormat::default(), json());
+        let plain = DebeziumFormat::default();
+        let json = json();
         let mysql = DebeziumFormat { mysql_json: true, ..plain.clone() };
         let expanded = DebeziumFormat { expand_json_payload: true, ..json.clone() };
         let tombstones = DebeziumFormat { tombstone_on_empty_payload: true, ..json.clone() };

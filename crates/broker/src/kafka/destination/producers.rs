@@ -193,7 +193,8 @@ impl Shared {
         let producers = self.producers.read().unwrap_or_else(PoisonError::into_inner);
         let producers = producers.as_ref().expect("the supervisor has installed them");
         let client = producers.window.client();
-        let (mut silent_since, mut failed_reconnects) = (None, 0);
+        let mut silent_since = None;
+        let mut failed_reconnects = 0;
         while !self.is_stopped() {
             if let Some((_, cause)) = client.fatal_error() {
                 return format!("the Kafka producer failed and is being replaced: {cause}");
@@ -208,7 +209,8 @@ impl Shared {
                 thread::park_timeout(TICK);
                 continue;
             }
-            let (topic, started) = (wanted.or_else(|| self.topics.any_known()), Instant::now());
+            let topic = wanted.or_else(|| self.topics.any_known());
+            let started = Instant::now();
             let Ok(metadata) = client.fetch_metadata(topic.as_deref(), REQUEST_TIMEOUT) else {
                 failed_reconnects += u32::from(down);
                 let silent = silent_since.get_or_insert_with(Instant::now).elapsed();
@@ -220,7 +222,8 @@ impl Shared {
                 thread::sleep(TICK / 10);
                 continue;
             };
-            (silent_since, failed_reconnects) = (None, 0);
+            silent_since = None;
+            failed_reconnects = 0;
             self.all_brokers_down.store(false, Ordering::Relaxed);
             if let Some(topic) = topic {
                 if let Some(partition) = self.topics.looked_up(&topic, started, &metadata).first() {

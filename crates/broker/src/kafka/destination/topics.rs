@@ -51,7 +51,8 @@ impl Topics {
         named: Option<i32>,
         started: Instant,
     ) -> Option<Result<Option<i32>, Outcome>> {
-        let (name, mut state) = (&publish.route.key, self.lock());
+        let name = &publish.route.key;
+        let mut state = self.lock();
         let has_partition = |topic: &Topic| topic.partitions.is_ok_and(|count| named < Some(count));
         let known =
             state.known.get_mut(name).filter(|topic| has_partition(topic) || topic.checked >= started);
@@ -88,7 +89,8 @@ impl Topics {
 
     /// Returns the reason if a record that is waiting for its result has no leader, or no topic any more.
     pub(super) fn undeliverable_reason(&self, publish: &Publish, named: Option<i32>) -> Option<Code> {
-        let (name, mut state) = (&publish.route.key, self.lock());
+        let name = &publish.route.key;
+        let mut state = self.lock();
         if state.known.get(name)?.checked.elapsed() >= PROBE_INTERVAL {
             state.request_metadata(name);
         }

@@ -299,7 +299,8 @@ impl ClientContext for Group {
 
 impl ConsumerContext for Group {
     fn rebalance(&self, client: &BaseConsumer<Self>, event: RDKafkaRespErr, list: &mut TopicPartitionList) {
-        let (topic, group) = (&self.shared.options.topic, &self.shared.options.group);
+        let topic = &self.shared.options.topic;
+        let group = &self.shared.options.group;
         let partitions: Vec<i32> = list.elements().into_iter().map(|entry| entry.partition()).collect();
         let assigned = event == RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS;
         if !partitions.is_empty() {

@@ -76,7 +76,8 @@ impl Member {
 
     /// Consumes until the source is closed, with a new client whenever one cannot go on.
     pub(super) fn run(self) {
-        let (shared, mut topic_id) = (Arc::clone(&self.shared), None);
+        let shared = Arc::clone(&self.shared);
+        let mut topic_id = None;
         let mut next = Ok(self);
         let mut delay = REJOIN_DELAY;
         loop {
@@ -160,7 +161,8 @@ impl Member {
             }
             Some(Err(ClientError::MessageConsumption(RDKafkaErrorCode::AutoOffsetReset))) => {
                 let mut session = self.group().session();
-                (session.out_of_range, session.unexplained) = (true, session.unexplained + 1);
+                session.out_of_range = true;
+                session.unexplained += 1;
             }
             Some(Err(fatal @ ClientError::MessageConsumptionFatal(_))) => return Err(fatal),
             // `Group::error` has handled it.
@@ -228,7 +230,8 @@ impl Member {
         ) {
             return Ok(());
         }
-        let (positions, mut complete) = (self.shared.state().offsets.positions(), true);
+        let positions = self.shared.state().offsets.positions();
+        let mut complete = true;
         for (partition, position) in positions {
             let Some(position) = position.filter(|_| !self.group().session().lost.contains_key(&partition))
             else {
@@ -283,7 +286,8 @@ impl Member {
 
     /// Commits and leaves the group. Returns the topic's id for the next client.
     fn leave(self) -> Option<String> {
-        let (shared, group) = (Arc::clone(&self.shared), Arc::clone(self.client.context()));
+        let shared = Arc::clone(&self.shared);
+        let group = Arc::clone(self.client.context());
         if shared.options.on_lost_records == OnLostRecords::Continue {
             for (partition, first) in &group.session().lost {
                 let mut state = shared.state();

@@ -30,7 +30,9 @@ pub(in crate::kafka) fn message(record: &BorrowedMessage<'_>) -> Message {
         let last = |wanted: &&str| headers.iter().rfind(|(name, value)| name == wanted && !value.is_empty());
         names.iter().find_map(last).map(|(_, value)| value.clone())
     };
-    let (topic, partition, offset) = (record.topic(), record.partition(), record.offset());
+    let topic = record.topic();
+    let partition = record.partition();
+    let offset = record.offset();
     let message_type = find(TYPE_HEADERS);
     let id = find(ID_HEADERS).unwrap_or_else(|| {
         // The timestamp tells the record from one at the same position of a deleted topic, whose marker may remain.

@@ -81,7 +81,8 @@ pub(super) fn missing_topic_finding(name: &str, is_declared: bool) -> Finding {
 }
 
 pub(super) fn partition_count(topic: &Topic, found: usize) -> Option<Finding> {
-    let (name, wanted) = (&topic.name, topic.partitions as usize);
+    let name = &topic.name;
+    let wanted = topic.partitions as usize;
     let text = format!("the config has partitions = {wanted}, but the topic has {found}");
     let grow = "; to add partitions, which moves most keys, stop the relays, wait until the lag is 0, and use \
                 `kafka-topics.sh --alter`";
@@ -168,7 +169,8 @@ pub(super) fn broker(subject: &str, brokers: usize, settings: &Settings) -> Vec<
 
 /// Checks the settings of a group's topic against the group's markers and dead-letter topics.
 pub(super) fn group(group: &Group, found: &Found, topics: &BTreeMap<String, Found>) -> Vec<Finding> {
-    let (subject, topic) = (format!("group {:?}", group.name), &group.topic);
+    let subject = format!("group {:?}", group.name);
+    let topic = &group.topic;
     let outlived = |kept: &Duration| {
         !found.settings.is_empty() && found.retention().is_none_or(|records| records > *kept)
     };
@@ -187,7 +189,8 @@ pub(super) fn group(group: &Group, found: &Found, topics: &BTreeMap<String, Foun
         Finding::error("markers-expire-first", &subject, text, fix)
     });
     let smaller = group.dead_letter_topics.iter().filter_map(|dead| {
-        let (needed, limit) = (found.number("max.message.bytes")?, topics.get(dead)?.number("max.message.bytes")?);
+        let needed = found.number("max.message.bytes")?;
+        let limit = topics.get(dead)?.number("max.message.bytes")?;
         let text = format!(
             "dead-letter topic {dead:?} accepts {limit} bytes and topic {topic:?} {needed}, so larger dead letters go \
              to the database"

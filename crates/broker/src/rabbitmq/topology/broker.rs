@@ -115,7 +115,8 @@ impl Broker {
 
     /// Checks existence passively first, so that comparing never creates the exchange.
     pub async fn compare_exchange(&mut self, exchange: &Exchange) -> Result<Compared, TopologyError> {
-        let (name, declaration) = (&exchange.name, exchange.declaration());
+        let name = &exchange.name;
+        let declaration = exchange.declaration();
         let existing = self.call(async |channel| channel.exchange_declare_passive(name).await).await?;
         if existing.is_err() || exchange.external {
             return Ok(compare_refusal(existing));

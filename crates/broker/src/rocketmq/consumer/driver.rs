@@ -235,7 +235,8 @@ impl Driver {
         let held = self.shared.tracker().next_deadline();
         let held = held.map(|moment| self.shared.origin + moment.since_origin());
         let in_future = |at: &Instant| *at > Instant::now();
-        let (receive, group) = (Some(self.receive_at).filter(in_future), self.group_at.filter(in_future));
+        let receive = Some(self.receive_at).filter(in_future);
+        let group = self.group_at.filter(in_future);
         [held, receive, group, self.end_by].into_iter().flatten().fold(far, Instant::min)
     }
 
@@ -265,7 +266,8 @@ impl Driver {
             if slots == 0 {
                 return;
             }
-            let (consumer, invisible) = (self.consumer.clone(), self.options.invisible);
+            let consumer = self.consumer.clone();
+            let invisible = self.options.invisible;
             let max = u32::try_from(slots).expect("the count is at most RECEIVE_MAX");
             self.receiving.spawn(async move {
                 let requested = Instant::now();
@@ -314,7 +316,8 @@ impl Driver {
             Ok(received) => (received.into_iter().map(arrival).collect(), None),
             Err(error) => (Vec::new(), Some(error)),
         };
-        let (requested, now) = (self.shared.moment(requested), self.shared.now());
+        let requested = self.shared.moment(requested);
+        let now = self.shared.now();
         self.shared.tracker().received(slots, arrivals, requested, now);
         match failure {
             None => {
@@ -360,7 +363,8 @@ impl Driver {
 
     fn handle_answer(&mut self, answered: Result<Answered, JoinError>) {
         let Some((answers, sent)) = task_result(answered) else { return };
-        let (sent, now) = (self.shared.moment(sent), self.shared.now());
+        let sent = self.shared.moment(sent);
+        let now = self.shared.now();
         let mut tracker = self.shared.tracker();
         for (ticket, request, result) in answers {
             if request == Request::Settle(Settlement::Ack) {

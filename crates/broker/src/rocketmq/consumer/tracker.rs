@@ -364,7 +364,8 @@ impl<H> Tracker<H> {
         let pause = RETRY_DELAY_MIN.saturating_mul(1 << (*tries).min(5)).min(RETRY_DELAY_MAX);
         *tries += 1;
         *not_before = now.plus(pause);
-        let (due, tries) = (*not_before, *tries);
+        let due = *not_before;
+        let tries = *tries;
         let exhausted = requested.redelivers() && tries >= RETURN_TRIES;
         if exhausted || entry.visibility.certainly_expired(due) {
             return self.remove(ticket);

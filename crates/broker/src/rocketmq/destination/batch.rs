@@ -102,7 +102,8 @@ impl Backlog {
     fn next(&mut self) -> Option<Vec<Queued>> {
         let topic = self.turns.pop_front()?;
         let queue = self.waiting.get_mut(&topic)?;
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         while let Some(queued) = queue.front() {
             if batch.len() == MESSAGES_MAX || (!batch.is_empty() && bytes + queued.bytes > BYTES_MAX) {
                 break;
@@ -228,7 +229,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_message_whose_publish_timed_out_is_not_sent() {
-        let (kept, gone) = (queued("t", 0, 1), queued("t", 1, 1));
+        let kept = queued("t", 0, 1);
+        let gone = queued("t", 1, 1);
         gone.taken.store(true, Ordering::Release);
 
         let batch = take_unexpired(vec![kept, gone]);

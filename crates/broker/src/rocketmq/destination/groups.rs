@@ -129,8 +129,8 @@ mod tests {
         let groups = Groups::default();
         for dropped in [false, true] {
             let first = groups.enter("order:1", soon()).await.unwrap();
-            let (mut second, mut third) =
-                (Box::pin(groups.enter("order:1", soon())), Box::pin(groups.enter("order:1", soon())));
+            let mut second = Box::pin(groups.enter("order:1", soon()));
+            let mut third = Box::pin(groups.enter("order:1", soon()));
             assert!(poll_once(second.as_mut()).await.is_none() && poll_once(third.as_mut()).await.is_none());
 
             if dropped {

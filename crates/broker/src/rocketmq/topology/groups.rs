@@ -109,7 +109,8 @@ pub(super) async fn check_members(
     admin: &Admin,
     masters: &[Broker],
 ) -> Result<Vec<Finding>, AdminError> {
-    let (mut findings, mut seen) = (Vec::new(), false);
+    let mut findings = Vec::new();
+    let mut seen = false;
     for broker in masters {
         if let Some(members) = admin.consumers(&broker.address, &group.name).await? {
             seen = true;

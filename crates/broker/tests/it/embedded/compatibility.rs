@@ -41,7 +41,8 @@ async fn a_file_of_an_earlier_release_is_upgraded_while_in_use() {
 
     let (one, two) = tokio::join!(Queue::open(&path), Queue::open(&path));
 
-    let (one, two) = (one.unwrap(), two.unwrap());
+    let one = one.unwrap();
+    let two = two.unwrap();
     assert_eq!(texts(&mut earlier, STRICT).await, Vec::<String>::new());
     assert_eq!(texts(&mut earlier, ROWS).await, before);
     assert_eq!(texts(&mut earlier, "PRAGMA integrity_check").await, ["ok"]);

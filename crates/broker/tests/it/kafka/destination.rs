@@ -47,7 +47,8 @@ fn kind(outcome: &Outcome) -> &'static str {
 async fn publish_all(publisher: &Arc<Publisher>, topic: &str, events: Vec<Event>) -> Vec<Outcome> {
     let mut tasks = JoinSet::new();
     for (at, event) in events.into_iter().enumerate() {
-        let (publisher, topic) = (Arc::clone(publisher), topic.to_owned());
+        let publisher = Arc::clone(publisher);
+        let topic = topic.to_owned();
         tasks.spawn(async move { (at, publisher.publish(&topic, event).await) });
     }
     let mut outcomes = tasks.join_all().await;
@@ -132,7 +133,8 @@ async fn a_record_that_fails_its_batch_is_rejected_alone() {
     let topic = TestTopic::new(1, &[("cleanup.policy", "compact"), ("max.message.bytes", "20000")]).await;
     let publisher = Arc::new(Publisher::connected(connect(), |_| {}).await);
     publisher.deliver(&topic.name, keyed(Some("first"))).await;
-    let (above_topic, above_client) = (event("e", vec![b'x'; 30_000]), event("e", vec![b'x'; 2 << 20]));
+    let above_topic = event("e", vec![b'x'; 30_000]);
+    let above_client = event("e", vec![b'x'; 2 << 20]);
 
     for (bad, advice) in
         [(keyed(None), "needs a key"), (above_topic, "too large"), (above_client, "too large")]
@@ -152,7 +154,8 @@ async fn a_record_that_fails_its_batch_is_rejected_alone() {
 #[tokio::test]
 #[ignore = "needs Kafka"]
 async fn an_illegal_topic_is_rejected_and_a_missing_or_deleted_one_is_unroutable() {
-    let (topic, publisher) = (TestTopic::new(1, &[]).await, Publisher::connected(connect(), |_| {}).await);
+    let topic = TestTopic::new(1, &[]).await;
+    let publisher = Publisher::connected(connect(), |_| {}).await;
     for name in ["", "..", "a b", "a/b", "a\0b", "订单", &"a".repeat(250)] {
         let outcome = publisher.publish(name, keyed(None)).await;
         assert_eq!(kind(&outcome), "rejected", "{name}");

@@ -91,7 +91,8 @@ pub struct Publisher {
 impl Publisher {
     /// Starts a destination whose timeout outlasts a stalled machine.
     pub fn start(connect: ConnectOptions, change: impl FnOnce(&mut DestinationOptions)) -> Self {
-        let (mut options, origin) = (DestinationOptions::new(connect), Instant::now());
+        let mut options = DestinationOptions::new(connect);
+        let origin = Instant::now();
         options.delivery_timeout = PUBLISH_WAIT;
         change(&mut options);
         Self { destination: KafkaDestination::new(options, origin).unwrap(), origin }

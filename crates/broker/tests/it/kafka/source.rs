@@ -108,7 +108,8 @@ fn one_at_a_time(options: &mut SourceOptions) {
 async fn no_commit_passes_a_record_that_is_running_retried_or_dropped() {
     let log = Log::with(&[&["done", "slow", "fast"]]).await;
     let mut source = log.source(|_| {});
-    let (done, slow) = (next(&mut source).await, next(&mut source).await);
+    let done = next(&mut source).await;
+    let slow = next(&mut source).await;
     expect(&mut source, &["fast"]).await;
     ack(done).await.unwrap();
     log.committed(0, 1).await;
@@ -175,7 +176,8 @@ async fn a_full_consumer_stays_in_its_group_beyond_the_poll_interval() {
 async fn a_receipt_of_a_moved_partition_commits_nothing() {
     let log = Log::with(&[&["a"], &["b"]]).await;
     let mut first = log.source(|_| {});
-    let (mut moved, mut kept) = (next(&mut first).await, next(&mut first).await);
+    let mut moved = next(&mut first).await;
+    let mut kept = next(&mut first).await;
 
     let mut second = log.source(|_| {});
     let copy = next(&mut second).await;
@@ -254,7 +256,8 @@ async fn mirrored_offsets_restart_a_partition_at_its_oldest_record() {
 #[ignore = "needs Kafka"]
 async fn a_consumer_follows_its_topic_through_creation_growth_and_replacement() {
     let log = Log::on(TestTopic { name: unique("topic") });
-    let (name, admin) = (log.topic.name.as_str(), AdminOptions::new());
+    let name = log.topic.name.as_str();
+    let admin = AdminOptions::new();
     let mut source = log.source(one_at_a_time);
     assert!(tokio::time::timeout(Duration::from_millis(500), source.next()).await.is_err());
     log.topic.create(1, &[]).await;
@@ -296,12 +299,14 @@ async fn records_of_other_producers_are_all_delivered() {
     send(&producer, log.record().key(b"42").headers(debezium)).await;
     send(&producer, log.record().key(b"\0\x07").payload(b"").headers(odd)).await;
     // rdkafka cannot write a header name that is not UTF-8.
-    let (servers, value) = (connect().servers.join(","), tempfile::NamedTempFile::new().unwrap());
+    let servers = connect().servers.join(",");
+    let value = tempfile::NamedTempFile::new().unwrap();
     let mut kcat = Command::new("kcat");
     std::fs::write(&value, "x").unwrap();
     kcat.args(["-P", "-m", "60", "-b", &servers, "-t", &log.topic.name, "-H"]);
     output(kcat.arg(OsStr::from_bytes(b"\xff=1")).args(["-H", "ce_id=k-1"]).arg(value.path())).unwrap();
-    let (codecs, text) = (["gzip", "snappy", "lz4", "zstd"], "compressible ".repeat(100));
+    let codecs = ["gzip", "snappy", "lz4", "zstd"];
+    let text = "compressible ".repeat(100);
     for codec in codecs {
         let producer = client().set("compression.type", codec).create().unwrap();
         send(&producer, log.record().payload(text.as_bytes())).await;

@@ -100,7 +100,8 @@ impl BrokerFixture for Kafka {
     }
 
     async fn ready(&self) -> u64 {
-        let (observer, topic) = (Arc::clone(&self.observer), self.topic().to_owned());
+        let observer = Arc::clone(&self.observer);
+        let topic = self.topic().to_owned();
         let lag = move || {
             let committed =
                 observer.committed_offsets(first_partition(&topic, Offset::Invalid), PATIENCE).unwrap();

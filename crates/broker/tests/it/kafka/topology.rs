@@ -50,7 +50,9 @@ async fn problems(topology: &Topology, admin: &Admin) -> Vec<&'static str> {
 #[tokio::test]
 #[ignore = "needs Kafka"]
 async fn apply_creates_missing_topics_and_changes_no_existing_one() {
-    let (admin, name, dead) = (admin(options("CONSIGN_TEST_KAFKA_URL")), unique("apply"), unique("dead"));
+    let admin = admin(options("CONSIGN_TEST_KAFKA_URL"));
+    let name = unique("apply");
+    let dead = unique("dead");
     let mut wanted = topology(&name, 1);
 
     assert_eq!(admin.lag(&name, &name).await.unwrap().partitions, []);
@@ -76,11 +78,13 @@ async fn apply_creates_missing_topics_and_changes_no_existing_one() {
 #[tokio::test]
 #[ignore = "needs Kafka"]
 async fn lag_and_search_follow_the_records_and_report_deleted_ones() {
-    let (admin, name) = (admin(options("CONSIGN_TEST_KAFKA_URL")), unique("lag"));
+    let admin = admin(options("CONSIGN_TEST_KAFKA_URL"));
+    let name = unique("lag");
     let topology = topology(&name, 2);
     topology.apply(&admin).await.unwrap();
     let producer: FutureProducer = client().create().unwrap();
-    let (now, hour) = (UNIX_EPOCH + UNIX_EPOCH.elapsed().unwrap(), Duration::from_hours(1));
+    let now = UNIX_EPOCH + UNIX_EPOCH.elapsed().unwrap();
+    let hour = Duration::from_hours(1);
     for (id, time) in [("e-0", now - hour), ("e-1", now - hour), ("e-2", now + hour / 2)] {
         let millis = time.duration_since(UNIX_EPOCH).unwrap().as_millis().try_into().unwrap();
         let headers = OwnedHeaders::new().insert(Header { key: "ce_id", value: Some(id) });

@@ -92,7 +92,8 @@ impl Fixture {
     pub async fn with(server: Server, mut arguments: FieldTable) -> Self {
         let (proxy, _) = proxied(&environment(server.variable())).await;
         let side = server.channel().await;
-        let (exchange, queue) = (unique("exchange"), unique("queue"));
+        let exchange = unique("exchange");
+        let queue = unique("queue");
         if arguments.get("x-queue-type").and_then(|kind| kind.as_text()) == Some("stream") {
             arguments.insert("x-max-age", "10m");
         } else {
@@ -189,7 +190,8 @@ pub async fn publish_raw(
     key: &str,
     properties: Properties,
 ) -> Verdict {
-    let (exchange, routing_key) = (exchange.to_owned(), key.to_owned());
+    let exchange = exchange.to_owned();
+    let routing_key = key.to_owned();
     let publication = Publication { exchange, routing_key, properties, body: "{}".into() };
     publisher.publish(publication, Instant::now() + PATIENCE).await
 }

@@ -77,7 +77,9 @@ async fn an_existing_queue_argument_can_be_configured_as_the_finding_suggests() 
 #[ignore = "needs RabbitMQ"]
 async fn external_queues_and_exchanges_must_exist_and_are_not_created_or_compared() {
     for server in Server::all() {
-        let (queue, exchange, side) = (unique("theirs"), unique("theirs"), server.channel().await);
+        let queue = unique("theirs");
+        let exchange = unique("theirs");
+        let side = server.channel().await;
         let theirs = Topology {
             exchanges: vec![Exchange { external: true, ..Exchange::durable(&exchange, ExchangeKind::Topic) }],
             queues: vec![Queue { external: true, ..Queue::durable(&queue, QueueKind::Quorum) }],
@@ -105,7 +107,8 @@ async fn external_queues_and_exchanges_must_exist_and_are_not_created_or_compare
 #[ignore = "needs RabbitMQ"]
 async fn a_topology_that_only_publishes_has_no_findings_about_queues() {
     for server in Server::all() {
-        let (name, connect) = (unique("published"), server.connect());
+        let name = unique("published");
+        let connect = server.connect();
         let exchanges = vec![Exchange::durable(&name, ExchangeKind::Topic)];
         let topology = Topology { exchanges, queues: Vec::new() };
 
@@ -122,7 +125,8 @@ async fn a_topology_that_only_publishes_has_no_findings_about_queues() {
 #[ignore = "needs RabbitMQ"]
 async fn dead_lettering_that_a_policy_may_set_is_not_an_error() {
     for server in Server::all() {
-        let (name, connect) = (unique("by-policy"), server.connect());
+        let name = unique("by-policy");
+        let connect = server.connect();
         let topology =
             topology_of(Queue { delivery_limit: Some(5), ..Queue::durable(&name, QueueKind::Quorum) });
 
@@ -140,7 +144,9 @@ async fn dead_lettering_that_a_policy_may_set_is_not_an_error() {
 #[ignore = "needs RabbitMQ"]
 async fn bindings_to_several_exchanges_and_by_headers_route_as_configured() {
     for server in Server::all() {
-        let (keys, headers, queue) = (unique("keys"), unique("headers"), unique("bound"));
+        let keys = unique("keys");
+        let headers = unique("headers");
+        let queue = unique("bound");
         let arguments =
             FieldTable::new().with("x-match", "all").with("region", "eu").with("tenant", FieldValue::Void);
         let topology = Topology {
@@ -190,7 +196,9 @@ async fn bindings_to_several_exchanges_and_by_headers_route_as_configured() {
 async fn an_exchange_type_without_its_plugin_is_reported_and_blocks_nothing_else() {
     for server in Server::all() {
         const PLUGIN: &str = "rabbitmq-plugins enable rabbitmq_consistent_hash_exchange";
-        let (hashed, plain, queue) = (unique("hashed"), unique("plain"), unique("behind"));
+        let hashed = unique("hashed");
+        let plain = unique("plain");
+        let queue = unique("behind");
         let topology = Topology {
             exchanges: vec![
                 Exchange::durable(hashed, ExchangeKind::ConsistentHash),
@@ -226,7 +234,8 @@ async fn an_exchange_type_without_its_plugin_is_reported_and_blocks_nothing_else
 async fn a_default_value_may_be_configured_for_a_queue_declared_without_it() {
     for server in Server::all() {
         for kind in [QueueKind::Classic, QueueKind::Quorum] {
-            let (name, side) = (unique("limited"), server.channel().await);
+            let name = unique("limited");
+            let side = server.channel().await;
             let arguments = FieldTable::new().with("x-queue-type", kind.as_str()).with("x-max-length", 5);
             side.queue_declare(&name, &QueueDeclaration::durable(arguments)).await.unwrap();
             let silent = Queue { max_length: Some(5), ..Queue::durable(&name, kind) };
@@ -287,10 +296,8 @@ async fn queue_findings_disappear_after_their_fix() {
     ];
     for server in Server::all() {
         for (wrong, code, advice, right) in &cases {
-            let (found, fixed) = (
-                check(&topology_of(wrong.clone()), server).await,
-                check(&topology_of(right.clone()), server).await,
-            );
+            let found = check(&topology_of(wrong.clone()), server).await;
+            let fixed = check(&topology_of(right.clone()), server).await;
 
             assert!(finding(&found, code).fix.contains(advice), "{server:?}: {found:#?}");
             assert!(fixed.iter().all(|finding| finding.code != *code), "{server:?} {code}: {fixed:#?}");
@@ -367,7 +374,8 @@ async fn findings_predict_which_queue_arguments_each_version_rejects() {
 #[ignore = "needs RabbitMQ"]
 async fn a_delivery_limit_of_zero_loses_unacknowledged_messages() {
     for server in Server::before_4_3() {
-        let (name, side) = (unique("zero"), server.channel().await);
+        let name = unique("zero");
+        let side = server.channel().await;
         let queue = Queue { delivery_limit: Some(0), ..Queue::durable(&name, QueueKind::Quorum) };
         topology_of(queue.clone()).apply(&server.connect()).await.unwrap();
         let publisher = server.publisher().await;

@@ -50,7 +50,8 @@ async fn ready(side: &Channel, queue: &str) -> u32 {
 #[ignore = "needs RabbitMQ"]
 async fn a_queue_without_a_delivery_limit_keeps_requeued_messages_on_every_version() {
     for server in Server::all() {
-        let (name, connect) = (unique("unlimited"), server.connect());
+        let name = unique("unlimited");
+        let connect = server.connect();
         let side = server.channel().await;
         let topology = topology(&name, Some(-1));
 
@@ -75,8 +76,10 @@ async fn a_queue_without_a_delivery_limit_keeps_requeued_messages_on_every_versi
 #[tokio::test]
 #[ignore = "needs RabbitMQ 3 (--full)"]
 async fn an_existing_queue_that_drops_requeued_messages_is_an_error_and_the_fix_works() {
-    let (name, server) = (unique("dropping"), Server::V3);
-    let (connect, side) = (server.connect(), server.channel().await);
+    let name = unique("dropping");
+    let server = Server::V3;
+    let connect = server.connect();
+    let side = server.channel().await;
     declare(&side, &name, Some(-1)).await;
     fill(server, &name, 3).await;
     let configured = topology(&name, Some(-1));
@@ -105,7 +108,8 @@ async fn an_existing_queue_that_drops_requeued_messages_is_an_error_and_the_fix_
 #[tokio::test]
 #[ignore = "needs RabbitMQ 3 (--full)"]
 async fn no_finding_advises_a_negative_limit_where_that_drops_messages() {
-    let (name, connect) = (unique("advice"), Server::V3.connect());
+    let name = unique("advice");
+    let connect = Server::V3.connect();
     let limited = topology(&name, Some(7)).consumed(&name, 10);
 
     let findings = limited.check(&connect).await;
@@ -120,7 +124,8 @@ async fn no_finding_advises_a_negative_limit_where_that_drops_messages() {
 #[ignore = "needs RabbitMQ"]
 async fn a_limit_added_by_a_broker_upgrade_is_an_error_but_does_not_prevent_startup() {
     for server in Server::all().filter(|&server| server != Server::V3) {
-        let (name, connect) = (unique("upgraded"), server.connect());
+        let name = unique("upgraded");
+        let connect = server.connect();
         let side = server.channel().await;
         declare(&side, &name, None).await;
         let configured = topology(&name, Some(-1));

@@ -79,7 +79,8 @@ fn errors(findings: &[Finding]) -> Vec<(&str, &str)> {
 #[ignore = "needs RabbitMQ"]
 async fn an_applied_topology_matches_the_config_and_applying_again_changes_nothing() {
     for server in Server::before_4_3() {
-        let (names, connect) = (Names::new(), server.connect());
+        let names = Names::new();
+        let connect = server.connect();
         let topology = names.topology();
 
         topology.apply(&connect).await.unwrap();
@@ -118,7 +119,8 @@ async fn apply_binds_so_that_messages_arrive() {
 #[ignore = "needs RabbitMQ"]
 async fn checking_an_empty_broker_reports_everything_as_missing_and_creates_nothing() {
     for server in Server::before_4_3() {
-        let (names, connect) = (Names::new(), server.connect());
+        let names = Names::new();
+        let connect = server.connect();
 
         let first = names.topology().check(&connect).await;
         let second = names.topology().check(&connect).await;
@@ -134,7 +136,9 @@ async fn checking_an_empty_broker_reports_everything_as_missing_and_creates_noth
 #[ignore = "needs RabbitMQ"]
 async fn a_queue_that_differs_is_named_with_the_argument_and_both_values() {
     for server in Server::before_4_3() {
-        let (name, connect, side) = (unique("differs"), server.connect(), server.channel().await);
+        let name = unique("differs");
+        let connect = server.connect();
+        let side = server.channel().await;
         let existing = QueueDeclaration::durable(
             FieldTable::new().with("x-queue-type", "classic").with("x-max-length", 5),
         );
@@ -165,7 +169,8 @@ async fn a_queue_that_differs_is_named_with_the_argument_and_both_values() {
 #[ignore = "needs RabbitMQ"]
 async fn the_effective_delivery_limit_is_reported_with_its_consequences() {
     for server in Server::before_4_3() {
-        let (name, connect) = (unique("limit"), server.connect());
+        let name = unique("limit");
+        let connect = server.connect();
         let topology = topology_of(Queue::durable(&name, QueueKind::Quorum));
         topology.apply(&connect).await.unwrap();
         let consumed = topology.consumed("of-another-topology", 100).consumed(&name, 20).consumed(&name, 5);
@@ -189,7 +194,9 @@ async fn the_effective_delivery_limit_is_reported_with_its_consequences() {
 #[ignore = "needs RabbitMQ"]
 async fn a_classic_queue_that_was_declared_without_a_type_is_as_configured() {
     for server in Server::before_4_3() {
-        let (name, connect, side) = (unique("untyped"), server.connect(), server.channel().await);
+        let name = unique("untyped");
+        let connect = server.connect();
+        let side = server.channel().await;
         side.queue_declare(&name, &QueueDeclaration::durable(FieldTable::new())).await.unwrap();
         let topology = topology_of(Queue::durable(&name, QueueKind::Classic));
 
@@ -206,7 +213,9 @@ async fn a_classic_queue_that_was_declared_without_a_type_is_as_configured() {
 #[ignore = "needs RabbitMQ"]
 async fn an_exchange_of_another_type_differs() {
     for server in Server::before_4_3() {
-        let (name, connect, side) = (unique("kind"), server.connect(), server.channel().await);
+        let name = unique("kind");
+        let connect = server.connect();
+        let side = server.channel().await;
         let exchange =
             |kind| Topology { exchanges: vec![Exchange::durable(&name, kind)], queues: Vec::new() };
         exchange(ExchangeKind::Direct).apply(&connect).await.unwrap();
@@ -222,7 +231,8 @@ async fn an_exchange_of_another_type_differs() {
 #[tokio::test]
 #[ignore = "needs RabbitMQ"]
 async fn a_dead_letter_exchange_that_does_not_exist_is_an_error() {
-    let (name, connect) = (unique("dead-end"), Server::V4.connect());
+    let name = unique("dead-end");
+    let connect = Server::V4.connect();
     let queue =
         Queue { dead_letter_exchange: Some(unique("absent")), ..Queue::durable(&name, QueueKind::Quorum) };
 

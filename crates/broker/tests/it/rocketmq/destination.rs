@@ -31,7 +31,8 @@ async fn publish_all(
 ) -> Vec<Outcome> {
     let mut publishes = JoinSet::new();
     for (number, event) in events.into_iter().enumerate() {
-        let (fixture, destination) = (Arc::clone(fixture), Arc::clone(destination));
+        let fixture = Arc::clone(fixture);
+        let destination = Arc::clone(destination);
         publishes.spawn(async move { (number, fixture.publish(&destination, event).await) });
     }
     let mut outcomes = publishes.join_all().await;
@@ -143,7 +144,8 @@ async fn messages_of_one_aggregate_are_stored_in_their_order_in_one_queue() {
     let destination = Arc::new(fixture.destination_with(options).await);
     let mut publishes = JoinSet::new();
     for aggregate in 0..AGGREGATES {
-        let (fixture, destination) = (Arc::clone(&fixture), Arc::clone(&destination));
+        let fixture = Arc::clone(&fixture);
+        let destination = Arc::clone(&destination);
         // Some names are too long for a message group.
         let name = format!("{aggregate}{}", "x".repeat(aggregate * 20));
         publishes.spawn(async move {

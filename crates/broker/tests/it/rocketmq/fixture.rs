@@ -40,7 +40,8 @@ impl Fixture {
 
     pub async fn through(mode: Mode, kind: TopicKind) -> Self {
         let admin = admin();
-        let (topic, reader) = (unique("topic"), unique("reader"));
+        let topic = unique("topic");
+        let reader = unique("reader");
         admin.create_topic(&topic, kind, QUEUES).await.unwrap();
         admin.create_group(&reader, false, 16).await.unwrap();
         let master = admin.masters().await.unwrap()[0].address.clone();

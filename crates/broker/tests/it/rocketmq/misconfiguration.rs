@@ -51,7 +51,8 @@ async fn an_ordered_group_made_after_its_consumer_is_consumed_at_once_in_cluster
 #[ignore = "needs RocketMQ"]
 async fn a_failed_message_reaches_another_group_whose_retry_topic_has_the_same_name() {
     let fixture = Fixture::new(TopicKind::Normal).await;
-    let (short, long) = (fixture.topic.clone(), format!("b_{}", fixture.topic));
+    let short = fixture.topic.clone();
+    let long = format!("b_{}", fixture.topic);
     fixture.create_topic(&long, TopicKind::Normal).await;
     let group = unique("group");
     let join = async |group: String, topic: &str| {

@@ -15,7 +15,8 @@ fn topic(kind: TopicKind) -> Topic {
 }
 
 fn topology() -> Topology {
-    let (fifo, normal) = (topic(TopicKind::Fifo), topic(TopicKind::Normal));
+    let fifo = topic(TopicKind::Fifo);
+    let normal = topic(TopicKind::Normal);
     let subscriptions = vec![Subscription { topic: fifo.name.clone(), filter: Filter::All }];
     let group = Group { name: unique("group"), ordered: true, retries: 3, subscriptions };
     Topology { topics: vec![fifo, normal], groups: vec![group], transactions: None }
@@ -66,7 +67,8 @@ async fn check_routed(topology: &Topology, admin: &Admin) -> Vec<Finding> {
 #[tokio::test]
 #[ignore = "needs RocketMQ"]
 async fn missing_topics_and_groups_are_reported_and_created_once() {
-    let (admin, topology) = (admin(), topology());
+    let admin = admin();
+    let topology = topology();
 
     let before = topology.check(&admin).await;
     let first = topology.apply(&admin).await.unwrap();
@@ -96,7 +98,8 @@ async fn missing_topics_and_groups_are_reported_and_created_once() {
 #[tokio::test]
 #[ignore = "needs RocketMQ"]
 async fn a_group_without_a_start_is_reported_until_apply_records_it() {
-    let (admin, topology) = (admin(), topology());
+    let admin = admin();
+    let topology = topology();
     let group = &topology.groups[0];
     topology.apply(&admin).await.unwrap();
     admin.delete_group(&group.name).await.unwrap();

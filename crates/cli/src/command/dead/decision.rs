@@ -153,7 +153,8 @@ fn is_unavailable(error: &anyhow::Error) -> bool {
 }
 
 fn finish(verb: Verb, decisions: Decisions, end: &End) -> anyhow::Result<Exit> {
-    let (done, count) = (verb.done(), counted(decisions.count(), "dead letter"));
+    let done = verb.done();
+    let count = counted(decisions.count(), "dead letter");
     match end {
         End::Finished => eprintln!("{done} {count}"),
         End::Stopped => eprintln!("stopped: {done} {count}; the remaining dead letters are unchanged"),

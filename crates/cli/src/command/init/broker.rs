@@ -27,7 +27,8 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
     )?;
     let url = draft.resolved(&given).to_owned();
     let ask_name = |draft: &Draft, what: &str| {
-        let (question, default) = (format!("What is the name of the {what}?"), format!("{database}-events"));
+        let question = format!("What is the name of the {what}?");
+        let default = format!("{database}-events");
         draft.ask(arguments.name.as_deref(), &question, "--name NAME", Some(&default))
     };
     let quoted = |text: &str| toml::Value::from(text).to_string();
@@ -138,7 +139,8 @@ async fn kafka_topic(draft: &mut Draft, name: &str) -> anyhow::Result<()> {
     };
     let topic = cluster.admin()?.topic_or_default(name).await;
     let topic = topic.context("cannot use --broker, so nothing was written")?;
-    let (partitions, replicas) = (topic.partitions, topic.replicas);
+    let partitions = topic.partitions;
+    let replicas = topic.replicas;
     draft.add(&format!(
         "topic = [{{ name = \"{name}\", partitions = {partitions}, replicas = {replicas} }}]\n\
          # Give each consumer a group: group = [{{ name = \"billing\", topic = \"{name}\" }}]"

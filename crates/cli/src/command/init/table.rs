@@ -193,7 +193,8 @@ fn choose(draft: &mut Draft, arguments: &Arguments, names: &[String]) -> anyhow:
         let is_like = |name: &&str| words.iter().any(|word| name.to_lowercase().contains(word));
         names.iter().map(String::as_str).filter(is_like).take(SHOWN_MAX).collect()
     };
-    let (outboxes, others) = (like(&["outbox"]), like(&["event", "message", "published"]));
+    let outboxes = like(&["outbox"]);
+    let others = like(&["event", "message", "published"]);
     let name = if outboxes.is_empty() && arguments.table.is_none() {
         if !others.is_empty() {
             draft.notes.push(format!(

@@ -17,7 +17,8 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Exit>
         return Ok(Exit::Usage);
     };
     let once = Once::new(parts::open_store(config).await?.home, settings);
-    let (pace, mut progress) = (Pace::new(None)?, Progress::start());
+    let pace = Pace::new(None)?;
+    let mut progress = Progress::start();
     let mut all = if arguments.yes { Forgotten::default() } else { once.old().await? };
     let mut finished = !arguments.yes;
     while !finished && !pace.is_stopped() {

@@ -189,7 +189,8 @@ async fn a_rejected_topic_is_created_after_the_fix() {
 #[ignore = "needs a second RocketMQ proxy (--full)"]
 async fn fixes_make_the_cluster_visible_and_reachable() {
     let deployment = Deployment::on_sqlite(Broker::RocketMq);
-    let (proxy, closed) = (environment("CONSIGN_TEST_ROCKETMQPROXY_REMOTING"), closed_port());
+    let proxy = environment("CONSIGN_TEST_ROCKETMQPROXY_REMOTING");
+    let closed = closed_port();
     let seen = r#"name_servers = ["NAMESRV"]"#;
 
     let unseen = check_cluster(&deployment, "");

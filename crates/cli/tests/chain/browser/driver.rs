@@ -131,10 +131,8 @@ impl Browser {
     pub async fn photograph(&self, name: &str) {
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("screenshots");
         std::fs::create_dir_all(&folder).unwrap();
-        let (picture, file) = (
-            self.devtools("Page.captureScreenshot", json!({})).await,
-            folder.join(name).with_extension("png"),
-        );
+        let picture = self.devtools("Page.captureScreenshot", json!({})).await;
+        let file = folder.join(name).with_extension("png");
         std::fs::write(&file, BASE64_STANDARD.decode(picture["data"].as_str().unwrap()).unwrap()).unwrap();
         eprintln!("screenshot: {}", file.display());
     }

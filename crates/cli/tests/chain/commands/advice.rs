@@ -94,7 +94,8 @@ async fn a_command_that_rejects_its_tables_works_after_the_fix() {
     let config = deployment.write_file("points.toml", &text);
     run_command(&["migrate"], &config).assert_success();
     let message = deployment.write_file("message.json", r#"{"orderId":42,"userId":7,"amount":10}"#);
-    let (status, consume) = (&["status"][..], &["consume", "--dry-run", message.to_str().unwrap()][..]);
+    let status = &["status"][..];
+    let consume = &["consume", "--dry-run", message.to_str().unwrap()][..];
     let purge = &["purge", "--markers", "--older-than", "30d"][..];
     let dated = "ALTER TABLE consumed_operation MODIFY applied_at";
     for (broken, command, said) in [

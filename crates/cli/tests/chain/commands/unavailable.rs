@@ -19,7 +19,8 @@ async fn errors_never_contain_passwords() {
     let store = deployment.store_url();
     let broker = Broker::RabbitMq.url();
     let at = |url: &str| url.split_once('@').unwrap().1.to_owned();
-    let (store_at, broker_at) = (at(&store), at(&broker));
+    let store_at = at(&store);
+    let broker_at = at(&broker);
     let urls = [
         // A wrong port, a wrong password, and a password that breaks the url.
         (format!("mysql://app:s3cr3t%40x@127.0.0.1:{port}/points"), broker.clone()),

@@ -155,7 +155,8 @@ async fn links_work_behind_a_proxy_and_reveal_no_masked_values() {
     let (deployment, _program, client) = deploy_with_failures(keys).await;
     let proxy =
         client.with("host", "ops.test").with("x-forwarded-user", "mei").with("x-forwarded-groups", "sre");
-    let (mut open, mut seen) = (vec!["/consign/".to_owned()], BTreeSet::new());
+    let mut open = vec!["/consign/".to_owned()];
+    let mut seen = BTreeSet::new();
 
     while let Some(link) = open.pop() {
         let stripped = link.strip_prefix("/consign").unwrap_or_else(|| panic!("{link} lacks the prefix"));
@@ -261,7 +262,8 @@ async fn pagination_skips_no_events_with_equal_timestamps(deployment: Deployment
     let client = Client::of(&program).await;
 
     for order in ["newest", "oldest"] {
-        let (mut next, mut events) = (vec![format!("/events?status=SENT&order={order}")], Vec::new());
+        let mut next = vec![format!("/events?status=SENT&order={order}")];
+        let mut events = Vec::new();
         while let Some(link) = next.pop() {
             let page = client.get(&link).await.body;
             events.extend(quoted(&page, " href=").into_iter().filter(|link| link.starts_with("/event?")));

@@ -106,7 +106,8 @@ async fn an_external_consumer_is_traced_and_reconciled_but_never_run(deployment:
 #[test]
 fn migrate_creates_the_tables_of_a_service_that_publishes_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    let (config, file) = (folder.path().join("consign.toml"), folder.path().join("message"));
+    let config = folder.path().join("consign.toml");
+    let file = folder.path().join("message");
     let write = |keys: &str| {
         let bus = "[destination.bus]\ntype = 'embedded'\npath = 'queue.db'\nqueue = [{ name = 'bills' }]";
         let consumer = "[[consumer]]\nname = 'billing'\nsource = 'bus'\nqueue = 'bills'";

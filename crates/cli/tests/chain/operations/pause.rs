@@ -38,7 +38,8 @@ async fn pauses_hold_in_two_processes_and_after_a_restart(deployment: Deployment
     deployment.copy_config("consign.toml", |text| format!("{OTHER}{text}\n{LISTEN}"));
     let environment = [("CONSIGN__RELAY__MODE", mode), ("CONSIGN__SETUP__ON_START", "true")];
     let start = || Child::start("run", &deployment.config, &environment);
-    let (first, second) = (start(), start());
+    let first = start();
+    let second = start();
     // A process that starts during a pause has no consumers to stop.
     first.until_started().await;
     second.until_started().await;

@@ -123,8 +123,8 @@ async fn keys_that_identify_no_single_row_are_reported(deployment: Deployment) {
     )
     .await;
     deployment.append_config(WORK);
-    let (single, joined) =
-        ("where = 'id < 8', key = '{k}'", "where = 'id > 6', key = '{k}/{sub}', sum = 'n'");
+    let single = "where = 'id < 8', key = '{k}'";
+    let joined = "where = 'id > 6', key = '{k}/{sub}', sum = 'n'";
     declare(&deployment, "single", &format!("table = 'a', {single}"), &format!("table = 'b', {single}"));
     declare(&deployment, "mirrored", &format!("table = 'b', {single}"), &format!("table = 'a', {single}"));
     declare(&deployment, "joined", &format!("table = 'a', {joined}"), &format!("table = 'b', {joined}"));

@@ -52,7 +52,8 @@ async fn filters_and_searches_find_exactly_the_matching_rows(deployment: Deploym
         let listed = links.iter().filter(|link| !link.contains("theme=") && !link.contains("language="));
         let listed =
             listed.filter_map(|link| link.strip_prefix("/event?id=").or(link.strip_prefix("/delivery/")));
-        let (mut listed, mut ids): (Vec<_>, Vec<_>) = (listed.collect(), ids.split_whitespace().collect());
+        let mut listed: Vec<_> = listed.collect();
+        let mut ids: Vec<_> = ids.split_whitespace().collect();
         listed.sort_unstable();
         ids.sort_unstable();
         assert_eq!(listed, ids, "{path}");

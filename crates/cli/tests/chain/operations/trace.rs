@@ -163,8 +163,10 @@ async fn an_event_without_an_effect_is_looked_for_in_its_queue(deployment: Deplo
     assert_eq!(traced.code, 3);
     assert_eq!(traced.facts()[2], "effect missing", "{}", traced.document);
     // The embedded queue can be searched for a message. RabbitMQ reports only a message count.
-    let (facts, text) = (traced.facts(), traced.text("points"));
-    let (proved, inferred) = ("message is in the queue", "among the 1 waiting in the queue; no consumer");
+    let facts = traced.facts();
+    let text = traced.text("points");
+    let proved = "message is in the queue";
+    let inferred = "among the 1 waiting in the queue; no consumer";
     assert!(
         facts[3] == "effect proved" && text.contains(proved)
             || facts[3] == "effect inferred" && text.contains(inferred),

@@ -38,7 +38,8 @@ async fn the_transaction_bench_sends_each_message_once_and_cleans_up() {
     assert!(number("local_per_second") > 0.0 && number("producer_per_second") > 0.0, "{figures}");
     assert!(number("ratio_to_local") > 0.0, "{figures}");
     for side in ["local", "producer"] {
-        let (half, most) = (number(&format!("{side}_p50_ms")), number(&format!("{side}_p99_ms")));
+        let half = number(&format!("{side}_p50_ms"));
+        let most = number(&format!("{side}_p99_ms"));
         assert!(half > 0.0 && half <= most, "{figures}");
     }
     assert_eq!(deployment.number("SELECT COUNT(*) FROM consign_transaction").await, 0, "markers");

@@ -446,7 +446,8 @@ async fn check_backs_are_not_answered_during_a_database_outage() {
     let committed = prepared.mark(&mut tx).await.unwrap();
     tx.commit().await.unwrap();
     let abandoned = begin_transaction(&producer, &topic).await;
-    let (committed_key, abandoned_key) = (committed.key().clone(), abandoned.key().clone());
+    let committed_key = committed.key().clone();
+    let abandoned_key = abandoned.key().clone();
     drop((committed, abandoned));
     for key in [&committed_key, &abandoned_key] {
         let given_up = async || deployment.count_copies(DISCARDED_TOPIC, key.as_str()).await > 0;

@@ -51,7 +51,8 @@ impl OldRelay {
     }
 
     async fn settle(&self, deployment: &Deployment, id: &str, token: &str) {
-        let (id, token) = (format!("'{id}'"), format!("'{token}'"));
+        let id = format!("'{id}'");
+        let token = format!("'{token}'");
         let log = ["'old'", "'confirmed'", "NULL", self.lease[1], &id, &token];
         deployment.run(&self.statement(2, &log)).await;
         deployment.run(&self.statement(3, &[&id, &token])).await;

@@ -65,7 +65,8 @@ pub fn lookup(checker: &mut Checker<'_>, section: &str, raw: RawLookup) -> Optio
     }
     let each =
         |equals: BTreeMap<String, Value>| equals.into_iter().map(|(pointer, value)| (pointer, vec![value]));
-    let (found_rule, absent) = (raw.found.unwrap_or_default(), raw.absent.unwrap_or_default());
+    let found_rule = raw.found.unwrap_or_default();
+    let absent = raw.absent.unwrap_or_default();
     let found = condition(checker, &key("found"), &found_rule.status, each(found_rule.equals));
     let absent = condition(checker, &key("absent"), &absent.status, each(absent.equals));
     let reference = found_rule.pointer.inspect(|text| pointer(checker, &key("found.pointer"), text));
@@ -101,7 +102,8 @@ fn condition(
     values: impl IntoIterator<Item = (String, Vec<Value>)>,
 ) -> Condition {
     const FIX: &str = "write status = [402] or [\"2xx\"]";
-    let (key, mut condition) = (format!("{section}.status"), Condition::default());
+    let key = format!("{section}.status");
+    let mut condition = Condition::default();
     if statuses.is_empty() {
         checker.reject(&key, format!("required key is missing: {FIX}"));
     }

@@ -57,7 +57,8 @@ impl BrokerConfig for Options {
 
 /// Warns when a shutdown may abandon a request that is still within its deadline.
 pub fn outlasts_drain(name: &DestinationName, options: &Options, drain: Duration) -> Option<Finding> {
-    let (deadline, drain) = (options.limits.deadline.as_secs(), drain.as_secs());
+    let deadline = options.limits.deadline.as_secs();
+    let drain = drain.as_secs();
     (deadline > drain).then(|| {
         Finding::warning(
             "provider-deadline",

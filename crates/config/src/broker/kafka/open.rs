@@ -75,7 +75,8 @@ impl BrokerConfig for KafkaConfig {
     }
 
     fn open<'a>(&'a self, At { config, name }: At<'a>) -> Work<'a, Option<AnyBroker>> {
-        let (mut options, mut groups) = (self.options.clone(), self.groups.clone());
+        let mut options = self.options.clone();
+        let mut groups = self.groups.clone();
         options.content_type = config.written.content_type(name.as_str());
         for group in &mut groups {
             let reader = config.consumers.iter().find(|it| it.source == *name && it.queue == group.group);

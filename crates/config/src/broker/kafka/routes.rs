@@ -50,7 +50,8 @@ pub fn check_dead_letter(
     group: Option<&str>,
     cluster: &KafkaConfig,
 ) {
-    let (key, topic) = (format!("{key}.dead_letter.key"), &letter.key);
+    let key = format!("{key}.dead_letter.key");
+    let topic = &letter.key;
     let problem = if group.and_then(|name| cluster.group(name)).is_some_and(|group| group.topic == *topic) {
         "is the topic that this consumer reads, so its dead letters would return forever"
     } else if cluster.topic(topic).is_some_and(|topic| topic.compacted) {

@@ -18,7 +18,8 @@ pub fn describe(
     name: &str,
     partitions: Option<u32>,
 ) -> Scratch {
-    let (connect, first) = (&options.connect, topics.first());
+    let connect = &options.connect;
+    let first = topics.first();
     let partitions = partitions.or(first.map(|topic| topic.partitions)).unwrap_or(6);
     let (login, mechanism) = connect.sasl.as_ref().map_or_else(Default::default, |sasl| {
         let login = format!("{}:{}@", encode(&sasl.user), encode(&sasl.password));

@@ -14,8 +14,8 @@ pub fn of(broker: &RabbitMqConfig, key: &str, queue: &str) -> Reach {
             && match exchange.kind {
                 ExchangeKind::Direct => binding == key,
                 ExchangeKind::Topic => {
-                    let (pattern, words): (Vec<&str>, Vec<&str>) =
-                        (binding.split('.').collect(), key.split('.').collect());
+                    let pattern: Vec<&str> = binding.split('.').collect();
+                    let words: Vec<&str> = key.split('.').collect();
                     is_topic_match(&pattern, &words)
                 }
                 ExchangeKind::Fanout | ExchangeKind::ConsistentHash => true,

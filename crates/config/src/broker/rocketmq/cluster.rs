@@ -62,7 +62,8 @@ fn check_shared(
         let Some(other) = earlier.topic(&topic.name).filter(|other| other.kind != topic.kind) else {
             continue;
         };
-        let (this, other) = (kind_word(&topic.kind), kind_word(&other.kind));
+        let this = kind_word(&topic.kind);
+        let other = kind_word(&other.kind);
         checker.add_finding(Finding::error(
             "topic-contradicts",
             format!("destination.{name}.topic[{at}].type"),

@@ -47,7 +47,8 @@ fn an_open_circuit_probes_one_delivery_at_a_time_until_one_succeeds() {
 
     let at_once = batch();
     consumer.pass(seconds(1));
-    let (probe, after) = (batch(), batch());
+    let probe = batch();
+    let after = batch();
 
     assert_eq!((at_once.applied, at_once.parked), (0, 8));
     assert_eq!((probe.applied, probe.parked), (1, 7));

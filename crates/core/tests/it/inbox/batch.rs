@@ -333,7 +333,8 @@ proptest! {
         look_first in any::<bool>(),
         size in 1..24_usize,
     ) {
-        let (batched, alone) = (Memory::default(), Memory::default());
+        let batched = Memory::default();
+        let alone = Memory::default();
 
         let mut results = Results::new();
         for chunk in draws.chunks(size) {

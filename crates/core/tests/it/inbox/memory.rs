@@ -20,8 +20,10 @@ use consign_core::value::Value;
 /// Polls two futures alternately until both finish.
 pub fn run_both<A, B>(first: impl Future<Output = A>, second: impl Future<Output = B>) -> (A, B) {
     const TURNS_MAX: usize = 1000;
-    let (mut first, mut second) = (pin!(first), pin!(second));
-    let (mut one, mut other) = (None, None);
+    let mut first = pin!(first);
+    let mut second = pin!(second);
+    let mut one = None;
+    let mut other = None;
     let mut context = Context::from_waker(Waker::noop());
     for _ in 0..TURNS_MAX {
         turn(first.as_mut(), &mut one, &mut context);

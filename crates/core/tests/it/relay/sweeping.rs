@@ -15,7 +15,8 @@ fn failed(harness: &mut Harness, error: StoreError) {
 fn a_relay_sweeps_at_its_start_even_while_no_destination_accepts() {
     let harness = Harness::disconnected(RelaySettings::default(), &["a"]);
 
-    let (attempts_max, min_age_before_dead) = (20, seconds(900));
+    let attempts_max = 20;
+    let min_age_before_dead = seconds(900);
     let request = SweepRequest { limit: 500, delay: seconds(10), attempts_max, min_age_before_dead };
     assert_eq!(harness.sweeps, [request]);
 }

@@ -199,7 +199,8 @@ fn without_a_marker_the_message_is_parked_dead_stale_or_missing() {
 
 #[test]
 fn an_unknown_consumer_state_has_a_reason() {
-    let (nothing, ok) = (TracedDelivery::default, Ok(operation()));
+    let nothing = TracedDelivery::default;
+    let ok = Ok(operation());
     let to = addressee(&ok);
     let other = StoredMarker { comparison_version: Some(9), ..StoredMarker::default() };
     let undated = TracedDelivery { marker: Some(marker(Some("e-1"), "a")), ..nothing() };

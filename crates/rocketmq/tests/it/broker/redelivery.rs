@@ -18,7 +18,8 @@ async fn a_message_that_comes_again_while_the_proxy_cannot_read_the_group_is_no_
     producer(&topic).await.send(message(&topic, "1"), soon()).await.unwrap();
     let first = receive(&consumer, 1).await.remove(0);
     let _ = consumer.change_invisible(first.handle, Duration::ZERO, soon()).await.unwrap();
-    let (admin, retries) = (admin(), format!("%RETRY%{group}_{topic}"));
+    let admin = admin();
+    let retries = format!("%RETRY%{group}_{topic}");
     let broker = admin.masters().await.unwrap().remove(0).address;
     let waits = async || admin.end_offset(&broker, &retries, 0).await.ok().filter(|end| *end == 1);
     eventually("the message in the retry topic", waits).await;

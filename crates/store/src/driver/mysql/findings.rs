@@ -96,7 +96,8 @@ impl Checks for Link<'_> {
 impl Database {
     /// Checks the server and consign's session settings. See [`crate::Database::findings`].
     pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
-        let (server, database) = (self.clone(), crate::Database::from(self.clone()));
+        let server = self.clone();
+        let database = crate::Database::from(self.clone());
         let reading = database.read(move |session| {
             async move {
                 let connection = session.sqlx::<MySqlConnection>();
@@ -265,7 +266,9 @@ async fn claim_plan(
     let explain = AssertSqlSafe(format!("EXPLAIN FORMAT=TRADITIONAL {}", claim.sql().replace(":limit", "?")));
     let row = query(explain).bind(LIMIT).persistent(false).fetch_one(connection).await?;
     let cell = |name: &str| row.try_get_unchecked::<Option<String>, _>(name).map(Option::unwrap_or_default);
-    let (access, key, extra) = (cell("type")?, cell("key")?, cell("Extra")?);
+    let access = cell("type")?;
+    let key = cell("key")?;
+    let extra = cell("Extra")?;
     let table = mapping.table().as_str();
     // MariaDB prefers a scan when one claim would take most of the table, and uses the index once the table has grown.
     if indexed && access == "ALL" && is_at_most(&row, "rows", LIMIT) {

@@ -53,7 +53,8 @@ impl Migrations for Link<'_> {
 
     fn steps(&mut self, scripts: Vec<String>) -> Pending<'_, Vec<Step>> {
         async move {
-            let (session, mut steps) = (&mut Session::new(Link(self.0)), Vec::new());
+            let session = &mut Session::new(Link(self.0));
+            let mut steps = Vec::new();
             let server = query(&session.own(INTROSPECT_SERVER)).fetch_one(session).await?;
             for statement in scripts.join(";\n").split(";\n").map(str::trim) {
                 // An ALTER that ends with its algorithm has no changes.
@@ -76,7 +77,8 @@ async fn plan(session: &mut Session<'_>, server: &Row, statement: String) -> Res
     let Some((table, changes)) = parse_alter_table(&statement) else {
         return Ok(Step { statement, rebuild: None });
     };
-    let (columns, keys) = (changes.contains("ADD COLUMN"), changes.contains(" KEY "));
+    let columns = changes.contains("ADD COLUMN");
+    let keys = changes.contains(" KEY ");
     let redefines = ["AUTO_INCREMENT", "MODIFY ", "PRIMARY KEY"].iter().any(|word| changes.contains(word));
     let obstacle = if redefines || columns && keys {
         Some((true, "its keys or the types of its columns change".into()))
@@ -126,8 +128,8 @@ async fn rebuild_reason(
     if !columns {
         return Ok(None);
     }
-    let (indexes, automatic) =
-        (session.indexes(table).await?, catalog::automatic_columns(session, table).await?);
+    let indexes = session.indexes(table).await?;
+    let automatic = catalog::automatic_columns(session, table).await?;
     let mut parts = indexes.iter().flat_map(|index| &index.parts);
     let obstacles = [
         (indexes.iter().any(|index| index.fulltext), true, "it has a FULLTEXT index"),

@@ -103,7 +103,8 @@ impl Database {
 
     /// Creates the database and the configured schema, unless they exist.
     pub async fn create(&self) -> Result<(), StoreError> {
-        let (address, Sessions { options, .. }) = (&self.pools.connector.address, self.pools.server());
+        let address = &self.pools.connector.address;
+        let Sessions { options, .. } = self.pools.server();
         let name = address.get_database().unwrap_or(address.get_username());
         let server = Self::with(address.clone().database("postgres"), options.clone(), Vec::new());
         // A role that may not connect there can still use a database that exists.

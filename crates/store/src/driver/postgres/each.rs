@@ -39,14 +39,17 @@ pub(super) async fn in_one_block(
     statement: &Statement,
     values: &[&[Value]],
 ) -> Result<Vec<u64>, EachError> {
-    let (sql, width) = (statement.sql(), statement.parameters().len());
+    let sql = statement.sql();
+    let width = statement.parameters().len();
     let is_suitable = values.len() >= BATCH_MIN
         && width > 0
         && values.iter().all(|values| values.len() == width)
         && !sql.contains(QUOTE)
         && open.plans().known::<OneByOne>(sql).is_none();
     if is_suitable && let Database::Postgres(database) = open.database() {
-        let (pools, owned, all) = (Arc::clone(&database.pools), statement.clone(), values.concat());
+        let pools = Arc::clone(&database.pools);
+        let owned = statement.clone();
+        let all = values.concat();
         let prepared = Arc::clone(open.prepared());
         let is_first_use = open.record_statement(sql);
         let step = open.step(move |session| {
@@ -117,7 +120,8 @@ fn cast(text: &str, name: &str) -> String {
 
 fn script(statement: &Statement, types: &[String]) -> String {
     let value = |number: usize| cast(&format!("consign_values[consign_at + {number}]"), &types[number - 1]);
-    let (sql, width) = (replace_placeholders(statement.sql(), value), types.len());
+    let sql = replace_placeholders(statement.sql(), value);
+    let width = types.len();
     // Concurrent batches lock their rows in key order, because the server needs a second to detect a deadlock.
     let lock = match statement.shape() {
         Some(SetShape::Update(update)) => {

@@ -84,7 +84,8 @@ impl Database {
 
     /// Checks the server and consign's session settings. See [`crate::Database::findings`].
     pub async fn findings(&self, process_micros: i64) -> Result<Vec<Finding>, StoreError> {
-        let (server, database) = (self.clone(), crate::Database::from(self.clone()));
+        let server = self.clone();
+        let database = crate::Database::from(self.clone());
         let reading = database.read(move |session| {
             async move {
                 let facts = query(&session.own(SESSION_FACTS)).once().fetch_one(session).await?;
@@ -112,7 +113,8 @@ impl Checks for Link<'_> {
         indexed: bool,
     ) -> Pending<'a, Vec<Finding>> {
         async move {
-            let (table, mut findings) = (mapping.table(), Vec::new());
+            let table = mapping.table();
+            let mut findings = Vec::new();
             for file in [CHECK_TABLE, CHECK_OUTBOX, CHECK_STATUS] {
                 findings.extend(
                     run(&mut self.session(), check(file, table, mapping.names()).set("indexed", indexed))
@@ -127,7 +129,8 @@ impl Checks for Link<'_> {
             ));
             // A missing privilege, a wrong type or row security would distort the plan.
             if shape.is_complete() && !has_error(&findings) {
-                let (code, table) = ("outbox-claim-plan", table.as_str());
+                let code = "outbox-claim-plan";
+                let table = table.as_str();
                 findings.push(match self.slow_claim_step(mapping).await? {
                     None => Finding::fine(code, table, "the claim query reads an index in order"),
                     Some(step) => {
@@ -149,7 +152,8 @@ impl Checks for Link<'_> {
         _: &'a [Index],
     ) -> Pending<'a, Vec<Finding>> {
         async move {
-            let (table, mut findings) = (mapping.table(), Vec::new());
+            let table = mapping.table();
+            let mut findings = Vec::new();
             for file in [CHECK_TABLE, CHECK_MARKERS] {
                 findings.extend(run(&mut self.session(), check(file, table, mapping.names())).await?);
             }

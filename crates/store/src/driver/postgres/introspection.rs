@@ -105,7 +105,8 @@ impl Catalog for Link<'_> {
 }
 
 fn column(row: &Row) -> Result<Column, UnitError> {
-    let (name, modifier): (String, i64) = (row.get("type")?, row.get("modifier")?);
+    let name: String = row.get("type")?;
+    let modifier: i64 = row.get("modifier")?;
     let kind = match name.as_str() {
         "text" | "varchar" | "bpchar" | "citext" | "name" => ColumnKind::Text,
         "bytea" => ColumnKind::Bytes,

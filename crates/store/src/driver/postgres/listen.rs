@@ -40,7 +40,8 @@ impl Database {
         wake: &impl Fn(),
     ) -> sqlx::Result<&'static str> {
         const SILENT: &str = "the server does not respond";
-        let (connector, started) = (&self.pools.connector, Instant::now());
+        let connector = &self.pools.connector;
+        let started = Instant::now();
         let limit = connector.connect_timeout;
         let pool = PgPoolOptions::new().acquire_timeout(limit).connect_lazy_with(connector.current_address());
         let mut listener = PgListener::connect_with(&pool).await?;

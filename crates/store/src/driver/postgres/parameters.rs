@@ -134,7 +134,8 @@ impl Signature {
 
     pub(super) fn encode(&self, values: &[Argument<'_>]) -> sqlx::Result<PgArguments> {
         if values.len() != self.types.len() {
-            let (wanted, given) = (self.types.len(), values.len());
+            let wanted = self.types.len();
+            let given = values.len();
             let text = format!("the statement has {wanted} placeholders and {given} values");
             return Err(sqlx::Error::Encode(text.into()));
         }
@@ -210,7 +211,9 @@ impl Encode<'_, Postgres> for RawText<'_> {
 /// Replaces each `?` outside strings, quoted names and comments (section 4.1 of the manual).
 pub(super) fn replace_placeholders(sql: &str, placeholder: impl Fn(usize) -> String) -> String {
     let in_name = |next: char| next.is_alphanumeric() || next == '_';
-    let (mut out, mut rest, mut count) = (String::with_capacity(sql.len()), sql, 0);
+    let mut out = String::with_capacity(sql.len());
+    let mut rest = sql;
+    let mut count = 0;
     while let Some(next) = rest.chars().next() {
         let through =
             |from: usize, end: &str| rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len());

@@ -112,7 +112,8 @@ impl Database {
         let acquire = options.busy_timeout + Duration::from_millis(500);
         let writer = pool(1, acquire, Access::Write).connect_lazy_with(connect.clone());
         let readers = pool(options.readers_max.max(1), acquire, Access::Read).connect_lazy_with(connect);
-        let (busy_timeout, poller) = (options.busy_timeout, Mutex::default());
+        let busy_timeout = options.busy_timeout;
+        let poller = Mutex::default();
         let database = Self { shared: Arc::new(Shared { path, busy_timeout, writer, readers, poller }) };
         database.check_connection(Access::Write).await?;
         Ok(database)
@@ -120,16 +121,16 @@ impl Database {
 
     /// Opens a file read-only. The file is not created, changed, or switched to WAL mode.
     pub async fn open_to_look(path: impl AsRef<Path>) -> Result<Self, StoreError> {
-        let (path, Options { busy_timeout, readers_max, .. }) =
-            (path.as_ref().to_path_buf(), Options::default());
+        let path = path.as_ref().to_path_buf();
+        let Options { busy_timeout, readers_max, .. } = Options::default();
         let connect = SqliteConnectOptions::new()
             .filename(&path)
             .read_only(true)
             .busy_timeout(busy_timeout)
             .disable_statement_logging();
         let pool = |connections| pool(connections, busy_timeout, Access::Inspect);
-        let (writer, readers) =
-            (pool(1).connect_lazy_with(connect.clone()), pool(readers_max).connect_lazy_with(connect));
+        let writer = pool(1).connect_lazy_with(connect.clone());
+        let readers = pool(readers_max).connect_lazy_with(connect);
         let poller = Mutex::default();
         let database = Self { shared: Arc::new(Shared { path, busy_timeout, writer, readers, poller }) };
         database.check_connection(Access::Inspect).await?;

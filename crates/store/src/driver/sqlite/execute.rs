@@ -65,7 +65,8 @@ pub(super) async fn in_runs(
     statement: &Statement,
     values: &[&[Value]],
 ) -> Result<Vec<u64>, EachError> {
-    let (prepared, sql) = (Arc::clone(open.prepared()), statement.sql().to_owned());
+    let prepared = Arc::clone(open.prepared());
+    let sql = statement.sql().to_owned();
     let values: Vec<Vec<Value>> = values.iter().map(|values| values.to_vec()).collect();
     let step = open.step(move |session| {
         async move {

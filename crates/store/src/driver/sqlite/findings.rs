@@ -119,8 +119,8 @@ pub(crate) async fn outbox(
 ) -> Result<Vec<Finding>, UnitError> {
     let table = mapping.table();
     let mut findings = outbox_columns(mapping, shape);
-    let (indexes, id) =
-        (introspection::indexes(connection, table).await?, mapping.names()["event_id"].as_str());
+    let indexes = introspection::indexes(connection, table).await?;
+    let id = mapping.names()["event_id"].as_str();
     // `findings/duplicate_ids.rs` reports a missing key for every dialect.
     if exact_key(&indexes, &[id]).is_some() {
         findings.push(unique_key(&indexes, table, "outbox-key", &[id]));
@@ -157,7 +157,8 @@ async fn has_autoincrement(
 }
 
 pub(crate) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[Index]) -> Vec<Finding> {
-    let (table, names) = (mapping.table(), mapping.names());
+    let table = mapping.table();
+    let names = mapping.names();
     let key = ["consumer_name", "business_key"].map(|column| names[column].as_str());
     let mut findings = marker_columns(table, shape);
     findings.push(unique_key(indexes, table, "marker-key", &key));

@@ -86,7 +86,8 @@ pub(crate) async fn indexes(
         let name: String = row.try_get(0)?;
         // The columns of one index are in consecutive rows.
         if indexes.last().is_none_or(|index| index.name != name) {
-            let (unique, partial) = (row.try_get(1)?, row.try_get(2)?);
+            let unique = row.try_get(1)?;
+            let partial = row.try_get(2)?;
             indexes.push(Index { name, unique, partial, fulltext: false, parts: Vec::new() });
         }
         let column = row.try_get::<Option<String>, _>(3)?.unwrap_or_default().to_ascii_lowercase();

@@ -72,7 +72,8 @@ impl DeleteWatch {
 
     /// Returns how many rows other programs have deleted since the last look, at least, and records them.
     pub async fn look<D: Backend>(&mut self, outbox: &AppendOnlyOutbox<D>) -> Result<u64, StoreError> {
-        let (database, table) = (outbox.outbox().store(), &outbox.table().table);
+        let database = outbox.outbox().store();
+        let table = &outbox.table().table;
         let (before, _) = outbox.delete_progress();
         if before.is_none() {
             return Ok(0);
@@ -96,7 +97,8 @@ impl DeleteWatch {
 
     fn compare(&mut self, term: u128, count: Count, sent: u64) -> u64 {
         if term != self.last.0 || count.server != self.last.1.server || count.deletes < self.last.1.deletes {
-            (self.looks, self.excess_max) = (0, None);
+            self.looks = 0;
+            self.excess_max = None;
         }
         let excess = |sent: u64| i128::from(count.deletes) - i128::from(sent);
         let foreign = self.excess_max.and_then(|max| u64::try_from(excess(sent) - max).ok()).unwrap_or(0);
@@ -107,7 +109,8 @@ impl DeleteWatch {
             let known = self.excess_max.map_or(i128::MAX, |max| max + i128::from(foreign));
             self.excess_max = Some(known.min(excess(counted.unwrap_or(0))));
         }
-        (self.last, self.looks) = ((term, count), self.looks.saturating_add(1));
+        self.last = (term, count);
+        self.looks = self.looks.saturating_add(1);
         foreign
     }
 }

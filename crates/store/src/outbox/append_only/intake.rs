@@ -87,7 +87,8 @@ impl<D: Backend> Outbox<D> {
 impl Intake {
     /// Checks the table and returns its state. Counts at most `waiting_max` waiting rows.
     pub async fn status(&self, waiting_max: u32) -> Result<IntakeStatus, StoreError> {
-        let (layout, waiting_max) = (self.layout().await?, u64::from(waiting_max));
+        let layout = self.layout().await?;
+        let waiting_max = u64::from(waiting_max);
         let before = self.state(&layout).await?;
         let count = layout.query(sql::INTAKE_COUNT, &[]).set("limit", waiting_max + before.receipted);
         let rows: u64 = self.list(count, |row| row.get::<u64>("counted")).await?.iter().sum();
@@ -99,7 +100,8 @@ impl Intake {
 
     /// Returns whether the table has an unsent event with this id.
     pub async fn is_waiting(&self, event_id: &str) -> Result<bool, StoreError> {
-        let (layout, key) = (self.layout().await?, [Key { id: event_id.into(), ..Key::default() }]);
+        let layout = self.layout().await?;
+        let key = [Key { id: event_id.into(), ..Key::default() }];
         let receipt = layout.query(sql::RECEIPT_SELECT, &[("naming", true)]).set("after", 0);
         let receipt = receipt.set("line", format!("\n{event_id}\t"));
         let is_sent = layout.dialect.receipts && self.finds_any_row(receipt).await?;
@@ -143,8 +145,8 @@ impl Intake {
 
     /// One query lists the rows, so that they all existed at the same moment.
     async fn delete_existing(&self, layout: &Arc<Layout>) -> Result<u64, StoreError> {
-        let (select, table) =
-            (layout.query(sql::INTAKE_IDS, &[]).set("limit", EXISTING_ROWS_MAX + 1), layout.clone());
+        let select = layout.query(sql::INTAKE_IDS, &[]).set("limit", EXISTING_ROWS_MAX + 1);
+        let table = layout.clone();
         let listing = self.outbox.store().read(move |session| {
             async move {
                 let mut rows = Vec::new();
@@ -154,7 +156,8 @@ impl Intake {
             }
             .boxed()
         });
-        let (rows, mut deleted) = (listing.await?, 0);
+        let rows = listing.await?;
+        let mut deleted = 0;
         if rows.len() > EXISTING_ROWS_MAX as usize {
             return Err(StoreError::Data(format!(
                 "{} has more than {EXISTING_ROWS_MAX} rows: delete the rows that were already published with \
@@ -205,8 +208,8 @@ impl Intake {
 
     pub(super) async fn layout(&self) -> Result<Arc<Layout>, StoreError> {
         let reading = self.outbox.store().read({
-            let (table, bytes_max) =
-                (self.table.clone(), self.outbox.shared.payload_bytes_max.load(Ordering::Relaxed));
+            let table = self.table.clone();
+            let bytes_max = self.outbox.shared.payload_bytes_max.load(Ordering::Relaxed);
             move |session| Layout::read(session, (*table).clone(), bytes_max).boxed()
         });
         self.layout.get(reading).await

@@ -112,7 +112,8 @@ impl<D: Backend> AppendOnlyOutbox<D> {
             return Ok(clearing);
         }
         let (read, is_idle) = self.plan(request);
-        let (is_first, limit) = (read.after.is_none(), read.limit);
+        let is_first = read.after.is_none();
+        let limit = read.limit;
         let mut page = self.page(leased, read, is_idle).await.inspect_err(|error| {
             if matches!(error, StoreError::Contended(_)) {
                 self.term().limit = limit / 4;
@@ -140,12 +141,16 @@ impl<D: Backend> AppendOnlyOutbox<D> {
         if self.retries.shared.leader_token() != Some(leased.token) {
             return Ok(Claimed::default());
         }
-        let (now, mut term) = (self.now(), self.term());
-        (term.met, term.to_inherit) = (term.met + met, term.to_inherit - inherited);
+        let now = self.now();
+        let mut term = self.term();
+        term.met += met;
+        term.to_inherit -= inherited;
         let is_full = term.advance(&mut page, limit, is_first, now);
         let deferred = clearing.deferred + page.seen as usize - page.rows.len();
         let mut claimed = Claimed { more: is_full || is_clearing || inherited > 0, deferred, ..clearing };
-        let (token, until, pass) = (request.token().bits(), now.plus(request.length), term.pass.number);
+        let token = request.token().bits();
+        let until = now.plus(request.length);
+        let pass = term.pass.number;
         for Found { key, event, age, .. } in page.rows {
             let (Ok(mut event), repeated) = (event, term.repeating_passes > 0) else { continue };
             if repeated || key.tries > 0 {
@@ -210,7 +215,8 @@ impl<D: Backend> AppendOnlyOutbox<D> {
 
     async fn record_progress(&self, leased: &Leased) -> Result<(), StoreError> {
         let open_terms = {
-            let (now, mut term) = (self.now(), self.term());
+            let now = self.now();
+            let mut term = self.term();
             if term.open_terms() == term.open_terms && (term.met == 0 || now < term.next_record) {
                 return Ok(());
             }
@@ -227,7 +233,9 @@ impl<D: Backend> AppendOnlyOutbox<D> {
         let update = leased.bind_leader(leased.layout.query(sql::INTAKE_CHANGE, &[]));
         let changed = self.intake.execute(update.set("open_terms", open_terms).set("met", met)).await?;
         let mut term = self.term();
-        (term.open_terms, term.met, term.next_record) = (open_terms, 0, self.now().plus(RECORD_INTERVAL));
+        term.open_terms = open_terms;
+        term.met = 0;
+        term.next_record = self.now().plus(RECORD_INTERVAL);
         Ok(changed == 1)
     }
 
@@ -244,15 +252,18 @@ impl<D: Backend> AppendOnlyOutbox<D> {
         }
         let mut term = self.term();
         if term.pass.reached_end {
-            (term.repeating_passes, term.to_inherit) = (term.repeating_passes.saturating_sub(1), 0);
+            term.repeating_passes = term.repeating_passes.saturating_sub(1);
+            term.to_inherit = 0;
         }
-        (term.pass, term.has_receipts) = (Pass { number: term.pass.number + 1, ..Pass::default() }, false);
+        term.pass = Pass { number: term.pass.number + 1, ..Pass::default() };
+        term.has_receipts = false;
         Ok(true)
     }
 
     /// Returns the next read, and whether the table is so quiet that a poll comes first.
     fn plan(&self, request: &ClaimRequest) -> (Read, bool) {
-        let (now, mut term) = (self.now(), self.term());
+        let now = self.now();
+        let mut term = self.term();
         term.expire(now);
         let earlier = term.held.values().filter(|held| held.pass < term.pass.number);
         let read = Read {
@@ -267,7 +278,8 @@ impl<D: Backend> AppendOnlyOutbox<D> {
     }
 
     async fn page(&self, leased: &Leased, read: Read, is_idle: bool) -> Result<Page, StoreError> {
-        let (store, layout) = (self.intake.outbox.store(), Arc::clone(&leased.layout));
+        let store = self.intake.outbox.store();
+        let layout = Arc::clone(&leased.layout);
         if is_idle {
             let poll = layout.query(sql::INTAKE_POLL, &[]);
             let polling = store.transact(Purpose::Poll, move |session| {
@@ -315,7 +327,8 @@ impl Term {
 
     /// Moves the cursor behind `page`, and returns whether more rows may follow.
     fn advance(&mut self, page: &mut Page, limit: u32, is_first: bool, now: Monotonic) -> bool {
-        let (is_full, pass) = (page.is_cut || page.seen >= limit, &mut self.pass);
+        let is_full = page.is_cut || page.seen >= limit;
+        let pass = &mut self.pass;
         pass.rows += page.seen as usize;
         pass.cursor = page.last.take().or(pass.cursor.take());
         pass.in_backlog = is_full && (is_first || pass.in_backlog) && pass.rows < PASS_ROWS_MAX;
@@ -343,7 +356,9 @@ impl Read {
         let select = (layout.query(sql::INTAKE_READ, &words).set("limit", self.limit))
             .set("after", self.after.as_deref().map(|id| layout.bind(id)))
             .cases("held", layout.pad_list(excluded).map(|id| layout.bind(id)));
-        let (mut page, mut bytes, began) = (Page::default(), 0_usize, Instant::now());
+        let mut page = Page::default();
+        let mut bytes = 0_usize;
+        let began = Instant::now();
         let take = &mut |row| {
             let found = layout.decode_row(&row)?;
             bytes = bytes.saturating_add(found.key.bytes);

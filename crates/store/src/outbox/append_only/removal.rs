@@ -62,7 +62,9 @@ impl Leased {
     /// Removes the rows that are still there and unchanged. Returns the ids of those that were passed by
     /// instead, or `None` if the lease is lost. It is safe to repeat.
     pub(super) async fn remove(&self, rows: &[Key], how: Removal) -> Result<Option<Vec<String>>, StoreError> {
-        let (mut groups, mut passed, mut bytes) = (Vec::<Vec<Key>>::new(), Vec::new(), 0);
+        let mut groups = Vec::<Vec<Key>>::new();
+        let mut passed = Vec::new();
+        let mut bytes = 0;
         for row in rows {
             let weight = if how == Removal::Delete { 0 } else { row.bytes };
             bytes += weight;
@@ -135,7 +137,9 @@ impl Leased {
             let delete = self.bind_leader(self.layout.delete(rows, true));
             return Ok(self.intake.execute(delete).await? == rows.len() as u64);
         }
-        let (this, rows, outbox) = (self.clone(), rows.to_vec(), &self.intake.outbox);
+        let this = self.clone();
+        let rows = rows.to_vec();
+        let outbox = &self.intake.outbox;
         let retries = outbox.prepared().await?;
         let moving = outbox.store().transact(Purpose::Settle, move |session| {
             async move { this.move_in(session, &retries, &rows, how).await }.boxed()
@@ -160,7 +164,9 @@ impl Leased {
         rows: &[Key],
         how: Removal,
     ) -> Result<bool, UnitError> {
-        let (mut keys, mut ages, mut events) = (Vec::new(), Vec::new(), Vec::new());
+        let mut keys = Vec::new();
+        let mut ages = Vec::new();
+        let mut events = Vec::new();
         for found in self.layout.fetch(session, rows).await? {
             let Event { id, aggregate, event_type, payload, headers, .. } =
                 found.event.map_err(StoreError::Data)?;

@@ -111,7 +111,8 @@ impl Layout {
         table: AppendOnlyTable,
         payload_bytes_max: u64,
     ) -> Result<Self, UnitError> {
-        let (dialect, name) = (session.dialect(), &table.table);
+        let dialect = session.dialect();
+        let name = &table.table;
         let unfit = |problem: &str| StoreError::Schema(format!("the append-only table {name} {problem}"));
         if dialect.locks_all {
             return Err(unfit("needs a database server: use an ordinary outbox table in a file").into());
@@ -130,8 +131,8 @@ impl Layout {
         let headers = table.header_columns.iter().map(|(_, column)| column).chain(&table.headers);
         let columns: Vec<Identifier> = columns.chain(headers).cloned().collect();
         columns.iter().try_for_each(|column| find(column).map(drop))?;
-        let (mut names, mut shape) =
-            (Names::from([("append_only_table", name.clone())]), TableShape::default());
+        let mut names = Names::from([("append_only_table", name.clone())]);
+        let mut shape = TableShape::default();
         let created_at = table.created_at.iter().map(|column| ("created_at", column));
         for (standard, wanted) in
             created_at.chain([("event_id", &table.event_id), ("payload", &table.payload)])
@@ -294,14 +295,16 @@ impl Layout {
     /// Decodes a row of `intake_read.sql`.
     pub(super) fn decode_row(&self, row: &Row) -> Result<Found, sqlx::Error> {
         let optional = |column| if row.has(column) { row.get::<Option<i64>>(column) } else { Ok(None) };
-        let (id, payload) = (self.id(row)?, row.get::<Option<Vec<u8>>>("payload")?);
+        let id = self.id(row)?;
+        let payload = row.get::<Option<Vec<u8>>>("payload")?;
         let measured = row.get::<Option<i64>>("payload_bytes")?.map(count);
         let size = measured.or(payload.as_ref().map(|bytes| bytes.len() as u64)).unwrap_or(0);
         let texts = (0..self.columns.len()).map(|place| row.get(place)).collect::<Result<_, _>>()?;
         let stored = if size > self.payload_bytes_max {
             StoredRow::too_long(id.clone(), size, self.payload_bytes_max)
         } else {
-            let (payload, created_at_micros) = (payload.map(Into::into), optional("created_at_micros")?);
+            let payload = payload.map(Into::into);
+            let created_at_micros = optional("created_at_micros")?;
             StoredRow { event_id: id.clone(), payload, created_at_micros, ..StoredRow::default() }
         };
         let event = self.event(stored, texts);

@@ -58,7 +58,8 @@ pub(super) async fn take<D: Backend>(
         leader_token,
         checks_other_relays,
     });
-    let (store, prepared) = (outbox.store(), &unit.table.prepared);
+    let store = outbox.store();
+    let prepared = &unit.table.prepared;
     let reads = prepared.claims_whole && prepared.repeated_ids.is_none() && !checks_other_relays;
     if reads && shared.now() >= turn.locks_until {
         let purpose = if store.dialect().autocommits { Purpose::Poll } else { Purpose::Claim };
@@ -89,9 +90,11 @@ pub(super) async fn take<D: Backend>(
 impl Unit {
     /// Fetches rows with one statement, and writes nothing. Returns `None` if [`Self::run`] is needed.
     async fn read(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Option<Taken>, UnitError> {
-        let (Self { shared, table, request, .. }, prepared) = (self, &*self.table.prepared);
+        let Self { shared, table, request, .. } = self;
+        let prepared = &*self.table.prepared;
         let excluded: Vec<_> = {
-            let (mut leader, now) = (shared.leader(), shared.now());
+            let mut leader = shared.leader();
+            let now = shared.now();
             if leader.sweep(now) + skipped.len() >= EXCLUDED_MAX || leader.fetch_mode(now) != FetchMode::Read
             {
                 return Ok(None);
@@ -102,7 +105,8 @@ impl Unit {
         let select =
             |text: &_| query(text).set("limit", request.limit).cases("excluded", padded(&excluded).cloned());
         let found = find(session, prepared, table.read.each_ref(), &self.bookmark, select).await?;
-        let (mut due, mut checksums) = (Vec::with_capacity(found.len()), Vec::with_capacity(found.len()));
+        let mut due = Vec::with_capacity(found.len());
+        let mut checksums = Vec::with_capacity(found.len());
         for row in found {
             let Some(one) = Due::read(&row, prepared)? else { continue };
             if one.needs_claim() || row.get("may_be_locked")? || !shared.leader().is_free(&one.id) {
@@ -137,16 +141,20 @@ impl Unit {
         listed: usize,
         taking: FetchMode,
     ) -> Result<Taken, UnitError> {
-        let (Self { shared, request, .. }, prepared) = (self, &*self.table.prepared);
-        let (taken, short) = (rows_that_fit(&due, prepared, request), listed < request.limit as usize);
-        let (more, deferred) = (taken < due.len() || !short, listed - due.len());
+        let Self { shared, request, .. } = self;
+        let prepared = &*self.table.prepared;
+        let taken = rows_that_fit(&due, prepared, request);
+        let short = listed < request.limit as usize;
+        let more = taken < due.len() || !short;
+        let deferred = listed - due.len();
         due.truncate(taken);
         self.bookmark.record_last_row(due.last().and_then(Due::place), short);
         if due.is_empty() {
             return Ok((Claimed { more, deferred, ..Claimed::default() }, Vec::new()));
         }
         failpoint::pass("claim.after_select");
-        let (token, until) = (request.token().bits(), shared.now().plus(request.length));
+        let token = request.token().bits();
+        let until = shared.now().plus(request.length);
         let hold = |(row, checksum): (&Due, i64)| {
             (
                 row.id.clone(),
@@ -178,13 +186,15 @@ impl Unit {
     }
 
     async fn free_ids(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Vec<String>, UnitError> {
-        let (Self { shared, table, request, .. }, prepared) = (self, &*self.table.prepared);
+        let Self { shared, table, request, .. } = self;
+        let prepared = &*self.table.prepared;
         let excluded = shared.leader().sweep(shared.now()) + skipped.len();
         let limit = request.limit.saturating_add(u32::try_from(excluded).unwrap_or(u32::MAX));
         let select = |text: &_| query(text).set("limit", limit);
         let found = find(session, prepared, table.ids.each_ref(), &self.bookmark, select).await?;
         let ids = found.iter().filter_map(|row| prepared.ids.find(row, "event_id").transpose());
-        let (mut ids, leader) = (ids.collect::<Result<Vec<_>, _>>()?, shared.leader());
+        let mut ids = ids.collect::<Result<Vec<_>, _>>()?;
+        let leader = shared.leader();
         ids.retain(|id| leader.is_free(id) && !skipped.contains(id));
         ids.truncate(request.limit as usize);
         Ok(ids)
@@ -196,7 +206,8 @@ impl Unit {
         session: &mut Session<'_>,
         ids: &[String],
     ) -> Result<(Vec<Due>, Vec<i64>), UnitError> {
-        let (prepared, mut rows) = (&*self.table.prepared, HashMap::with_capacity(ids.len()));
+        let prepared = &*self.table.prepared;
+        let mut rows = HashMap::with_capacity(ids.len());
         let select =
             query(&self.table.rows).list("ids", prepared.ids.bind_all(ids.iter().map(String::as_str)));
         for row in select.fetch_all(session).await? {

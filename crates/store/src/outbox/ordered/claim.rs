@@ -43,9 +43,11 @@ impl Claiming {
         request: ClaimRequest,
     ) -> BoxFuture<'_, Result<Claimed, StoreError>> {
         Box::pin(async move {
-            let (claiming, request) = (Arc::new(self), Arc::new(request));
+            let claiming = Arc::new(self);
+            let request = Arc::new(request);
             let unit = |skipped: Skipped| {
-                let (claiming, request) = (Arc::clone(&claiming), Arc::clone(&request));
+                let claiming = Arc::clone(&claiming);
+                let request = Arc::clone(&request);
                 database.transact(Purpose::Claim, move |session| {
                     async move { claiming.claim(session, &skipped, &request).await }.boxed()
                 })
@@ -197,7 +199,8 @@ impl Claiming {
         }
         let select = query(&self.texts.lock).list("ids", short.iter().map(|row| ids.bind(&row.id)));
         let add = &mut |row| {
-            let (delay, row) = (delay(&row, &self.prepared)?, decode_row(&row, &self.prepared)?);
+            let delay = delay(&row, &self.prepared)?;
+            let row = decode_row(&row, &self.prepared)?;
             if !delay.is_zero() {
                 delays.insert(row.event_id.clone(), delay);
             }

@@ -17,7 +17,8 @@ use crate::table::mapping::{Identifier, OutboxMapping};
 impl<D: Backend> OrderedOutbox<D> {
     /// Runs the checks for ordered mode, which [`findings`](crate::Outbox::findings) does not include.
     pub async fn ordered_findings(&self) -> Result<Vec<Finding>, StoreError> {
-        let (mapping, partitions) = (self.outbox.mapping().clone(), self.settings().partitions);
+        let mapping = self.outbox.mapping().clone();
+        let partitions = self.settings().partitions;
         let reading = self
             .outbox
             .store()
@@ -31,7 +32,8 @@ async fn findings(
     mapping: &OutboxMapping,
     partitions: u16,
 ) -> Result<Vec<Finding>, UnitError> {
-    let (table, names) = (mapping.table(), mapping.names());
+    let table = mapping.table();
+    let names = mapping.names();
     let Some(shape) = catalog::shape(session, OutboxMapping::TABLE, names).await? else {
         return Ok(Vec::new());
     };

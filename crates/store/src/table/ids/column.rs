@@ -303,7 +303,8 @@ mod tests {
 
     #[test]
     fn only_the_canonical_form_of_an_id_matches() {
-        let (numbers, bytes) = (IdKind::Number { signed: false }, IdKind::Bytes(UuidBytes::default()));
+        let numbers = IdKind::Number { signed: false };
+        let bytes = IdKind::Bytes(UuidBytes::default());
         let uuid = "0190a1b2-0000-7000-8000-0000000000ff";
 
         assert_eq!(ids(numbers, "orders-").key("orders-42"), Some(Key::Number(42)));

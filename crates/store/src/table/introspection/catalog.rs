@@ -230,8 +230,9 @@ pub(crate) async fn automatic_columns(
 ) -> Result<Automatic, UnitError> {
     let mut automatic = Automatic::default();
     for row in introspect_table(session, INTROSPECT_AUTOMATIC, table).await? {
-        let (name, extra, expression): (String, String, String) =
-            (row.get("name")?, row.get("extra")?, row.get("expression")?);
+        let name: String = row.get("name")?;
+        let extra: String = row.get("extra")?;
+        let expression: String = row.get("expression")?;
         if extra.contains("virtual") {
             automatic.unstored.push(name.clone());
         }

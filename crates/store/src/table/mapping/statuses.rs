@@ -50,7 +50,8 @@ impl Statuses {
         let mut invalid = Vec::new();
         let mut written = Vec::new();
         for (status, word) in pairs {
-            let (owned, spelling) = (status.to_owned(), word.to_owned());
+            let owned = status.to_owned();
+            let spelling = word.to_owned();
             // Ignore case, because keys that come from environment variables do not preserve it.
             match STATUSES.iter().find(|known| known.eq_ignore_ascii_case(status)) {
                 None => invalid.push(InvalidStatus::Unknown { status: owned }),

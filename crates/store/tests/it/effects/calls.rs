@@ -59,7 +59,8 @@ pub async fn migrate(site: &Site) -> Vec<String> {
 
 /// Makes `id` the only event of the outbox.
 pub async fn write(site: &Site, outbox: &Outbox, id: &str, payload: &str) {
-    let (table, due) = (outbox.mapping().table(), site.ago(Duration::from_mins(1)));
+    let table = outbox.mapping().table();
+    let due = site.ago(Duration::from_mins(1));
     site.run(&format!(
         "DELETE FROM {table}; INSERT INTO {table} (event_id, aggregate_id, event_type, payload, status, attempts, \
          available_at, created_at) VALUES ('{id}', 42, 'Refund', '{payload}', 'NEW', 0, {due}, {due})"
@@ -94,7 +95,8 @@ impl Called {
 
 /// Claims the due event, runs one attempt, and settles a confirmation.
 pub async fn call(outbox: &Outbox, second_copy: SecondCopy, reply: Reply) -> Called {
-    let (now, destination) = (Monotonic::new(HOUR), DestinationName::new("pay"));
+    let now = Monotonic::new(HOUR);
+    let destination = DestinationName::new("pay");
     let bits = random_bytes();
     // A backdated row can lie before the bookmark. Only a full scan finds it, and those are rate-limited.
     let claim = wait_for("the due event", async || {

@@ -42,7 +42,8 @@ async fn a_call_is_recorded_whatever_the_response_contains(place: Place) {
     migrate(&site).await;
     site.run(&rejecting(&site, "outbox_event", "NEW.payload LIKE '%banned%'")).await;
     site.run(&rejecting(&site, "consign_effect_result", "NEW.request_id = 'banned'")).await;
-    let (emoji, long) = (r#"{"body":"Thanks \ud83c\udf89"}"#, format!("\"{}\"", "x".repeat(1500)));
+    let emoji = r#"{"body":"Thanks \ud83c\udf89"}"#;
+    let long = format!("\"{}\"", "x".repeat(1500));
 
     // The provider's response, then the expected follow-up reference, follow-up response and result
     // reference.

@@ -31,7 +31,8 @@ fn derived_key(id: &str) -> String {
 
 async fn two_outboxes_with_one_id_each_get_their_own_call_and_key(place: Place) {
     let site = Site::empty(place).await;
-    let (one, two) = (create(&site, "one", Keep).await, create(&site, "two", Keep).await);
+    let one = create(&site, "one", Keep).await;
+    let two = create(&site, "two", Keep).await;
     migrate(&site).await;
     let write_both = async |id| {
         write(&site, &one, id, "{}").await;
@@ -165,7 +166,8 @@ async fn create_outdated_tables(site: &Site) {
 
 async fn records_without_a_digest_guard_their_events_before_and_after_the_migration(place: Place) {
     let site = Site::empty(place).await;
-    let (one, two) = (create(&site, "one", Keep).await, create(&site, "two", Keep).await);
+    let one = create(&site, "one", Keep).await;
+    let two = create(&site, "two", Keep).await;
     create_outdated_tables(&site).await;
     for (id, reply) in [("confirmed", done("a")), ("in-doubt", NO_ANSWER)] {
         write(&site, &one, id, "{}").await;

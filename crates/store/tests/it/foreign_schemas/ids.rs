@@ -315,7 +315,8 @@ async fn the_event_lifecycle_works_with_every_id_type(place: Place) {
             shop.site.lines("SELECT subject FROM consign_audit WHERE action = 'event_replay' ORDER BY id");
         assert_eq!(subjects.await, shop.names([10, 11]), "{form:?}");
 
-        let (mut walked, mut after) = (0, None);
+        let mut walked = 0;
+        let mut after = None;
         loop {
             let page = outbox.replay_page(&ReplayFilter::default(), after.as_deref(), 90).await.unwrap();
             walked += page.chosen.len();
@@ -328,10 +329,12 @@ async fn the_event_lifecycle_works_with_every_id_type(place: Place) {
         let refused = outbox.replay_page(&ReplayFilter::default(), Some("orders-x"), 90).await;
         assert_eq!(matches!(refused, Err(StoreError::Data(_))), form != Form::Char, "{form:?}: {refused:?}");
         let before = outbox.before(Duration::ZERO).await.unwrap();
-        let (mut purged, mut after) = (0, None);
+        let mut purged = 0;
+        let mut after = None;
         loop {
             let step = outbox.purge_sent(&before, after.as_ref(), 100).await.unwrap();
-            (purged, after) = (purged + step.purged, step.last);
+            purged += step.purged;
+            after = step.last;
             if !step.more {
                 break;
             }
@@ -484,7 +487,8 @@ async fn ids_are_found_by_their_index(place: Place) {
         shop.insert(ROWS, 100).await;
         let statements = shop.outbox.statements(&MarkerMapping::default(), &[]).await.unwrap();
         let by_id = statements.iter().filter_map(|(&name, statement)| {
-            let (sql, quote) = (&statement.sql, if place == Place::File { '"' } else { '`' });
+            let sql = &statement.sql;
+            let quote = if place == Place::File { '"' } else { '`' };
             let at =
                 ["IN (?)", "= ?"].iter().find_map(|named| sql.find(&format!("{quote}id{quote} {named}")))?;
             // Neither SQLite nor MariaDB has the features that the excluded statements need.

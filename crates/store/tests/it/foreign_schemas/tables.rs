@@ -158,14 +158,16 @@ async fn operator_commands_work_with_mapped_statuses(place: Place) {
             }
         }
         for (id, status) in [("dead", "DEAD"), ("dead-too", "DEAD"), ("sent", "SENT"), ("new", "NEW")] {
-            let (due, status) = (site.ago(Duration::from_hours(48)), word(status));
+            let due = site.ago(Duration::from_hours(48));
+            let status = word(status);
             site.run(&format!(
                 "INSERT INTO outbox_event (event_id, event_type, payload, status, available_at, created_at)
                  VALUES ('{id}', 'T', '{{}}', '{status}', {due}, {due})"
             ))
             .await;
         }
-        let (audit, id) = (Audit { actor: "ada".into(), detail: None }, |id: &str| vec![EventId::stored(id)]);
+        let audit = Audit { actor: "ada".into(), detail: None };
+        let id = |id: &str| vec![EventId::stored(id)];
 
         let dead = outbox.dead(&DeadFilter::default()).await.expect("dead events");
         assert_eq!(dead.iter().map(|event| event.status.as_str()).collect::<Vec<_>>(), ["DEAD", "DEAD"]);

@@ -76,7 +76,8 @@ async fn events_larger_than_the_packet_limit_are_split_or_rejected(server: Serve
 
 async fn an_event_can_be_appended_inside_an_inbox_transaction(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
-    let (outbox, inbox) = (bench.outbox(), bench.inbox());
+    let outbox = bench.outbox();
+    let inbox = bench.inbox();
     for commits in [false, true] {
         let mut tx = inbox.begin().await.unwrap();
         outbox.append(tx.inner().await.unwrap(), paid()).await.expect("the event fits");

@@ -176,13 +176,15 @@ async fn random_batches_match_sequential_execution(server: Server) {
     const BATCHES: u64 = 16;
     let bench = bench(server).await;
     let inbox = bench.inbox();
-    let (mut agreed, mut refused) = (0, 0);
+    let mut agreed = 0;
+    let mut refused = 0;
     for (index, sql) in STATEMENTS.iter().enumerate() {
         let statement = statement(sql);
         assert!(statement.shape().is_some(), "{sql}");
         for seed in 0..BATCHES {
             let mut dice = Random::new(seed * 31 + index as u64);
-            let (length, wildness) = (2 + dice.index(30), dice.pick(&[0, 0, 0, 1, 12]));
+            let length = 2 + dice.index(30);
+            let wildness = dice.pick(&[0, 0, 0, 1, 12]);
             let bound: Vec<Vec<Value>> = (0..length)
                 .map(|_| {
                     let wild = dice.index(24) < wildness;

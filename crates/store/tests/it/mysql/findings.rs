@@ -55,7 +55,8 @@ async fn consigns_own_tables_have_no_errors(server: Server) {
 async fn the_minimal_tables_are_usable_and_their_weaknesses_are_reported(server: Server) {
     let bench = Bench::contract(server).await;
 
-    let (outbox, inbox) = (outbox(&bench).await, inbox(&bench).await);
+    let outbox = outbox(&bench).await;
+    let inbox = inbox(&bench).await;
 
     assert_eq!(errors(&outbox), Vec::<&str>::new());
     assert!(has(&outbox, "outbox-column-optional", Severity::Warning));
@@ -140,8 +141,10 @@ async fn rows_due_far_ahead_are_reported(server: Server) {
 async fn a_failing_event_stays_visible_while_it_is_claimed_and_released(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::LongBlob).await;
     bench.insert("a").await;
-    let (outbox, done) = (bench.outbox(), AtomicBool::new(false));
-    let (scope, reason) = ("main OrderPaid paid".into(), "312".into());
+    let outbox = bench.outbox();
+    let done = AtomicBool::new(false);
+    let scope = "main OrderPaid paid".into();
+    let reason = "312".into();
     let failed = SystemicFailureNote::Failed { scope, ago: Duration::ZERO, reason, pause: None };
     outbox.share_trouble(&[failed]).await.expect("the note is inserted");
 

@@ -29,7 +29,9 @@ async fn marker_table_findings_disappear_after_their_fix(server: Server) {
             "MODIFY consumer_name VARCHAR(64) COLLATE {collation}, MODIFY business_key VARCHAR(128) COLLATE {collation}"
         )
     };
-    let (loose, padded, strict) = (keys("utf8mb4_general_ci"), keys("utf8mb4_bin"), keys(exact));
+    let loose = keys("utf8mb4_general_ci");
+    let padded = keys("utf8mb4_bin");
+    let strict = keys(exact);
     for (unusual, code, fix, followed) in [
         (
             "DROP PRIMARY KEY, ADD KEY (consumer_name, business_key)",
@@ -78,7 +80,8 @@ async fn consumer_findings_disappear_after_their_fix(server: Server) {
                 (column, wrong, ValueType::Integer, "marker-key-short", right, right)
             });
     for (column, wrong, kind, code, fix, right) in column_types.into_iter().chain(short_keys) {
-        let (unusual, followed) = (format!("MODIFY {column} {wrong}"), format!("MODIFY {column} {right}"));
+        let unusual = format!("MODIFY {column} {wrong}");
+        let followed = format!("MODIFY {column} {right}");
         bench.run("ALTER TABLE consumed_operation ADD paid INT").await;
         bench.run(&format!("ALTER TABLE consumed_operation {unusual}")).await;
         let demand = demand("paid", kind);

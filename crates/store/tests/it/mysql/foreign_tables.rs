@@ -68,7 +68,8 @@ async fn an_index_without_the_id_serves_only_where_the_id_is_the_primary_key(ser
     bench.run("ANALYZE TABLE outbox_event").await;
     assert_eq!(errors(bench.outbox().findings().await), []);
     // Each claimer gets its own rows. With a sort, the first would have locked them all.
-    let (first, second) = (bench.outbox(), bench.outbox());
+    let first = bench.outbox();
+    let second = bench.outbox();
     let (first, second) = tokio::join!(first.claim(request(10)), second.claim(request(10)));
     assert_eq!([first.unwrap().claims.len(), second.unwrap().claims.len()], [10, 10]);
 }

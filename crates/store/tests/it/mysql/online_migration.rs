@@ -38,7 +38,8 @@ async fn adopting_a_table_rebuilds_nothing_and_breaks_no_statement(server: Serve
         "SELECT TABLE_ID FROM information_schema.{catalog} WHERE NAME = '{}/outbox_event'",
         bench.name
     );
-    let (before, schema) = (bench.number(&id).await, schema(bench.database()).with_order());
+    let before = bench.number(&id).await;
+    let schema = schema(bench.database()).with_order();
 
     let notes = schema.migration().await.unwrap().notes;
     let ran = schema.apply_with(Rebuilds::Refused).await.unwrap();

@@ -46,7 +46,8 @@ async fn a_fenced_settle_is_recorded_and_counted(server: Server) {
     bench.insert("a").await;
     bench.insert("b").await;
     bench.run("UPDATE outbox_event SET available_at = '2026-01-01'").await;
-    let (slow, other) = (bench.outbox(), bench.outbox());
+    let slow = bench.outbox();
+    let other = bench.outbox();
     let claims = claim(&slow, 2).await.claims;
     bench.run("UPDATE outbox_event SET locked_until = NOW(6) - INTERVAL 1 SECOND WHERE event_id = 'a'").await;
     other.sweep(sweeping(10, Duration::ZERO)).await.expect("the sweep succeeds");

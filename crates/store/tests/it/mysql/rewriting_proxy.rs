@@ -20,7 +20,8 @@ pub async fn database(
     let (upstream, name) = rest.split_once('/').expect("a database in the url");
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
     let address = listener.local_addr().expect("the listener starts");
-    let (upstream, url) = (upstream.to_owned(), format!("{user}@{address}/{name}"));
+    let upstream = upstream.to_owned();
+    let url = format!("{user}@{address}/{name}");
     options.url = url;
     let change: Arc<Change> = Arc::new(change);
     tokio::spawn(async move {

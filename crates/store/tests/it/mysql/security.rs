@@ -98,7 +98,8 @@ async fn a_server_cannot_read_local_files(server: Server) {
 /// Without the TRIGGER privilege, the server shows no triggers even if some exist.
 async fn excess_and_missing_privileges_are_reported(server: Server) {
     let bench = Bench::migrated(server, PayloadColumn::Json).await;
-    let (user, schema) = (format!("u{}", &bench.name[8..]), bench.name.clone());
+    let user = format!("u{}", &bench.name[8..]);
+    let schema = bench.name.clone();
     bench.run(&format!("CREATE USER '{user}'@'%'")).await;
     bench.run(&format!("GRANT SELECT, INSERT, UPDATE, DELETE ON {schema}.* TO '{user}'@'%'")).await;
     let options = Options { url: bench.options().url.replacen("root", &user, 1), ..bench.options() };

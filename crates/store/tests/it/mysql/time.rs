@@ -46,7 +46,8 @@ async fn rows_written_by_plain_sql_are_due_in_the_configured_time_zone(server: S
                  VALUES ('a', 'NEW', NOW(6), NOW(6))";
     bench.run(write).await;
 
-    let (west, same) = (outbox_on(bench.in_zone("-05:00")), outbox_on(bench.in_zone("+09:00")));
+    let west = outbox_on(bench.in_zone("-05:00"));
+    let same = outbox_on(bench.in_zone("+09:00"));
 
     assert!(claim(&west, 10).await.claims.is_empty());
     assert_eq!(ids(&claim(&same, 10).await), ["a"]);

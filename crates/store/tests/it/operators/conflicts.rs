@@ -29,7 +29,8 @@ fn paid(key: &str, event: &str, amount: i128) -> Operation {
 
 /// Applies one operation and records a conflicting delivery for its key.
 async fn conflict(inbox: &Inbox, body: Vec<u8>) {
-    let (first, second) = (paid("order:1", "event-1", 100), paid("order:1", "event-2", 250));
+    let first = paid("order:1", "event-1", 100);
+    let second = paid("order:1", "event-2", 250);
     mark(inbox, &first).await.unwrap();
     let existing = inbox.marker(&second).await.unwrap().unwrap();
     inbox.record_conflict(&second, &message("event-2", body), &existing).await.unwrap();
@@ -142,7 +143,8 @@ async fn two_operators_reprocess_a_conflict_only_once(place: Place) {
     let inboxes = [site.inbox().await, site.inbox().await, site.inbox().await, site.inbox().await];
     conflict(&inboxes[0], vec![1, 2]).await;
 
-    let (audit, [a, b, c, d]) = (ada(), &inboxes);
+    let audit = ada();
+    let [a, b, c, d] = &inboxes;
     let (a, b, c, d) = tokio::join!(
         a.reprocess_conflict(1, &audit),
         b.reprocess_conflict(1, &audit),
@@ -160,7 +162,8 @@ async fn an_action_that_cannot_be_audited_does_nothing(place: Place) {
     let site = Site::migrated(place).await;
     site.run("DROP TABLE consign_audit").await;
     site.run("INSERT INTO outbox_event (event_id, event_type, status) VALUES ('e', 't', 'DEAD')").await;
-    let (inbox, outbox) = (site.inbox().await, site.outbox().await);
+    let inbox = site.inbox().await;
+    let outbox = site.outbox().await;
     conflict(&inbox, vec![1]).await;
 
     let refused = [

@@ -35,7 +35,8 @@ async fn cutoff(inbox: &Inbox, consumer: &str) -> Option<Duration> {
 
 async fn a_running_consumer_sees_the_cutoff_of_its_own_markers_which_never_moves_back(place: Place) {
     let site = Site::migrated(place).await;
-    let (running, operator) = (site.inbox().await, site.inbox().await);
+    let running = site.inbox().await;
+    let operator = site.inbox().await;
     add_old_marker(&site, "points").await;
     operator.plan_purge(&beyond_a_week(10)).await.unwrap();
     assert_eq!(cutoff(&running, "points").await, None);

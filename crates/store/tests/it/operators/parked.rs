@@ -65,7 +65,8 @@ pub async fn advance<D: Backend>(inbox: &Inbox<D>, version: i64, first: bool) {
 
 async fn a_parked_message_comes_back_whole_and_once(place: Place) {
     let site = Site::migrated(place).await;
-    let (inbox, other) = (site.inbox().await, site.inbox().await);
+    let inbox = site.inbox().await;
+    let other = site.inbox().await;
     let message = message("event-1");
     inbox.park(&parked(&message)).await.unwrap();
     assert_eq!(inbox.status().await.unwrap().parked, Some(1));
@@ -112,7 +113,8 @@ async fn parking_again_replaces_and_ends_the_lease(place: Place) {
 
 async fn an_expired_lease_allows_a_new_claim(place: Place) {
     let site = Site::migrated(place).await;
-    let (inbox, other) = (site.inbox().await, site.inbox().await);
+    let inbox = site.inbox().await;
+    let other = site.inbox().await;
     let message = message("event-1");
     inbox.park(&parked(&message)).await.unwrap();
     let [first] = &inbox.due("points-award", 10, Duration::from_millis(1)).await.unwrap()[..] else {

@@ -110,7 +110,8 @@ async fn a_purge_can_be_cancelled(place: Place) {
 }
 
 async fn a_purge_handles_empty_tables_and_tables_without_timestamps(place: Place) {
-    let (migrated, contract) = (Site::migrated(place).await, Site::contract(place).await);
+    let migrated = Site::migrated(place).await;
+    let contract = Site::contract(place).await;
     let report = migrated.inbox().await.purge_markers(&beyond_a_week(10)).await;
     assert_eq!(report, Ok(PurgeReport { finished: true, ..PurgeReport::default() }));
 

@@ -29,7 +29,8 @@ on_every_server!(
 /// Creates twenty sent rows, half of them sent eight days ago. One of those was replayed, and one was due
 /// before it was sent.
 async fn filled(site: &Site) {
-    let (old, now) = (site.ago(8 * DAY), site.ago(Duration::ZERO));
+    let old = site.ago(8 * DAY);
+    let now = site.ago(Duration::ZERO);
     for number in 0..20 {
         let sent = if number % 2 == 0 { &old } else { &now };
         site.run(&format!(
@@ -50,7 +51,9 @@ async fn old_sent_rows_are_purged_at_any_step_size_and_recent_or_replayed_ones_s
         let outbox = site.outbox().await;
         let before = outbox.before(7 * DAY).await.unwrap();
 
-        let (mut examined, mut purged, mut after) = (0, 0, None);
+        let mut examined = 0;
+        let mut purged = 0;
+        let mut after = None;
         loop {
             let looked = outbox.look_at_sent(&before, after.as_ref(), rows).await.unwrap();
             let step = outbox.purge_sent(&before, after.as_ref(), rows).await.unwrap();
@@ -168,7 +171,8 @@ async fn a_success_is_recorded_in_the_row_if_possible_and_otherwise_in_the_log(p
 
     site.insert("kept").await;
     // Only MySQL reserves room in a row, and hides consign's columns.
-    let (mysql, room) = (place != Place::Postgres, "SELECT COUNT(consign_room) FROM outbox_event");
+    let mysql = place != Place::Postgres;
+    let room = "SELECT COUNT(consign_room) FROM outbox_event";
     assert!(!mysql || site.number(room).await == 1);
     assert_eq!(send("kept", OnSent::Keep).await, (1, 0));
     assert!(!mysql || site.number(room).await == 0);

@@ -27,7 +27,8 @@ async fn rows_that_were_not_sent_are_counted_and_the_oldest_due_one_is_known(pla
             (Ok(None), Ok(UnsentRows::default()))
         );
         site.insert_all(&["sent", "dead", "sending", "due", "later"]).await;
-        let (old, tomorrow) = (site.ago(HOUR), site.at(86_400_000));
+        let old = site.ago(HOUR);
+        let tomorrow = site.at(86_400_000);
         site.update("status = UPPER(event_id) WHERE event_id IN ('sent', 'dead', 'sending')").await;
         site.update(&format!("created_at = {old} WHERE event_id IN ('sent', 'dead', 'later')")).await;
         site.update(&format!("available_at = {tomorrow} WHERE event_id = 'later'")).await;
@@ -45,7 +46,8 @@ async fn rows_that_were_not_sent_are_counted_and_the_oldest_due_one_is_known(pla
 async fn the_oldest_row_stays_visible_while_it_is_claimed_and_released(place: Place) {
     let site = Site::migrated(place).await;
     site.insert("a").await;
-    let (outbox, done) = (site.outbox().await, AtomicBool::new(false));
+    let outbox = site.outbox().await;
+    let done = AtomicBool::new(false);
 
     let relay = async {
         while !done.load(Ordering::Relaxed) {
@@ -64,7 +66,8 @@ async fn the_oldest_row_stays_visible_while_it_is_claimed_and_released(place: Pl
 async fn deliveries_are_counted_by_consumer_until_they_are_resolved(place: Place) {
     let site = Site::migrated(place).await;
     let inbox = site.inbox().await;
-    let (first, second) = (message("event-1"), message("event-2"));
+    let first = message("event-1");
+    let second = message("event-2");
     for (consumer, message) in [("sms", &first), ("sms", &second), ("points-award", &first)] {
         let dead = DeadDelivery { consumer, business_key: None, message, reason: "no such account" };
         inbox.record_dead(&dead).await.unwrap();
@@ -93,7 +96,8 @@ async fn an_event_that_waits_for_its_retry_is_sampled_between_a_backlog_and_sche
         "due-1", "due-2", "due-3", "due-4", "due-5", "failed", "later-1", "later-2", "later-3", "requeued",
     ])
     .await;
-    let (soon, tomorrow) = (site.at(3_600_000), site.at(86_400_000));
+    let soon = site.at(3_600_000);
+    let tomorrow = site.at(86_400_000);
     site.run(&format!(
         "UPDATE outbox_event SET available_at = {tomorrow} WHERE event_id LIKE 'later%';
          UPDATE outbox_event SET available_at = {soon}, last_outcome = 'retry', last_error = 'full' WHERE event_id = 'failed';
@@ -103,7 +107,8 @@ async fn an_event_that_waits_for_its_retry_is_sampled_between_a_backlog_and_sche
     .await;
     let outbox = site.outbox().await;
 
-    let (some, all) = (outbox.waiting(2).await.unwrap(), outbox.waiting(100).await.unwrap());
+    let some = outbox.waiting(2).await.unwrap();
+    let all = outbox.waiting(100).await.unwrap();
 
     let mut seen: Vec<_> = some
         .events
@@ -121,7 +126,8 @@ async fn an_event_that_waits_for_its_retry_is_sampled_between_a_backlog_and_sche
 async fn without_an_error_column_the_error_comes_from_the_attempt_log(place: Place) {
     let site = Site::migrated(place).await;
     site.insert("failed").await;
-    let (now, soon) = (site.at(0), site.at(3_600_000));
+    let now = site.at(0);
+    let soon = site.at(3_600_000);
     site.run(&format!(
         "ALTER TABLE outbox_event DROP COLUMN last_error;
          UPDATE outbox_event SET available_at = {soon};

@@ -68,14 +68,15 @@ async fn a_search_without_an_index_reports_how_far_back_it_went(place: Place) {
     let newest = outbox.search(sought[0], SEARCHED_MAX, 1).await.unwrap();
     assert_eq!((newest.events, newest.more), (vec!["29987".to_owned()], true));
     let mut criteria = Criteria::new("SENT");
-    (criteria.key, criteria.to) = (Some("14989".into()), Some("2026-01-01 00:00:00.129998".into()));
+    criteria.key = Some("14989".into());
+    criteria.to = Some("2026-01-01 00:00:00.129998".into());
     assert_eq!(outbox.count(&criteria, true).await, Ok(Count { matched: 1, is_capped: true }));
     // Each page examines 5,000 rows. In ascending order, the first match is the last of them.
     for (newest_first, from, wanted) in [(true, 110_000, "29979;;;14989"), (false, 109_990, "14989;;;29979;")]
     {
         criteria.from = Some(format!("2026-01-01 00:00:00.{from}"));
-        let (mut page, mut pages) =
-            (outbox.find(&criteria, newest_first, None, 5).await.unwrap(), Vec::new());
+        let mut page = outbox.find(&criteria, newest_first, None, 5).await.unwrap();
+        let mut pages = Vec::new();
         loop {
             pages.push(page.items.iter().map(|found| &*found.event.event_id).collect::<String>());
             let Some(next) = page.next.filter(|_| page.is_cut) else { break };
@@ -102,7 +103,8 @@ async fn a_message_is_found_by_its_key_and_its_content(place: Place) {
         comparison: Comparison::Fingerprint(print.repeat(64)),
         ..Operation::default()
     };
-    let (first, other) = (operation("a"), operation("b"));
+    let first = operation("a");
+    let other = operation("b");
     let body = b"{}".to_vec();
     let [applied, conflicting, parked, dead] =
         ["e-1", "e-2", "e-3", "e-4"].map(|id| message(id, body.clone()));

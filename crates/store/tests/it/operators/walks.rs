@@ -47,7 +47,9 @@ async fn every_row_is_returned_once_for_any_key_type(place: Place) {
             columns: vec!["N".into()],
             ..Rows::default()
         });
-        let (walk, mut behind, mut seen) = (walk.await.unwrap(), Position::new(), Vec::new());
+        let walk = walk.await.unwrap();
+        let mut behind = Position::new();
+        let mut seen = Vec::new();
 
         for expected in [2, 2, 2, 2, 1] {
             let page = walk.page(&behind, 2).await.unwrap();
@@ -71,7 +73,8 @@ fn literal(place: Place, hex: &str) -> String {
 async fn a_value_gives_the_same_cell_on_every_database(place: Place) {
     const UUID: &str = "0190a1b2-0000-7000-8000-0000000000ff";
     const TIME: &str = "'2026-01-01 10:00:00.500'";
-    let (site, postgres) = (Site::empty(place).await, place == Place::Postgres);
+    let site = Site::empty(place).await;
+    let postgres = place == Place::Postgres;
     let uuid = literal(place, &UUID.replace('-', ""));
     let uuid = if postgres { format!("'{UUID}'") } else { uuid };
     let choice = if place == Place::File { "TEXT" } else { "ENUM('a', 'b')" };
@@ -93,7 +96,9 @@ async fn a_value_gives_the_same_cell_on_every_database(place: Place) {
         ("BLOB", "BYTEA", &literal(place, "ff00"), "ff00"),
     ];
     let quoted = |sql: String| if postgres { sql.replace('`', "\"") } else { sql };
-    let (mut sql, mut values, mut columns) = (String::new(), String::new(), Vec::new());
+    let mut sql = String::new();
+    let mut values = String::new();
+    let mut columns = Vec::new();
     for (number, (other, own, value, _)) in cases.iter().enumerate() {
         sql.extend([format!(", `C{number}` {} NULL", if postgres { own } else { other })]);
         values.extend([", ", value]);
@@ -104,7 +109,8 @@ async fn a_value_gives_the_same_cell_on_every_database(place: Place) {
         "{types} CREATE TABLE `Order` (`Id` INT PRIMARY KEY{sql}); INSERT INTO `Order` VALUES (1{values})"
     )))
     .await;
-    let (only, condition) = (Some(("C11".into(), "b".into())), Some(quoted("`Id` = 1".into())));
+    let only = Some(("C11".into(), "b".into()));
+    let condition = Some(quoted("`Id` = 1".into()));
     let rows = Rows { table: "Order".into(), only, condition, columns, at: Some("C7".into()) };
 
     let walk = site.database().await.walk(rows).await.unwrap();
@@ -129,7 +135,8 @@ async fn a_missing_event_is_appended_once_and_then_walked(place: Place) {
     .await;
     let rows =
         Rows { table: "paid".into(), columns: vec!["id".into()], at: Some("at".into()), ..Rows::default() };
-    let (outbox, table) = (site.outbox().await, site.database().await.walk(rows).await.unwrap());
+    let outbox = site.outbox().await;
+    let table = site.database().await.walk(rows).await.unwrap();
     let lacking = LackingEvent {
         row: table.find(&["7", "8"]).await.unwrap().remove(0).position,
         age_max: Duration::from_hours(1),
@@ -191,7 +198,8 @@ async fn a_key_of_mixed_storage_classes_is_walked_to_its_end() {
     )
     .await;
     let rows = Rows { table: "mixed".into(), columns: vec!["n".into()], ..Rows::default() };
-    let (walk, mut behind) = (site.database().await.walk(rows).await.unwrap(), Position::new());
+    let walk = site.database().await.walk(rows).await.unwrap();
+    let mut behind = Position::new();
 
     for expected in 0..8 {
         let page = walk.page(&behind, 1).await.unwrap();

@@ -29,8 +29,8 @@ on!(postgres:
 
 async fn values_read_back_as_written_or_are_rejected(place: Place) {
     const ID: &str = "0192f0c4-7b1e-7c3a-9d2e-5f6a7b8c9d0e";
-    let (text, decimal) =
-        (|text: &str| Value::Text(text.into()), |digits: &str| Value::Decimal(digits.into()));
+    let text = |text: &str| Value::Text(text.into());
+    let decimal = |digits: &str| Value::Decimal(digits.into());
     let time = |seconds| Value::Timestamp(Timestamp::parse(&format!("2026-01-31T23:59:{seconds}Z")).unwrap());
     let json = |text: &str| Value::Json(text.into());
     // Each type with a value, a different value, and a value that the type would alter.
@@ -52,7 +52,8 @@ async fn values_read_back_as_written_or_are_rejected(place: Place) {
         let column = format!("Value{index}");
         let alter = "ALTER TABLE consumed_operation";
         site.run(&format!("TRUNCATE consumed_operation; {alter} ADD \"{column}\" {kind} NOT NULL")).await;
-        let (inbox, with) = (site.inbox().await, |value| compared_by("k", &[(&column, value)]));
+        let inbox = site.inbox().await;
+        let with = |value| compared_by("k", &[(&column, value)]);
         assert!(matches!(mark(&inbox, &with(altered)).await, Err(StoreError::Data(_))), "{kind}");
         assert_eq!(mark(&inbox, &with(value.clone())).await, Ok(Mark::Inserted), "{kind}");
 
@@ -126,7 +127,8 @@ async fn a_batch_has_the_results_of_its_statements(place: Place) {
         }
     }
     // The parameter's cached type is replaced after the first failure.
-    let (widen, large) = (r#"ALTER TABLE "Item" ALTER "Id" TYPE BIGINT"#, [Value::Integer(1 << 40)]);
+    let widen = r#"ALTER TABLE "Item" ALTER "Id" TYPE BIGINT"#;
+    let large = [Value::Integer(1 << 40)];
     for (before, accepted) in [("", false), (widen, true)] {
         site.run(before).await;
         let mut tx = inbox.begin().await.unwrap();
@@ -218,7 +220,8 @@ async fn updates_are_merged_only_if_their_order_cannot_matter(place: Place) {
         let values: Vec<&[Value]> = values.iter().map(|values| &values[..]).collect();
         let statement =
             Statement::parse_as(Syntax::Postgres, UPDATE, ["a", "id"], ExpectRows::Exactly(1)).unwrap();
-        let (inbox, mut results) = (site.inbox().await, Vec::new());
+        let inbox = site.inbox().await;
+        let mut results = Vec::new();
         // The first batch may be merged, which must not hide the later change of the table.
         for (size, change) in [(values.len(), ""), (1, change), (values.len(), change)] {
             site.run(&format!(
@@ -226,7 +229,8 @@ async fn updates_are_merged_only_if_their_order_cannot_matter(place: Place) {
                 INSERT INTO item SELECT n, 1, n FROM generate_series(1, 40) AS n; {change}"#
             ))
             .await;
-            let (mut tx, mut rows) = (inbox.begin().await.unwrap(), Vec::new());
+            let mut tx = inbox.begin().await.unwrap();
+            let mut rows = Vec::new();
             for batch in values.chunks(size) {
                 rows.extend(tx.execute_each(&statement, batch).await.unwrap_or_default());
             }

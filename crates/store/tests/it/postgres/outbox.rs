@@ -65,7 +65,8 @@ async fn events_flow_through_the_tables_of_applications_while_a_snapshot_is_open
 async fn nul_is_rejected_before_it_aborts_the_producers_transaction() {
     let scratch = TestDatabase::new().await;
     scratch.run(CONTRACT).await;
-    let (outbox, mut tx) = (outbox_on(open(&scratch)), scratch.hold("SELECT").await);
+    let outbox = outbox_on(open(&scratch));
+    let mut tx = scratch.hold("SELECT").await;
     for (kind, payload, wanted) in [("T\0", "{}", "event_type"), ("T", r#""\\\u0000""#, "payload")] {
         let error = outbox.append(&mut tx, NewEvent::new(kind, 1, payload)).await.unwrap_err();
         assert!(matches!(error, AppendError::Unfit { field, .. } if field == wanted), "{error}");
@@ -134,7 +135,8 @@ async fn a_backlog_after_stale_statistics_is_neither_sorted_nor_searched_by_stat
     let statements = outbox.statements(&MarkerMapping::default(), &[]).await.unwrap();
     for name in ["claim_select", "claim_resume", "claim_mark", "leader_lock", "leader_sent", "settle_sent"] {
         let statement = &statements[name];
-        let (sql, nulls) = (&statement.sql, vec!["NULL"; statement.parameters.len()].join(", "));
+        let sql = &statement.sql;
+        let nulls = vec!["NULL"; statement.parameters.len()].join(", ");
         let explain = format!(
             "DEALLOCATE ALL; SET enable_seqscan = off; SET enable_bitmapscan = off; SET plan_cache_mode = force_generic_plan;
              PREPARE tested AS {sql}; EXPLAIN EXECUTE tested ({nulls})"

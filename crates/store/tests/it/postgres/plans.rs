@@ -41,7 +41,8 @@ async fn generic_plans_search_their_indexes() {
 
     for (index, condition, names) in INDEXED {
         for name in names.split(' ') {
-            let (sql, values) = (&statements[name].sql, vec!["NULL"; statements[name].parameters.len()]);
+            let sql = &statements[name].sql;
+            let values = vec!["NULL"; statements[name].parameters.len()];
             let explain = format!(
                 "SET LOCAL plan_cache_mode = force_generic_plan; PREPARE {name} AS {sql}; EXPLAIN EXECUTE {name}({})",
                 values.join(", ")

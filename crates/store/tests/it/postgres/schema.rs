@@ -113,7 +113,8 @@ async fn existing_tables_are_migrated_checked_and_relayed(_: Place) {
 
 async fn wrong_names_and_missing_labels_are_explained(_: Place) {
     let site = TestDatabase::new().await;
-    let (database, (create, pairs, ..)) = (open(&site), TABLES[0]);
+    let database = open(&site);
+    let (create, pairs, ..) = TABLES[0];
     site.run(create).await;
     stores(&database, pairs).0.apply().await.unwrap();
     for (right, wrong, explanation) in [
@@ -143,7 +144,8 @@ async fn migrations_through_a_pooler_replace_an_invalid_index_and_leave_no_state
         .await;
     let schema = |name: &str| {
         let mut options = options(site.pooled_url());
-        (options.pooled, options.schema) = (true, Some(name.into()));
+        options.pooled = true;
+        options.schema = Some(name.into());
         stores(&Database::open(&options).unwrap(), "outbox_event=outbox_event").0
     };
     let plan = schema("shop").plan().await.unwrap();

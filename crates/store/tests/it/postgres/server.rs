@@ -22,7 +22,8 @@ pub const CREATE_NOCASE: &str =
 /// Returns options without TLS and with long timeouts, which have their own tests.
 pub fn options(url: String) -> Options {
     let mut options = Options::new(url);
-    (options.unit_timeout, options.connect_timeout) = (Duration::from_secs(90), PATIENCE);
+    options.unit_timeout = Duration::from_secs(90);
+    options.connect_timeout = PATIENCE;
     options.encryption = Encryption::Off;
     options
 }

@@ -50,7 +50,8 @@ async fn bare_numbers_pass_unchanged_through_a_column_declared_json() {
 async fn an_inbox_handler_can_append_in_its_own_transaction() {
     use consign_core::ports::{InboxStore, InboxTransaction};
     let file = File::migrated().await;
-    let (outbox, inbox) = (file.outbox().await, file.inbox().await);
+    let outbox = file.outbox().await;
+    let inbox = file.inbox().await;
 
     for commits in [false, true] {
         let mut tx = inbox.begin().await.unwrap();

@@ -25,7 +25,8 @@ async fn relays_and_a_producer_never_meet_a_locked_database() {
     let mut tasks = JoinSet::new();
     for _ in 0..RELAYS {
         let outbox = file.outbox().await;
-        let (file, barrier) = (Arc::clone(&file), Arc::clone(&barrier));
+        let file = Arc::clone(&file);
+        let barrier = Arc::clone(&barrier);
         tasks.spawn(async move {
             barrier.wait().await;
             while file.number("SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'").await < EVENTS {
@@ -64,7 +65,8 @@ async fn a_claim_beside_an_open_handler_is_contended_and_then_succeeds() {
 async fn status_does_not_wait_for_a_writer() {
     let file = File::migrated().await;
     file.run("INSERT INTO outbox_event (event_id, event_type) VALUES ('event', 'OrderPaid')").await;
-    let (outbox, inbox) = (file.outbox().await, file.inbox().await);
+    let outbox = file.outbox().await;
+    let inbox = file.inbox().await;
     let tx = inbox.begin().await.unwrap();
 
     // Shorter than the lock timeout. The writer holds the lock until the test ends.
@@ -77,7 +79,8 @@ async fn status_does_not_wait_for_a_writer() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idle_claim_and_an_idle_sweep_take_no_lock() {
     let file = File::migrated().await;
-    let (outbox, inbox) = (file.outbox().await, file.inbox().await);
+    let outbox = file.outbox().await;
+    let inbox = file.inbox().await;
     let tx = inbox.begin().await.unwrap();
 
     assert!(outbox.claim(request(10)).await.unwrap().claims.is_empty());

@@ -29,7 +29,8 @@ async fn now_micros(file: &File) -> i64 {
 #[tokio::test]
 async fn a_migrated_file_has_no_problems() {
     let file = File::migrated().await;
-    let (outbox, inbox) = (file.outbox().await, file.inbox().await);
+    let outbox = file.outbox().await;
+    let inbox = file.inbox().await;
 
     // Clocks that are read two seconds apart are reported as skewed.
     let look = async || outbox.database().findings(now_micros(&file).await).await.unwrap();

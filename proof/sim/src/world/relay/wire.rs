@@ -34,7 +34,8 @@ impl World {
         let slot = &mut self.slots[relay];
         let mut overlapped = false;
         for beside in slot.flights.values_mut().filter(|flight| flight.destination == destination) {
-            (beside.overlapped, overlapped) = (true, true);
+            beside.overlapped = true;
+            overlapped = true;
         }
         let flight = Flight {
             row,
@@ -57,7 +58,8 @@ impl World {
     /// Schedules the outcome of a publish. A later fault can still override that outcome.
     fn send(&mut self, relay: usize, id: PublishId, lane: PublishMode, publish: &Publish) {
         let now = self.log.now;
-        let (row, destination) = (number(&publish.event.id), destination(&publish.route.destination));
+        let row = number(&publish.event.id);
+        let destination = destination(&publish.route.destination);
         let incarnation = self.slots[relay].incarnation;
         let there = &self.broker.destinations[destination];
         let completion = |outcome| Event::Completion { relay, incarnation, id, edition: 0, outcome };
@@ -126,7 +128,9 @@ impl World {
             // The message stays buffered until the broker unblocks.
             return self.schedule_at(now.plus(millis(200)), Event::Accept(sent));
         }
-        let (relay, incarnation, id) = (sent.relay, sent.incarnation, sent.id);
+        let relay = sent.relay;
+        let incarnation = sent.incarnation;
+        let id = sent.id;
         let completion = |outcome| Event::Completion { relay, incarnation, id, edition: 0, outcome };
         let number = sent.copy.row;
         if there.unbound {
@@ -146,7 +150,8 @@ impl World {
         let row = self.store.row_mut(number);
         row.copies += 1;
         row.copies_since_reset += 1;
-        let (status, held) = (row.status, row.token == Some(sent.token));
+        let status = row.status;
+        let held = row.token == Some(sent.token);
         let met = &mut self.log.met;
         met.meet_if(!held && status == Status::Sending, Met::CopyAfterTheLeaseWasLost);
         met.meet_if(!held && status == Status::Sent, Met::CopyAfterSent);
@@ -214,10 +219,12 @@ impl World {
         let answers =
             matches!(result, PublishResult::Confirmed | PublishResult::Unroutable | PublishResult::Rejected);
         if answers {
-            (view.answered_at, view.open) = (Some(now), false);
+            view.answered_at = Some(now);
+            view.open = false;
         }
         if let Some(lease) = slot.lease(flight.row, flight.token) {
-            (lease.in_flight, lease.result) = (false, Some(result));
+            lease.in_flight = false;
+            lease.result = Some(result);
         }
         if result == PublishResult::Confirmed {
             self.successes.push(Success { row: flight.row, destination: flight.destination, at: now });
@@ -229,7 +236,8 @@ impl World {
             result,
             PublishResult::Unroutable | PublishResult::Rejected | PublishResult::Unknown
         ) {
-            let (row, history) = (self.store.row(flight.row), &mut slot.history);
+            let row = self.store.row(flight.row);
+            let history = &mut slot.history;
             let first = Failures {
                 first: flight.started,
                 tries: 0,
@@ -243,7 +251,8 @@ impl World {
                 .remove(&flight.row)
                 .filter(|seen| row.attempts_begun() > 1 && !seen.forgotten);
             let failures = history.failures.entry(flight.row).or_insert(known.unwrap_or(first));
-            (failures.tries, failures.token) = (failures.tries + 1, flight.token);
+            failures.tries += 1;
+            failures.token = flight.token;
             let counts = answers && self.healed_at.is_some_and(|healed| flight.started >= healed);
             failures.refused = failures.refused.or(Some(flight.started).filter(|_| counts));
             let failed_in_a_row = &mut history.failed_in_a_row[flight.destination];
@@ -275,7 +284,8 @@ impl World {
         let slot = &mut self.slots[relay];
         slot.view[destination].connected = false;
         let here = slot.flights.values_mut().filter(|flight| flight.destination == destination);
-        let (mut taken, mut lost) = (0, 0);
+        let mut taken = 0;
+        let mut lost = 0;
         for flight in here {
             if flight.taken || taken < arrived {
                 taken += 1;

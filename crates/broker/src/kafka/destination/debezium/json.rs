@@ -95,7 +95,8 @@ fn has_exponent(number: f64) -> bool {
 /// Turns the text that MySQL returns for a JSON column into the text that Debezium makes from the binary log. That
 /// has no spaces, and all digits of a very large or small floating-point number.
 pub fn as_in_binlog(mut text: &str) -> String {
-    let (mut out, mut in_string) = (String::with_capacity(text.len()), false);
+    let mut out = String::with_capacity(text.len());
+    let mut in_string = false;
     while let Some(first) = text.chars().next() {
         let mut length = first.len_utf8();
         match first {

@@ -193,7 +193,8 @@ fn a_settlement_after_the_time_is_over_makes_no_call() {
 fn a_handle_that_the_broker_reports_as_expired_is_dropped() {
     let mut tracker = tracker(false);
     receive(&mut tracker, &["a", "b"], "", 0);
-    let (a, b) = (take(&mut tracker, "a", at(0)), take(&mut tracker, "b", at(0)));
+    let a = take(&mut tracker, "a", at(0));
+    let b = take(&mut tracker, "b", at(0));
     let extends = tracker.calls(9, at(45));
     for call in extends {
         tracker.answered(call.ticket, call.request, Answer::Expired, at(45), at(45));

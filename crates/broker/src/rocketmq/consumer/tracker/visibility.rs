@@ -60,7 +60,8 @@ impl Visibility {
     }
 
     pub fn extend(&mut self, requested: Monotonic, answered: Monotonic, duration: Duration) {
-        let (extensions, received) = (self.extensions + 1, self.received);
+        let extensions = self.extensions + 1;
+        let received = self.received;
         *self = Self { received, extensions, ..Self::new(requested, answered, duration) };
         if extensions >= EXTENSIONS_MAX {
             self.renew = None;

@@ -41,9 +41,10 @@ async fn front(stub: &Stub, folder: &Path) -> u16 {
     let config = config
         .with_single_cert(vec![certificate], PrivateKeyDer::from_pem_file(folder.join("own.key")).unwrap())
         .unwrap();
-    let (acceptor, listener) =
-        (TlsAcceptor::from(Arc::new(config)), TcpListener::bind("127.0.0.1:0").await.unwrap());
-    let (port, behind) = (listener.local_addr().unwrap().port(), stub.address);
+    let acceptor = TlsAcceptor::from(Arc::new(config));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let behind = stub.address;
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             let accepting = acceptor.accept(stream).into_fallible();
@@ -135,7 +136,8 @@ async fn the_relay_and_doctor_reach_a_provider_through_the_proxy_of_the_environm
     tokio::spawn(async move {
         while let Ok((client, _)) = proxy.accept().await {
             tokio::spawn(async move {
-                let (mut client, mut head) = (BufReader::new(client), String::new());
+                let mut client = BufReader::new(client);
+                let mut head = String::new();
                 while client.read_line(&mut head).await? > 2 {}
                 client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await?;
                 tokio::io::copy_bidirectional(

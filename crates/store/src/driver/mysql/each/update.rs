@@ -221,7 +221,8 @@ mod tests {
     #[test]
     fn only_values_that_json_preserves_are_batched() {
         let number = Value::Integer(i64::MAX.into());
-        let (text, decimal) = (Value::Text("1".into()), Value::Decimal("1.5".into()));
+        let text = Value::Text("1".into());
+        let decimal = Value::Decimal("1.5".into());
 
         assert_eq!(encoding(Accepted::Whole, &number), Some(Encoding::Integer));
         assert_eq!(encoding(Accepted::Number, &number), Some(Encoding::Integer));

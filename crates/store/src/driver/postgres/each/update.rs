@@ -40,7 +40,8 @@ pub(super) async fn run_merged(
     texts: &[Option<String>],
 ) -> Result<bool, UnitError> {
     let Some(SetShape::Update(update)) = statement.shape() else { return Ok(false) };
-    let (mut waves, mut seen) = (Vec::<Vec<_>>::new(), HashMap::new());
+    let mut waves = Vec::<Vec<_>>::new();
+    let mut seen = HashMap::new();
     for values in texts.chunks(types.len()) {
         let wave = *seen.entry(&values[update.key_parameter]).and_modify(|wave| *wave += 1).or_insert(0);
         waves.resize(waves.len().max(wave + 1), Vec::new());
@@ -93,7 +94,8 @@ async fn run(
     if check.list("assigned", &assigned).fetch_optional(session).await?.is_none() {
         return Ok(None);
     }
-    let (connection, sql) = (session.sqlx::<PgConnection>(), sql(update, types));
+    let connection = session.sqlx::<PgConnection>();
+    let sql = sql(update, types);
     for wave in waves {
         let column = |at: usize| wave.iter().map(|values| values[at].as_deref()).collect::<Vec<_>>();
         let all =
@@ -114,7 +116,8 @@ pub(super) fn key(update: &UpdateShape) -> String {
 }
 
 fn sql(update: &UpdateShape, types: &[String]) -> String {
-    let (table, key) = (&update.quoted_table, format!("\"{}\"", key(update)));
+    let table = &update.quoted_table;
+    let key = format!("\"{}\"", key(update));
     let keys = format!("CAST(${} AS {}[])", update.key_parameter + 1, types[update.key_parameter]);
     let value = |at: usize| match types.get(at) {
         _ if at == update.key_parameter => format!(
