@@ -19,7 +19,7 @@ use crate::outbox::duplicate_ids;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::rejected_rows::{Change, Skipped, check_count};
 use crate::outbox::row::{StoredRow, cut};
-use crate::outbox::settle::inspect;
+use crate::outbox::settle::inspect_own_rows;
 use crate::outbox::settling::{count, micros};
 use crate::statement::text::Text;
 
@@ -226,7 +226,8 @@ impl Change for Marking<'_> {
         let update = update.set("token", self.token).set("lease", micros(self.request.length));
         check_count("the claim", update.execute(session).await?, ids.len())?;
         if self.prepared.claim_read_back.is_due() {
-            let rows = inspect(session, self.prepared, ids.iter().map(String::as_str).collect()).await?;
+            let rows =
+                inspect_own_rows(session, self.prepared, ids.iter().map(String::as_str).collect()).await?;
             if let Some(row) = rows.values().find(|row| row.status != "SENDING") {
                 return Err(self.prepared.claim_read_back.undone("the claim", &row.status));
             }

@@ -49,6 +49,8 @@ pub(crate) struct Prepared {
     pub(crate) settle_release: Text,
     pub(crate) settle_dead: Text,
     pub(crate) settle_inspect: Text,
+    /// Like `settle_inspect`, without locks, for rows that the transaction has just written.
+    pub(crate) inspect_own_rows: Text,
     pub(crate) sweep_select: Text,
     pub(crate) sweep_return: Text,
     pub(crate) sweep_dead: Text,
@@ -135,6 +137,13 @@ impl Prepared {
             settle_release: text(sql::SETTLE_RELEASE),
             settle_dead: text(sql::SETTLE_DEAD),
             settle_inspect: text(sql::SETTLE_INSPECT),
+            inspect_own_rows: Text::with_words(
+                dialect,
+                sql::SETTLE_INSPECT,
+                names,
+                &shape,
+                own_words.iter().copied().chain([("own_rows", true)]),
+            ),
             sweep_select: text(sql::SWEEP_SELECT),
             sweep_return: text(sql::SWEEP_RETURN),
             sweep_dead: text(sql::SWEEP_DEAD),

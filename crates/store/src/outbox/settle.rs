@@ -18,6 +18,7 @@ use crate::outbox::exclusive::unclaimed::Unclaimed;
 use crate::outbox::prepared::Prepared;
 use crate::outbox::rejected_rows::{NO_ROW, caused_by_rows, check_count, is_rejection};
 use crate::outbox::settling::{Change, Groups, Order, Selection, groups};
+use crate::statement::text::Text;
 
 /// Settles a batch. If the database rejects a single settlement with a provider's response, retries with less
 /// of the response. The relay engine splits a rejected batch down to such a settlement.
@@ -143,7 +144,7 @@ async fn read_back(
     if prepared.repeated_ids.is_some() || finished().next().is_none() || !prepared.settle_read_back.is_due() {
         return Ok(());
     }
-    let rows = inspect(session, prepared, finished().collect()).await?;
+    let rows = inspect_own_rows(session, prepared, finished().collect()).await?;
     match rows.values().find(|row| matches!(row.status.as_str(), "NEW" | "SENDING")) {
         Some(row) => Err(prepared.settle_read_back.undone("recording the publish result", &row.status)),
         None => Ok(()),
@@ -232,13 +233,31 @@ async fn settle_exactly(
 }
 
 /// Locks the rows with these ids, and returns their state.
-pub(super) async fn inspect(
+async fn inspect(
     session: &mut Session<'_>,
     prepared: &Prepared,
     ids: BTreeSet<&str>,
 ) -> Result<HashMap<String, LockedRow>, UnitError> {
+    select_rows(session, prepared, &prepared.settle_inspect, ids).await
+}
+
+/// Returns the state of rows that this transaction has written, and so has locked already.
+pub(super) async fn inspect_own_rows(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    ids: BTreeSet<&str>,
+) -> Result<HashMap<String, LockedRow>, UnitError> {
+    select_rows(session, prepared, &prepared.inspect_own_rows, ids).await
+}
+
+async fn select_rows(
+    session: &mut Session<'_>,
+    prepared: &Prepared,
+    select: &Text,
+    ids: BTreeSet<&str>,
+) -> Result<HashMap<String, LockedRow>, UnitError> {
     let mut locked = HashMap::with_capacity(ids.len());
-    let select = query(&prepared.settle_inspect).list("ids", prepared.ids.bind_all(ids));
+    let select = query(select).list("ids", prepared.ids.bind_all(ids));
     for row in select.fetch_all(session).await? {
         let outcome = if prepared.shape.has("last_outcome") { row.get("last_outcome")? } else { None };
         let found = LockedRow {

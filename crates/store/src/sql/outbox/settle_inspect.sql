@@ -1,5 +1,7 @@
 -- Purpose: shows which rows a claim holds, after a settle changed too few rows or to verify a write.
--- Locks: rows by id ascending, until the transaction ends, so that the result stays true.
+-- Locks: rows by id ascending, until the transaction ends, so that the result stays true. None with `own_rows`, which
+--   reads rows that the transaction has just written: MySQL scans a small table instead of using the key, and a locking
+--   scan would wait for every producer's uncommitted row.
 -- Index: the key on the id.
 SELECT "event_id" AS event_id,
     @text("status") AS status,
@@ -8,4 +10,5 @@ SELECT "event_id" AS event_id,
 FROM "outbox_event"
 WHERE "event_id" IN (:ids)
 ORDER BY "event_id"
-@for_update;
+@for_update -- ? !own_rows
+;
