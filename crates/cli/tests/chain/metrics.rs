@@ -152,8 +152,16 @@ async fn a_consumer_without_its_broker_or_queue_is_not_ready() {
     let address = Client::of(&program).await.address;
     let unready = async |text: &str| {
         let what = format!("unready for {text:?}");
-        let expected = (503, text.to_owned());
-        deployment.eventually(WAIT_LIMIT, &what, async || get(&address, "/readyz").await == expected).await;
+        let is_reported = async || {
+            let (status, body) = get(&address, "/readyz").await;
+            // The consumers' own errors follow, in the broker's words.
+            let errors = body
+                .strip_prefix(text)
+                .filter(|errors| errors.lines().all(|line| line.starts_with("consumer ")));
+            status == 503
+                && errors.is_some_and(|errors| errors.contains("consumer sms: cannot read from the broker"))
+        };
+        deployment.eventually(WAIT_LIMIT, &what, is_reported).await;
     };
     unready("queue of sms: does not exist\n").await;
     broker.refuse();

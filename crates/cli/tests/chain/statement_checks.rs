@@ -18,7 +18,7 @@ async fn consumer_of(setup: &str, sql: &str) -> Deployment {
     let name = deployment.lines("SELECT current_database()").await.remove(0);
     let grants =
         "CREATE ROLE {name} LOGIN PASSWORD 'word'; GRANT ALL ON ALL TABLES IN SCHEMA public TO {name};
-        ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO {name};";
+        ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO {name};";
     deployment.run(&format!("{grants} {setup}").replace("{name}", &name)).await;
     deployment.copy_config("consign.toml", |text| {
         text.replace("postgres@", &format!("{name}:word@"))
@@ -181,7 +181,7 @@ async fn a_type_whose_operators_are_outside_the_search_path_is_reported() {
 async fn migrate_and_doctor_report_tables_that_every_role_may_use() {
     let deployment = Deployment::on_postgres_and_embedded().await;
     assert_eq!(doctor_finding(&deployment.config, "table-exposed"), None);
-    deployment.run("ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO PUBLIC; DROP TABLE outbox_event").await;
+    deployment.run("ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON TABLES TO PUBLIC; DROP TABLE outbox_event").await;
 
     run_command(&["migrate"], &deployment.config)
         .assert_stderr(0, &["warning", "outbox_event", "[table-exposed]"]);

@@ -54,7 +54,8 @@ async fn a_row_that_cannot_be_claimed_is_reported_and_never_published(deployment
 async fn a_row_that_cannot_be_marked_sent_is_published_once(deployment: Deployment) {
     undo_status(&deployment, "SENT").await;
     deployment.insert_payment("stuck", 99, 8, 1).await;
-    let program = Child::monitored("run", &deployment.config, &[]);
+    // The row is due again after a minute, or after the retry cap, which is a second in other tests.
+    let program = Child::monitored("run", &deployment.config, &[("CONSIGN__RETRY__CAP_SECONDS", "300")]);
     deployment.until(WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 8", 1).await;
 
     apply_orders(&deployment).await;
