@@ -30,5 +30,8 @@ fn a_variable_overrides_the_file_under_either_name() {
 
         assert_eq!(config.inbox.stray_patience.as_secs(), 7, "{key}, {variable}");
     }
-    assert_reports(&format!("{LEAST}[inbox]\nstray_seconds = 5\nunhandled_seconds = 6"), "stray_seconds");
+    assert_reports(
+        &format!("{LEAST}[inbox]\nstray_seconds = 5\nunhandled_seconds = 6"),
+        "4: inbox.stray_seconds: unknown key: expected one of columns, replay_horizon_days, retention_days, table, unhandled_seconds",
+    );
 }
