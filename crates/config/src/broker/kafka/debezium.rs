@@ -138,7 +138,9 @@ fn type_of(column: &Column) -> Option<ColumnType> {
         ("uuid", _) => Kind::Uuid,
         ("boolean", _) => Kind::Boolean,
         ("date", _) => Kind::Date,
-        ("tinyint", _) | ("smallint", false) => Kind::SmallInt,
+        // As in Debezium 3.7: https://github.com/debezium/debezium/pull/7669
+        ("tinyint", false) => Kind::TinyInt,
+        ("tinyint", true) | ("smallint", false) => Kind::SmallInt,
         ("smallint" | "mediumint", _) | ("int" | "integer", false) => Kind::Integer,
         ("int" | "integer" | "bigint", _) => Kind::BigInt,
         ("datetime", _) => Kind::Timestamp(digits),

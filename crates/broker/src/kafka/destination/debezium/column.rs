@@ -30,6 +30,8 @@ pub enum ColumnKind {
     Json,
     Bytes,
     Boolean,
+    /// A signed TINYINT of MySQL, which earlier versions of Debezium treat as `SmallInt`.
+    TinyInt,
     SmallInt,
     Integer,
     BigInt,
@@ -41,12 +43,13 @@ pub enum ColumnKind {
     TimestampTz(u8),
 }
 
-const NAMES: [(&str, ColumnKind); 9] = [
+const NAMES: [(&str, ColumnKind); 10] = [
     ("text", ColumnKind::Text),
     ("uuid", ColumnKind::Uuid),
     ("json", ColumnKind::Json),
     ("bytes", ColumnKind::Bytes),
     ("boolean", ColumnKind::Boolean),
+    ("tinyint", ColumnKind::TinyInt),
     ("smallint", ColumnKind::SmallInt),
     ("integer", ColumnKind::Integer),
     ("bigint", ColumnKind::BigInt),
@@ -99,7 +102,7 @@ impl ColumnType {
             ColumnKind::Text | ColumnKind::Uuid | ColumnKind::Bytes => "a",
             ColumnKind::Json => "{}",
             ColumnKind::Boolean => "true",
-            ColumnKind::SmallInt | ColumnKind::Integer | ColumnKind::BigInt => "7",
+            ColumnKind::TinyInt | ColumnKind::SmallInt | ColumnKind::Integer | ColumnKind::BigInt => "7",
             ColumnKind::Date => "2026-03-01",
             ColumnKind::Timestamp(_) => "2026-03-01 08:00:01",
             ColumnKind::TimestampTz(_) => "2026-03-01 08:00:01+00",
@@ -113,6 +116,7 @@ impl ColumnType {
             ColumnKind::Json => ("string", Some("data.Json")),
             ColumnKind::Bytes => ("bytes", None),
             ColumnKind::Boolean => ("boolean", None),
+            ColumnKind::TinyInt => ("int8", None),
             ColumnKind::SmallInt => ("int16", None),
             ColumnKind::Integer => ("int32", None),
             ColumnKind::BigInt => ("int64", None),

@@ -34,7 +34,7 @@ final class WireRows {
     record Extra(String name, String mysqlType, String postgresType, String value, String setting) {
         /** MySQL has no BOOLEAN or UUID of its own. */
         String setting(Database database) {
-            return database.choose(setting.replace("boolean", "smallint").replace("uuid", "text"), setting);
+            return database.choose(setting.replace("boolean", "tinyint").replace("uuid", "text"), setting);
         }
     }
 
