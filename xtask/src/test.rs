@@ -11,6 +11,7 @@ mod languages;
 mod options;
 mod runner;
 mod scratch;
+mod semver;
 mod servers;
 mod summary;
 
@@ -69,6 +70,10 @@ fn check_without_servers(options: &Options, summary: &mut Summary) {
     if options.includes(Step::Deny) {
         let unchecked = summary.step(Step::Deny.name(), dependencies::check);
         summary.warnings.extend(unchecked.unwrap_or_default());
+    }
+    if options.includes(Step::Semver) {
+        let unchecked = summary.step(Step::Semver.name(), semver::check);
+        summary.warnings.extend(unchecked.flatten());
     }
     let mut check = |step: Step, work: fn() -> Result<()>| {
         if options.includes(step) {

@@ -21,15 +21,19 @@ pub fn check() -> Result<()> {
     compiles(&["--all-targets"])
 }
 
-/// Warnings about unused code are expected, so the output is shown only after an error.
-fn compiles(selection: &[&str]) -> Result<()> {
+/// Returns arguments with which cargo does not compile [`UNLINKED`]. It skips the build script of a library
+/// whose link settings are given.
+pub fn skip_c_libraries() -> Result<[String; 2]> {
     let host = Command::new("rustc").args(["--print", "host-tuple"]).output().context("cannot run rustc")?;
     let host = String::from_utf8(host.stdout)?;
+    Ok(UNLINKED.map(|library| format!("--config=target.{}.{library}.rustc-link-lib=[]", host.trim())))
+}
+
+/// Warnings about unused code are expected, so the output is shown only after an error.
+fn compiles(selection: &[&str]) -> Result<()> {
     let mut cargo = workspace::cargo();
     cargo.args(["check", "--quiet"]).args(selection).env("CARGO_INCREMENTAL", "0");
-    // Cargo skips the build script of a library whose link settings are given.
-    cargo
-        .args(UNLINKED.map(|library| format!("--config=target.{}.{library}.rustc-link-lib=[]", host.trim())));
+    cargo.args(skip_c_libraries()?);
     let line = format!("cargo check {}", selection.join(" "));
     eprintln!("{line}");
     let checked = cargo.env_remove("RUSTC_WORKSPACE_WRAPPER").output().context("cannot run cargo check")?;

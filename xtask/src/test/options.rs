@@ -12,6 +12,7 @@ pub enum Step {
     Deny,
     Clippy,
     Features,
+    Semver,
     Simulate,
     Fuzz,
     Test,
@@ -21,12 +22,13 @@ pub enum Step {
 }
 
 impl Step {
-    const ALL: [Self; 11] = [
+    const ALL: [Self; 12] = [
         Self::Format,
         Self::Tidy,
         Self::Deny,
         Self::Clippy,
         Self::Features,
+        Self::Semver,
         Self::Simulate,
         Self::Fuzz,
         Self::Test,
@@ -35,8 +37,16 @@ impl Step {
         Self::Torture,
     ];
     /// The steps that compile the Kafka adapter.
-    pub const COMPILING: [Self; 7] =
-        [Self::Clippy, Self::Features, Self::Fuzz, Self::Test, Self::Examples, Self::Browser, Self::Torture];
+    pub const COMPILING: [Self; 8] = [
+        Self::Clippy,
+        Self::Features,
+        Self::Semver,
+        Self::Fuzz,
+        Self::Test,
+        Self::Examples,
+        Self::Browser,
+        Self::Torture,
+    ];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -45,6 +55,7 @@ impl Step {
             Self::Deny => "deny",
             Self::Clippy => "clippy",
             Self::Features => "features",
+            Self::Semver => "semver",
             Self::Simulate => "sim",
             Self::Fuzz => "fuzz",
             Self::Test => "test",
@@ -68,7 +79,7 @@ impl Step {
 pub struct Options {
     /// The steps to run. Empty selects the default steps.
     only: Vec<Step>,
-    /// Adds further server versions and table layouts, and the steps `features`, `sim` and `fuzz`.
+    /// Adds further server versions and table layouts, and the steps `features`, `semver`, `sim` and `fuzz`.
     pub full: bool,
     pub keep_servers: bool,
     for_cargo_test: Vec<String>,
@@ -100,7 +111,7 @@ impl Options {
         } else if !self.for_cargo_test.is_empty() {
             step == Step::Test
         } else {
-            self.full || !matches!(step, Step::Features | Step::Simulate | Step::Fuzz)
+            self.full || !matches!(step, Step::Features | Step::Semver | Step::Simulate | Step::Fuzz)
         }
     }
 
