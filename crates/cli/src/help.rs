@@ -5,7 +5,7 @@ use std::fmt::Write;
 use clap::Command;
 
 /// The subcommands under each heading. Those that are missing from this build are skipped.
-const GROUPS: [(&str, &[&str]); 5] = [
+pub const GROUPS: [(&str, &[&str]); 5] = [
     ("Run", &["run", "relay", "consume", "dashboard", "init", "migrate", "adopt", "topology", "purge"]),
     ("Inspect", &["status", "doctor", "health", "trace", "sql"]),
     ("Repair", &["pause", "resume", "retry", "dead", "conflicts", "calls", "reconcile", "replay", "skip"]),

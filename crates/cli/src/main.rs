@@ -16,6 +16,9 @@ mod fuzz;
 mod help;
 mod logging;
 mod pace;
+// The pages describe a build with every command.
+#[cfg(all(test, feature = "kafka", feature = "tools"))]
+mod reference;
 mod reload;
 mod signals;
 mod supervisor;

@@ -8,7 +8,8 @@
 //! - `checker` and one module per section (`store`, `relay`, `destination`, `consumer` ...): the second pass.
 //! - `database`, `tls`, `envelope`: the values and keys that several sections share.
 //! - `broker`: the destination types, each behind [`BrokerConfig`].
-//! - `editor`: the JSON Schema of the file. `url`: connection URLs, also as JDBC and SQLAlchemy write them.
+//! - `editor`: the JSON Schema of the file. `reference`: the tables of its reference page.
+//! - `url`: connection URLs, also as JDBC and SQLAlchemy write them.
 //! - [`parts`]: opens the configured stores, destinations, sources and duplicate filter.
 //! - [`setup`]: creates databases and tables. [`topology`]: checks and creates exchanges, queues, topics and
 //!   groups. [`scratch`]: temporary queues and topics.
@@ -47,6 +48,7 @@ mod overlay;
 pub mod parts;
 mod problem;
 pub mod reconcile;
+mod reference;
 mod relay;
 mod renamed;
 mod retry;
@@ -68,15 +70,15 @@ mod url;
 mod written;
 
 pub use attempts::AttemptConfig;
-pub use checker::Environment;
-pub use consumer::{ConsumerConfig, OnConflict, unhandled_name};
-// An earlier name, kept so that existing programs compile.
 pub use broker::embedded::EmbeddedConfig;
 #[cfg(feature = "kafka")]
 pub use broker::kafka::KafkaConfig;
 pub use broker::rabbitmq::RabbitMqConfig;
 pub use broker::rocketmq::{GroupConfig, RocketMqConfig};
 pub use broker::{At, BrokerConfig, DestinationConfig, NeededSetting, QueueInfo, Reach, Reads};
+pub use checker::Environment;
+pub use consumer::{ConsumerConfig, OnConflict, unhandled_name};
+// An earlier name, kept so that existing programs compile.
 #[doc(hidden)]
 pub use consumer::unhandled_name as strays;
 pub use dashboard::{DashboardConfig, Permission, ProxyConfig, PublicUrl, Token};
@@ -88,6 +90,8 @@ pub use other_service::Neighbour;
 pub use outbox::OutboxConfig;
 pub use problem::{ConfigError, Place, Problem};
 pub use raw::LISTEN;
+#[doc(hidden)]
+pub use reference::reference_tables;
 pub use relay::RelayConfig;
 pub use secret::Secret;
 pub use server::Tls;

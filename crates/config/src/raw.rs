@@ -23,20 +23,24 @@ use crate::source::Source;
 
 /// Declares config tables in which every key is optional. A key's default follows its `=`. A key without `=`
 /// defaults to `None`, `false` or an empty collection.
+///
+/// A key's doc comment is its description in the JSON Schema and in `docs/reference/config.md`, so its links are
+/// relative to that page. It starts with "Required." if validation rejects a config without the key.
 macro_rules! sections {
     (@default) => { Default::default() };
     (@default $default:expr) => { $default };
-    (@key $key:ident [serde(rename = $name:literal)] $($other:tt)*) => { $name };
-    (@key $key:ident $first:tt $($other:tt)*) => { sections!(@key $key $($other)*) };
-    (@key $key:ident) => { stringify!($key) };
-    ($($(#[$doc:meta])* pub struct $name:ident {
-        $($(#[$($attribute:tt)*])* pub $key:ident: $type:ty $(= $default:expr)?,)*
-    })*) => {$(
+    (@name $key:ident rename = $name:literal) => { $name };
+    (@name $key:ident $($other:tt)*) => { stringify!($key) };
+    ($($(#[$doc:meta])* pub struct $name:ident {$(
+        $(#[doc = $line:literal])*
+        $(#[serde($($serde:tt)*)])?
+        pub $key:ident: $type:ty $(= $default:expr)?,
+    )*})*) => {$(
         $(#[$doc])*
         #[derive(serde::Serialize, serde::Deserialize)]
         #[serde(default)]
         pub struct $name {
-            $($(#[$($attribute)*])* pub $key: $type,)*
+            $($(#[serde($($serde)*)])? pub $key: $type,)*
         }
 
         impl Default for $name {
@@ -47,9 +51,15 @@ macro_rules! sections {
 
         impl $crate::shape::Shaped for $name {
             fn shape() -> $crate::shape::Shape {
-                $crate::shape::Shape::table(vec![$(
-                    (sections!(@key $key $([$($attribute)*])*), <$type as $crate::shape::Shaped>::shape()),
-                )*])
+                let declared_in = concat!(module_path!(), "::", stringify!($name));
+                let defaults = Self::default();
+                $crate::shape::Shape::table(vec![$($crate::shape::Key {
+                    name: sections!(@name $key $($($serde)*)?),
+                    shape: <$type as $crate::shape::Shaped>::shape(),
+                    default: serde_json::to_value(&defaults.$key).expect("defaults are valid JSON"),
+                    doc_comment: concat!($($line),*),
+                    declared_in,
+                },)*])
             }
         }
     )*};
@@ -72,135 +82,279 @@ pub use word::Word;
 sections! {
     /// The whole file.
     pub struct Raw {
+        /// [The database](#store).
         pub store: Option<RawStore>,
+        /// [The outbox tables](#outbox).
         pub outbox: Vec<RawOutbox>,
+        /// [The table of markers](#inbox).
         pub inbox: RawInbox,
+        /// [The relay's mode and limits](#relay).
         pub relay: RawRelay,
+        /// [The retry policy](#retry) of the relay.
         pub retry: RawRetry,
+        /// [Brokers and HTTP endpoints](#destinationname).
         pub destination: BTreeMap<String, RawDestination>,
+        /// [The destination of each event type](#route).
         pub route: Vec<RawRoute>,
+        /// [The consumers](#consumer).
         pub consumer: Vec<RawConsumer>,
+        /// [RocketMQ transaction messages](#transaction).
         pub transaction: Option<RawTransaction>,
-        pub filter: Option<RawFilter>,
+        /// [The retention of an idempotent API](#api).
         pub api: Option<RawApi>,
+        /// [The duplicate filter](#filter).
+        pub filter: Option<RawFilter>,
+        /// [The HTTP server](#dashboard) for metrics, health checks and pages.
         pub dashboard: Option<RawDashboard>,
+        /// [Other services' databases](#databasename).
         pub database: BTreeMap<String, RawDatabase>,
+        /// [The checks of `consign reconcile`](#reconcile).
         pub reconcile: RawReconcile,
+        /// [What a process creates at its start](#setup).
         pub setup: RawSetup,
     }
 
     pub struct RawSetup {
+        /// `run`, `relay`, `consume` (also with `--check`) and `bench` first create the database, the tables
+        /// and the broker topology.
         pub on_start: bool,
+        /// SQL that creates your business tables. It runs before consign creates its own tables, and must be
+        /// safe to run repeatedly.
         pub sql_file: Option<String>,
     }
 
     pub struct RawStore {
+        /// Required. `postgres://user@host:5432/database` for [PostgreSQL](#postgresql-urls),
+        /// `mysql://user@host:3306/database` for MySQL and MariaDB, or `sqlite:file.db`.
+        /// [JDBC and SQLAlchemy URLs](#jdbc-and-sqlalchemy-urls) work too. Default: the variable
+        /// `DATABASE_URL`. Instead of `tls`, a MySQL URL can set `?ssl-mode=` to `disabled`, `required`,
+        /// `verify_ca` or `verify_identity`.
         pub url: Option<String>,
+        /// A file with the password, instead of a password in the URL.
         pub password_file: Option<String>,
+        /// The session time zone, such as `+09:00` or `Asia/Tokyo`. It must match the zone in which producers
+        /// write columns without a zone (`DATETIME`, `timestamp`). Default: the server's global zone on
+        /// MySQL, and UTC on PostgreSQL.
         pub time_zone: Option<String>,
+        /// PostgreSQL: the schema of consign's own tables and of all tables whose names have none. The name
+        /// is case-sensitive. A list such as `"shop, public"` is a search path. Default: the role's
+        /// `search_path`.
         pub schema: Option<String>,
+        /// PostgreSQL: set it behind a pooler in transaction mode that does not support prepared statements,
+        /// such as PgBouncer without `max_prepared_statements`.
         pub pooled: bool,
+        /// `"verified"` encrypts connections and verifies the server's certificate and name. `"off"` disables
+        /// encryption on purpose. Default: as the URL says.
         pub tls: Option<String>,
+        /// Certificate authorities (PEM) to trust in addition to the public ones, for a verified connection.
         pub tls_ca_file: Option<String>,
+        /// The client certificate chain (PEM), for a verified connection.
         pub tls_client_cert_file: Option<String>,
+        /// The client's private key (PEM).
         pub tls_client_key_file: Option<String>,
+        /// Maximum number of connections, 1 to 1000.
         pub connections: u64 = 8,
     }
 
     pub struct RawOutbox {
+        /// The outbox's name in messages and logs.
         pub name: String = "outbox".into(),
+        /// The outbox's database, if it is not that of `[store]`, as with a shard. It must be of the same
+        /// kind. The time zone, certificate authorities and connection limit of `[store]` apply, and so do
+        /// `schema` and `pooled` unless this URL has `schema=` or `pgbouncer=`.
         pub url: Option<String>,
+        /// A file with the password for `url`.
         pub password_file: Option<String>,
+        /// `table` or `schema.table`. Put a name that contains a dot or a hyphen in backticks.
         pub table: String = "outbox_event".into(),
+        /// Your names for the [outbox columns](tables.md#outbox_event): `{ event_id = "id" }`.
         pub columns: BTreeMap<String, String>,
+        /// Your strings or numbers for the statuses: `{ NEW = "pending", SENT = "done" }`.
         pub statuses: BTreeMap<String, Word>,
+        /// A prefix for event ids outside the table: with `"orders-"`, row 42 is the event `orders-42`.
+        /// Needed for numeric ids.
         pub id_prefix: Option<String>,
+        /// The byte order of a UUID in a BINARY(16) id: `"in-order"`, `"time-swapped"` or `"little-endian"`.
         pub id_bytes: String = "in-order".into(),
+        /// `"keep"` marks a published row SENT. `"delete"` deletes the row instead, so you cannot inspect or
+        /// replay it.
         pub on_sent: String = "keep".into(),
+        /// The type of the payload column when `migrate` creates the table on a server: `"json"` or `"text"`.
+        /// MySQL's JSON type [changes payloads](../guides/existing-outbox-table.md#column-types); text keeps
+        /// every byte, and accepts payloads that are not JSON.
         pub payload_type: String = "json".into(),
+        /// The relay marks an event with a larger payload DEAD, without reading the payload. Set it below the
+        /// relay's available memory. 4096 to 1073741824.
         pub payload_bytes_max: Option<u64>,
+        /// The relay purges rows that were sent more than this many days ago, in the background. At least
+        /// `replay_horizon_days`. Default: keep all rows.
         pub retention_days: Option<u64>,
+        /// A [table without a status column](#outboxappend_only) that the relay also publishes.
         pub append_only: Option<RawAppendOnly>,
     }
 
     pub struct RawAppendOnly {
+        /// The append-only table, as `table` or `schema.table`.
         pub table: String = "outboxevent".into(),
+        /// Your names, where they differ from Debezium's: `{ event_id = "id", aggregate_type =
+        /// "aggregatetype", aggregate_id = "aggregateid", event_type = "type", payload = "payload" }`.
+        /// `event_id` must be the primary key. `created_at` and `headers`, a JSON object, are read only if
+        /// you name them.
         pub columns: BTreeMap<String, String>,
+        /// Up to 32 headers, each with the column that is read as its text: `{ tenant = "tenant_id" }`. NULL
+        /// gives no header. A header's name has up to 128 letters, digits, `_`, `-` and `.`.
         pub header_columns: BTreeMap<String, String>,
     }
 
     pub struct RawInbox {
+        /// `table` or `schema.table`. Put a name that contains a dot or a hyphen in backticks.
         pub table: String = "consumed_operation".into(),
+        /// Your names for `consumer_name`, `business_key`, `event_id`, `fingerprint`, `comparison_version`,
+        /// `applied_at` and `aggregate_version`.
         pub columns: BTreeMap<String, String>,
+        /// The default age at which `consign purge --markers` deletes markers. At least the horizon. Markers
+        /// are never purged automatically.
         pub retention_days: Option<u64>,
-        pub replay_horizon_days: u64 = 7,
+        /// How long an unhandled message waits before it becomes a dead letter. A message is unhandled if no
+        /// consumer of its queue lists its type in `events`.
         pub unhandled_seconds: u64 = UnhandledPolicy::PATIENCE.as_secs(),
+        /// How far back operators may replay events or requeue dead letters. It must exceed the longest
+        /// database or broker outage, because an outage uses up no attempts.
+        pub replay_horizon_days: u64 = 7,
     }
 
     pub struct RawFilter {
+        /// Required. `"redis"`.
         #[serde(rename = "type")]
         pub kind: Option<String>,
+        /// Required. `redis://user@host:6379/0`, or `rediss://…` for TLS.
         pub url: Option<String>,
+        /// A file with the password, instead of a password in the URL.
         pub password_file: Option<String>,
+        /// Certificate authorities to trust (PEM). Needs `rediss://`.
         pub tls_ca_file: Option<String>,
+        /// The prefix of all Redis keys. Applications that share a server need different prefixes.
         pub prefix: String = "consign".into(),
+        /// How long a key is cached. The default and the minimum is the [horizon](#inbox).
         pub ttl_seconds: Option<u64>,
+        /// The timeout of a Redis call, 1 to 10000.
         pub timeout_milliseconds: u64 = 50,
     }
 
     pub struct RawRelay {
+        /// The relay's name in database records and logs.
         pub name: String = "relay".into(),
+        /// `"competing"`: all relays publish, in no particular order. [`"ordered"`](../guides/ordering.md):
+        /// each aggregate's events are published one at a time.
+        /// [`"exclusive"`](../operations/performance.md): one leader publishes, with one write per event.
         pub mode: String = "competing".into(),
+        /// Ordered mode: with `"block"`, a DEAD event blocks the later events of its aggregate until you
+        /// requeue or discard it. `"skip"` publishes them.
         pub on_dead: String = "block".into(),
+        /// Ordered mode on a database server: the number of partitions by which relays divide the aggregates,
+        /// 1 to 1024. Use the same value for all relays of an outbox.
         pub partitions: u64 = PARTITIONS.into(),
+        /// Ordered and exclusive mode on a database server: how long a relay keeps its partitions or its
+        /// leadership after its last renewal, 3 to 3600.
         pub partition_lease_seconds: u64 = partitions::LEASE.as_secs(),
+        /// Maximum rows per claim, 1 to 10000.
         pub batch_rows: u64 = RelaySettings::default().batch_rows.into(),
+        /// Maximum payload bytes per claim. A claim can always take one row.
         pub batch_bytes: u64 = whole(RelaySettings::default().batch_bytes),
+        /// Maximum in-flight publishes per destination. The default is 1000 if a destination is Kafka.
         pub window: u64 = whole(RelaySettings::default().window),
+        /// Maximum in-flight payload bytes per destination.
         pub window_bytes: u64 = whole(RelaySettings::default().window_bytes),
+        /// The relay stops claiming when it has this many rows in memory, but it can always hold two batches.
+        /// Default: 1000 (2000 in ordered mode).
         pub held_rows: Option<u64>,
+        /// The relay stops claiming when it has this many payload bytes in memory. At least `batch_bytes` and
+        /// `window_bytes`.
         pub held_bytes: u64 = whole(RelaySettings::default().held_bytes),
+        /// How long a claim is valid. At least `publish_deadline_seconds` + `margin_seconds`.
         pub lease_seconds: u64 = RelaySettings::default().lease.as_secs(),
+        /// How long the relay waits for the broker's confirmation.
         pub publish_deadline_seconds: u64 = RelaySettings::default().publish.deadline.as_secs(),
+        /// The lease time that must remain after the publish deadline, for recording the result.
         pub margin_seconds: u64 = RelaySettings::default().publish.margin.as_secs(),
+        /// The shortest delay after a claim that found less than a full batch.
         pub poll_min_milliseconds: u64 = milliseconds(RelaySettings::default().poll_min),
+        /// The longest delay between [polls](../operations/performance.md#polling) while the outbox is idle.
+        /// Default: 90, or `poll_min_milliseconds` if that is longer.
         pub poll_max_milliseconds: Option<u64>,
+        /// How long the relay [collects successes](relay.md#recording-results) after it has recorded a batch
+        /// of results, 0 to 1000. A result on which a delivery depends waits at most 5 ms.
         pub settle_linger_milliseconds: u64 = milliseconds(RelaySettings::default().settle_linger),
+        /// The interval between sweeps, which recover rows whose lease has expired. Default: 2 (1 in ordered
+        /// mode).
         pub sweep_seconds: Option<u64>,
+        /// Maximum rows per sweep.
         pub sweep_rows: u64 = RelaySettings::default().sweep_rows.into(),
+        /// How long a recovered row waits before it can be claimed again. Default: 10 (0 in ordered mode,
+        /// where later events wait for the row).
         pub sweep_delay_seconds: Option<u64>,
+        /// How long a shutdown waits for outstanding confirmations.
         pub drain_seconds: u64 = RelaySettings::default().drain.as_secs(),
+        /// The address at which local producers [signal a commit](../operations/performance.md):
+        /// `"unix:wakeup.sock"` or `"udp:127.0.0.1:7171"`. Default: polling only.
         pub wakeup: Option<String>,
+        /// PostgreSQL: the relay listens on this channel, such as `"consign"`, and claims at once after each
+        /// `NOTIFY`. It uses one more connection per outbox, which cannot go through a pooler in transaction
+        /// mode. Default: polling only.
         pub listen_channel: Option<String>,
+        /// Which finished publish attempts are recorded in `consign_attempt`: `"all"`; `"inline"`, all except
+        /// successes that the event's own row records; `"failures"`, the default in exclusive mode; or
+        /// `"off"`. Results that arrive after the lease was lost are always recorded.
         pub attempt_log: String = "inline".into(),
+        /// How long rows of `consign_attempt` are kept, 1 to 36500.
         pub attempt_days: u64 = ATTEMPTS_KEPT.as_secs() / 86_400,
     }
 
     pub struct RawRetry {
+        /// The longest delay before the first retry. The delay doubles with each attempt.
         pub base_seconds: u64 = RetryPolicy::default().base.as_secs(),
+        /// The longest delay before any retry.
         pub cap_seconds: u64 = RetryPolicy::default().cap.as_secs(),
+        /// The random share of each delay, 0 to 1.
         pub jitter: Fraction = Fraction(RetryPolicy::default().jitter),
+        /// After this many counted attempts the event is marked DEAD, but only if other events on its route
+        /// succeed.
         pub attempts_max: u64 = RetryPolicy::default().attempts_max.into(),
+        /// A younger event is never marked DEAD because of `attempts_max`.
         pub min_age_before_dead_seconds: u64 = RetryPolicy::default().min_age_before_dead.as_secs(),
+        /// An older event is marked DEAD at its next counted failure, whatever its number of attempts. See
+        /// [An event's age](tables.md#an-events-age).
         pub max_age_seconds: Option<u64>,
+        /// What to do when the broker has no queue for a message: `"retry"` or `"dead"`.
         pub unroutable: String = "retry".into(),
     }
 
     /// `[destination.NAME.retry]` or a route's `retry`: overrides for individual `[retry]` keys.
     pub struct RawRetryPart {
+        /// As in `[retry]`.
         pub base_seconds: Option<u64>,
+        /// As in `[retry]`.
         pub cap_seconds: Option<u64>,
+        /// As in `[retry]`.
         pub jitter: Option<Fraction>,
+        /// As in `[retry]`.
         pub attempts_max: Option<u64>,
+        /// As in `[retry]`.
         pub min_age_before_dead_seconds: Option<u64>,
+        /// As in `[retry]`.
         pub max_age_seconds: Option<u64>,
+        /// As in `[retry]`.
         pub unroutable: Option<String>,
     }
 
     /// The keys common to all destination types.
     pub struct RawDestination {
+        /// Required. [`"rabbitmq"`](#type--rabbitmq), [`"rocketmq"`](#type--rocketmq),
+        /// [`"kafka"`](#type--kafka), [`"embedded"`](#type--embedded) or [`"http"`](#type--http). Each type
+        /// has further keys.
         #[serde(rename = "type")]
         pub kind: Option<String>,
+        /// [Overrides](#destinationnameretry) of `[retry]` for this destination.
         pub retry: Option<RawRetryPart>,
         /// `None` if `type` is missing or unknown.
         #[serde(flatten, skip_deserializing)]
@@ -208,27 +362,53 @@ sections! {
     }
 
     pub struct RawTransaction {
+        /// Required. A destination of type `rocketmq`.
         pub destination: Option<String>,
+        /// The transaction topics whose check-backs this process answers. At least one.
         pub topics: Vec<String>,
+        /// Required. A name for this table of transaction records, sent with every half message. Services
+        /// that share a topic but not the table need different names. Up to 64 letters, digits, `-`, `_`, `.`
+        /// and `:`.
         pub store: Option<String>,
+        /// The time limit of a local transaction. A slower transaction cannot commit.
         pub longest_local_seconds: u64 = Spans::default().longest().as_secs(),
+        /// The `check_after` that your producers use, from `longest_local_seconds` to 3600. `doctor` compares
+        /// it with the broker's check schedule, and resent messages carry it. The broker counts it from the
+        /// producer's clock: if that clock is behind by this much, every commit waits for a check-back.
+        /// Default: the broker decides.
         pub first_check_seconds: Option<u64>,
+        /// How long after a transaction's start the broker may still check it. At least the broker's
+        /// `fileReservedTime`.
         pub horizon_hours: u64 = Spans::default().horizon().as_secs() / 3600,
+        /// How long the records of finished transactions are kept. More than `horizon_hours`.
         pub keep_hours: u64 = Spans::default().keep().as_secs() / 3600,
+        /// How long a committed transaction record is kept if its message was never found in the topic.
         pub keep_unconfirmed_hours: u64 = Spans::default().keep_unconfirmed().as_secs() / 3600,
+        /// The interval between searches for committed messages in their topics. Shorter than
+        /// `send_again_hours`. Needs the destination's `name_servers`.
         pub repair_seconds: u64 = 60,
+        /// For how long after the local transaction a missing message is resent. Less than the brokers'
+        /// `fileReservedTime` (48 by default), after which delivered messages are missing too.
         pub send_again_hours: u64 = ServiceSettings::default().send_again.as_secs() / 3600,
     }
 
     pub struct RawApi {
+        /// How long responses are kept. A later retry gets status 410.
         pub answer_hours: u64 = OnceSettings::default().answers_kept.as_secs() / 3600,
+        /// How long idempotency keys are kept. A later retry runs again, unless the API uses dated keys.
         pub token_days: u64 = OnceSettings::default().markers_kept.as_secs() / 86_400,
     }
 
     pub struct RawRoute {
+        /// Required. An exact type, `prefix*`, or `*`.
         pub event_type: Option<String>,
+        /// Required. The name of a destination.
         pub destination: Option<String>,
+        /// The routing key, or the topic for Kafka and RocketMQ. It can contain `{event_type}`,
+        /// `{aggregate_type}`, `{aggregate_id}` and `{business_key}`.
         pub key: String = "{event_type}".into(),
+        /// Overrides of the retry policy for this route: `{ attempts_max = 100 }`. They do not apply to rows
+        /// that name their own destination.
         pub retry: Option<RawRetryPart>,
     }
 }

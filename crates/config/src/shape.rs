@@ -7,7 +7,7 @@ pub enum Shape {
     /// A value, with the text of its JSON Schema.
     Value(&'static str),
     /// A table with known keys.
-    Table(Vec<(&'static str, Shape)>),
+    Table(Vec<Key>),
     /// A table whose valid keys depend on its `type`.
     Typed(Vec<(&'static str, Shape)>),
     /// A string or a table.
@@ -16,6 +16,41 @@ pub enum Shape {
     Named(Box<Shape>),
     /// An array.
     List(Box<Shape>),
+}
+
+/// A key of a table, as `sections!` declares it.
+#[derive(Clone)]
+pub struct Key {
+    pub name: &'static str,
+    pub shape: Shape,
+    /// Null if the key is unset by default.
+    pub default: serde_json::Value,
+    pub doc_comment: &'static str,
+    /// The path of the struct that has this key.
+    pub declared_in: &'static str,
+}
+
+impl Key {
+    const REQUIRED: &str = " Required.";
+
+    pub fn is_required(&self) -> bool {
+        self.doc_comment.starts_with(Self::REQUIRED)
+    }
+
+    /// Returns the key's description, in Markdown.
+    pub fn description(&self) -> &'static str {
+        self.doc_comment.strip_prefix(Self::REQUIRED).unwrap_or(self.doc_comment).trim_start()
+    }
+
+    /// Returns the default to show to users. A table has none, because each of its keys has its own.
+    pub fn shown_default(&self) -> Option<serde_json::Value> {
+        if self.is_required() || self.default.is_null() || matches!(self.shape, Shape::Table(_)) {
+            return None;
+        }
+        // `expect_rows` is kept as text, but users write a number.
+        let number = self.default.as_str().and_then(|text| text.parse::<u64>().ok());
+        Some(number.map_or_else(|| self.default.clone(), Into::into))
+    }
 }
 
 /// A type that a config key can have. `sections!` implements it for the tables.
@@ -48,8 +83,10 @@ shapes! {
 
 impl Shape {
     /// Returns the shape of a struct. If its last field depends on `type`, each type gets the other fields too.
-    pub fn table(fields: Vec<(&'static str, Self)>) -> Self {
-        let [common @ .., (_, Self::Typed(types))] = &fields[..] else { return Self::Table(fields) };
+    pub fn table(fields: Vec<Key>) -> Self {
+        let [common @ .., Key { shape: Self::Typed(types), .. }] = &fields[..] else {
+            return Self::Table(fields);
+        };
         let with_common = |own: &Self| match own {
             Self::Table(own) => Self::Table([own, common].concat()),
             _ => unreachable!("each type has a table of keys"),
@@ -64,14 +101,14 @@ impl Shape {
             Self::TextOr(table) => table.under(key),
             Self::Named(entry) | Self::List(entry) => Some(entry),
             Self::Typed(types) => types.iter().find_map(|(_, shape)| shape.under(key)),
-            Self::Table(keys) => keys.iter().find(|(known, _)| *known == key).map(|(_, shape)| shape),
+            Self::Table(keys) => keys.iter().find(|known| known.name == key).map(|known| &known.shape),
         }
     }
 
     /// Returns a table's valid keys, across all of its types.
     pub fn keys(&self) -> BTreeSet<&str> {
         match self {
-            Self::Table(keys) => keys.iter().map(|(key, _)| *key).collect(),
+            Self::Table(keys) => keys.iter().map(|key| key.name).collect(),
             Self::Typed(types) => types.iter().flat_map(|(_, shape)| shape.keys()).collect(),
             Self::TextOr(table) => table.keys(),
             Self::Value(_) | Self::Named(_) | Self::List(_) => BTreeSet::new(),

@@ -8,6 +8,7 @@ use consign_core::route::DestinationName;
 use super::*;
 
 mod dashboard;
+mod editor;
 mod environment;
 mod errors;
 mod event_ids;
@@ -17,7 +18,6 @@ mod kafka;
 mod limits;
 mod postgres;
 mod rabbitmq;
-mod reference;
 mod reload;
 mod renamed;
 mod retention;

@@ -14,77 +14,159 @@ use crate::shape::{Shape, Shaped};
 
 sections! {
     pub struct RawConsumer {
+        /// Required. Up to 64 characters. The name is part of every marker, so never change it.
         pub name: Option<String>,
+        /// Required. The name of the destination to read from.
         pub source: Option<String>,
+        /// Required. RabbitMQ and embedded: the queue to read. Streams are not supported.
         pub queue: Option<String>,
+        /// Required. Kafka and RocketMQ, instead of `queue`: the consumer group to read.
         pub group: Option<String>,
+        /// The event types to handle, if the queue also holds other types. Empty means all. On Kafka, records
+        /// of other types are skipped.
         pub events: Vec<String>,
+        /// The header with the message's id, such as `"cap-msg-id"`. Quotes around the value are removed. A
+        /// message without the header keeps its usual id.
         pub id_header: Option<String>,
+        /// The same for its type, such as `"__TypeId__"`. Consumers of one queue must name the same two
+        /// headers.
         pub type_header: Option<String>,
+        /// Removes Schema Registry's framing, Kafka Connect's envelope, and the quotes around JSON in a
+        /// string, before `schema` and `bind` apply.
         pub unwrap_json: bool,
+        /// `true` means that your service reads the queue and writes the markers, and consign never reads it.
+        /// The only other keys are `name`, `source`, `queue`, `group`, `events`, `key`, `bind`, `fingerprint`
+        /// and the `compare` keys, which serve `trace` and `reconcile`. The queue may be a stream, and cannot
+        /// be shared with a consumer that consign runs.
         pub external: bool,
+        /// The name of an HTTP destination that receives each new message, through the first outbox in the
+        /// `[store]` database. It needs no route. `message_bytes_max` is then at most 1048576, which is also
+        /// its default.
         pub push_to: Option<String>,
+        /// Maximum unacknowledged messages.
         pub prefetch: u64 = Subscription::PREFETCH.get().into(),
+        /// The consumer stops receiving when its unacknowledged payloads reach this size, which bounds its
+        /// memory. Ignored for RocketMQ, where only `prefetch` applies.
         pub held_bytes: u64 = whole(Subscription::HELD_BYTES),
+        /// A larger payload is dead-lettered without being parsed. Parsed JSON needs many times its size in
+        /// memory.
         pub message_bytes_max: Option<u64>,
+        /// Maximum concurrent transactions. At most `prefetch`.
         pub workers: u64 = whole(ConsumerSettings::default().workers),
+        /// Maximum messages per transaction, 1 to 1000 and at most `prefetch`. A smaller `prefetch` lowers
+        /// the default.
         pub batch: u64 = whole(ConsumerSettings::default().batch),
+        /// How long the consumer collects messages for one transaction, 0 to 1000.
         pub batch_linger_milliseconds: u64 = milliseconds(ConsumerSettings::default().linger),
+        /// A JSON Schema file that payloads must satisfy.
         pub schema: Option<String>,
+        /// Required. The business key: a template with `{binding}` placeholders. The result can have up to
+        /// 128 characters.
         pub key: Option<String>,
+        /// Required. The bindings that a duplicate must share with the first message. They are stored in
+        /// marker columns: `["user_id"]`, or `{ column = "binding" }`. `[]` compares nothing.
         pub compare: Option<RawCompare>,
+        /// Required. Instead of `compare`: the bindings whose SHA-256 is stored in the column `fingerprint`.
         pub fingerprint: Option<Vec<String>>,
+        /// The version of `compare` or `fingerprint`, stored in each marker. Increase it whenever you change
+        /// them.
         pub compare_version: u64 = 1,
+        /// [What earlier versions compared](#consumercompare_history).
         pub compare_history: Vec<RawHistory>,
+        /// [A rule](#consumerguard) that keeps an old event from overwriting a newer one.
         pub guard: Option<RawGuard>,
+        /// After this many failures a message becomes a dead letter, but only if other messages succeed.
+        /// Failures caused by locks, outages, restarts or missing columns do not count.
         pub attempts_max: u64 = ConsumerSettings::default().attempts_max.into(),
+        /// The delay before the first retry. It doubles up to one minute.
         pub retry_delay_seconds: u64 = ConsumerSettings::default().retry_delay.as_secs(),
+        /// What to do after recording a conflict in `consign_conflict`: `"record_and_ack"`, `"dead_letter"`,
+        /// or `"stop"` to stop the consumer.
         pub on_conflict: String = "record_and_ack".into(),
+        /// [Where to publish](#dead_letter) dead letters. By default, or if that destination never accepts
+        /// them, they are stored in `consign_dead_delivery`.
         pub dead_letter: Option<RawDeadLetter>,
+        /// [Named values](#bindname) from the message. `event_id` and `event_type` are built in.
         pub bind: BTreeMap<String, RawBinding>,
+        /// The [statements](#consumerstatement) to run.
         pub statement: Vec<RawStatement>,
+        /// `"none"` declares that the consumer runs no statement and only writes the marker.
         pub statements: Option<String>,
+        /// [What to do](#consumertombstone) with a record whose value is null. Without it, such a record has
+        /// an empty payload, which is not JSON.
         pub tombstone: Option<RawTombstone>,
     }
 
     pub struct RawTombstone {
+        /// [Named values](#bindname). A pointer reads the record's key as JSON. For a key that is plain text,
+        /// bind the header `consign-record-key`.
         pub bind: BTreeMap<String, RawBinding>,
+        /// The [statements](#consumerstatement) to run.
         pub statement: Vec<RawStatement>,
+        /// `"none"` skips tombstones.
         pub statements: Option<String>,
     }
 
     pub struct RawHistory {
+        /// Required. A version below `compare_version`. Markers without a stored version count as version 1.
         pub version: Option<u64>,
+        /// Required. That version's `compare`.
         pub compare: Option<RawCompare>,
+        /// Required. That version's `fingerprint`, instead of `compare`.
         pub fingerprint: Option<Vec<String>>,
     }
 
     pub struct RawGuard {
+        /// Required. `"apply_if_newer"` skips versions that are not newer than the applied one.
+        /// `"sequential"` applies each version once, in order, and waits for missing versions. `"transition"`
+        /// applies only allowed state changes.
         pub rule: Option<String>,
+        /// Required. The aggregate's id: a template with the same rules as `key`. The result can have up to
+        /// 255 characters.
         pub aggregate: Option<String>,
+        /// `apply_if_newer` and `sequential`: an integer binding. Default: the header
+        /// `consign-aggregate-version`. A message without a version is dead-lettered.
         pub version: Option<String>,
+        /// `sequential`: the first version of each aggregate.
         pub first: i64 = 1,
+        /// `sequential`: how long a message waits for the previous version before it is dead-lettered. At
+        /// most one week.
         pub gap_seconds: u64 = ConsumerSettings::default().gap_wait.as_secs(),
+        /// Required for `transition`: the string binding that holds the new state.
         pub state: Option<String>,
+        /// Required for `transition`: the allowed changes, such as `["->NEW", "NEW->PAID"]`. `->NEW` is an
+        /// initial state. A state has up to 64 characters.
         pub allowed: Vec<String>,
     }
 
     pub struct RawDeadLetter {
+        /// Required. The name of a destination.
         pub destination: Option<String>,
+        /// Required. The routing key or topic at that destination.
         pub key: Option<String>,
     }
 
     pub struct RawBinding {
+        /// Required. A JSON pointer (RFC 6901) into the payload: `/order/id`.
         pub pointer: Option<String>,
+        /// Required. Instead of `pointer`: the name of a message header. Not allowed in keys or comparisons.
         pub header: Option<String>,
+        /// Required. `"integer"`, `"decimal"`, `"string"`, `"boolean"`, `"json"` or `"timestamp"`. See
+        /// [Bindings](../guides/sql-consumers.md#bindings).
         #[serde(rename = "type")]
         pub kind: Option<String>,
+        /// With `false`, an absent or null value is bound as NULL.
         pub required: bool = true,
+        /// String values of this payload field for which the consumer writes the marker but runs no
+        /// statement, such as `["d"]` for Debezium's deletes in `/op`.
         pub skip: Vec<String>,
     }
 
     pub struct RawStatement {
+        /// Required. One INSERT, UPDATE, DELETE, REPLACE or WITH statement, with `:binding` parameters.
         pub sql: Option<String>,
+        /// The number of rows that the statement must match: a number, `">=n"` or `"any"`. Any other count
+        /// fails the message and rolls back its changes.
         pub expect_rows: RawRows = RawRows("1".into()),
     }
 }

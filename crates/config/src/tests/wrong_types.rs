@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::raw::Raw;
-use crate::shape::{Shape, Shaped};
+use crate::shape::{Key, Shape, Shaped};
 
 /// Returns one document per key in `shape`, each setting that key to `value`.
 fn documents(shape: &Shape, value: &str) -> Vec<String> {
@@ -15,8 +15,8 @@ fn documents(shape: &Shape, value: &str) -> Vec<String> {
         }
         Shape::Table(keys) => keys
             .iter()
-            .flat_map(|(key, shape)| {
-                documents(shape, value).into_iter().map(move |it| format!("{{ {key} = {it} }}"))
+            .flat_map(|Key { name, shape, .. }| {
+                documents(shape, value).into_iter().map(move |it| format!("{{ {name} = {it} }}"))
             })
             .collect(),
         Shape::Typed(types) => types
