@@ -1,54 +1,18 @@
 //! Claims and leases: a relay's time-limited right to publish a row and record the result.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::event::{Event, EventId};
 use crate::failure::FailureReason;
+use crate::fencing::Lease;
 use crate::outcome::Proof;
 use crate::route::Route;
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::settle::{Settlement, Transition, Trial, Tries};
 use crate::time::Monotonic;
 
-/// The fencing token of one claim: 128 random bits. A result is stored only if the row still has this token.
-///
-/// Only a [`ClaimRequest`] can create a token, and tokens cannot be cloned.
-///
-/// ```compile_fail,E0423
-/// # use consign_core::lease::LeaseToken;
-/// let forged = LeaseToken([0; 16]);
-/// ```
-#[derive(PartialEq, Eq)]
-pub struct LeaseToken([u8; 16]);
-
-impl LeaseToken {
-    /// Returns the token as a number, for in-memory stores.
-    pub const fn bits(&self) -> u128 {
-        u128::from_be_bytes(self.0)
-    }
-
-    /// Returns the token as it is stored: 32 lower-case hexadecimal digits.
-    pub fn to_hex(&self) -> String {
-        const DIGITS: [char; 16] =
-            ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 'a', 'b', 'c', 'd', 'e', 'f'];
-        let halves = self.0.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
-        halves.map(|half| DIGITS[usize::from(half)]).collect()
-    }
-}
-
-impl fmt::Debug for LeaseToken {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.to_hex())
-    }
-}
-
-#[derive(Clone, Debug)]
-pub(crate) struct Lease {
-    pub(crate) token: Arc<LeaseToken>,
-    pub(crate) ends: Monotonic,
-}
+pub use crate::fencing::LeaseToken;
 
 /// A request to claim due rows. The store writes its token to the rows and turns them into [`Claim`]s.
 #[derive(Debug)]
@@ -72,7 +36,7 @@ impl ClaimRequest {
         random: [u8; 16],
         asked_at: Monotonic,
     ) -> Self {
-        Self { limit, bytes_max, length, token: Arc::new(LeaseToken(random)), asked_at }
+        Self { limit, bytes_max, length, token: Arc::new(LeaseToken::new(random)), asked_at }
     }
 
     /// Returns the token that the store writes to the claimed rows.

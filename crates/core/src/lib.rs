@@ -32,6 +32,7 @@ pub mod delivery;
 pub mod effect;
 pub mod event;
 pub mod failure;
+mod fencing;
 pub mod filter;
 pub mod finding;
 pub mod guard;

@@ -90,6 +90,12 @@ pub enum Proof {
     Answered(Arc<Ending>),
 }
 
+/// Forges a proof for mutation tests. Release builds do not contain this function.
+#[cfg(feature = "mutants")]
+pub(crate) const fn made_up_proof() -> Proof {
+    Proof::Appended { partition: 0, offset: 0 }
+}
+
 /// Why an outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UnknownReason {

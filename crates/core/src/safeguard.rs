@@ -109,7 +109,7 @@ pub(crate) const fn is_enabled(_: Safeguard) -> bool {
 }
 
 #[cfg(feature = "mutants")]
-pub(crate) use removal::{is_enabled, made_up_proof};
+pub(crate) use removal::is_enabled;
 #[cfg(feature = "mutants")]
 pub use removal::{remove, remove_for_good};
 
@@ -119,7 +119,6 @@ mod removal {
     use std::sync::OnceLock;
 
     use super::Safeguard;
-    use crate::outcome::Proof;
 
     thread_local! {
         static REMOVED: Cell<Option<Safeguard>> = const { Cell::new(None) };
@@ -139,10 +138,5 @@ mod removal {
 
     pub(crate) fn is_enabled(safeguard: Safeguard) -> bool {
         REMOVED.get() != Some(safeguard) && REMOVED_FOR_GOOD.get() != Some(&safeguard)
-    }
-
-    /// Forges a proof for mutation tests. Release builds do not contain this function.
-    pub(crate) const fn made_up_proof() -> Proof {
-        Proof::Appended { partition: 0, offset: 0 }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::answer::Ending;
 use crate::event::EventId;
-use crate::lease::{Lease, LeaseToken};
+use crate::fencing::{Lease, LeaseToken};
 use crate::outcome::Proof;
 use crate::time::Monotonic;
 

@@ -5,8 +5,8 @@ use std::mem::replace;
 use super::AnyReceipt;
 use crate::delivery::{AckPermit, Receipt, ReceiptLost};
 use crate::inbox::{Failed, Unit};
+use crate::outcome::made_up_proof;
 use crate::ports::Parking;
-use crate::safeguard::made_up_proof;
 
 /// Without `commit-before-ack`: acknowledges deliveries before they are processed.
 pub(super) async fn acknowledge_early<R: Receipt, S: Parking, H>(units: &mut [Unit<AnyReceipt<R, S>, H>]) {

@@ -1,6 +1,6 @@
 //! Deliberately wrong relay behaviour, used by mutation tests that disable a safeguard.
 
-use crate::safeguard::made_up_proof;
+use crate::outcome::made_up_proof;
 use crate::settle::Transition;
 use crate::time::{Monotonic, RandomSource};
 

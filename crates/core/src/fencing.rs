@@ -1,0 +1,49 @@
+//! The lease token, which passes from a claim to its settlement.
+
+use std::fmt;
+use std::sync::Arc;
+
+use crate::time::Monotonic;
+
+/// The fencing token of one claim: 128 random bits. A result is stored only if the row still has this token.
+///
+/// Only a [`ClaimRequest`](crate::lease::ClaimRequest) can create a token, and tokens cannot be cloned.
+///
+/// ```compile_fail,E0423
+/// # use consign_core::lease::LeaseToken;
+/// let forged = LeaseToken([0; 16]);
+/// ```
+#[derive(PartialEq, Eq)]
+pub struct LeaseToken([u8; 16]);
+
+impl LeaseToken {
+    pub(crate) const fn new(random: [u8; 16]) -> Self {
+        Self(random)
+    }
+
+    /// Returns the token as a number, for in-memory stores.
+    pub const fn bits(&self) -> u128 {
+        u128::from_be_bytes(self.0)
+    }
+
+    /// Returns the token as it is stored: 32 lower-case hexadecimal digits.
+    pub fn to_hex(&self) -> String {
+        const DIGITS: [char; 16] =
+            ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 'a', 'b', 'c', 'd', 'e', 'f'];
+        let halves = self.0.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+        halves.map(|half| DIGITS[usize::from(half)]).collect()
+    }
+}
+
+impl fmt::Debug for LeaseToken {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.to_hex())
+    }
+}
+
+/// A token, and the time on the relay's clock until which it is certainly valid.
+#[derive(Clone, Debug)]
+pub(crate) struct Lease {
+    pub(crate) token: Arc<LeaseToken>,
+    pub(crate) ends: Monotonic,
+}
