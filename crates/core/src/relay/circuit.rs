@@ -2,12 +2,11 @@
 
 use std::time::Duration;
 
+use crate::failure::ProbeTimer;
 use crate::safeguard::{Safeguard, is_enabled};
 use crate::time::{Monotonic, RandomSource};
 
 const FAILURES_TO_OPEN: u32 = 5;
-/// How long the circuit first stays open.
-const PAUSE_BASE: Duration = Duration::from_secs(1);
 /// Maximum time that the circuit stays open, unless the destination requests more.
 const PAUSE_CAP: Duration = Duration::from_secs(30);
 /// Maximum delay of a row that an open circuit releases, so that rows are due when the destination recovers.
@@ -24,6 +23,8 @@ pub(super) fn granted(asked: Duration) -> Duration {
 #[derive(Debug)]
 pub(super) struct Circuit {
     state: State,
+    /// The next probe. Meaningful only in [`State::Open`].
+    timer: ProbeTimer,
     unavailable_since: Option<Monotonic>,
     failures: u32,
     openings: u32,
@@ -34,8 +35,7 @@ pub(super) struct Circuit {
 enum State {
     Closed,
     Open {
-        until: Monotonic,
-        /// The destination requested this delay, so released rows wait for all of it.
+        /// The destination requested the delay, so released rows wait for all of it.
         asked: bool,
     },
     Probing,
@@ -56,6 +56,7 @@ impl Circuit {
     pub(super) fn new(now: Monotonic) -> Self {
         Self {
             state: State::Closed,
+            timer: ProbeTimer::start(now, now),
             unavailable_since: Some(now),
             failures: 0,
             openings: 0,
@@ -65,22 +66,22 @@ impl Circuit {
 
     pub(super) fn admission(&self, now: Monotonic) -> Admission {
         if let Some(since) = self.unavailable_since.filter(|_| is_enabled(Safeguard::Unavailable)) {
-            return Admission::Wait(now.since(since).clamp(PAUSE_BASE, ROW_WAIT_CAP));
+            return Admission::Wait(ProbeTimer::start(since, now).backoff(now, ROW_WAIT_CAP));
         }
         match self.state {
             State::Closed => Admission::Full,
-            State::Open { until, .. } if now >= until => Admission::Probe,
-            State::Open { until, asked: true } => Admission::Wait(until.since(now)),
-            State::Open { until, asked: false } => Admission::Wait(until.since(now).min(ROW_WAIT_CAP)),
+            State::Open { .. } if self.timer.is_due(now) => Admission::Probe,
+            State::Open { asked: true } => Admission::Wait(self.timer.time_left(now)),
+            State::Open { asked: false } => Admission::Wait(self.timer.time_left(now).min(ROW_WAIT_CAP)),
             State::Probing if !is_enabled(Safeguard::OneProbe) => Admission::Probe,
-            State::Probing => Admission::Wait(PAUSE_BASE),
+            State::Probing => Admission::Wait(ProbeTimer::INTERVAL_MIN),
         }
     }
 
     /// Returns when the next probe is due, if the circuit is open and the destination is connected.
     pub(super) fn probe_at(&self) -> Option<Monotonic> {
         match (self.unavailable_since, self.state) {
-            (None, State::Open { until, .. }) => Some(until),
+            (None, State::Open { .. }) => Some(self.timer.due_at),
             (None, State::Closed | State::Probing) | (Some(_), _) => None,
         }
     }
@@ -96,7 +97,7 @@ impl Circuit {
     /// Allows another probe at once, after a probe that revealed nothing about the destination.
     pub(super) fn probe_withdrawn(&mut self, now: Monotonic) {
         if self.state == State::Probing {
-            self.state = State::Open { until: now, asked: false };
+            self.allow_probe(now);
         }
     }
 
@@ -106,7 +107,7 @@ impl Circuit {
         self.last_answer = Some(now);
         self.failures = 0;
         self.openings = 0;
-        if !matches!(self.state, State::Open { until, asked: true } if now < until) {
+        if !self.awaits_retry_after(now) {
             self.state = State::Closed;
         }
     }
@@ -122,21 +123,24 @@ impl Circuit {
         let opens = match self.state {
             State::Probing => true,
             State::Closed => self.failures >= FAILURES_TO_OPEN || retry_after.is_some(),
-            State::Open { until, .. } => {
-                if let Some(until) =
-                    retry_after.map(|asked| now.plus(granted(asked))).filter(|asked| *asked > until)
+            State::Open { .. } => {
+                if let Some(delay) =
+                    retry_after.map(granted).filter(|delay| now.plus(*delay) > self.timer.due_at)
                 {
-                    self.state = State::Open { until, asked: true };
+                    self.timer.postpone(now, delay);
+                    self.state = State::Open { asked: true };
                 }
                 false
             }
         };
         if opens {
-            let ceiling = PAUSE_BASE.saturating_mul(1 << self.openings.min(5)).min(PAUSE_CAP);
-            let pause = ceiling.mul_f64(0.5 + draw.fraction() / 2.0);
-            let pause = pause.max(retry_after.map(granted).unwrap_or_default());
+            if self.state == State::Closed {
+                self.timer = ProbeTimer::start(now, now);
+            }
+            let backoff = ProbeTimer::jittered_backoff(self.openings, PAUSE_CAP, draw);
+            self.timer.postpone(now, backoff.max(retry_after.map(granted).unwrap_or_default()));
             self.openings = self.openings.saturating_add(1);
-            self.state = State::Open { until: now.plus(pause), asked: retry_after.is_some() };
+            self.state = State::Open { asked: retry_after.is_some() };
         }
         opens
     }
@@ -149,10 +153,8 @@ impl Circuit {
     pub(super) fn mark_available(&mut self, now: Monotonic) {
         self.unavailable_since = None;
         match self.state {
-            State::Closed | State::Open { asked: true, .. } => {}
-            State::Open { asked: false, .. } | State::Probing => {
-                self.state = State::Open { until: now, asked: false };
-            }
+            State::Closed | State::Open { asked: true } => {}
+            State::Open { asked: false } | State::Probing => self.allow_probe(now),
         }
     }
 
@@ -165,14 +167,14 @@ impl Circuit {
     pub(super) fn is_open(&self, now: Monotonic) -> bool {
         match self.state {
             State::Closed => false,
-            State::Open { until, .. } => now < until.plus(UNPROBED_MAX),
+            State::Open { .. } => now < self.timer.due_at.plus(UNPROBED_MAX),
             State::Probing => true,
         }
     }
 
     /// Returns true while the destination is unavailable or its `Retry-After` has not elapsed.
     pub(super) fn forbids_probes(&self, now: Monotonic) -> bool {
-        self.is_unavailable() || matches!(self.state, State::Open { until, asked: true } if now < until)
+        self.is_unavailable() || self.awaits_retry_after(now)
     }
 
     pub(super) fn is_unavailable(&self) -> bool {
@@ -181,6 +183,15 @@ impl Circuit {
 
     pub(super) fn answered_since(&self, moment: Monotonic) -> bool {
         self.last_answer.is_some_and(|answer| answer > moment)
+    }
+
+    fn allow_probe(&mut self, now: Monotonic) {
+        self.timer.postpone(now, Duration::ZERO);
+        self.state = State::Open { asked: false };
+    }
+
+    fn awaits_retry_after(&self, now: Monotonic) -> bool {
+        self.state == (State::Open { asked: true }) && !self.timer.is_due(now)
     }
 }
 

@@ -224,7 +224,7 @@ impl OpenCircuit {
     }
 
     pub(super) fn time_to_probe(&self, now: Monotonic) -> Duration {
-        self.timer.due_at.since(now)
+        self.timer.time_left(now)
     }
 }
 
