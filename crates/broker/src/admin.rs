@@ -121,11 +121,3 @@ pub enum Lookup {
     /// No information, with the reason.
     Unknown(&'static str),
 }
-
-/// Formats a number with its noun in the singular or the regular plural: `1 queue`, `2 queues`.
-#[allow(dead_code, reason = "a build without a broker has no summaries")]
-pub(crate) fn format_count(number: impl std::fmt::Display, noun: &str) -> String {
-    let number = number.to_string();
-    let ending = if number == "1" { "" } else { "s" };
-    format!("{number} {noun}{ending}")
-}

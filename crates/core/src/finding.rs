@@ -64,3 +64,25 @@ impl Finding {
         Self { code, severity: Severity::Error, subject: subject.into(), text: text.into(), fix: fix.into() }
     }
 }
+
+/// Formats a number with its noun in the singular or the regular plural: `1 outbox`, `2 outboxes`.
+pub fn counted(number: impl std::fmt::Display, noun: &str) -> String {
+    match number.to_string().as_str() {
+        "1" => format!("1 {noun}"),
+        number if noun.ends_with(['x', 'h']) => format!("{number} {noun}es"),
+        number => format!("{number} {noun}s"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_one_takes_the_singular() {
+        let texts =
+            [(0, "error"), (1, "outbox"), (2, "outbox"), (11, "batch")].map(|(n, noun)| counted(n, noun));
+
+        assert_eq!(texts, ["0 errors", "1 outbox", "2 outboxes", "11 batches"]);
+    }
+}

@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, counted};
 use consign_core::route::DestinationName;
 use serde_json::{Value, json};
 
 use super::{Queue, QueueCounts, QueueError, look_for};
-use crate::admin::{BrokerAdmin, Depth, DepthCounter, Inspector, Lookup, Request, format_count};
+use crate::admin::{BrokerAdmin, Depth, DepthCounter, Inspector, Lookup, Request};
 
 /// The suggested fix for a queue file that cannot be opened.
 pub const QUEUE_FILE_FIX: &str = "set path to an existing queue file or a new file, in a directory that exists and is writable by this \
@@ -49,7 +49,7 @@ impl BrokerAdmin for Administration {
         Box::pin(async move {
             let finding = match self.open_queues().await {
                 Ok(file) => {
-                    let queues = format_count(file.counts().await?.len(), "queue");
+                    let queues = counted(file.counts().await?.len(), "queue");
                     let text = format!("{queues} in {}", self.path.display());
                     Finding::fine("embedded-queues", name.as_str(), text)
                 }
@@ -64,7 +64,7 @@ impl BrokerAdmin for Administration {
     fn apply_topology<'a>(&'a self, _: &'a DestinationName) -> Request<'a, Option<String>> {
         Box::pin(async {
             self.open_file().await?;
-            Ok(Some(format!("the file has {} as configured", format_count(self.queues.len(), "queue"))))
+            Ok(Some(format!("the file has {} as configured", counted(self.queues.len(), "queue"))))
         })
     }
 }

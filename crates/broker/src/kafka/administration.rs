@@ -3,12 +3,12 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use consign_core::delivery::Position;
-use consign_core::finding::{Finding, Severity};
+use consign_core::finding::{Finding, Severity, counted};
 use consign_core::route::DestinationName;
 use serde_json::{Value, json};
 
 use super::{Admin, DebeziumFormat, KafkaError, LATE, Lag, PartitionLag, Search, Topology};
-use crate::admin::{BrokerAdmin, Depth, DepthCounter, Inspector, Lookup, Request, format_count};
+use crate::admin::{BrokerAdmin, Depth, DepthCounter, Inspector, Lookup, Request};
 
 /// The time that an interactive command gives the cluster for each question.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -94,7 +94,7 @@ impl BrokerAdmin for Administration {
 
     fn apply_topology<'a>(&'a self, _: &'a DestinationName) -> Request<'a, Option<String>> {
         Box::pin(async {
-            let created = format_count(self.topology.apply(&self.admin).await?, "topic");
+            let created = counted(self.topology.apply(&self.admin).await?, "topic");
             Ok(Some(format!("{created} created, {} in all", self.topology.topics.len())))
         })
     }
@@ -160,10 +160,9 @@ impl Inspector for Administration {
                     "topic {topic} has no record with this id within {} minutes of the time of sending",
                     within.as_secs() / 60
                 )),
-                Search::GaveUp { records } => Err(format!(
-                    "the search of topic {topic} gave up after {}",
-                    format_count(records, "record")
-                )),
+                Search::GaveUp { records } => {
+                    Err(format!("the search of topic {topic} gave up after {}", counted(records, "record")))
+                }
             }))
         })
     }
@@ -198,7 +197,7 @@ fn lag_document(Lag { partitions, total, .. }: &Lag) -> Value {
         notes.push(format!(
             "in {}, the next record is more than {} s old; if the committed offset does not move, start a consumer, \
              or use `consign skip` if that record kills it",
-            format_count(late, "partition"),
+            counted(late, "partition"),
             LATE.as_secs()
         ));
     }

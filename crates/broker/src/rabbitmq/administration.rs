@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use consign_amqp::{ConnectOptions, Connection};
-use consign_core::finding::{Finding, Severity};
+use consign_core::finding::{Finding, Severity, counted};
 use consign_core::route::DestinationName;
 
 use super::{Queue, QueueCounter, QueueKind, Topology};
-use crate::admin::{BrokerAdmin, Depth, DepthCounter, Inspector, Lookup, Request, format_count};
+use crate::admin::{BrokerAdmin, Depth, DepthCounter, Inspector, Lookup, Request};
 
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -81,8 +81,8 @@ impl BrokerAdmin for Administration {
     fn apply_topology<'a>(&'a self, _: &'a DestinationName) -> Request<'a, Option<String>> {
         Box::pin(async {
             self.topology.apply(&self.connect).await?;
-            let exchanges = format_count(self.topology.exchanges.len(), "exchange");
-            let queues = format_count(self.topology.queues.len(), "queue");
+            let exchanges = counted(self.topology.exchanges.len(), "exchange");
+            let queues = counted(self.topology.queues.len(), "queue");
             Ok(Some(format!("{exchanges} and {queues} are as configured")))
         })
     }

@@ -2,12 +2,12 @@
 //! keep consumed messages.
 
 use anyhow::Context;
-use consign_core::finding::Finding;
+use consign_core::finding::{Finding, counted};
 use consign_core::route::DestinationName;
 use consign_rocketmq::admin::Admin;
 
 use super::{Topology, without_name_server};
-use crate::admin::{BrokerAdmin, Inspector, Lookup, Request, format_count};
+use crate::admin::{BrokerAdmin, Inspector, Lookup, Request};
 
 /// A cluster, and the topics and groups that it must have.
 #[derive(Clone, Debug)]
@@ -57,10 +57,10 @@ impl BrokerAdmin for Administration {
             let applied = self.topology.apply(admin).await?;
             Ok(Some(format!(
                 "{} and {} are as configured (newly created: {} and {})",
-                format_count(self.topology.topics.len(), "topic"),
-                format_count(self.topology.groups.len(), "group"),
-                format_count(applied.topics, "topic"),
-                format_count(applied.groups, "group")
+                counted(self.topology.topics.len(), "topic"),
+                counted(self.topology.groups.len(), "group"),
+                counted(applied.topics, "topic"),
+                counted(applied.groups, "group")
             )))
         })
     }

@@ -51,27 +51,15 @@ pub fn cut(text: &str, bytes_max: usize) -> &str {
     &text[..text.floor_char_boundary(bytes_max)]
 }
 
-/// Formats a number with its noun in the singular or the regular plural: `1 outbox`, `2 outboxes`.
+/// See [`consign_core::finding::counted`].
 pub fn counted(number: impl std::fmt::Display, noun: &str) -> String {
-    match number.to_string().as_str() {
-        "1" => format!("1 {noun}"),
-        number if noun.ends_with(['x', 'h']) => format!("{number} {noun}es"),
-        number => format!("{number} {noun}s"),
-    }
+    consign_core::finding::counted(number, noun)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::table::introspection::ColumnKind;
-
-    #[test]
-    fn only_one_takes_the_singular() {
-        let texts =
-            [(0, "error"), (1, "outbox"), (2, "outbox"), (11, "batch")].map(|(n, noun)| counted(n, noun));
-
-        assert_eq!(texts, ["0 errors", "1 outbox", "2 outboxes", "11 batches"]);
-    }
 
     fn column(length: u64, character_set: &str) -> Column {
         Column {
