@@ -93,6 +93,7 @@ impl Leader {
 
     /// The earlier name of [`Self::record_foreign_writer`].
     #[doc(hidden)]
+    #[deprecated(note = "renamed to `record_foreign_writer`")]
     pub fn beware(&mut self, now: Monotonic) -> bool {
         self.record_foreign_writer(now)
     }
@@ -120,6 +121,7 @@ impl Leader {
 
     /// The earlier name of [`Self::fetch_mode`].
     #[doc(hidden)]
+    #[deprecated(note = "renamed to `fetch_mode`")]
     pub fn taking(&self, now: Monotonic) -> FetchMode {
         self.fetch_mode(now)
     }

@@ -103,6 +103,7 @@ impl<D: Backend> RelayOutbox<D> {
 
     /// The earlier name of [`Self::check_schema`].
     #[doc(hidden)]
+    #[deprecated(note = "renamed to `check_schema`")]
     pub async fn looked_at(self) -> Result<Self, StoreError> {
         self.check_schema().await
     }

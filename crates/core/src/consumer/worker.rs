@@ -95,6 +95,7 @@ where
 
     /// The earlier name of [`Self::next_probe_at`].
     #[doc(hidden)]
+    #[deprecated(note = "renamed to `next_probe_at`")]
     pub fn wants_one_at(&self) -> Option<Monotonic> {
         self.next_probe_at()
     }
