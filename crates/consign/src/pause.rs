@@ -35,6 +35,12 @@ impl Pauses {
         Self(receiver)
     }
 
+    /// Returns pauses that are always empty, for a service that operators do not control.
+    #[doc(hidden)]
+    pub fn none() -> Self {
+        Self(watch::channel(Some(Vec::new())).1)
+    }
+
     /// Returns the pause of a destination or consumer, as of the last successful check.
     pub fn of(&self, kind: Pausable, name: &str) -> Option<Pause> {
         self.0.borrow().iter().flatten().find(|pause| pause.is(kind, name)).cloned()
@@ -52,7 +58,7 @@ impl Pauses {
     /// Waits until the pauses are known and `wanted` holds for them. Cancel safe.
     pub async fn until(&self, wanted: impl Fn(&[Pause]) -> bool) {
         if self.0.clone().wait_for(|pauses| pauses.as_deref().is_some_and(&wanted)).await.is_err() {
-            // The runtime is shutting down.
+            // The pauses can no longer change, as when the runtime is shutting down.
             std::future::pending::<()>().await;
         }
     }

@@ -1,7 +1,8 @@
 //! Runs consign's relays and consumers for one side of a scenario.
 //!
 //! The engines and adapters are those of `consign run`. The wrappers in `watched` record each step and crash
-//! the process at the scenario's failure point.
+//! the process at the scenario's failure point. Consumers start as a service. Relays run without one, because a
+//! service cannot wrap its outbox.
 
 mod watched;
 
@@ -11,15 +12,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::bail;
-use consign::adapters::AnyDestination;
+use consign::adapters::{AnyDestination, Reader};
 use consign::clock::ProcessClock;
-use consign::consumer::{ConflictPolicy, ConsumerRuntime, ConsumerSettings, DeadLetters};
+use consign::consumer::{ConflictPolicy, ConsumerSettings};
 use consign::effects::{Effects, Provider};
 use consign::inbox::{BuildConsumer, HandledConsumer, column};
+use consign::metrics::Registry;
+use consign::pause::Pauses;
 use consign::relay::RelayRuntime;
 use consign::reload::Reload;
+use consign::service::assembly::{
+    AnyConsumer, ConsumerSpec, InboxSpec, ServiceSpec, SharedFilter, TaskFailed,
+};
 use consign::shutdown::{Shutdown, ShutdownTrigger, shutdown};
 use consign::wakeup::Wakeup;
+use consign_config::parts::running::start_service;
 use consign_core::guard::{Guard, Step};
 use consign_core::inbox::{HandlerError, Inbox};
 use consign_core::lease::PublishLimits;
@@ -230,7 +237,7 @@ impl IdleCheck<'_> {
 #[derive(Default)]
 struct Running {
     triggers: Vec<ShutdownTrigger>,
-    tasks: Vec<JoinHandle<()>>,
+    tasks: Vec<JoinHandle<Result<(), TaskFailed>>>,
     unacked: Unacked,
 }
 
@@ -268,12 +275,13 @@ impl Running {
             store: Arc::new(store),
             routes: RouteTable::new(rules, destinations.keys().cloned().collect()),
             destinations,
-            settings: settings(relay),
+            settings: relay_settings(relay),
             clock,
             wakeup: Wakeup::default(),
             reload: Reload::default(),
         };
-        self.spawn(|asked| runtime.run(asked));
+        let relay = runtime.run(self.new_shutdown());
+        self.tasks.push(tokio::spawn(relay.map(|_| Ok(()))));
         Ok(())
     }
 
@@ -284,39 +292,28 @@ impl Running {
         setup: &ConsumerSetup,
     ) -> anyhow::Result<()> {
         let source = process.sandbox.source(setup.prefetch).await?;
-        let inbox = Inbox::new(inbox.clone());
-        let consumer = consumer(process, &inbox, setup);
         let actor = setup.actor;
         let crashes = setup.crashes.clone();
-        let runtime = ConsumerRuntime {
-            inbox: Arc::new(inbox),
-            consumer: Arc::new(consumer),
-            dead_letters: Arc::new(DeadLetters::<AnyDestination>::Table),
-            filter: process.sandbox.filter()?,
-            observer: Arc::new(watched::Observer { process: process.clone(), actor }),
-            settings: ConsumerSettings {
-                workers: 5,
-                batch: setup.batch,
-                batch_bytes: 1 << 20,
-                linger: Duration::from_millis(2),
-                attempts_max: 3,
-                retry_delay: Duration::from_millis(50),
-                gap_wait: Duration::from_secs(5),
-                on_conflict: ConflictPolicy::RecordAndAck,
-                publish_deadline: Duration::from_secs(2),
-            },
-            clock: ProcessClock::start(),
-        };
         let unacked = self.unacked.clone();
         let source = Watched { inner: source, process: process.clone(), actor, crashes, unacked };
-        self.spawn(|asked| runtime.run(source, asked));
+        let handler = AnyConsumer::new(Arc::new(consumer(process, &Inbox::new(inbox.clone()), setup)));
+        let mut consumer =
+            ConsumerSpec::new(Reader::from_source("lab", source), handler, consumer_settings(setup));
+        consumer.observer = Some(Arc::new(watched::Observer { process: process.clone(), actor }));
+        let mut inbox = InboxSpec::new(inbox.clone(), vec![consumer], Pauses::none());
+        inbox.filter = SharedFilter::new(process.sandbox.filter()?);
+        let mut spec = ServiceSpec::new(ProcessClock::start(), Arc::new(Registry::default()));
+        spec.inbox = Some(inbox);
+        let service = start_service(spec, self.new_shutdown()).await?;
+        self.tasks.push(tokio::spawn(service.join_all()));
         Ok(())
     }
 
-    fn spawn<F: Future + Send + 'static>(&mut self, run: impl FnOnce(Shutdown) -> F) {
-        let (trigger, asked) = shutdown();
+    /// Returns a shutdown that [`Self::drain`] requests.
+    fn new_shutdown(&mut self) -> Shutdown {
+        let (trigger, shutdown) = shutdown();
         self.triggers.push(trigger);
-        self.tasks.push(tokio::spawn(run(asked).map(drop)));
+        shutdown
     }
 
     fn check(&self) -> anyhow::Result<()> {
@@ -332,14 +329,14 @@ impl Running {
             trigger.request();
         }
         for task in self.tasks {
-            task.await?;
+            task.await??;
         }
         Ok(())
     }
 }
 
 /// Uses short intervals, so that retries and sweeps happen quickly.
-fn settings(relay: &RelaySetup) -> RelaySettings {
+fn relay_settings(relay: &RelaySetup) -> RelaySettings {
     RelaySettings {
         lease: relay.lease,
         publish: PublishLimits { deadline: relay.deadline, margin: Duration::from_millis(300) },
@@ -353,6 +350,20 @@ fn settings(relay: &RelaySetup) -> RelaySettings {
             ..RetryPolicy::default()
         },
         ..RelaySettings::default()
+    }
+}
+
+fn consumer_settings(setup: &ConsumerSetup) -> ConsumerSettings {
+    ConsumerSettings {
+        workers: 5,
+        batch: setup.batch,
+        batch_bytes: 1 << 20,
+        linger: Duration::from_millis(2),
+        attempts_max: 3,
+        retry_delay: Duration::from_millis(50),
+        gap_wait: Duration::from_secs(5),
+        on_conflict: ConflictPolicy::RecordAndAck,
+        publish_deadline: Duration::from_secs(2),
     }
 }
 

@@ -1,5 +1,5 @@
 //! Starts a service from its description. The builder and the command line both run their relays and consumers
-//! through this module, which is public only for the command line.
+//! through this module, which is public only for the command line, the lab and the benches.
 //!
 //! ```text
 //! Consign ──────┐
@@ -8,7 +8,7 @@
 //! ```
 //!
 //! `options` selects a relay's mode and holds its defaults, `relay` and `consumers` describe and start the two
-//! halves of a service, and `tasks` supervises them.
+//! halves of a service, and `tasks` supervises them. `open_source` lets a caller supply a consumer's source.
 
 use std::sync::Arc;
 
@@ -27,6 +27,7 @@ use crate::wakeup::{self, Address};
 
 mod consumers;
 mod filter;
+mod open_source;
 mod options;
 mod relay;
 mod tasks;

@@ -6,15 +6,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
-use consign::adapters::{AnyDestination, AnyReceipt, AnySource};
+use consign::adapters::{AnyReceipt, AnySource, Reader};
 use consign::clock::ProcessClock;
-use consign::consumer::{
-    ConflictPolicy, ConsumerRuntime, ConsumerSettings, DeadLetters, Interpret, Observation, Observe,
-};
+use consign::consumer::{ConflictPolicy, ConsumerSettings, Interpret, Observation, Observe};
 use consign::inbox::{BuildConsumer, column};
+use consign::metrics::Registry;
+use consign::pause::Pauses;
+use consign::service::assembly::{AnyConsumer, ConsumerSpec, InboxSpec, ServiceSpec, SharedFilter};
 use consign::shutdown::shutdown;
 use consign_config::Config;
 use consign_config::parts::AnyFilter;
+use consign_config::parts::running::start_service;
 use consign_core::declared::{
     Binding, BindingSource, Bindings, ComparedBinding, DeclaredComparison, DeclaredConsumer, ExpectRows,
     KeyTemplate, Statement,
@@ -264,22 +266,18 @@ where
 {
     let counter =
         Arc::new(Counter { processed: AtomicU64::new(0), wanted: deliveries, complete: Notify::new() });
-    let observer: Arc<dyn Observe> = counter.clone();
-    let runtime: ConsumerRuntime<_, _, AnyDestination, _> = ConsumerRuntime {
-        inbox: Arc::new(Inbox::new(scratch.inbox()?)),
-        consumer: Arc::clone(consumer),
-        dead_letters: Arc::new(DeadLetters::Table),
-        filter: Arc::clone(filter),
-        observer,
-        settings: settings(batching),
-        clock: ProcessClock::start(),
-    };
     let mut source = scratch.queue.source(batching.prefetch).await?;
     let first = tokio::time::timeout(DEADLINE, source.next()).await.context("no message was delivered")?;
-    let source = Joined { first, source };
+    let reader = Reader::from_source(NAME, Joined { first, source });
+    let mut consumer = ConsumerSpec::new(reader, AnyConsumer::new(Arc::clone(consumer)), settings(batching));
+    consumer.observer = Some(counter.clone());
+    let mut inbox = InboxSpec::new(scratch.inbox()?, vec![consumer], Pauses::none());
+    inbox.filter = SharedFilter::new(Arc::clone(filter));
+    let mut spec = ServiceSpec::new(ProcessClock::start(), Arc::new(Registry::default()));
+    spec.inbox = Some(inbox);
     let (trigger, asked) = shutdown();
     let started = Instant::now();
-    let running = tokio::spawn(runtime.run(source, asked));
+    let service = start_service(spec, asked).await?;
     if tokio::time::timeout(DEADLINE, counter.complete.notified()).await.is_err() {
         bail!(
             "only {} of {deliveries} deliveries were processed within {DEADLINE:?}",
@@ -288,7 +286,7 @@ where
     }
     let elapsed = started.elapsed();
     trigger.request();
-    running.await.context("the consumer task panicked")?;
+    service.join_all().await?;
     Ok(elapsed)
 }
 

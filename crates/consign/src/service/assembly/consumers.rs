@@ -35,6 +35,8 @@ pub struct ConsumerSpec<B = Database> {
     pub consumer: AnyConsumer<B>,
     pub settings: ConsumerSettings,
     pub dead_letters: DeadLetters<AnyDestination>,
+    /// Receives the results instead of the service's monitor.
+    pub observer: Option<Arc<dyn Observe>>,
 }
 
 /// A consumer's message parser and handler, of any type.
@@ -72,7 +74,7 @@ impl<B: Backend> AnyConsumer<B> {
 impl<B> ConsumerSpec<B> {
     /// Describes a consumer that stores its dead letters in its database.
     pub fn new(reader: Reader, consumer: AnyConsumer<B>, settings: ConsumerSettings) -> Self {
-        Self { reader, consumer, settings, dead_letters: DeadLetters::Table }
+        Self { reader, consumer, settings, dead_letters: DeadLetters::Table, observer: None }
     }
 }
 
@@ -90,13 +92,13 @@ impl<B: Backend> InboxSpec<B> {
         shutdown: &Shutdown,
     ) -> Result<(), OpenError> {
         let mut consumers = Vec::new();
-        for ConsumerSpec { reader, consumer, settings, dead_letters } in self.consumers {
+        for ConsumerSpec { reader, consumer, settings, dead_letters, observer } in self.consumers {
             let name = reader.consumer.clone();
             let dependencies = Dependencies {
                 store: self.store.clone(),
                 dead_letters: Arc::new(dead_letters),
                 filter: self.filter.clone(),
-                observer: monitor.observe_consumer(&name),
+                observer: observer.unwrap_or_else(|| monitor.observe_consumer(&name)),
                 settings,
                 clock,
             };

@@ -87,6 +87,12 @@ impl Service {
         .await
     }
 
+    /// Waits until all tasks have ended, or one has failed.
+    pub async fn join_all(mut self) -> Result<(), TaskFailed> {
+        while self.join_next().await.transpose()?.is_some() {}
+        Ok(())
+    }
+
     /// Like [`join_next`](Self::join_next), but reports the other tasks only after all relays. A caller that
     /// exits at the first failure therefore keeps publishing after a consumer has failed.
     pub async fn join_next_in_order(&mut self) -> Option<Result<Ended, TaskFailed>> {
