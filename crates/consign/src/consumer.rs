@@ -1,6 +1,6 @@
 //! Runs a consumer: reads deliveries, processes them in batched transactions, commits, then acknowledges.
 //!
-//! [`consign_core::consumer`] makes the decisions. This module adds the tasks, timers and logging.
+//! The engine in `consign-core` makes the decisions. This module adds the tasks, timers and logging.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;

@@ -129,12 +129,10 @@
 //! | Send RocketMQ transactional messages, without an outbox | [`transaction`] |
 //! | Publish to a destination or broker of your own | [`custom`] |
 //! | Export metrics and traces | [`metrics`] |
-//! | Assemble a relay or consumer yourself | [`relay`], [`consumer`], [`adapters`], [`clock`], [`draw`] |
-//! | Run the background tasks of such a relay | [`partitions`], [`retention`], [`faults`] |
-//! | Handle startup, reloading and shutdown | [`opening`], [`reload`], [`shutdown`] |
+//! | Assemble a relay or consumer yourself | [`relay`], [`consumer`], [`adapters`], [`clock`], [`pause`] |
+//! | Run the background tasks of such a relay | [`partitions`], [`retention`] |
+//! | Reload or stop such a relay | [`reload`], [`shutdown`] |
 //! | Use a database or broker directly | [`postgres`], [`mysql`], [`sqlite`], [`embedded`], [`rabbitmq`], [`rocketmq`] |
-//!
-//! Less common types are in the re-exported crates [`consign_core`], [`consign_store`] and [`consign_broker`].
 
 #![warn(missing_docs)]
 
@@ -144,13 +142,16 @@ pub mod clock;
 pub mod consumer;
 pub mod custom;
 mod dialect;
+#[doc(hidden)]
 pub mod draw;
 #[cfg(feature = "http")]
 pub mod effects;
+#[doc(hidden)]
 pub mod faults;
 pub mod idempotency;
 pub mod inbox;
 pub mod metrics;
+#[doc(hidden)]
 pub mod opening;
 pub mod outbox;
 pub mod partitions;
@@ -181,7 +182,11 @@ pub use consign_store::mysql;
 pub use consign_store::postgres;
 #[cfg(feature = "sqlite")]
 pub use consign_store::sqlite;
-pub use {consign_broker, consign_core, consign_store, sqlx};
+pub use sqlx;
+
+// The engines and the adapters. The modules above re-export what a service needs from them.
+#[doc(hidden)]
+pub use {consign_broker, consign_core, consign_store};
 
 pub use dialect::{Change, Dialect, Supported};
 pub use inbox::HandlerError;

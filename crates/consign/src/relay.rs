@@ -1,6 +1,6 @@
 //! Runs a relay: claims due outbox rows, publishes them, and records the results.
 //!
-//! [`consign_core::relay`] makes the decisions. This module executes its commands and reports back the
+//! The engine in `consign-core` makes the decisions. This module executes its commands and reports back the
 //! results.
 
 use std::collections::BTreeMap;
