@@ -84,6 +84,17 @@ pub struct Channel {
     lease: Arc<ChannelLease>,
 }
 
+// The flags that several methods have. Each method lists its flags in the order of the AMQP specification.
+/// Declares the object, instead of only checking that it exists.
+const NOT_PASSIVE: bool = false;
+const PASSIVE: bool = true;
+/// Leaves `no-wait` unset, so that the broker replies.
+const WANT_REPLY: bool = false;
+/// Leaves `no-ack` unset.
+const MANUAL_ACK: bool = false;
+/// A passive declaration ignores the three flags between these two.
+const PASSIVE_FLAGS: [bool; 5] = [PASSIVE, false, false, false, WANT_REPLY];
+
 impl Channel {
     pub(crate) fn new(lease: ChannelLease) -> Self {
         Self { lease: Arc::new(lease) }
@@ -105,29 +116,41 @@ impl Channel {
         name: &str,
         declaration: &ExchangeDeclaration,
     ) -> Result<(), ChannelError> {
-        let flags = [false, declaration.durable, declaration.auto_delete, declaration.internal, false];
+        let flags =
+            [NOT_PASSIVE, declaration.durable, declaration.auto_delete, declaration.internal, WANT_REPLY];
         let names = [("exchange", name), ("exchange type", &declaration.kind)];
         let id = method::EXCHANGE_DECLARE;
-        self.declare(id, &names, Some(&flags), Some(&declaration.arguments), &[method::EXCHANGE_DECLARE_OK])
-            .await
-            .map(drop)
+        self.call_method(
+            id,
+            &names,
+            Some(&flags),
+            Some(&declaration.arguments),
+            &[method::EXCHANGE_DECLARE_OK],
+        )
+        .await
+        .map(drop)
     }
 
     /// Checks that an exchange exists, without comparing its settings. Fails with 404 if it does not.
     pub async fn exchange_declare_passive(&self, name: &str) -> Result<(), ChannelError> {
-        let flags = [true, false, false, false, false];
         let names = [("exchange", name), ("exchange type", "")];
         let id = method::EXCHANGE_DECLARE;
-        self.declare(id, &names, Some(&flags), Some(&FieldTable::new()), &[method::EXCHANGE_DECLARE_OK])
-            .await
-            .map(drop)
+        self.call_method(
+            id,
+            &names,
+            Some(&PASSIVE_FLAGS),
+            Some(&FieldTable::new()),
+            &[method::EXCHANGE_DECLARE_OK],
+        )
+        .await
+        .map(drop)
     }
 
     /// Deletes an exchange; with `if_unused` fails with 406 while it has bindings.
     pub async fn exchange_delete(&self, name: &str, if_unused: bool) -> Result<(), ChannelError> {
         let names = [("exchange", name)];
-        let flags = [if_unused, false];
-        self.declare(method::EXCHANGE_DELETE, &names, Some(&flags), None, &[method::EXCHANGE_DELETE_OK])
+        let flags = [if_unused, WANT_REPLY];
+        self.call_method(method::EXCHANGE_DELETE, &names, Some(&flags), None, &[method::EXCHANGE_DELETE_OK])
             .await
             .map(drop)
     }
@@ -142,7 +165,9 @@ impl Channel {
     ) -> Result<(), ChannelError> {
         let names = [("destination", destination), ("source", source), ("routing_key", routing_key)];
         let expects = &[method::EXCHANGE_BIND_OK];
-        self.declare(method::EXCHANGE_BIND, &names, Some(&[false]), Some(arguments), expects).await.map(drop)
+        self.call_method(method::EXCHANGE_BIND, &names, Some(&[WANT_REPLY]), Some(arguments), expects)
+            .await
+            .map(drop)
     }
 
     /// Removes a binding between exchanges. Succeeds if the binding does not exist.
@@ -155,7 +180,7 @@ impl Channel {
     ) -> Result<(), ChannelError> {
         let names = [("destination", destination), ("source", source), ("routing_key", routing_key)];
         let expects = &[method::EXCHANGE_UNBIND_OK];
-        self.declare(method::EXCHANGE_UNBIND, &names, Some(&[false]), Some(arguments), expects)
+        self.call_method(method::EXCHANGE_UNBIND, &names, Some(&[WANT_REPLY]), Some(arguments), expects)
             .await
             .map(drop)
     }
@@ -166,13 +191,14 @@ impl Channel {
         name: &str,
         declaration: &QueueDeclaration,
     ) -> Result<QueueStatus, ChannelError> {
-        let flags = [false, declaration.durable, declaration.exclusive, declaration.auto_delete, false];
+        let flags =
+            [NOT_PASSIVE, declaration.durable, declaration.exclusive, declaration.auto_delete, WANT_REPLY];
         self.queue_status(name, &flags, &declaration.arguments).await
     }
 
     /// Returns a queue's status, without comparing its settings. Fails with 404 if the queue does not exist.
     pub async fn queue_declare_passive(&self, name: &str) -> Result<QueueStatus, ChannelError> {
-        self.queue_status(name, &[true, false, false, false, false], &FieldTable::new()).await
+        self.queue_status(name, &PASSIVE_FLAGS, &FieldTable::new()).await
     }
 
     async fn queue_status(
@@ -184,12 +210,12 @@ impl Channel {
         let names = [("queue", name)];
         let expects = &[method::QUEUE_DECLARE_OK];
         let reply =
-            self.declare(method::QUEUE_DECLARE, &names, Some(flags), Some(arguments), expects).await?;
+            self.call_method(method::QUEUE_DECLARE, &names, Some(flags), Some(arguments), expects).await?;
         match reply.method {
             Incoming::QueueDeclareOk { queue, messages, consumers } => {
                 Ok(QueueStatus { name: queue, messages, consumers })
             }
-            other => Err(unexpected(&other)),
+            other => Err(unexpected_reply(&other)),
         }
     }
 
@@ -203,7 +229,9 @@ impl Channel {
     ) -> Result<(), ChannelError> {
         let names = [("queue", queue), ("exchange", exchange), ("routing_key", routing_key)];
         let expects = &[method::QUEUE_BIND_OK];
-        self.declare(method::QUEUE_BIND, &names, Some(&[false]), Some(arguments), expects).await.map(drop)
+        self.call_method(method::QUEUE_BIND, &names, Some(&[WANT_REPLY]), Some(arguments), expects)
+            .await
+            .map(drop)
     }
 
     /// Removes a binding of a queue. Succeeds if the binding does not exist.
@@ -216,15 +244,15 @@ impl Channel {
     ) -> Result<(), ChannelError> {
         let names = [("queue", queue), ("exchange", exchange), ("routing_key", routing_key)];
         let expects = &[method::QUEUE_UNBIND_OK];
-        self.declare(method::QUEUE_UNBIND, &names, None, Some(arguments), expects).await.map(drop)
+        self.call_method(method::QUEUE_UNBIND, &names, None, Some(arguments), expects).await.map(drop)
     }
 
     /// Drops all ready messages of a queue and returns how many there were.
     pub async fn queue_purge(&self, name: &str) -> Result<u32, ChannelError> {
         let names = [("queue", name)];
         let expects = &[method::QUEUE_PURGE_OK];
-        let reply = self.declare(method::QUEUE_PURGE, &names, Some(&[false]), None, expects).await?;
-        counted(&reply)
+        let reply = self.call_method(method::QUEUE_PURGE, &names, Some(&[WANT_REPLY]), None, expects).await?;
+        message_count(&reply)
     }
 
     /// Deletes a queue and returns the number of deleted messages. Fails with 406 if `if_unused` is set and
@@ -237,17 +265,17 @@ impl Channel {
         if_empty: bool,
     ) -> Result<u32, ChannelError> {
         let names = [("queue", name)];
-        let flags = [if_unused, if_empty, false];
+        let flags = [if_unused, if_empty, WANT_REPLY];
         let expects = &[method::QUEUE_DELETE_OK];
-        let reply = self.declare(method::QUEUE_DELETE, &names, Some(&flags), None, expects).await?;
-        counted(&reply)
+        let reply = self.call_method(method::QUEUE_DELETE, &names, Some(&flags), None, expects).await?;
+        message_count(&reply)
     }
 
     /// Fetches one message from a queue, if there is one. The message must be acknowledged like any delivery.
     pub async fn get(&self, queue: &str) -> Result<Option<Delivery>, ChannelError> {
         let names = [("queue", queue)];
         let expects = &[method::BASIC_GET_OK, method::BASIC_GET_EMPTY];
-        let reply = self.declare(method::BASIC_GET, &names, Some(&[false]), None, expects).await?;
+        let reply = self.call_method(method::BASIC_GET, &names, Some(&[MANUAL_ACK]), None, expects).await?;
         match (reply.method, reply.content) {
             (Incoming::GetOk(origin), Some(content)) => {
                 Ok(Some(Delivery::new(Arc::clone(&self.lease), origin, &content)))
@@ -256,7 +284,8 @@ impl Channel {
         }
     }
 
-    async fn declare(
+    /// Sends a method with its names, flags and arguments, and waits for one of the replies in `expects`.
+    async fn call_method(
         &self,
         id: MethodId,
         names: &[(&'static str, &str)],
@@ -270,14 +299,14 @@ impl Channel {
     }
 }
 
-fn counted(reply: &Reply) -> Result<u32, ChannelError> {
+fn message_count(reply: &Reply) -> Result<u32, ChannelError> {
     match &reply.method {
         Incoming::Counted { messages, .. } => Ok(*messages),
-        other => Err(unexpected(other)),
+        other => Err(unexpected_reply(other)),
     }
 }
 
 /// Indicates a bug in this crate: the session only accepts the reply methods that the caller listed.
-fn unexpected(method: &Incoming) -> ChannelError {
+fn unexpected_reply(method: &Incoming) -> ChannelError {
     ChannelError::Closed { code: 0, text: format!("unexpected reply method {}", method.id()) }
 }

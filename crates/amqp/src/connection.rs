@@ -66,7 +66,7 @@ impl Connection {
         match &options.tls {
             None => Self::establish(stream, options, deadline).await,
             Some(tls) => {
-                let secured = transport::secure(stream, options, tls);
+                let secured = transport::start_tls(stream, options, tls);
                 let stream = with_deadline(deadline, within, "the tls handshake", secured).await?;
                 Self::establish(stream, options, deadline).await
             }

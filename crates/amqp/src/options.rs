@@ -121,16 +121,16 @@ impl ConnectOptions {
 
     /// Applies one decoded query parameter. Fails if the key is unknown or the value is out of range.
     pub fn set(&mut self, key: &str, value: String) -> Result<(), UriError> {
-        let seconds = |key, value| Ok(Duration::from_secs(u64::from(number(key, value, 0, 65_535)?)));
+        let seconds = |key, value| Ok(Duration::from_secs(u64::from(parse_number(key, value, 0, 65_535)?)));
         match key {
             "heartbeat" => self.heartbeat = seconds("heartbeat", value)?,
             "connection_timeout" => {
-                let value = number("connection_timeout", value, 1, 65_535)?;
+                let value = parse_number("connection_timeout", value, 1, 65_535)?;
                 self.connection_timeout = Duration::from_secs(u64::from(value));
             }
-            "frame_max" => self.frame_max = number("frame_max", value, FRAME_MIN, u32::MAX)?,
+            "frame_max" => self.frame_max = parse_number("frame_max", value, FRAME_MIN, u32::MAX)?,
             "channel_max" => {
-                let value = number("channel_max", value, 1, u32::from(u16::MAX))?;
+                let value = parse_number("channel_max", value, 1, u32::from(u16::MAX))?;
                 self.channel_max = u16::try_from(value).unwrap_or(u16::MAX);
             }
             "cacertfile" => self.tls().ca_file = Some(value.into()),
@@ -199,7 +199,7 @@ impl FromStr for ConnectOptions {
     }
 }
 
-fn number(key: &'static str, value: String, low: u32, high: u32) -> Result<u32, UriError> {
+fn parse_number(key: &'static str, value: String, low: u32, high: u32) -> Result<u32, UriError> {
     match value.parse::<u32>() {
         Ok(number) if (low..=high).contains(&number) => Ok(number),
         _ => {

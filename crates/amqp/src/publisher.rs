@@ -69,7 +69,7 @@ impl Publisher {
         publication: Publication,
         deadline: Instant,
     ) -> impl Future<Output = Verdict> + Send + 'static + use<> {
-        let queued = self.queue(publication, deadline);
+        let queued = self.enqueue(publication, deadline);
         let lease = Arc::clone(&self.lease);
         async move {
             match queued {
@@ -83,7 +83,7 @@ impl Publisher {
         }
     }
 
-    fn queue(
+    fn enqueue(
         &self,
         publication: Publication,
         deadline: Instant,

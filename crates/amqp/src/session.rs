@@ -134,7 +134,7 @@ impl Session {
 
     /// Handles publish deadlines, the close timeout and heartbeats.
     pub(crate) fn on_time(&mut self, now: Instant) {
-        self.expire(now);
+        self.expire_publishes(now);
         match self.phase {
             Phase::Closing(deadline) if deadline <= now => {
                 self.finish(requested_close("the server did not answer the close in time"), now);
@@ -158,11 +158,11 @@ impl Session {
         }
     }
 
-    fn expire(&mut self, now: Instant) {
+    fn expire_publishes(&mut self, now: Instant) {
         let mut unwritten = HashSet::new();
         let blocked = self.blocked.borrow().is_some();
         let mut exhausted = None;
-        while let Some((serial, due)) = self.deadlines.pop(now) {
+        while let Some((serial, due)) = self.deadlines.pop_expired(now) {
             let Some(tag) = due.tag else {
                 unwritten.insert(serial);
                 continue;
@@ -195,7 +195,7 @@ impl Session {
             let channel = self.channels.get_mut(&key.number).filter(|channel| channel.key == key);
             if let Some(confirms) = channel.and_then(|channel| channel.confirms.as_mut()) {
                 let tag = confirms.register(message_id, Waiter { reply, due });
-                self.deadlines.written(due, tag);
+                self.deadlines.mark_written(due, tag);
             }
         }
         self.started = started;
@@ -224,10 +224,10 @@ impl Session {
         }
     }
 
-    pub(crate) fn command(&mut self, command: Command, now: Instant) {
+    pub(crate) fn on_command(&mut self, command: Command, now: Instant) {
         if !matches!(self.phase, Phase::Open) {
             // The connection is closing, so the server would not process further commands.
-            self.refuse(command);
+            self.refuse_command(command);
             return;
         }
         match command {
@@ -235,7 +235,9 @@ impl Session {
             Command::Call(call) => {
                 // If the channel is closed, drop the call. The caller gets the reason from its lease.
                 let number = call.key.number;
-                if let Some(frame) = self.open_channel_mut(call.key).map(|channel| channel.called(call)) {
+                if let Some(frame) =
+                    self.open_channel_mut(call.key).map(|channel| channel.register_call(call))
+                {
                     self.send(number, frame);
                 }
             }
@@ -272,7 +274,7 @@ impl Session {
     }
 
     /// Fails a command that arrived after the connection started closing.
-    pub(crate) fn refuse(&self, command: Command) {
+    pub(crate) fn refuse_command(&self, command: Command) {
         let reason = self.closed.borrow().clone();
         let reason = reason.unwrap_or_else(|| requested_close("the connection is being closed"));
         match command {
@@ -328,7 +330,7 @@ impl Session {
             sink: None,
             reply: opened_sender,
         };
-        self.output.push(state.called(call));
+        self.output.push(state.register_call(call));
         self.channels.insert(number, state);
         let id = ChannelId { incarnation: self.settings.incarnation, number };
         let lease = ChannelLease { id, key, frame_max: self.settings.frame_max, commands, end };

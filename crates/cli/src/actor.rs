@@ -15,11 +15,11 @@ pub struct ActorArguments {
 impl ActorArguments {
     pub fn audit(&self) -> Audit {
         let from = |variable: &str| std::env::var(variable).ok();
-        Audit { actor: actor(self.actor.clone(), from), detail: self.note.clone() }
+        Audit { actor: choose_actor(self.actor.clone(), from), detail: self.note.clone() }
     }
 }
 
-fn actor(given: Option<String>, environment: impl Fn(&str) -> Option<String>) -> String {
+fn choose_actor(given: Option<String>, environment: impl Fn(&str) -> Option<String>) -> String {
     let known =
         || ["USER", "LOGNAME"].into_iter().find_map(|name| environment(name).filter(|name| !name.is_empty()));
     given.or_else(known).unwrap_or_else(|| "unknown".into())
@@ -38,8 +38,8 @@ mod tests {
             _ => None,
         };
 
-        assert_eq!(actor(Some("ana".into()), logname), "ana");
-        assert_eq!(actor(None, logname), "mei");
-        assert_eq!(actor(None, none), "unknown");
+        assert_eq!(choose_actor(Some("ana".into()), logname), "ana");
+        assert_eq!(choose_actor(None, logname), "mei");
+        assert_eq!(choose_actor(None, none), "unknown");
     }
 }

@@ -32,7 +32,7 @@ pub struct Arguments {
     #[arg(long)]
     serve: bool,
     /// Loopback address and port of the dashboard [default: 127.0.0.1:9185, or a free port if that is taken].
-    #[arg(long, value_name = "ADDRESS", requires = "serve", value_parser = serve::loopback)]
+    #[arg(long, value_name = "ADDRESS", requires = "serve", value_parser = serve::parse_loopback_address)]
     listen: Option<SocketAddr>,
     /// Number of events to produce, including duplicates and conflicts. With --serve, the number of recent
     /// orders to keep.
@@ -69,7 +69,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         serve::run(&arguments, serving, &world, &mut processes).await
     } else {
         tokio::select! {
-            result = drive(&arguments, &world, &mut processes) => result,
+            result = produce_and_kill(&arguments, &world, &mut processes) => result,
             _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
         }
     };
@@ -120,7 +120,11 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 }
 
 /// Produces events and kills processes until everything is consumed. Returns `false` on timeout.
-async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) -> anyhow::Result<bool> {
+async fn produce_and_kill(
+    arguments: &Arguments,
+    world: &World,
+    processes: &mut Processes,
+) -> anyhow::Result<bool> {
     let mut service = OrderService::open(world).await?;
     let mut purchases = Purchases::new(arguments.seed, false);
     let until = arguments.seconds.map(|seconds| Instant::now() + Duration::from_secs(seconds));
@@ -150,7 +154,7 @@ async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) 
         let goal = if until.is_some() { made.max(1) } else { u64::from(events) };
         processes.replace_killed(world)?;
         for (kind, done) in [(Kind::Relay, seen.sent), (Kind::Consumer, seen.applied)] {
-            if plan.due(kind, share(done, goal)) {
+            if plan.is_kill_due(kind, fraction_done(done, goal)) {
                 processes.kill(kind, &mut plan, world).await?;
             }
         }
@@ -170,7 +174,7 @@ async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) 
         if seen.is_drained() {
             // Carry out the remaining kills on idle processes, so that every run has the same number.
             for kind in [Kind::Relay, Kind::Consumer] {
-                while plan.remaining(kind) {
+                while plan.has_kills_left(kind) {
                     processes.kill(kind, &mut plan, world).await?;
                 }
             }
@@ -187,6 +191,6 @@ async fn drive(arguments: &Arguments, world: &World, processes: &mut Processes) 
 }
 
 #[expect(clippy::cast_precision_loss, reason = "event counts of a demo stay below 2^52")]
-fn share(done: u64, goal: u64) -> f64 {
+fn fraction_done(done: u64, goal: u64) -> f64 {
     done as f64 / goal as f64
 }

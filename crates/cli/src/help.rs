@@ -14,7 +14,7 @@ pub const GROUPS: [(&str, &[&str]); 5] = [
 ];
 
 /// Replaces the flat list of subcommands with groups. A subcommand without a group is listed under "Other".
-pub fn grouped(cli: Command) -> Command {
+pub fn group_subcommands(cli: Command) -> Command {
     let header = *cli.get_styles().get_header();
     let literal = *cli.get_styles().get_literal();
     let mut commands: Vec<&Command> =
@@ -51,7 +51,7 @@ mod tests {
 
     #[test]
     fn every_visible_command_is_listed_once_in_one_of_the_groups() {
-        let help = grouped(Cli::command()).render_long_help().to_string();
+        let help = group_subcommands(Cli::command()).render_long_help().to_string();
 
         assert!(help.starts_with("Transactional outbox and idempotent consumer"), "{help}");
         let headings: Vec<&str> = help.lines().filter_map(|line| line.strip_suffix(':')).collect();
@@ -67,7 +67,8 @@ mod tests {
 
     #[test]
     fn a_command_without_a_group_is_still_listed() {
-        let help = grouped(Cli::command().subcommand(Command::new("new"))).render_help().to_string();
+        let help =
+            group_subcommands(Cli::command().subcommand(Command::new("new"))).render_help().to_string();
 
         assert!(help.contains("Other:\n  new"), "{help}");
     }

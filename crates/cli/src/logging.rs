@@ -20,14 +20,14 @@ pub enum Format {
 impl Format {
     /// Starts logging with the filter in `CONSIGN_LOG`, or else with the command's own default.
     pub fn start(self, default: Option<&str>) {
-        let filter =
-            filter(std::env::var("CONSIGN_LOG").ok().or(default.map(Into::into))) + ",consign::fatal=error";
+        let filter = complete_filter(std::env::var("CONSIGN_LOG").ok().or(default.map(Into::into)))
+            + ",consign::fatal=error";
         // The subscriber would report a failed write with `eprintln!`, which panics if stderr is a closed pipe.
         let log =
             tracing_subscriber::fmt().log_internal_errors(false).with_env_filter(EnvFilter::new(filter));
         if self == Self::Json {
             log.json().flatten_event(true).with_writer(|| JsonLines).init();
-            std::panic::set_hook(Box::new(move |panic| self.fatal(panic)));
+            std::panic::set_hook(Box::new(move |panic| self.report_fatal(panic)));
         } else {
             let colour = output::shows_colour(&io::stderr());
             log.fmt_fields(PrintableFields).with_ansi(colour).with_writer(io::stderr).init();
@@ -35,7 +35,7 @@ impl Format {
     }
 
     /// Reports the error that ends the process, whatever the filter is.
-    pub fn fatal(self, error: impl fmt::Display) {
+    pub fn report_fatal(self, error: impl fmt::Display) {
         match self {
             Self::Text => output::print_error(error),
             Self::Json => tracing::error!(target: "consign::fatal", "{error}"),
@@ -58,7 +58,7 @@ impl Write for JsonLines {
 }
 
 /// Turns off sqlx's logs unless the filter names them, because they contain statements that may hold secrets.
-fn filter(requested: Option<String>) -> String {
+fn complete_filter(requested: Option<String>) -> String {
     match requested {
         None => "info,sqlx=off".into(),
         Some(requested) if requested.contains("sqlx") => requested,
@@ -87,9 +87,9 @@ mod tests {
     /// Statements may contain passwords, for example in a `setup.sql_file`.
     #[test]
     fn statements_are_logged_only_when_the_driver_is_named() {
-        let filtered = |requested: &str| filter(Some(requested.into()));
+        let filtered = |requested: &str| complete_filter(Some(requested.into()));
 
-        assert_eq!(filter(None), "info,sqlx=off");
+        assert_eq!(complete_filter(None), "info,sqlx=off");
         assert_eq!(filtered("debug"), "debug,sqlx=off");
         assert_eq!(filtered("info,consign::relay=debug"), "info,consign::relay=debug,sqlx=off");
         assert_eq!(filtered("info,sqlx=debug"), "info,sqlx=debug");

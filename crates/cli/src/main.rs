@@ -133,7 +133,7 @@ enum Command {
 }
 
 fn main() -> ExitCode {
-    let matches = help::grouped(Cli::command()).try_get_matches();
+    let matches = help::group_subcommands(Cli::command()).try_get_matches();
     let cli = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
         Ok(cli) => cli,
         Err(error) => {
@@ -152,7 +152,7 @@ fn main() -> ExitCode {
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => {
-            cli.log_format.fatal(format_args!("cannot start the runtime: {error}"));
+            cli.log_format.report_fatal(format_args!("cannot start the runtime: {error}"));
             return Exit::Failed.into();
         }
     };
@@ -161,7 +161,7 @@ fn main() -> ExitCode {
         // As in `consign status | head`. A shell gives this code to a program that SIGPIPE ended.
         Err(_) if output::is_closed() => ExitCode::from(141),
         Err(error) => {
-            cli.log_format.fatal(format_args!("{error:#}"));
+            cli.log_format.report_fatal(format_args!("{error:#}"));
             exit_of(&error).into()
         }
     }

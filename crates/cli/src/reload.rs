@@ -21,7 +21,7 @@ const SECRET_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 pub type Reloads = watch::Receiver<Option<Config>>;
 
 /// Passes the credentials of each reloaded config to the HTTP providers.
-pub async fn rotate(providers: Providers, mut reloads: Reloads) {
+pub async fn rotate_credentials(providers: Providers, mut reloads: Reloads) {
     while reloads.changed().await.is_ok() {
         if let Some(config) = &*reloads.borrow_and_update() {
             providers.rotate(config);
@@ -29,7 +29,7 @@ pub async fn rotate(providers: Providers, mut reloads: Reloads) {
     }
 }
 
-pub async fn reconfigure(dashboard: Arc<Dashboard>, mut reloads: Reloads) {
+pub async fn reconfigure_dashboard(dashboard: Arc<Dashboard>, mut reloads: Reloads) {
     while reloads.changed().await.is_ok() {
         if let Some(config) = &*reloads.borrow_and_update() {
             dashboard.reloaded(config);
@@ -38,7 +38,7 @@ pub async fn reconfigure(dashboard: Arc<Dashboard>, mut reloads: Reloads) {
 }
 
 /// Spawns a task that reloads the config on SIGHUP and sends the changes to the relays.
-pub fn watch(
+pub fn reload_on_sighup(
     arguments: ConfigArguments,
     running: &Config,
     trigger: ReloadTrigger,
@@ -58,7 +58,7 @@ pub fn watch(
                     continue;
                 }
             }
-            supervisor::reloading();
+            supervisor::report_reloading();
             match reload(&arguments, &running) {
                 Ok((config, changes)) => {
                     if changes.is_empty() {
@@ -82,7 +82,7 @@ pub fn watch(
                     );
                 }
             }
-            supervisor::reloaded();
+            supervisor::report_reloaded();
         }
     });
     Ok(tables)

@@ -47,24 +47,24 @@ fn watch_with(trigger: ShutdownTrigger, first: &'static str, second: &'static st
         });
     }
     tokio::spawn(async move {
-        either(&mut terminate, &mut interrupt).await;
+        wait_for_either(&mut terminate, &mut interrupt).await;
         tracing::info!("{first}");
         trigger.request();
         let again = async {
             loop {
-                either(&mut terminate, &mut interrupt).await;
+                wait_for_either(&mut terminate, &mut interrupt).await;
             }
         };
         let _: Result<(), _> = tokio::time::timeout(DEBOUNCE, again).await;
         tracing::debug!("the next signal will force an exit");
-        either(&mut terminate, &mut interrupt).await;
+        wait_for_either(&mut terminate, &mut interrupt).await;
         tracing::warn!("{second}");
         std::process::exit(FORCED);
     });
     Ok(())
 }
 
-async fn either(terminate: &mut Signal, interrupt: &mut Signal) {
+async fn wait_for_either(terminate: &mut Signal, interrupt: &mut Signal) {
     tokio::select! {
         _ = terminate.recv() => {}
         _ = interrupt.recv() => {}

@@ -16,7 +16,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const START_EXTENSION_MICROS: u32 = 30_000_000;
 
 /// Whether systemd expects notifications from this process.
-pub fn listens() -> bool {
+pub fn expects_notifications() -> bool {
     std::env::var_os(SOCKET_VARIABLE).is_some()
 }
 
@@ -50,15 +50,15 @@ pub async fn report_health(dashboard: Arc<Dashboard>, mut shutdown: Shutdown) {
     }
 }
 
-/// Reports that a config reload has started. [`reloaded`] must follow.
-pub fn reloading() {
+/// Reports that a config reload has started. [`report_reloaded`] must follow.
+pub fn report_reloading() {
     if let Ok(now) = NotifyState::monotonic_usec_now() {
         notify(&[NotifyState::Reloading, now]);
     }
 }
 
 /// Reports that the config reload has ended, whether or not it succeeded.
-pub fn reloaded() {
+pub fn report_reloaded() {
     notify(&[NotifyState::Ready]);
 }
 
@@ -68,7 +68,7 @@ fn notify(states: &[NotifyState]) {
     let message = states.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n");
     let sent = UnixDatagram::unbound().and_then(|socket| {
         socket.set_nonblocking(true)?;
-        socket.send_to_addr(message.as_bytes(), &address(&path)?)
+        socket.send_to_addr(message.as_bytes(), &parse_socket_address(&path)?)
     });
     if let Err(error) = sent {
         tracing::debug!(%error, "cannot notify systemd");
@@ -76,7 +76,7 @@ fn notify(states: &[NotifyState]) {
 }
 
 /// A name that starts with `@` is in Linux's abstract namespace (sd_notify(3), "Notes").
-fn address(socket: &OsStr) -> std::io::Result<SocketAddr> {
+fn parse_socket_address(socket: &OsStr) -> std::io::Result<SocketAddr> {
     #[cfg(target_os = "linux")]
     if let Some(name) = socket.as_encoded_bytes().strip_prefix(b"@") {
         return <SocketAddr as std::os::linux::net::SocketAddrExt>::from_abstract_name(name);

@@ -8,7 +8,7 @@ use super::checker::Checker;
 use super::raw::RawApi;
 use super::store::{DAYS_MAX, days};
 
-pub fn api(checker: &mut Checker<'_>, raw: &RawApi) -> OnceSettings {
+pub fn read_api(checker: &mut Checker<'_>, raw: &RawApi) -> OnceSettings {
     let mut settings = OnceSettings::default();
     let token_days = checker.within("api.token_days", raw.token_days, 1..=DAYS_MAX);
     settings.markers_kept = days(token_days);

@@ -17,7 +17,7 @@ pub struct AttemptConfig {
     pub retention: Duration,
 }
 
-pub fn attempts(checker: &mut Checker<'_>, raw: &RawRelay) -> AttemptConfig {
+pub fn read_attempts(checker: &mut Checker<'_>, raw: &RawRelay) -> AttemptConfig {
     let words = [
         ("inline", AttemptLog::Inline),
         ("all", AttemptLog::All),

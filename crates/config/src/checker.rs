@@ -118,7 +118,7 @@ impl<'a> Checker<'a> {
     }
 
     pub fn check_secret(&mut self, key: &str, path: &Path) {
-        if let Some(finding) = file_permissions::finding(key, path) {
+        if let Some(finding) = file_permissions::check_permissions(key, path) {
             self.add_finding(finding);
         }
     }

@@ -71,22 +71,23 @@ pub struct ProxyConfig {
 impl ProxyConfig {
     /// Returns whether `peer` is one of the proxy's addresses.
     pub fn is_at(&self, peer: IpAddr) -> bool {
-        self.from.iter().any(|(first, length)| (first ^ bits(peer)).leading_zeros() >= *length)
+        self.from.iter().any(|(first, length)| (first ^ address_bits(peer)).leading_zeros() >= *length)
     }
 }
 
 /// Validates `[dashboard]`. Without the section, the process opens no HTTP listener.
-pub fn dashboard(checker: &mut Checker<'_>, raw: Option<RawDashboard>) -> Option<DashboardConfig> {
+pub fn read_dashboard(checker: &mut Checker<'_>, raw: Option<RawDashboard>) -> Option<DashboardConfig> {
     let RawDashboard { listen, url, token, proxy, readonly, payloads, redact } = raw?;
     let names: Vec<&str> = token.iter().map(|token| token.name.as_deref().unwrap_or_default()).collect();
     checker.unique(&names, |index| format!("dashboard.token[{index}].name"));
     let is_open = token.is_empty() && proxy.is_none();
-    let tokens = token.into_iter().enumerate().filter_map(|(index, raw)| self::token(checker, index, raw));
+    let tokens =
+        token.into_iter().enumerate().filter_map(|(index, raw)| self::read_token(checker, index, raw));
     let tokens = tokens.collect();
     let invalid =
         "invalid URL: write a scheme, a host and a plain path, such as https://ops.example.com/consign/";
     let url = url.and_then(|url| checker.valid("dashboard.url", public_url(&url).ok_or(invalid)));
-    let proxy = proxy.map(|raw| self::proxy(checker, raw));
+    let proxy = proxy.map(|raw| self::read_proxy(checker, raw));
     let readers =
         [("viewers", Some(Permission::Viewer)), ("operators", Some(Permission::Operator)), ("nobody", None)];
     let payloads = checker.choice("dashboard.payloads", &payloads, &readers).flatten();
@@ -124,12 +125,15 @@ fn is_made_of(text: &str, punctuation: &str) -> bool {
         && text.chars().all(|character| character.is_ascii_alphanumeric() || punctuation.contains(character))
 }
 
-fn proxy(checker: &mut Checker<'_>, RawProxy { from, user, groups, operators }: RawProxy) -> ProxyConfig {
+fn read_proxy(
+    checker: &mut Checker<'_>,
+    RawProxy { from, user, groups, operators }: RawProxy,
+) -> ProxyConfig {
     const FIX: &str = "list the proxy's addresses, such as from = [\"10.0.0.7\", \"10.1.0.0/24\"]";
     if from.is_empty() {
         checker.reject("dashboard.proxy.from", format!("required key is missing: {FIX}"));
     }
-    for text in from.iter().filter(|text| network(text).is_none()) {
+    for text in from.iter().filter(|text| parse_network(text).is_none()) {
         checker.reject(
             "dashboard.proxy.from",
             format!("{text:?} is not a valid network, or matches every address: {FIX}"),
@@ -143,26 +147,31 @@ fn proxy(checker: &mut Checker<'_>, RawProxy { from, user, groups, operators }: 
             );
         }
     }
-    ProxyConfig { from: from.iter().filter_map(|text| network(text)).collect(), user, groups, operators }
+    ProxyConfig {
+        from: from.iter().filter_map(|text| parse_network(text)).collect(),
+        user,
+        groups,
+        operators,
+    }
 }
 
-fn network(text: &str) -> Option<(u128, u32)> {
+fn parse_network(text: &str) -> Option<(u128, u32)> {
     let (address, length) =
         text.split_once('/').map_or((text, None), |(address, length)| (address, Some(length)));
     let address: IpAddr = address.parse().ok()?;
     let whole = if address.is_ipv4() { 32 } else { 128 };
     let length = length.map_or(Some(whole), |length| length.parse().ok())?;
-    (1..=whole).contains(&length).then(|| (bits(address), 128 - whole + length))
+    (1..=whole).contains(&length).then(|| (address_bits(address), 128 - whole + length))
 }
 
-const fn bits(address: IpAddr) -> u128 {
+const fn address_bits(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
         IpAddr::V6(address) => address.to_bits(),
     }
 }
 
-fn token(checker: &mut Checker<'_>, index: usize, raw: RawToken) -> Option<Token> {
+fn read_token(checker: &mut Checker<'_>, index: usize, raw: RawToken) -> Option<Token> {
     let key = |key: &str| format!("dashboard.token[{index}].{key}");
     let name = checker.required_name(&key("name"), raw.name, "prometheus");
     let roles = [("viewer", Permission::Viewer), ("operator", Permission::Operator)];

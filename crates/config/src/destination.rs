@@ -10,7 +10,7 @@ use super::checker::Checker;
 use super::raw::RawDestination;
 
 /// Validates every `[destination.NAME]`. Invalid destinations are reported and omitted.
-pub fn destinations(
+pub fn read_destinations(
     checker: &mut Checker<'_>,
     raw: BTreeMap<String, RawDestination>,
     relay: &RelaySettings,

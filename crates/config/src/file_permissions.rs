@@ -5,7 +5,7 @@ use std::path::Path;
 use consign_core::finding::Finding;
 
 /// Returns a warning about the config key `key` if all local users can read the file at `path`.
-pub fn finding(key: &str, path: &Path) -> Option<Finding> {
+pub fn check_permissions(key: &str, path: &Path) -> Option<Finding> {
     is_world_readable(path).then(|| {
         let shown = path.display();
         Finding::warning(
@@ -50,7 +50,7 @@ mod tests {
         let open = |of_file, of_folder| {
             set_permissions(&file, Permissions::from_mode(of_file)).unwrap();
             set_permissions(folder.path(), Permissions::from_mode(of_folder)).unwrap();
-            finding("store.password_file", &file).is_some()
+            check_permissions("store.password_file", &file).is_some()
         };
 
         assert!(open(0o644, 0o755));

@@ -25,7 +25,11 @@ pub struct FilterConfig {
     pub timeout: Duration,
 }
 
-pub fn filter(checker: &mut Checker<'_>, raw: Option<RawFilter>, horizon: Horizon) -> Option<FilterConfig> {
+pub fn read_filter(
+    checker: &mut Checker<'_>,
+    raw: Option<RawFilter>,
+    horizon: Horizon,
+) -> Option<FilterConfig> {
     const LONGEST: u64 = 100 * 365 * 86_400;
     let raw = raw?;
     if let Some(kind) = checker.required("filter.type", raw.kind, "type = \"redis\"") {

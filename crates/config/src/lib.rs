@@ -294,21 +294,21 @@ impl Config {
     fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Self> {
         relay::fit_window(checker, &mut raw);
         let written = Written::of(&raw);
-        let store = store::store(checker, raw.store);
+        let store = store::read_store(checker, raw.store);
         if store.as_ref().is_some_and(|store| store.database.postgres_url().is_some()) {
             checker.syntax = consign_core::declared::Syntax::Postgres;
         }
         let outboxes = outbox::outboxes(checker, raw.outbox, store.as_ref());
-        let inbox = store::inbox(checker, raw.inbox);
+        let inbox = store::read_inbox(checker, raw.inbox);
         horizon::check_sent_retention(checker, &outboxes, &inbox);
         outbox::append_only::check(checker, &outboxes, store.as_ref(), &raw.relay.mode);
         if raw.relay.mode == "competing" && outboxes.iter().all(|outbox| outbox.append_only.is_some()) {
             raw.relay.mode = "exclusive".into();
         }
-        let attempts = attempts::attempts(checker, &raw.relay);
-        let retry = retry::policy(checker, raw.retry);
+        let attempts = attempts::read_attempts(checker, &raw.relay);
+        let retry = retry::read_policy(checker, raw.retry);
         relay::check_listen_channel(checker, &raw.relay, store.as_ref(), &outboxes);
-        let relay = relay::relay(checker, raw.relay, retry);
+        let relay = relay::read_relay(checker, raw.relay, retry);
         if relay.exclusive
             && checker.has("relay.mode")
             && store.as_ref().is_some_and(|store| matches!(store.database, Database::Sqlite { .. }))
@@ -318,11 +318,11 @@ impl Config {
                 "\"exclusive\" requires a database server: use \"competing\" with SQLite",
             );
         }
-        let of_destinations = retry::of_destinations(checker, &mut raw.destination, retry);
+        let of_destinations = retry::take_destination_policies(checker, &mut raw.destination, retry);
         let owned_names: Vec<String> = raw.destination.keys().cloned().collect();
         let names: Vec<&str> = owned_names.iter().map(String::as_str).collect();
-        let destinations = destination::destinations(checker, raw.destination, &relay.settings);
-        let transaction = transaction::transaction(checker, raw.transaction, &destinations, &names);
+        let destinations = destination::read_destinations(checker, raw.destination, &relay.settings);
+        let transaction = transaction::read_transaction(checker, raw.transaction, &destinations, &names);
         let targets = targets(&raw.route, &raw.consumer);
         for (name, destination) in &destinations {
             let own = targets.iter().filter(|target| target.destination.as_deref() == Some(name.as_str()));
@@ -330,7 +330,7 @@ impl Config {
             destination.check_routes(checker, name, &destinations, relay.settings.order, &own);
         }
         let policies = route::Policies { relay: retry, destinations: of_destinations };
-        let routes = route::routes(checker, raw.route, &names, &policies);
+        let routes = route::read_routes(checker, raw.route, &names, &policies);
         let routes = broker::http::check_follow_ups(checker, &destinations, &routes);
         let context = consumer::Context {
             destinations: &destinations,
@@ -350,11 +350,12 @@ impl Config {
             .filter_map(|(name, policy)| is_broker(name).then_some(policy));
         let horizon = Horizon::of(&relay.settings, others, transaction.as_ref(), &inbox, &consumers);
         horizon::check_retention(checker, &inbox, horizon);
-        let filter = filter::filter(checker, raw.filter, horizon);
-        let dashboard = dashboard::dashboard(checker, raw.dashboard);
-        let neighbours = other_service::other_services(checker, raw.database, store.as_ref());
-        let reconcile = reconcile::reconcile(checker, raw.reconcile, (&outboxes, &consumers, &neighbours));
-        let api = raw.api.map(|raw| api::api(checker, &raw));
+        let filter = filter::read_filter(checker, raw.filter, horizon);
+        let dashboard = dashboard::read_dashboard(checker, raw.dashboard);
+        let neighbours = other_service::read_other_services(checker, raw.database, store.as_ref());
+        let reconcile =
+            reconcile::read_reconcile(checker, raw.reconcile, (&outboxes, &consumers, &neighbours));
+        let api = raw.api.map(|raw| api::read_api(checker, &raw));
         let setup = SetupConfig {
             on_start: raw.setup.on_start,
             sql_file: checker.file("setup.sql_file", raw.setup.sql_file, text::Limit::SQL),

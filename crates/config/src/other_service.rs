@@ -48,7 +48,7 @@ impl Neighbour {
 }
 
 /// Validates every `[database.NAME]`. These connections use the TLS settings of `[store]`.
-pub fn other_services(
+pub fn read_other_services(
     checker: &mut Checker<'_>,
     raw: BTreeMap<String, RawDatabase>,
     home: Option<&StoreConfig>,

@@ -12,7 +12,7 @@ use consign_store::retention::OnSent;
 use super::checker::{Checker, Named};
 use super::database::Database;
 use super::raw::{RawOutbox, Word};
-use super::server::{inherit, server_url};
+use super::server::{inherit_from_store, server_url};
 use super::store::{DAYS_MAX, StoreConfig, columns, days, sqlite_file};
 
 pub mod append_only;
@@ -212,7 +212,7 @@ fn database(
         (Database::Sqlite { .. }, Some(path)) => Some(sqlite_file(checker, &format!("{key}.url"), &path)?),
         (Database::MySql { url: home, time_zone }, None) => {
             let mut url = server_url(checker, key, &url, password_file, &store?.tls)?;
-            inherit(&mut url, home);
+            inherit_from_store(&mut url, home);
             (url.is_postgres() == home.is_postgres())
                 .then(|| Database::MySql { url, time_zone: time_zone.clone() })
         }

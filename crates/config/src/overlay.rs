@@ -55,8 +55,8 @@ pub fn apply<'i>(
             None if root.get_ref().get("store").is_none_or(lacks_url) => vec!["store", "url"],
             None => continue,
         };
-        let value = value(&variable.text, &mut spans);
-        if let Err(text) = put(root, shape, &segments, value, &mut spans) {
+        let value = parse_value(&variable.text, &mut spans);
+        if let Err(text) = set_value(root, shape, &segments, value, &mut spans) {
             let place = Place::Variable(variable.name.clone());
             problems.push(Problem { place, key: String::new(), text });
         }
@@ -82,19 +82,19 @@ impl Spans {
 }
 
 /// Parses an integer, boolean, array, table or quoted string as TOML. Anything else is a plain string.
-fn value<'i>(text: &'i str, spans: &mut Spans) -> Spanned<DeValue<'i>> {
+fn parse_value<'i>(text: &'i str, spans: &mut Spans) -> Spanned<DeValue<'i>> {
     let value = match DeValue::parse(text).map(Spanned::into_inner) {
         Ok(DeValue::Float(_) | DeValue::Datetime(_)) | Err(_) => DeValue::String(text.into()),
         Ok(value) => value,
     };
-    Spanned::new(spans.whole(), placed(value, spans))
+    Spanned::new(spans.whole(), assign_spans(value, spans))
 }
 
 /// Recursively gives every nested value a span that points to its variable.
-fn placed<'i>(value: DeValue<'i>, spans: &mut Spans) -> DeValue<'i> {
+fn assign_spans<'i>(value: DeValue<'i>, spans: &mut Spans) -> DeValue<'i> {
     let mut part = |value: Spanned<DeValue<'i>>| {
         let span = spans.part();
-        Spanned::new(span, placed(value.into_inner(), spans))
+        Spanned::new(span, assign_spans(value.into_inner(), spans))
     };
     match value {
         DeValue::Array(items) => DeValue::Array(items.into_iter().map(part).collect()),
@@ -109,7 +109,7 @@ fn placed<'i>(value: DeValue<'i>, spans: &mut Spans) -> DeValue<'i> {
     }
 }
 
-fn put<'i>(
+fn set_value<'i>(
     target: &mut Spanned<DeValue<'i>>,
     shape: &Shape,
     segments: &[&'i str],
@@ -125,12 +125,12 @@ fn put<'i>(
     }
     match (shape, target.get_mut()) {
         (Shape::List(entry), DeValue::Array(items)) => {
-            let position = position(items, segment)?;
+            let position = find_entry(items, segment)?;
             if position == items.len() {
                 items.push(Spanned::new(spans.part(), DeValue::Table(DeTable::new())));
             }
             let target = items.get_mut(position).expect("the position is inside the list");
-            put(target, entry, rest, value, spans)
+            set_value(target, entry, rest, value, spans)
         }
         (_, DeValue::Table(table)) => {
             let key = existing_key(table, segment)?.unwrap_or_else(|| segment.to_lowercase());
@@ -147,7 +147,7 @@ fn put<'i>(
                 );
             }
             let target = table.get_mut(key.as_str()).expect("the key is there or was just inserted");
-            put(target, inner, rest, value, spans)
+            set_value(target, inner, rest, value, spans)
         }
         _ => {
             Err(format!("cannot set {segment}, because its parent is not a table: shorten the variable name"))
@@ -156,7 +156,7 @@ fn put<'i>(
 }
 
 /// Finds a list entry by index or by name. The index after the last entry appends a new one.
-fn position(items: &DeArray<'_>, segment: &str) -> Result<usize, String> {
+fn find_entry(items: &DeArray<'_>, segment: &str) -> Result<usize, String> {
     if let Ok(index) = segment.parse::<usize>() {
         return if index <= items.len() {
             Ok(index)

@@ -84,7 +84,7 @@ impl Measure {
 
 type Context<'c> = (&'c [OutboxConfig], &'c [ConsumerConfig], &'c BTreeMap<String, Neighbour>);
 
-pub(crate) fn reconcile(
+pub(crate) fn read_reconcile(
     checker: &mut Checker<'_>,
     raw: RawReconcile,
     context: Context<'_>,
@@ -97,8 +97,11 @@ pub(crate) fn reconcile(
             checker.known(key, name, &consumers, "use the name of a [[consumer]]");
         }
     }
-    let since =
-        raw.since.into_iter().filter_map(|(name, text)| Some((name, timestamp(checker, &text)?))).collect();
+    let since = raw
+        .since
+        .into_iter()
+        .filter_map(|(name, text)| Some((name, parse_timestamp(checker, &text)?)))
+        .collect();
     let names: Vec<&str> = raw.check.iter().map(|check| check.name.as_deref().unwrap_or_default()).collect();
     checker.unique(&names, |index| format!("reconcile.check[{index}].name"));
     for (index, name) in names.iter().enumerate().filter(|(_, name)| consumers.contains(name)) {
@@ -127,7 +130,7 @@ pub(crate) fn reconcile(
     }
 }
 
-fn timestamp(checker: &mut Checker<'_>, text: &str) -> Option<i64> {
+fn parse_timestamp(checker: &mut Checker<'_>, text: &str) -> Option<i64> {
     let micros = Timestamp::parse(text)
         .ok()
         .and_then(|timestamp| timestamp.since_unix_epoch()?.as_micros().try_into().ok());
@@ -148,14 +151,14 @@ fn check(
 ) -> Option<DeclaredCheck> {
     let key = |key: &str| format!("{section}.{key}");
     let name = checker.required_name(&key("name"), raw.name, "paid-orders");
-    let left = side(checker, &key("left"), raw.left.unwrap_or_default(), context);
-    let right = side(checker, &key("right"), raw.right.unwrap_or_default(), context);
+    let left = read_side(checker, &key("left"), raw.left.unwrap_or_default(), context);
+    let right = read_side(checker, &key("right"), raw.right.unwrap_or_default(), context);
     let check = DeclaredCheck { name: name?, left: left?, right: right?, repair: raw.repair };
     if check.left.measure.field().is_some() != check.right.measure.field().is_some() {
         checker.reject(section, "only one side has a value or a sum: set one on both sides or on neither");
     }
     for (name, side, other) in [("left", &check.left, &check.right), ("right", &check.right, &check.left)] {
-        if let Some(error) = purged(side, other, context.0) {
+        if let Some(error) = check_purged_events(side, other, context.0) {
             checker.reject(&key(name), error);
         }
     }
@@ -170,7 +173,7 @@ fn check(
 }
 
 /// Returns an error message if purged events would distort the comparison.
-fn purged(side: &Side, other: &Side, outboxes: &[OutboxConfig]) -> Option<&'static str> {
+fn check_purged_events(side: &Side, other: &Side, outboxes: &[OutboxConfig]) -> Option<&'static str> {
     if !matches!((&side.source, &side.database), (Source::Events(_), None)) {
         return None;
     }
@@ -206,7 +209,7 @@ fn is_repairable(DeclaredCheck { left, right, .. }: &DeclaredCheck, outboxes: &[
         && matches!(outboxes, [only] if only.database.is_none())
 }
 
-fn side(checker: &mut Checker<'_>, section: &str, raw: RawSide, context: Context<'_>) -> Option<Side> {
+fn read_side(checker: &mut Checker<'_>, section: &str, raw: RawSide, context: Context<'_>) -> Option<Side> {
     let key = |key: &str| format!("{section}.{key}");
     if let Some(database) = &raw.database {
         let known: Vec<&str> = context.2.keys().map(String::as_str).collect();

@@ -40,9 +40,9 @@ enum Mode {
     Exclusive,
 }
 
-pub fn relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) -> RelayConfig {
+pub fn read_relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) -> RelayConfig {
     checker.name("relay.name", &raw.name);
-    let order = order(checker, &raw);
+    let order = read_order(checker, &raw);
     let defaults = match order {
         Order::Competing => RelaySettings::default(),
         Order::PerAggregate { dead } => RelaySettings::ordered(dead),
@@ -90,7 +90,7 @@ pub fn relay(checker: &mut Checker<'_>, raw: RawRelay, retry: RetryPolicy) -> Re
     let partitions = checker.within("relay.partitions", raw.partitions, 1..=1024);
     let partition_lease =
         checker.seconds("relay.partition_lease_seconds", raw.partition_lease_seconds, 3..=3600);
-    let wakeup = wakeup(checker, raw.wakeup.as_deref());
+    let wakeup = read_wakeup(checker, raw.wakeup.as_deref());
     RelayConfig {
         name: raw.name,
         exclusive: raw.mode == "exclusive",
@@ -111,7 +111,7 @@ pub fn fit_window(checker: &Checker<'_>, raw: &mut Raw) {
     }
 }
 
-fn wakeup(checker: &mut Checker<'_>, text: Option<&str>) -> Option<Address> {
+fn read_wakeup(checker: &mut Checker<'_>, text: Option<&str>) -> Option<Address> {
     let address = match text?.parse() {
         Ok(Address::Unix(path)) => Address::unix(checker.path(&path.to_string_lossy())),
         other => other,
@@ -139,7 +139,7 @@ pub fn check_listen_channel(
     }
 }
 
-fn order(checker: &mut Checker<'_>, raw: &RawRelay) -> Order {
+fn read_order(checker: &mut Checker<'_>, raw: &RawRelay) -> Order {
     let modes = [("competing", Mode::Competing), ("ordered", Mode::Ordered), ("exclusive", Mode::Exclusive)];
     let heads = [("block", DeadHead::Block), ("skip", DeadHead::Skip)];
     let dead = checker.choice("relay.on_dead", &raw.on_dead, &heads).unwrap_or_default();

@@ -14,12 +14,12 @@ const DAY: u64 = 86_400;
 /// The upper bound for `max_age_seconds`: one year. Leave the key unset for no limit.
 const AGE_MAX: u64 = 366 * DAY;
 
-pub fn policy(checker: &mut Checker<'_>, raw: RawRetry) -> RetryPolicy {
-    overridden(checker, "retry", &raw.into(), RetryPolicy::default())
+pub fn read_policy(checker: &mut Checker<'_>, raw: RawRetry) -> RetryPolicy {
+    apply_overrides(checker, "retry", &raw.into(), RetryPolicy::default())
 }
 
 /// Removes each destination's retry overrides from the raw config and applies them to the relay's policy.
-pub fn of_destinations(
+pub fn take_destination_policies(
     checker: &mut Checker<'_>,
     destinations: &mut BTreeMap<String, RawDestination>,
     relay: RetryPolicy,
@@ -27,12 +27,12 @@ pub fn of_destinations(
     let mut policies = BTreeMap::new();
     for (name, destination) in destinations {
         let defaults =
-            matches!(destination.broker, Some(RawBroker::Http(_))).then(|| for_providers(checker, relay));
+            matches!(destination.broker, Some(RawBroker::Http(_))).then(|| provider_defaults(checker, relay));
         let Some(part) = destination.retry.take().or(defaults.map(|_| RawRetryPart::default())) else {
             continue;
         };
         let policy =
-            overridden(checker, &format!("destination.{name}.retry"), &part, defaults.unwrap_or(relay));
+            apply_overrides(checker, &format!("destination.{name}.retry"), &part, defaults.unwrap_or(relay));
         policies.insert(DestinationName::new(name.as_str()), policy);
     }
     policies
@@ -40,7 +40,7 @@ pub fn of_destinations(
 
 /// Returns slower defaults for HTTP providers, which may be down for a weekend. Keys set in `[retry]` still
 /// apply.
-fn for_providers(checker: &Checker<'_>, relay: RetryPolicy) -> RetryPolicy {
+fn provider_defaults(checker: &Checker<'_>, relay: RetryPolicy) -> RetryPolicy {
     let either =
         |key: &str, written, usual| if checker.has(&format!("retry.{key}")) { written } else { usual };
     let cap = either("cap_seconds", relay.cap, Duration::from_hours(1));
@@ -57,7 +57,7 @@ fn for_providers(checker: &Checker<'_>, relay: RetryPolicy) -> RetryPolicy {
 }
 
 /// Returns `defaults` with the overrides of the section at `key` applied.
-pub fn overridden(
+pub fn apply_overrides(
     checker: &mut Checker<'_>,
     key: &str,
     raw: &RawRetryPart,

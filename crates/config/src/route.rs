@@ -17,7 +17,7 @@ pub struct Policies {
 }
 
 /// Validates every `[[route]]`. `names` lists the configured destinations.
-pub fn routes(
+pub fn read_routes(
     checker: &mut Checker<'_>,
     raw: Vec<RawRoute>,
     names: &[&str],
@@ -45,7 +45,7 @@ pub fn routes(
         let retry = raw.retry.map(|part| {
             let own = destination.as_ref().and_then(|name| policies.destinations.get(name));
             let defaults = *own.unwrap_or(&policies.relay);
-            retry::overridden(checker, &format!("{key}.retry"), &part, defaults)
+            retry::apply_overrides(checker, &format!("{key}.retry"), &part, defaults)
         });
         if let (Some(event_type), Some(destination), Ok(key)) = (event_type, destination, template) {
             rules.push(Rule { event_type, destination, key, retry });

@@ -61,7 +61,7 @@ impl PayloadSchema {
                 }
             })?;
         let Err(error) = self.validator.validate(&payload) else { return Ok(()) };
-        let place = match self.shown(error.instance_path().as_str()) {
+        let place = match self.mask_unknown_names(error.instance_path().as_str()) {
             root if root.is_empty() => "the payload".to_owned(),
             pointer => format!("payload field {pointer}"),
         };
@@ -82,7 +82,7 @@ impl PayloadSchema {
     }
 
     /// Replaces each name in a JSON pointer that does not appear in the schema with `*`.
-    fn shown(&self, pointer: &str) -> String {
+    fn mask_unknown_names(&self, pointer: &str) -> String {
         let known = |token: &str| {
             let name = token.replace("~1", "/").replace("~0", "~");
             token.bytes().all(|byte| byte.is_ascii_digit()) && token.len() < 6 || self.names.contains(&name)

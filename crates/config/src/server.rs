@@ -60,7 +60,7 @@ pub enum Tls {
 }
 
 /// Validates the TLS keys of `[store]`.
-pub fn tls(checker: &mut Checker<'_>, raw: &mut RawStore) -> Tls {
+pub fn read_tls(checker: &mut Checker<'_>, raw: &mut RawStore) -> Tls {
     let files = [&mut raw.tls_ca_file, &mut raw.tls_client_cert_file, &mut raw.tls_client_key_file];
     let [ca, client_cert, client_key] = files.map(Option::take);
     let files = tls_files(checker, "store", ca, client_cert, client_key);
@@ -147,7 +147,7 @@ pub fn add_postgres_keys(
 }
 
 /// Gives a shard the schema and the pooler setting of `[store]`, unless the shard's URL has its own.
-pub fn inherit(shard: &mut ConnectionUrl, home: &ConnectionUrl) {
+pub fn inherit_from_store(shard: &mut ConnectionUrl, home: &ConnectionUrl) {
     for names in [&["schema", "currentSchema"][..], &["pgbouncer"]] {
         if names.iter().all(|name| shard.parameter(name).is_none()) {
             shard.query.extend(home.query.iter().filter(|(name, _)| names.contains(&name.as_str())).cloned());

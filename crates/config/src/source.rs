@@ -56,7 +56,7 @@ impl<'a> Source<'a> {
         let shape = T::shape();
         let mut problems = overlay::apply(&mut root, &shape, overrides, text.len());
         renamed::apply(&mut root, &shape, text.len());
-        index(&root, String::new(), &mut source.places);
+        index_positions(&root, String::new(), &mut source.places);
         for Unknown { at, key, text, is_foreign } in unknown::take(&mut root, &shape) {
             let problem = Problem { place: source.place_at(at), key, text };
             if is_foreign { source.foreign.push(problem) } else { problems.push(problem) }
@@ -133,7 +133,7 @@ impl<'a> Source<'a> {
             let text = wrong_type(error.message());
             problems.push(Problem { place: self.place_at(span.start), key, text });
             // Each retry reads the whole tree again, so limit their number.
-            if problems.len() > SHOWN_MAX || !remove(&mut root, &span) {
+            if problems.len() > SHOWN_MAX || !remove_by_span(&mut root, &span) {
                 return T::default();
             }
         }
@@ -144,16 +144,16 @@ fn join(path: &str, key: &str) -> String {
     if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") }
 }
 
-fn index(value: &Spanned<DeValue<'_>>, path: String, places: &mut BTreeMap<String, usize>) {
+fn index_positions(value: &Spanned<DeValue<'_>>, path: String, places: &mut BTreeMap<String, usize>) {
     match value.get_ref() {
         DeValue::Table(table) => {
             for (key, value) in table {
-                index(value, join(&path, key.get_ref()), places);
+                index_positions(value, join(&path, key.get_ref()), places);
             }
         }
         DeValue::Array(items) => {
             for (position, item) in items.iter().enumerate() {
-                index(item, format!("{path}[{position}]"), places);
+                index_positions(item, format!("{path}[{position}]"), places);
             }
         }
         DeValue::String(_)
@@ -209,7 +209,7 @@ fn redact(message: &str) -> String {
 
 /// Replaces a variable's parsed value with its text. Returns false if the value is already a string.
 fn replace_with_text(root: &mut Spanned<DeValue<'_>>, span: &Range<usize>, variable: &Override) -> bool {
-    let Some(value) = find(root, span) else { return false };
+    let Some(value) = find_by_span(root, span) else { return false };
     if matches!(value.get_ref(), DeValue::String(_)) {
         return false;
     }
@@ -218,7 +218,7 @@ fn replace_with_text(root: &mut Spanned<DeValue<'_>>, span: &Range<usize>, varia
 }
 
 /// Finds a value by its span, which is unique.
-fn find<'v, 'i>(
+fn find_by_span<'v, 'i>(
     value: &'v mut Spanned<DeValue<'i>>,
     span: &Range<usize>,
 ) -> Option<&'v mut Spanned<DeValue<'i>>> {
@@ -226,13 +226,13 @@ fn find<'v, 'i>(
         return Some(value);
     }
     match value.get_mut() {
-        DeValue::Table(table) => table.iter_mut().find_map(|(_, value)| find(value, span)),
-        DeValue::Array(items) => items.iter_mut().find_map(|value| find(value, span)),
+        DeValue::Table(table) => table.iter_mut().find_map(|(_, value)| find_by_span(value, span)),
+        DeValue::Array(items) => items.iter_mut().find_map(|value| find_by_span(value, span)),
         _ => None,
     }
 }
 
-fn remove(value: &mut Spanned<DeValue<'_>>, span: &Range<usize>) -> bool {
+fn remove_by_span(value: &mut Spanned<DeValue<'_>>, span: &Range<usize>) -> bool {
     match value.get_mut() {
         DeValue::Table(table) => {
             let key = table
@@ -241,7 +241,7 @@ fn remove(value: &mut Spanned<DeValue<'_>>, span: &Range<usize>) -> bool {
                 .map(|(key, _)| key.get_ref().to_string());
             match key {
                 Some(key) => table.remove(key.as_str()).is_some(),
-                None => table.iter_mut().any(|(_, value)| remove(value, span)),
+                None => table.iter_mut().any(|(_, value)| remove_by_span(value, span)),
             }
         }
         DeValue::Array(items) => {
@@ -250,7 +250,7 @@ fn remove(value: &mut Spanned<DeValue<'_>>, span: &Range<usize>) -> bool {
                 *items = kept.filter(|item| item.span() != *span).collect();
                 return true;
             }
-            items.iter_mut().any(|item| remove(item, span))
+            items.iter_mut().any(|item| remove_by_span(item, span))
         }
         _ => false,
     }

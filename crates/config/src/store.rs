@@ -67,7 +67,7 @@ impl InboxConfig {
     }
 }
 
-pub fn store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<StoreConfig> {
+pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<StoreConfig> {
     const EXAMPLE: &str = "url = \"postgres://user@host:5432/database\", \"mysql://user@host:3306/database\" or \"sqlite:file.db\"";
     let Some(mut raw) = raw else {
         checker.reject("store", format!("the section is missing: write [store] with {EXAMPLE}"));
@@ -80,7 +80,7 @@ pub fn store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<StoreCo
         let database = sqlite_file(checker, "store.url", &path)?;
         return Some(StoreConfig { database, tls: Tls::AsUrl, connections });
     }
-    let tls = server::tls(checker, &mut raw);
+    let tls = server::read_tls(checker, &mut raw);
     let mut database = server(checker, "store", &url, raw.password_file, raw.time_zone, &tls)?;
     add_postgres_keys(checker, "store", &mut database, raw.schema, raw.pooled);
     Some(StoreConfig { database, tls, connections })
@@ -142,7 +142,7 @@ fn is_time_zone(text: &str) -> bool {
     minutes < 60 && (-(13 * 60 + 59)..=14 * 60).contains(&total)
 }
 
-pub fn inbox(checker: &mut Checker<'_>, raw: RawInbox) -> InboxConfig {
+pub fn read_inbox(checker: &mut Checker<'_>, raw: RawInbox) -> InboxConfig {
     checker.identifier("inbox.table", &raw.table, Named::Table);
     columns(checker, "inbox", &raw.columns, &INBOX_COLUMNS);
     let retention_days =

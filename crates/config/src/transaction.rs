@@ -41,14 +41,14 @@ pub struct TransactionConfig {
     pub send_again: Duration,
 }
 
-pub fn transaction(
+pub fn read_transaction(
     checker: &mut Checker<'_>,
     raw: Option<RawTransaction>,
     destinations: &BTreeMap<DestinationName, DestinationConfig>,
     names: &[&str],
 ) -> Option<TransactionConfig> {
     let raw = raw?;
-    let spans = spans(checker, &raw);
+    let spans = read_spans(checker, &raw);
     let first_check = first_check(checker, raw.first_check_seconds, raw.longest_local_seconds);
     let repair_every = checker.seconds("transaction.repair_seconds", raw.repair_seconds, 1..=86_400);
     let send_again_hours: u64 =
@@ -99,7 +99,7 @@ impl TransactionConfig {
     }
 }
 
-fn spans(checker: &mut Checker<'_>, raw: &RawTransaction) -> Option<Spans> {
+fn read_spans(checker: &mut Checker<'_>, raw: &RawTransaction) -> Option<Spans> {
     let mut hours = |key: &str, hours: u64| {
         let hours: u64 = checker.within(&format!("transaction.{key}"), hours, 1..=HOURS_MAX);
         Duration::from_hours(hours)

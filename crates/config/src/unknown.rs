@@ -42,7 +42,7 @@ impl Known<'_> {
                 Shape::Table(_) | Shape::Typed(_) | Shape::TextOr(_) | Shape::Named(_),
                 DeValue::Table(table),
             ) => {
-                let typed = self.of_type(table);
+                let typed = self.narrow_to_type(table);
                 let known = typed.as_ref().unwrap_or(self);
                 let kept = std::mem::take(table).into_iter().filter_map(|(key, mut value)| {
                     let name = key.get_ref();
@@ -75,7 +75,7 @@ impl Known<'_> {
 
     /// Narrows the valid keys to those of the table's `type`. If the type is missing or unknown, which is
     /// reported later, the keys of all types are accepted.
-    fn of_type(&self, table: &DeTable<'_>) -> Option<Self> {
+    fn narrow_to_type(&self, table: &DeTable<'_>) -> Option<Self> {
         let Shape::Typed(types) = self.shape else { return None };
         let written = table.get("type")?.get_ref().as_str()?;
         let (own, others): (Vec<_>, Vec<_>) =

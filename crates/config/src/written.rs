@@ -7,7 +7,8 @@ use serde_json::Value;
 
 use super::raw::Raw;
 
-/// Every key of a config with its value, defaults and overrides included. Values may be secret.
+/// A config as it is written, before validation. Maps each key's path, such as `route[0].key`, to its value in JSON,
+/// defaults and overrides included. Values may be secret.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
 pub struct Written(BTreeMap<String, String>);
 
@@ -53,6 +54,7 @@ impl Written {
         written.unwrap_or_else(|| consign_broker::envelope::JSON.into())
     }
 
+    /// Returns the value at the path `key` if it is a string.
     pub(crate) fn text(&self, key: &str) -> Option<String> {
         serde_json::from_str(self.0.get(key)?).ok()
     }
@@ -73,7 +75,7 @@ impl Written {
     pub fn difference(&self, new: &Self) -> Difference {
         let keys: BTreeSet<&String> = self.0.keys().chain(new.0.keys()).collect();
         let mut changed = Vec::new();
-        let mut fixed = Vec::new();
+        let mut need_restart = Vec::new();
         let is_exclusive = self.0.get("relay.mode").is_some_and(|mode| mode == "\"exclusive\"")
             || self.0.keys().any(|key| key.ends_with("].append_only.table"));
         for key in keys {
@@ -85,13 +87,18 @@ impl Written {
             }
             if is_credential(key) {
                 changed.push(key.clone());
-            } else if changeable(key) && !(is_exclusive && FIXED_IN_EXCLUSIVE_MODE.contains(&key.as_str())) {
+            } else if is_reloadable(key) && !(is_exclusive && FIXED_IN_EXCLUSIVE_MODE.contains(&key.as_str()))
+            {
                 changed.push(format!("{key} {before} -> {after}"));
             } else {
-                fixed.push(key.clone());
+                need_restart.push(key.clone());
             }
         }
-        if fixed.is_empty() { Difference::Changeable(changed) } else { Difference::NeedsRestart(fixed) }
+        if need_restart.is_empty() {
+            Difference::Changeable(changed)
+        } else {
+            Difference::NeedsRestart(need_restart)
+        }
     }
 }
 
@@ -103,20 +110,21 @@ impl fmt::Debug for Written {
 
 /// Returns whether the key holds an HTTP provider's credentials, which can be reloaded but must not be shown.
 fn is_credential(key: &str) -> bool {
-    let Some(named) = key.strip_prefix("destination.") else { return false };
-    let own = if named.starts_with('"') { named.split_once("\".") } else { named.split_once('.') };
-    own.is_some_and(|(_, own)| {
-        ["auth", "signing_files", "headers"].iter().any(|start| own.starts_with(start))
+    let Some(path) = key.strip_prefix("destination.") else { return false };
+    // The destination's name is quoted if it contains a dot.
+    let name_and_key = if path.starts_with('"') { path.split_once("\".") } else { path.split_once('.') };
+    name_and_key.is_some_and(|(_, key)| {
+        ["auth", "signing_files", "headers"].iter().any(|start| key.starts_with(start))
     })
 }
 
-fn changeable(key: &str) -> bool {
+fn is_reloadable(key: &str) -> bool {
     let within = |section: &str| key.strip_prefix(section).is_some_and(|rest| rest.starts_with(['.', '[']));
-    let of_destination = key
+    let is_destination_retry = key
         .strip_prefix("destination.")
         .and_then(|rest| rest.rsplit_once('.'))
         .is_some_and(|(destination, _)| destination.strip_suffix(".retry").is_some());
-    (within("relay") && !FIXED.contains(&key)) || within("retry") || within("route") || of_destination
+    (within("relay") && !FIXED.contains(&key)) || within("retry") || within("route") || is_destination_retry
 }
 
 /// Quotes a name that contains a dot, for use in a key path.

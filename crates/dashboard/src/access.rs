@@ -63,30 +63,31 @@ impl Gate {
         Self { settings, guesses: Mutex::new((Instant::now(), HashMap::new())) }
     }
 
-    pub fn visitor(&self, peer: IpAddr, headers: &HeaderMap) -> Result<Visitor, Refusal> {
+    pub fn identify_visitor(&self, peer: IpAddr, headers: &HeaderMap) -> Result<Visitor, Refusal> {
         let DashboardConfig { tokens, proxy, url, .. } = &self.settings;
         if tokens.is_empty() && proxy.is_none() {
             // Behind a proxy, anyone who reaches the proxy also reaches the loopback address.
             let is_local = url
                 .as_ref()
-                .is_none_or(|url| address(&url.host).is_some_and(|address| address.is_loopback()));
+                .is_none_or(|url| literal_address(&url.host).is_some_and(|address| address.is_loopback()));
             let permission = if is_local { Permission::Operator } else { Permission::Viewer };
             return Ok(Visitor { name: "anonymous".into(), permission, by: AuthMethod::Open });
         }
         if let Some(proxy) = proxy.as_ref().filter(|proxy| proxy.is_at(peer))
-            && let Some(user) = only(headers, &proxy.user).filter(|user| !user.is_empty())
+            && let Some(user) = single_header(headers, &proxy.user).filter(|user| !user.is_empty())
         {
-            let mut groups = only(headers, &proxy.groups).unwrap_or_default().split(',').map(str::trim);
+            let mut groups =
+                single_header(headers, &proxy.groups).unwrap_or_default().split(',').map(str::trim);
             let acts = groups
                 .any(|group| !group.is_empty() && proxy.operators.iter().any(|operators| operators == group));
             let permission = if acts { Permission::Operator } else { Permission::Viewer };
             return Ok(Visitor { name: user.into(), permission, by: AuthMethod::Proxy });
         }
-        let shown = only(headers, AUTHORIZATION.as_str()).and_then(|shown| shown.split_once(' '));
+        let shown = single_header(headers, AUTHORIZATION.as_str()).and_then(|shown| shown.split_once(' '));
         let (token, by) = match shown.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer")) {
-            Some((_, secret)) => (self.token(peer, secret)?, AuthMethod::Bearer),
+            Some((_, secret)) => (self.find_token(peer, secret)?, AuthMethod::Bearer),
             None => (
-                cookies(headers, SESSION_COOKIE)
+                find_cookies(headers, SESSION_COOKIE)
                     .find_map(|it| self.session_token(it))
                     .ok_or(Refusal::Unknown)?,
                 AuthMethod::Cookie,
@@ -96,7 +97,7 @@ impl Gate {
     }
 
     /// Finds the token with this secret, using a constant-time comparison.
-    pub fn token(&self, peer: IpAddr, secret: &str) -> Result<&Token, Refusal> {
+    pub fn find_token(&self, peer: IpAddr, secret: &str) -> Result<&Token, Refusal> {
         let (since, guesses) = &mut *lock(&self.guesses);
         if since.elapsed() >= GUESSES.1 || guesses.is_empty() {
             *since = Instant::now();
@@ -129,7 +130,7 @@ impl Gate {
         self.settings
             .tokens
             .iter()
-            .find(|token| session(token, until).as_bytes().ct_eq(shown.as_bytes()).into())
+            .find(|token| sign_session(token, until).as_bytes().ct_eq(shown.as_bytes()).into())
     }
 
     /// Returns whether `Host` is an IP address or the configured name. This prevents DNS rebinding, in which
@@ -138,7 +139,8 @@ impl Gate {
         let is_public = |host: &str| {
             self.settings.url.as_ref().is_some_and(|url| name(&url.host).eq_ignore_ascii_case(name(host)))
         };
-        only(headers, HOST.as_str()).is_some_and(|host| address(host).is_some() || is_public(host))
+        single_header(headers, HOST.as_str())
+            .is_some_and(|host| literal_address(host).is_some() || is_public(host))
     }
 
     /// Returns whether to serve `/metrics` for this `Host`. A page that uses DNS rebinding has a public DNS
@@ -160,7 +162,7 @@ impl Gate {
         is_authenticated
             || !headers.contains_key(HOST)
             || self.is_addressed(headers)
-            || only(headers, HOST.as_str()).is_some_and(is_private)
+            || single_header(headers, HOST.as_str()).is_some_and(is_private)
     }
 
     /// Returns whether a dashboard page sent the request. Over plain HTTP, browsers send `Sec-Fetch-Site`
@@ -171,8 +173,8 @@ impl Gate {
             .url
             .as_ref()
             .map(|url| format!("http{}://{}", if url.is_https { "s" } else { "" }, url.host));
-        let direct = only(headers, HOST.as_str())
-            .filter(|host| address(host).is_some())
+        let direct = single_header(headers, HOST.as_str())
+            .filter(|host| literal_address(host).is_some())
             .map(|host| format!("http://{host}"));
         let origin = headers.get(ORIGIN).map(|origin| public.iter().chain(&direct).any(|own| own == origin));
         let site = headers.get("sec-fetch-site").map(|site| site == "same-origin");
@@ -184,12 +186,15 @@ impl Gate {
     /// Browsers drop a `Secure` cookie that arrives over plain HTTP, as it does at the process's own address.
     /// `Origin` shows which scheme the browser used. A proxy may rewrite `Host`, so the session cookie does
     /// not rely on it.
-    pub fn cookie(&self, request: &HeaderMap, name: &str, value: &str, lasts: Duration) -> String {
+    pub fn format_cookie(&self, request: &HeaderMap, name: &str, value: &str, lasts: Duration) -> String {
         let url = self.settings.url.as_ref();
         let path = url.map(|url| url.prefix.as_str()).filter(|prefix| !prefix.is_empty()).unwrap_or("/");
-        let is_plain = match only(request, ORIGIN.as_str()) {
+        let is_plain = match single_header(request, ORIGIN.as_str()) {
             Some(origin) => origin.starts_with("http://"),
-            None => name != SESSION_COOKIE && only(request, HOST.as_str()).and_then(address).is_some(),
+            None => {
+                name != SESSION_COOKIE
+                    && single_header(request, HOST.as_str()).and_then(literal_address).is_some()
+            }
         };
         let secure = if url.is_some_and(|url| url.is_https) && !is_plain { "; Secure" } else { "" };
         // Lax instead of Strict, so that links in alerts open their page. GET requests never change data.
@@ -198,21 +203,21 @@ impl Gate {
 }
 
 /// Signs a session with the token. Every process with that token accepts it, until the token changes.
-pub fn session(token: &Token, until: Duration) -> String {
+pub fn sign_session(token: &Token, until: Duration) -> String {
     let mut code = Hmac::<Sha256>::new_from_slice(token.secret.expose().as_bytes())
         .expect("HMAC takes keys of any length");
     code.update(format!("session of {} until {}", token.name, until.as_secs()).as_bytes());
     format!("{}.{}", until.as_secs(), BASE64_URL_SAFE_NO_PAD.encode(code.finalize().into_bytes()))
 }
 
-pub fn cookies<'h>(headers: &'h HeaderMap, name: &'h str) -> impl Iterator<Item = &'h str> {
+pub fn find_cookies<'h>(headers: &'h HeaderMap, name: &'h str) -> impl Iterator<Item = &'h str> {
     let all =
         headers.get_all(COOKIE).into_iter().flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
     all.filter_map(move |cookie| str::from_utf8(cookie).ok()?.trim().strip_prefix(name)?.strip_prefix('='))
 }
 
 /// Returns a header only if it occurs once. A second value may be a forgery that the proxy did not remove.
-fn only<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+fn single_header<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     let mut all = headers.get_all(name).into_iter();
     str::from_utf8(all.next().filter(|_| all.next().is_none())?.as_bytes()).ok()
 }
@@ -222,7 +227,7 @@ fn name(host: &str) -> &str {
 }
 
 /// Returns the host's address if it is an IP literal or `localhost`, without using DNS.
-fn address(host: &str) -> Option<IpAddr> {
+fn literal_address(host: &str) -> Option<IpAddr> {
     match name(host) {
         "localhost" => Some([127, 0, 0, 1].into()),
         name => name.trim_matches(['[', ']']).parse().ok(),

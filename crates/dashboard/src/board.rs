@@ -91,27 +91,27 @@ impl Board {
     }
 
     /// Returns whether this process is `consign dashboard`, which neither publishes nor consumes.
-    pub fn only_serves(&self) -> bool {
+    pub fn is_dashboard_only(&self) -> bool {
         lock(&self.own).command == "dashboard"
     }
 
     /// Returns false if this process can leave the backlog's history to a relay or consumer with the same figures.
     pub fn records_backlog(&self) -> bool {
-        !self.only_serves() || self.processes().iter().all(|process| process.command == "dashboard")
+        !self.is_dashboard_only() || self.processes().iter().all(|process| process.command == "dashboard")
     }
 }
 
 /// Joins a metric's name and label values with spaces.
-fn key((metric, labels): &(Metric, Labels)) -> String {
-    labels.iter().fold(metric.name.to_owned(), |name, (_, value)| name + " " + &word(value))
+fn series_key((metric, labels): &(Metric, Labels)) -> String {
+    labels.iter().fold(metric.name.to_owned(), |name, (_, value)| name + " " + &escape_label(value))
 }
 
 /// Replaces the spaces that the name of a queue may contain.
-fn word(label: &str) -> String {
+fn escape_label(label: &str) -> String {
     label.replace(' ', "\u{a0}")
 }
 
-fn matching<'f, T>(
+fn matching_series<'f, T>(
     all: &'f BTreeMap<String, T>,
     metric: Metric,
     labels: &'f [&str],
@@ -121,25 +121,29 @@ fn matching<'f, T>(
         let first = *values.peek()?;
         values
             .zip(labels)
-            .all(|(value, wanted)| *wanted == "*" || value == word(wanted))
+            .all(|(value, wanted)| *wanted == "*" || value == escape_label(wanted))
             .then_some((first, found))
     })
 }
 
 impl Figures {
     /// Returns the first label and value of each series that starts with `labels`, where `*` matches any.
-    pub fn each<'f>(&'f self, metric: Metric, labels: &'f [&str]) -> impl Iterator<Item = (&'f str, f64)> {
-        matching(&self.numbers, metric, labels).map(|(first, number)| (first, *number))
+    pub fn list_series<'f>(
+        &'f self,
+        metric: Metric,
+        labels: &'f [&str],
+    ) -> impl Iterator<Item = (&'f str, f64)> {
+        matching_series(&self.numbers, metric, labels).map(|(first, number)| (first, *number))
     }
 
     /// Returns the error text behind the first matching series that has one.
-    pub fn cause(&self, metric: Metric, labels: &[&str]) -> Option<String> {
-        matching(&self.causes, metric, labels).next().map(|(_, cause)| cause.clone())
+    pub fn find_error_text(&self, metric: Metric, labels: &[&str]) -> Option<String> {
+        matching_series(&self.causes, metric, labels).next().map(|(_, cause)| cause.clone())
     }
 
     /// Sums the matching series, or returns `None` if there are none.
     pub fn sum(&self, metric: Metric, labels: &[&str]) -> Option<f64> {
-        self.each(metric, labels).map(|(_, number)| number).reduce(|sum, number| sum + number)
+        self.list_series(metric, labels).map(|(_, number)| number).reduce(|sum, number| sum + number)
     }
 }
 
@@ -157,7 +161,8 @@ pub async fn count(dashboard: Arc<Dashboard>) {
             own.update(before, &now, then.elapsed(), dashboard.health.unready());
             own.average_failures(oldest, &now, since.elapsed());
             let causes = dashboard.registry.causes().into_iter();
-            own.causes = causes.map(|(series, cause)| (key(&series), shortened(&cause, CAUSE_MAX))).collect();
+            own.causes =
+                causes.map(|(series, cause)| (series_key(&series), shortened(&cause, CAUSE_MAX))).collect();
         }
         recent.push_back((now, Instant::now()));
         recent.drain(..recent.len().saturating_sub(FAILURE_SNAPSHOTS));
@@ -179,7 +184,7 @@ impl Process {
         self.unready = unready;
         self.levels.clear();
         for (series, value) in &now.0 {
-            let name = key(series);
+            let name = series_key(series);
             match (value, before.0.get(series)) {
                 (Value::Gauge(level), _) => self.levels.insert(name, *level),
                 (Value::Counter(total), Some(Value::Counter(earlier))) => {
@@ -199,15 +204,15 @@ impl Process {
 
 /// Periodically writes this process's report and reads the others. Errors, such as a missing table or
 /// privilege, appear on the pages instead of in the log.
-pub async fn exchange(dashboard: Arc<Dashboard>) {
+pub async fn exchange_reports(dashboard: Arc<Dashboard>) {
     loop {
-        let others = others(&dashboard).await.map_err(|error| format!("{error:#}"));
+        let others = read_other_processes(&dashboard).await.map_err(|error| format!("{error:#}"));
         *lock(&dashboard.board.others) = Some(others);
         sleep(EXCHANGE_EVERY).await;
     }
 }
 
-async fn others(dashboard: &Dashboard) -> anyhow::Result<Vec<Process>> {
+async fn read_other_processes(dashboard: &Dashboard) -> anyhow::Result<Vec<Process>> {
     let home = &dashboard.store().await?.home;
     let id = &dashboard.id;
     let facts = serde_json::to_string(&*lock(&dashboard.board.own))?;
@@ -219,7 +224,7 @@ async fn others(dashboard: &Dashboard) -> anyhow::Result<Vec<Process>> {
     Ok(others.filter_map(|(_, facts)| serde_json::from_str(&facts).ok()).collect())
 }
 
-pub async fn leave(dashboard: &Dashboard) -> anyhow::Result<()> {
+pub async fn deregister_process(dashboard: &Dashboard) -> anyhow::Result<()> {
     if matches!(*lock(&dashboard.board.others), Some(Ok(_))) {
         dashboard.store().await?.home.hold(&dashboard.id, &dashboard.id, "", Duration::ZERO).await?;
     }

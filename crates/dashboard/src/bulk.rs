@@ -55,7 +55,7 @@ impl Task {
         let working = Arc::clone(&task);
         tokio::spawn(async move {
             let end = working
-                .work(&dashboard, audit)
+                .process_batches(&dashboard, audit)
                 .await
                 .unwrap_or_else(|error| End::Failed(format!("{error:#}")));
             *lock(&working.end) = Some(end);
@@ -63,7 +63,7 @@ impl Task {
         task
     }
 
-    async fn work(&self, dashboard: &Dashboard, audit: Audit) -> anyhow::Result<End> {
+    async fn process_batches(&self, dashboard: &Dashboard, audit: Audit) -> anyhow::Result<End> {
         let decider = Decider { store: dashboard.store().await?, config: &dashboard.config, audit };
         let inbox = decider.store.inbox(decider.config)?;
         let mut rest = self.letters.as_slice();
@@ -72,7 +72,7 @@ impl Task {
             if self.is_stopped.load(Ordering::Relaxed) {
                 return Ok(End::Stopped);
             }
-            let step = self.still_dead(&decider, &mut rest, sizes.next().unwrap_or(STEP)).await?;
+            let step = self.take_still_dead(&decider, &mut rest, sizes.next().unwrap_or(STEP)).await?;
             if self.verb != Verb::Discard
                 && !step.is_empty()
                 && let Some(refusal) =
@@ -92,7 +92,7 @@ impl Task {
             let deadline = Instant::now() + STEP_TIMEOUT;
             for id in requeued {
                 loop {
-                    match unfinished(&decider, &inbox, id).await? {
+                    match check_requeue_result(&decider, &inbox, id).await? {
                         None => break,
                         Some(End::Waits(_)) if self.is_stopped.load(Ordering::Relaxed) => {
                             return Ok(End::Stopped);
@@ -107,7 +107,7 @@ impl Task {
     }
 
     /// Takes the next `size` ids that are still dead, so that a discard skips events requeued meanwhile.
-    async fn still_dead(
+    async fn take_still_dead(
         &self,
         decider: &Decider<'_>,
         rest: &mut &[LetterId],
@@ -129,7 +129,11 @@ impl Task {
 }
 
 /// Returns `None` if a requeued dead letter has succeeded, and otherwise its current state.
-async fn unfinished(decider: &Decider<'_>, inbox: &Inbox, id: &LetterId) -> anyhow::Result<Option<End>> {
+async fn check_requeue_result(
+    decider: &Decider<'_>,
+    inbox: &Inbox,
+    id: &LetterId,
+) -> anyhow::Result<Option<End>> {
     // A sent row may be deleted immediately.
     let Some(letter) = find(decider.store, decider.config, id).await? else { return Ok(None) };
     let (waits, is_dead) = match &letter {

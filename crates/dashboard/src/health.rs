@@ -55,7 +55,7 @@ impl Health {
     }
 
     /// Ignores the problems of a paused part, and gives it half a minute to reconnect after the last call.
-    pub(crate) fn excuse(&self, part: String) {
+    pub(crate) fn ignore_while_paused(&self, part: String) {
         lock(&self.excused).insert(part, Instant::now() + Duration::from_secs(30));
     }
 
@@ -86,6 +86,7 @@ impl Health {
         }
     }
 
+    /// Describes each task that has missed its heartbeats.
     pub fn stuck(&self) -> Vec<String> {
         let heartbeats = lock(&self.heartbeats);
         let silent_for = heartbeats.iter().map(|(name, last)| (name, last.elapsed()));
@@ -95,6 +96,7 @@ impl Health {
             .collect()
     }
 
+    /// Returns the reasons why the process is not ready.
     pub fn unready(&self) -> Vec<String> {
         let counts = |part: &str| lock(&self.excused).get(part).is_none_or(|until| *until < Instant::now());
         let mut unready: Vec<String> = lock(&self.problems)

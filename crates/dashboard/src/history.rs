@@ -42,7 +42,7 @@ struct Samples {
     unwritten: VecDeque<(Instant, Numbers)>,
 }
 
-pub async fn keep(dashboard: Arc<Dashboard>) {
+pub async fn record_periodically(dashboard: Arc<Dashboard>) {
     let history = &dashboard.history;
     let serves = dashboard.config.dashboard.is_some();
     let mut last_statement = Instant::now();
@@ -51,7 +51,7 @@ pub async fn keep(dashboard: Arc<Dashboard>) {
     }
     // The database's clock assigns samples to slots. Sampling in the middle of a slot keeps timer jitter from
     // putting two samples into one. `consign dashboard` comes later, to read what the others have just written.
-    let phase = Duration::from_secs(if dashboard.board.only_serves() { 7 } else { 4 });
+    let phase = Duration::from_secs(if dashboard.board.is_dashboard_only() { 7 } else { 4 });
     let now = unix_time();
     let first = Duration::from_secs(now.as_secs().next_multiple_of(STEP.as_secs())) + phase;
     let wait = first.saturating_sub(now);
@@ -60,7 +60,7 @@ pub async fn keep(dashboard: Arc<Dashboard>) {
     loop {
         steps.tick().await;
         let mut samples = history.samples.lock().await;
-        samples.take(&dashboard);
+        samples.take_sample(&dashboard);
         if last_statement.elapsed() < PAUSE_MIN {
             continue;
         }
@@ -85,7 +85,7 @@ pub async fn keep(dashboard: Arc<Dashboard>) {
 /// Writes what the process has counted since its last write.
 pub async fn flush(dashboard: &Dashboard) {
     let mut samples = dashboard.history.samples.lock().await;
-    samples.take(dashboard);
+    samples.take_sample(dashboard);
     samples.write(dashboard).await;
 }
 
@@ -100,8 +100,8 @@ async fn read(dashboard: &Dashboard) {
 
 impl Samples {
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the gauges hold counts")]
-    fn take(&mut self, dashboard: &Dashboard) {
-        let before = std::mem::replace(&mut self.totals, totals(&dashboard.registry.snapshot()));
+    fn take_sample(&mut self, dashboard: &Dashboard) {
+        let before = std::mem::replace(&mut self.totals, sum_by_column(&dashboard.registry.snapshot()));
         let since = |column, total: u64| total.saturating_sub(before.get(column).copied().unwrap_or(0));
         let counts = self.totals.iter().map(|(column, total)| (*column, since(*column, *total)));
         let mut sample: Numbers = counts.filter(|(_, count)| *count > 0).collect();
@@ -137,7 +137,7 @@ impl Samples {
 }
 
 /// Adds up the process's counters and histograms, by column of the table.
-fn totals(snapshot: &Snapshot) -> Numbers {
+fn sum_by_column(snapshot: &Snapshot) -> Numbers {
     let mut totals = Numbers::new();
     let mut add = |column, number| *totals.entry(column).or_insert(0_u64) += number;
     for ((metric, labels), value) in &snapshot.0 {

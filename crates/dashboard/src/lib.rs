@@ -116,7 +116,10 @@ impl Dashboard {
     /// Starts the HTTP server on a listener that is already bound, if the config has a `[dashboard]`.
     pub fn serve_on(self: &Arc<Self>, listener: tokio::net::TcpListener, tasks: &mut JoinSet<()>) {
         if let Some(settings) = &self.config.dashboard {
-            tasks.spawn(server::answer(listener, pages::Site::new(Arc::clone(self), settings.clone())));
+            tasks.spawn(server::accept_connections(
+                listener,
+                pages::Site::new(Arc::clone(self), settings.clone()),
+            ));
             tasks.spawn(board::count(Arc::clone(self)));
         }
     }
@@ -136,18 +139,18 @@ impl Dashboard {
 
     /// Starts the tasks that coordinate with other processes: sharing metrics and history, and reconciling.
     pub fn join_others(self: &Arc<Self>, tasks: &mut JoinSet<()>) {
-        tasks.spawn(history::keep(Arc::clone(self)));
+        tasks.spawn(history::record_periodically(Arc::clone(self)));
         if self.config.dashboard.is_some() {
-            tasks.spawn(board::exchange(Arc::clone(self)));
+            tasks.spawn(board::exchange_reports(Arc::clone(self)));
         }
         if self.is_exported() || self.config.reconcile.every.is_some() {
-            tasks.spawn(schedule::keep(Arc::clone(self)));
+            tasks.spawn(schedule::run_periodically(Arc::clone(self)));
         }
     }
 
     /// Deregisters this process and flushes history and telemetry. If that fails, the registration soon expires.
     pub async fn leave(&self) {
-        let reports = futures_util::future::join(board::leave(self), history::flush(self));
+        let reports = futures_util::future::join(board::deregister_process(self), history::flush(self));
         let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, reports).await;
         let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, otlp::flush(self)).await;
     }

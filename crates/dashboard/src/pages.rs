@@ -92,7 +92,7 @@ impl Site {
         self.gate.settings.url.as_ref().map_or("", |url| &url.prefix)
     }
 
-    pub async fn answer(&self, peer: IpAddr, request: Request<Incoming>) -> Reply {
+    pub async fn handle_request(&self, peer: IpAddr, request: Request<Incoming>) -> Reply {
         let (head, body) = request.into_parts();
         if !self.gate.is_addressed(&head.headers) {
             return Reply::text(
@@ -108,29 +108,28 @@ impl Site {
                     return Reply::text(StatusCode::PAYLOAD_TOO_LARGE, "the form is too large or incomplete");
                 };
                 visit.add_form(&form.to_bytes());
-                return self.act(&visit, self.gate.is_same_origin(&head.headers)).await;
+                return self.perform_action(&visit, self.gate.is_same_origin(&head.headers)).await;
             }
-            _ => {
-                Reply::text(StatusCode::METHOD_NOT_ALLOWED, "use GET or POST").with(ALLOW, "GET, HEAD, POST")
-            }
+            _ => Reply::text(StatusCode::METHOD_NOT_ALLOWED, "use GET or POST")
+                .with_header(ALLOW, "GET, HEAD, POST"),
         };
-        match visit.chosen() {
-            Some(cookie) => reply.with(SET_COOKIE, &cookie),
+        match visit.preference_cookie() {
+            Some(cookie) => reply.with_header(SET_COOKIE, &cookie),
             None => reply,
         }
     }
 
     async fn show(&self, visit: &Visit<'_>) -> Reply {
-        if let Some(file) = frame::file(visit.page) {
+        if let Some(file) = frame::serve_asset(visit.page) {
             return file;
         }
         if let Err(refusal) = visit.visitor {
-            return login::form(visit, refusal);
+            return login::render_form(visit, refusal);
         }
         let page = match (visit.page, visit.subject.is_some()) {
             ("", false) => return overview::show(visit),
-            ("live", false) => return overview::live(visit),
-            ("history", false) => return charts::points(visit),
+            ("live", false) => return overview::serve_live_values(visit),
+            ("history", false) => return charts::serve_points(visit),
             ("doctor", false) => return doctor::show(visit),
             ("login" | "logout", false) => return Reply::see_other(&visit.link("", &[])),
             ("task", true) => {
@@ -140,7 +139,7 @@ impl Site {
             ("event", _) => event::show(visit).boxed(),
             ("search", false) => search::show(visit).boxed(),
             ("dead", false) => dead::list(visit).boxed(),
-            ("delivery", true) => dead::delivery(visit).boxed(),
+            ("delivery", true) => dead::show_delivery(visit).boxed(),
             ("conflicts", false) => conflicts::list(visit).boxed(),
             ("conflict", true) => conflicts::show(visit).boxed(),
             ("reconcile", false) => reconcile::show(visit).boxed(),
@@ -152,13 +151,13 @@ impl Site {
         self.with_slot(visit, page).await
     }
 
-    async fn act(&self, visit: &Visit<'_>, is_same_origin: bool) -> Reply {
+    async fn perform_action(&self, visit: &Visit<'_>, is_same_origin: bool) -> Reply {
         let forbidden =
             |english, chinese| frame::failure(visit, &visit.failure(StatusCode::FORBIDDEN, english, chinese));
         if let (Err(refusal), false) = (&visit.visitor, visit.page == "login") {
-            return login::form(visit, *refusal);
+            return login::render_form(visit, *refusal);
         }
-        if !is_same_origin && !visit.came_by(AuthMethod::Bearer) {
+        if !is_same_origin && !visit.is_authenticated_by(AuthMethod::Bearer) {
             return forbidden(
                 "The request did not come from a page of this dashboard. Behind a proxy, set url in \
                  [dashboard] to the address that browsers use.",
@@ -166,8 +165,8 @@ impl Site {
             );
         }
         let action = match visit.page {
-            "login" => return login::enter(visit),
-            "logout" => return login::leave(visit),
+            "login" => return login::sign_in(visit),
+            "logout" => return login::sign_out(visit),
             _ if !visit.may_act() => {
                 return forbidden(
                     "Only operators can make changes, and only if the dashboard is not readonly.",

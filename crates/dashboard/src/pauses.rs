@@ -32,7 +32,7 @@ impl Dashboard {
                         let oldest = pauses.max_by_key(|pause| pause.age);
                         let seconds = oldest.as_ref().map(|pause| pause.age.as_secs_f64().max(1.0));
                         if seconds.is_some() && kind == Pausable::Consumer {
-                            health.excuse(format!("queue of {name}"));
+                            health.ignore_while_paused(format!("queue of {name}"));
                         }
                         let running = places.iter().any(consign::pause::Pauses::are_known).then_some(0.0);
                         let gauge = registry.gauge(metric, &[(kind.word(), name)]);

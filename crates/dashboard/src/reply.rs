@@ -20,13 +20,13 @@ impl Reply {
         let mut response = Response::new(body.into());
         *response.status_mut() = status;
         Self(Box::new(response))
-            .with(CONTENT_TYPE, &format!("{media_type}; charset=utf-8"))
-            .with(CONTENT_SECURITY_POLICY, POLICY)
-            .with(X_CONTENT_TYPE_OPTIONS, "nosniff")
+            .with_header(CONTENT_TYPE, &format!("{media_type}; charset=utf-8"))
+            .with_header(CONTENT_SECURITY_POLICY, POLICY)
+            .with_header(X_CONTENT_TYPE_OPTIONS, "nosniff")
             // With `no-referrer`, browsers would send `Origin: null` for our own forms (Fetch, "append a
             // request `Origin` header").
-            .with(REFERRER_POLICY, "same-origin")
-            .with(CACHE_CONTROL, "no-store")
+            .with_header(REFERRER_POLICY, "same-origin")
+            .with_header(CACHE_CONTROL, "no-store")
     }
 
     pub fn text(status: StatusCode, line: &str) -> Self {
@@ -37,22 +37,22 @@ impl Reply {
     pub fn refusal(refusal: Refusal, media_type: &str, body: &str) -> Self {
         match refusal {
             Refusal::Unknown => {
-                Self::new(StatusCode::UNAUTHORIZED, media_type, body).with(WWW_AUTHENTICATE, "Bearer")
+                Self::new(StatusCode::UNAUTHORIZED, media_type, body).with_header(WWW_AUTHENTICATE, "Bearer")
             }
             Refusal::TooManyGuesses => Self::text(
                 StatusCode::TOO_MANY_REQUESTS,
                 "too many wrong tokens came from this address: wait a minute",
             )
-            .with(RETRY_AFTER, &GUESSES.1.as_secs().to_string()),
+            .with_header(RETRY_AFTER, &GUESSES.1.as_secs().to_string()),
         }
     }
 
     pub fn see_other(link: &str) -> Self {
-        Self::text(StatusCode::SEE_OTHER, link).with(LOCATION, link)
+        Self::text(StatusCode::SEE_OTHER, link).with_header(LOCATION, link)
     }
 
     /// Adds a header, unless the value is invalid.
-    pub fn with(mut self, name: HeaderName, value: &str) -> Self {
+    pub fn with_header(mut self, name: HeaderName, value: &str) -> Self {
         if let Ok(value) = HeaderValue::from_str(value) {
             self.0.headers_mut().insert(name, value);
         }

@@ -53,7 +53,7 @@ struct Pace(Duration);
 impl Pace {
     /// Returns the delay until the next poll. Uses the faster of the last two queries, because a single 2 s
     /// stall would otherwise leave a gauge stale for 200 s.
-    fn delay(&mut self, took: Duration, (least, times): (Duration, u32)) -> Duration {
+    fn next_poll_delay(&mut self, took: Duration, (least, times): (Duration, u32)) -> Duration {
         let before = std::mem::replace(&mut self.0, took);
         least.max(took.min(before) * times)
     }
@@ -134,7 +134,7 @@ pub fn poll_stores(
         }
     }
     if let Some(inbox) = inbox {
-        let consumers = consumers(config);
+        let consumers = list_consumer_names(config);
         let open = consumers.iter().flat_map(|consumer| {
             KINDS.map(|kind| gauge(INBOX_OPEN, &[("consumer", consumer), ("kind", kind)]))
         });
@@ -179,7 +179,7 @@ pub fn poll_brokers(
 }
 
 /// Returns the dead-letter queues and the declared queues that no consumer of the config reads.
-pub(crate) fn other_queues(config: &Config, destination: &DestinationName) -> BTreeSet<String> {
+pub(crate) fn list_other_queues(config: &Config, destination: &DestinationName) -> BTreeSet<String> {
     let declared = config.destinations.get(destination).map(|it| it.queue_names()).unwrap_or_default();
     let is_read =
         |queue: &str| config.consumers.iter().any(|it| it.source == *destination && it.queue == queue);
@@ -196,7 +196,7 @@ pub fn poll_other_queues(
     tasks: &mut JoinSet<()>,
 ) -> anyhow::Result<()> {
     for name in dashboard.config.destinations.keys() {
-        let queues = other_queues(&dashboard.config, name).into_iter().map(|queue| {
+        let queues = list_other_queues(&dashboard.config, name).into_iter().map(|queue| {
             let labels = [("destination", name.as_str()), ("queue", &queue)];
             (dashboard.registry.gauge(OTHER_QUEUE_MESSAGES, &labels), queue, Instant::now())
         });
@@ -219,7 +219,8 @@ pub fn poll_other_queues(
                         gauge.set(counted.ok().flatten().map(|depth| real(depth.messages)));
                     }
                     // Timeouts must not delay the first poll after an outage.
-                    sleep(if answers { pace.delay(started.elapsed(), DELAY) } else { DELAY.0 }).await;
+                    sleep(if answers { pace.next_poll_delay(started.elapsed(), DELAY) } else { DELAY.0 })
+                        .await;
                 }
             });
         }
@@ -228,7 +229,7 @@ pub fn poll_other_queues(
 }
 
 /// Returns the consumer names, plus the names under which shared queues store unhandled messages.
-fn consumers(config: &Config) -> Vec<String> {
+fn list_consumer_names(config: &Config) -> Vec<String> {
     let names = config.consumers.iter().map(|consumer| consumer.consumer.name().to_owned());
     let choosing = config.consumers.iter().filter(|consumer| !consumer.events.is_empty());
     let mut names: Vec<String> =
@@ -242,12 +243,12 @@ fn start(place: String, polls: Vec<Poll>, dashboard: &Arc<Dashboard>, tasks: &mu
     let dashboard = Arc::clone(dashboard);
     tasks.spawn(async move {
         let name = format!("sampler of {place}");
-        dashboard.health.with_heartbeat(name, sample(&place, polls, &dashboard)).await;
+        dashboard.health.with_heartbeat(name, poll_periodically(&place, polls, &dashboard)).await;
     });
 }
 
 /// Polls one database or broker, one query at a time.
-async fn sample(place: &str, mut polls: Vec<Poll>, dashboard: &Dashboard) {
+async fn poll_periodically(place: &str, mut polls: Vec<Poll>, dashboard: &Dashboard) {
     loop {
         let mut answers = true;
         for poll in polls.iter_mut().filter(|poll| poll.due <= Instant::now()) {
@@ -274,14 +275,14 @@ impl Poll {
     /// Updates the gauges and schedules the next poll. Returns `false` if the server is unavailable.
     async fn run(&mut self, health: &Health) -> bool {
         let started = Instant::now();
-        let answer = self.query.numbers(&self.gauges).await;
+        let answer = self.query.read_gauges(&self.gauges).await;
         if matches!(answer, Err(QueryError::Unavailable)) {
             return false;
         }
         let delay = if self.query.is_ready(&answer, health) { DELAY } else { DELAY_UNREADY };
         let numbers = answer.unwrap_or_default().into_iter().chain(std::iter::repeat(None));
         self.gauges.iter().zip(numbers).for_each(|(gauge, number)| gauge.set(number));
-        self.due = Instant::now() + self.pace.delay(started.elapsed(), delay);
+        self.due = Instant::now() + self.pace.next_poll_delay(started.elapsed(), delay);
         true
     }
 
@@ -293,7 +294,7 @@ impl Poll {
 
 impl Query {
     /// Returns a value for each of `gauges`, and gives them the error texts that explain the values.
-    async fn numbers(&mut self, gauges: &[Arc<Gauge>]) -> Result<Vec<Option<f64>>, QueryError> {
+    async fn read_gauges(&mut self, gauges: &[Arc<Gauge>]) -> Result<Vec<Option<f64>>, QueryError> {
         Ok(match self {
             Self::OldestPending(outbox, _) => {
                 vec![Some(outbox.oldest_pending().await?.unwrap_or_default().as_secs_f64())]
@@ -427,7 +428,7 @@ mod tests {
         let mut pace = Pace::default();
 
         let delays = [10, 2_000, 10, 2_000, 3_000, 3_000, 10]
-            .map(|millis| pace.delay(Duration::from_millis(millis), DELAY).as_secs());
+            .map(|millis| pace.next_poll_delay(Duration::from_millis(millis), DELAY).as_secs());
 
         assert_eq!(delays, [5, 5, 5, 5, 200, 300, 5]);
     }

@@ -38,7 +38,7 @@ pub enum RunState {
 
 impl Schedule {
     /// Requests a run of all checks, unless one is in progress.
-    pub fn request(&self) {
+    pub fn request_run(&self) {
         let mut state = lock(&self.state);
         if !matches!(*state, RunState::Running(_)) {
             *state = RunState::Running(String::new());
@@ -52,7 +52,7 @@ impl Schedule {
 }
 
 /// Keeps the metrics of all checks up to date, and runs the checks that are due.
-pub async fn keep(dashboard: Arc<Dashboard>) {
+pub async fn run_periodically(dashboard: Arc<Dashboard>) {
     let schedule = &dashboard.schedule;
     let every = dashboard.config.reconcile.every;
     let mut checks = reconcile::checks(&dashboard.config);
@@ -60,7 +60,7 @@ pub async fn keep(dashboard: Arc<Dashboard>) {
     let mut is_requested = false;
     let mut ran = None::<Instant>;
     loop {
-        let due = due(&dashboard, &checks).await;
+        let due = find_due_checks(&dashboard, &checks).await;
         let is_time = every.is_some_and(|every| ran.is_none_or(|ran| ran.elapsed() >= every));
         if is_requested || is_time && !due.is_ok_and(|due| due.is_empty()) {
             checks = reconcile::checks(&dashboard.config);
@@ -80,7 +80,7 @@ pub async fn keep(dashboard: Arc<Dashboard>) {
 }
 
 /// Updates the metrics from the history, and returns the checks that are due.
-async fn due(dashboard: &Dashboard, checks: &[String]) -> anyhow::Result<Vec<String>> {
+async fn find_due_checks(dashboard: &Dashboard, checks: &[String]) -> anyhow::Result<Vec<String>> {
     let home = &dashboard.store().await?.home;
     let every = dashboard.config.reconcile.every;
     let mut due = Vec::new();
@@ -119,7 +119,7 @@ async fn run_with_lease(
         return Ok(());
     }
     // The previous lease holder may have just run these checks.
-    let chosen = if is_requested { checks.to_vec() } else { due(dashboard, checks).await? };
+    let chosen = if is_requested { checks.to_vec() } else { find_due_checks(dashboard, checks).await? };
     let mut ended = Ok(());
     if !chosen.is_empty() {
         ended = tokio::select! {
@@ -129,7 +129,7 @@ async fn run_with_lease(
         *ran = Some(Instant::now());
     }
     home.hold(LEASE_SUBJECT, &dashboard.id, "", Duration::ZERO).await?;
-    due(dashboard, checks).await?;
+    find_due_checks(dashboard, checks).await?;
     ended
 }
 

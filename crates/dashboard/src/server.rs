@@ -41,14 +41,14 @@ pub async fn listen(address: SocketAddr) -> anyhow::Result<TcpListener> {
     Ok(listener)
 }
 
-pub async fn answer(listener: TcpListener, site: Site) {
+pub async fn accept_connections(listener: TcpListener, site: Site) {
     let site = Arc::new(site);
     let mut requests = JoinSet::new();
     let mut open = VecDeque::<AbortHandle>::new();
     loop {
         match listener.accept().await {
             Ok((stream, peer)) => {
-                open.push_back(requests.spawn(request(stream, peer.ip(), Arc::clone(&site))));
+                open.push_back(requests.spawn(serve_request(stream, peer.ip(), Arc::clone(&site))));
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept a connection to the dashboard");
@@ -62,7 +62,7 @@ pub async fn answer(listener: TcpListener, site: Site) {
 }
 
 /// Serves one request. Disconnects and timeouts are the client's problem and are not logged.
-async fn request(stream: TcpStream, peer: IpAddr, site: Arc<Site>) {
+async fn serve_request(stream: TcpStream, peer: IpAddr, site: Arc<Site>) {
     let service = service_fn(|request| async { Ok::<_, Infallible>(*respond(&site, peer, request).await.0) });
     let mut server = http1::Builder::new();
     server
@@ -77,11 +77,11 @@ async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> Reply
     let dashboard = &site.dashboard;
     match site.path(request.uri()) {
         "/healthz" | "/readyz" | "/metrics" if !matches!(*request.method(), Method::GET | Method::HEAD) => {
-            Reply::text(StatusCode::METHOD_NOT_ALLOWED, "use GET").with(ALLOW, "GET, HEAD")
+            Reply::text(StatusCode::METHOD_NOT_ALLOWED, "use GET").with_header(ALLOW, "GET, HEAD")
         }
-        "/healthz" => health("alive", &dashboard.health.stuck()),
-        "/readyz" => health("ready", &dashboard.health.unready()),
-        "/metrics" => match site.gate.visitor(peer, request.headers()) {
+        "/healthz" => health_reply("alive", &dashboard.health.stuck()),
+        "/readyz" => health_reply("ready", &dashboard.health.unready()),
+        "/metrics" => match site.gate.identify_visitor(peer, request.headers()) {
             Err(refusal) => {
                 Reply::refusal(refusal, "text/plain", "send the header Authorization: Bearer TOKEN\n")
             }
@@ -91,7 +91,7 @@ async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> Reply
             ),
             Ok(_) if !dashboard.is_sampled() => {
                 Reply::text(StatusCode::SERVICE_UNAVAILABLE, "the first database poll has not finished yet")
-                    .with(RETRY_AFTER, "1")
+                    .with_header(RETRY_AFTER, "1")
             }
             Ok(_) => Reply::new(
                 StatusCode::OK,
@@ -99,12 +99,12 @@ async fn respond(site: &Site, peer: IpAddr, request: Request<Incoming>) -> Reply
                 dashboard.registry.snapshot().to_string(),
             ),
         },
-        _ => Box::pin(site.answer(peer, request)).await,
+        _ => Box::pin(site.handle_request(peer, request)).await,
     }
 }
 
 /// Responds with `well` if there are no problems, and otherwise lists them with status 503.
-fn health(well: &str, problems: &[String]) -> Reply {
+fn health_reply(well: &str, problems: &[String]) -> Reply {
     match problems {
         [] => Reply::text(StatusCode::OK, well),
         _ => Reply::text(StatusCode::SERVICE_UNAVAILABLE, &problems.join("\n")),
@@ -132,7 +132,7 @@ mod tests {
         let settings = config.dashboard.clone().unwrap();
         let listener = listen(settings.listen).await.unwrap();
         let address = listener.local_addr().unwrap();
-        tokio::spawn(answer(listener, Site::new(Arc::clone(&dashboard), settings)));
+        tokio::spawn(accept_connections(listener, Site::new(Arc::clone(&dashboard), settings)));
         (address, dashboard)
     }
 

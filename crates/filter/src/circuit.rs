@@ -57,7 +57,7 @@ impl Circuit {
 
     /// Records a success and returns true if it closed the circuit. Only the probe can close the circuit,
     /// because a late response to an older request says little about the server's current state.
-    pub(crate) fn answered(&mut self, pass: Pass) -> bool {
+    pub(crate) fn record_success(&mut self, pass: Pass) -> bool {
         match (self.state, pass) {
             (State::Closed { .. }, _) => self.state = State::Closed { failures: 0 },
             (State::Probing { .. }, Pass::Probe) => {
@@ -70,7 +70,7 @@ impl Circuit {
     }
 
     /// Records a failure. Returns the length of the pause if the failure opened the circuit.
-    pub(crate) fn failed(&mut self, now: Monotonic, pass: Pass) -> Option<Duration> {
+    pub(crate) fn record_failure(&mut self, now: Monotonic, pass: Pass) -> Option<Duration> {
         match (self.state, pass) {
             (State::Closed { failures }, _) if failures + 1 < FAILURES_TO_OPEN => {
                 self.state = State::Closed { failures: failures + 1 };
@@ -87,7 +87,7 @@ impl Circuit {
     }
 
     /// Records a cancelled request. If it was the probe, another probe is allowed.
-    pub(crate) fn cancelled(&mut self, pass: Pass) {
+    pub(crate) fn record_cancellation(&mut self, pass: Pass) {
         if let (State::Probing { due }, Pass::Probe) = (self.state, pass) {
             self.state = State::Open { until: due };
         }
@@ -107,7 +107,7 @@ mod tests {
         let mut circuit = Circuit::new();
         for failure in 1..=FAILURES_TO_OPEN {
             let pass = circuit.admit(at(100)).unwrap();
-            let pause = circuit.failed(at(100), pass);
+            let pause = circuit.record_failure(at(100), pass);
             assert_eq!(pause.is_some(), failure == FAILURES_TO_OPEN);
         }
         circuit
@@ -125,9 +125,9 @@ mod tests {
     fn a_success_resets_the_failure_count() {
         let mut circuit = Circuit::new();
         for _ in 0..5 {
-            assert_eq!(circuit.failed(at(1), Pass::Ordinary), None);
-            assert_eq!(circuit.failed(at(1), Pass::Ordinary), None);
-            assert!(!circuit.answered(Pass::Ordinary));
+            assert_eq!(circuit.record_failure(at(1), Pass::Ordinary), None);
+            assert_eq!(circuit.record_failure(at(1), Pass::Ordinary), None);
+            assert!(!circuit.record_success(Pass::Ordinary));
         }
 
         assert_eq!(circuit.admit(at(1)), Some(Pass::Ordinary));
@@ -146,13 +146,13 @@ mod tests {
     fn successful_probe_closes_the_circuit_and_resets_the_pause() {
         let mut circuit = open();
         let probe = circuit.admit(at(105)).unwrap();
-        circuit.failed(at(105), probe);
+        circuit.record_failure(at(105), probe);
         let probe = circuit.admit(at(115)).unwrap();
 
-        assert!(circuit.answered(probe));
+        assert!(circuit.record_success(probe));
 
         assert_eq!(circuit.admit(at(115)), Some(Pass::Ordinary));
-        let pauses: Vec<_> = (0..3).map(|_| circuit.failed(at(115), Pass::Ordinary)).collect();
+        let pauses: Vec<_> = (0..3).map(|_| circuit.record_failure(at(115), Pass::Ordinary)).collect();
         assert_eq!(pauses, [None, None, Some(PAUSE_BASE)]);
     }
 
@@ -163,7 +163,7 @@ mod tests {
         let mut pauses = Vec::new();
         for _ in 0..6 {
             let probe = circuit.admit(now).unwrap();
-            let pause = circuit.failed(now, probe).unwrap();
+            let pause = circuit.record_failure(now, probe).unwrap();
             assert_eq!(circuit.admit(now.plus(pause).minus(Duration::from_nanos(1))), None);
             now = now.plus(pause);
             pauses.push(pause.as_secs());
@@ -175,15 +175,15 @@ mod tests {
     #[test]
     fn late_results_of_older_requests_change_nothing() {
         let mut circuit = open();
-        assert!(!circuit.answered(Pass::Ordinary));
-        assert_eq!(circuit.failed(at(104), Pass::Ordinary), None);
+        assert!(!circuit.record_success(Pass::Ordinary));
+        assert_eq!(circuit.record_failure(at(104), Pass::Ordinary), None);
         assert_eq!(circuit.admit(at(104)), None);
 
         let probe = circuit.admit(at(105)).unwrap();
-        assert!(!circuit.answered(Pass::Ordinary));
-        assert_eq!(circuit.failed(at(105), Pass::Ordinary), None);
+        assert!(!circuit.record_success(Pass::Ordinary));
+        assert_eq!(circuit.record_failure(at(105), Pass::Ordinary), None);
         assert_eq!(circuit.admit(at(105)), None);
-        assert!(circuit.answered(probe));
+        assert!(circuit.record_success(probe));
     }
 
     #[test]
@@ -191,9 +191,9 @@ mod tests {
         let mut circuit = open();
         let probe = circuit.admit(at(105)).unwrap();
 
-        circuit.cancelled(Pass::Ordinary);
+        circuit.record_cancellation(Pass::Ordinary);
         assert_eq!(circuit.admit(at(105)), None);
-        circuit.cancelled(probe);
+        circuit.record_cancellation(probe);
 
         assert_eq!(circuit.admit(at(105)), Some(Pass::Probe));
     }

@@ -62,7 +62,7 @@ impl DuplicateFilter for RedisFilter {
         let Some(stored) = stored else { return vec![Hint::Unknown; operations.len()] };
         let hint = |(operation, stored): (&&Operation, Option<Vec<u8>>)| {
             let hint = stored.map_or(Hint::Unknown, |stored| compare(operation, &stored));
-            shared.tally.answered(hint);
+            shared.tally.count_answer(hint);
             hint
         };
         operations.iter().zip(stored).map(hint).collect()
@@ -105,18 +105,18 @@ impl SharedParts {
             return None;
         }
         let Some(pass) = self.circuit().admit(self.now()) else {
-            self.tally.skipped(operations);
+            self.tally.count_skipped(operations);
             return None;
         };
         let request = Request { shared: self, pass, ended: false };
         let deadline = tokio::time::Instant::now() + self.options.deadline;
         match self.link.exchange(commands, deadline).await {
             Ok(answer) => {
-                request.answered();
+                request.record_success();
                 Some(answer)
             }
             Err(failure) => {
-                request.failed(&failure);
+                request.record_failure(&failure);
                 None
             }
         }
@@ -139,17 +139,17 @@ struct Request<'a> {
 }
 
 impl Request<'_> {
-    fn answered(mut self) {
+    fn record_success(mut self) {
         self.ended = true;
-        if self.shared.circuit().answered(self.pass) {
+        if self.shared.circuit().record_success(self.pass) {
             tracing::info!("circuit closed for the duplicate filter: Redis is available again");
         }
     }
 
-    fn failed(mut self, failure: &Failure) {
+    fn record_failure(mut self, failure: &Failure) {
         self.ended = true;
-        self.shared.tally.failed();
-        let opened = self.shared.circuit().failed(self.shared.now(), self.pass);
+        self.shared.tally.count_failure();
+        let opened = self.shared.circuit().record_failure(self.shared.now(), self.pass);
         if let Some(pause) = opened {
             let seconds = pause.as_secs();
             tracing::warn!(
@@ -163,7 +163,7 @@ impl Request<'_> {
 impl Drop for Request<'_> {
     fn drop(&mut self) {
         if !self.ended {
-            self.shared.circuit().cancelled(self.pass);
+            self.shared.circuit().record_cancellation(self.pass);
         }
     }
 }

@@ -29,7 +29,7 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
-    pub(crate) fn answered(&self, hint: Hint) {
+    pub(crate) fn count_answer(&self, hint: Hint) {
         let count = match hint {
             Hint::Repeat => &self.hits,
             Hint::Unknown => &self.misses,
@@ -38,11 +38,11 @@ impl Tally {
         count.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(crate) fn failed(&self) {
+    pub(crate) fn count_failure(&self) {
         self.errors.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(crate) fn skipped(&self, operations: usize) {
+    pub(crate) fn count_skipped(&self, operations: usize) {
         self.skipped.fetch_add(operations as u64, Ordering::Relaxed);
     }
 

@@ -58,13 +58,13 @@ pub fn parse_moment(text: &str) -> Result<Moment, String> {
 /// Pads a date and optional time to full width, because databases compare timestamps as text.
 pub fn date(text: &str) -> Option<String> {
     let (day, time) = text.split_once(['T', ' ']).unwrap_or((text, "00:00"));
-    let [year, month, date] = numbers(day, '-', [4, 2, 2])?;
-    if year == 0 || !(1..=12).contains(&month) || !(1..=days(year, month)).contains(&date) {
+    let [year, month, date] = parse_three_numbers(day, '-', [4, 2, 2])?;
+    if year == 0 || !(1..=12).contains(&month) || !(1..=days_in_month(year, month)).contains(&date) {
         return None;
     }
     let with_seconds = if time.len() == 5 { format!("{time}:00") } else { time.to_owned() };
     let (whole, fraction) = with_seconds.split_once('.').unwrap_or((&with_seconds, "0"));
-    let [hour, minute, second] = numbers(whole, ':', [2, 2, 2])?;
+    let [hour, minute, second] = parse_three_numbers(whole, ':', [2, 2, 2])?;
     if hour > 23 || minute > 59 || second > 59 || !(1..=6).contains(&fraction.len()) || !is_digits(fraction) {
         return None;
     }
@@ -72,7 +72,7 @@ pub fn date(text: &str) -> Option<String> {
 }
 
 /// Parses three fixed-width numbers that are separated by `between`.
-fn numbers(text: &str, between: char, lengths: [usize; 3]) -> Option<[u32; 3]> {
+fn parse_three_numbers(text: &str, between: char, lengths: [usize; 3]) -> Option<[u32; 3]> {
     let mut parts = text.split(between);
     let mut numbers = [0; 3];
     for (number, length) in numbers.iter_mut().zip(lengths) {
@@ -86,7 +86,7 @@ fn is_digits(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-const fn days(year: u32, month: u32) -> u32 {
+const fn days_in_month(year: u32, month: u32) -> u32 {
     match month {
         2 if year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400)) => 29,
         2 => 28,

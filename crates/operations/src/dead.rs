@@ -44,39 +44,42 @@ pub fn missing(id: &LetterId) -> String {
     }
 }
 
-/// Returns why a requeue needs `--force`: the marker of a selected message may have been purged.
+/// Returns why a requeue needs `--force`: the marker of a selected message may have been purged, so that a
+/// consumer would apply the message again. `ids` selects the dead letters, or `filters` does if `ids` is empty.
 pub async fn too_old(
     store: &Store,
     config: &Config,
     ids: &[LetterId],
     filters: &Filters,
 ) -> anyhow::Result<Option<String>> {
-    if let Some(id) = before_cutoff(store, config, ids, filters).await? {
+    if let Some(id) = find_before_cutoff(store, config, ids, filters).await? {
         return Ok(Some(format!(
             "the event of {id} is older than the cut-off of a marker purge, so a requeue may apply it a second time; \
              check whether its consumer has applied it, and give --force if not"
         )));
     }
     let horizon = config.inbox.replay_horizon;
-    let mut oldest = None;
+    let mut too_old = None;
     if ids.is_empty() {
-        oldest = filters.older(horizon).letters(store, config, 1).await?.letters.pop();
+        too_old = filters.with_minimum_age(horizon).letters(store, config, 1).await?.letters.pop();
     } else if let Some(outbox) = config.outboxes.first() {
-        let moment = store.outbox(outbox)?.moment(horizon).await?;
+        let horizon_start = store.outbox(outbox)?.moment(horizon).await?;
         for id in ids {
             let letter = find(store, config, id).await?;
-            oldest = oldest.or(letter.filter(|letter| letter.is_dead() && letter.at() < moment.as_str()));
+            // The database writes both timestamps in one format, so they compare as text.
+            let letter = letter.filter(|letter| letter.is_dead() && letter.at() < horizon_start.as_str());
+            too_old = too_old.or(letter);
         }
     }
-    Ok(oldest.map(|letter| {
-        let oldest = format!("{} dates from {}", letter.id(), letter.at());
-        let refusal = horizon::refusal(config, &oldest);
+    Ok(too_old.map(|letter| {
+        let evidence = format!("{} dates from {}", letter.id(), letter.at());
+        let refusal = horizon::refusal(config, &evidence);
         format!("{refusal}; check whether its consumers have applied it, and give --force if not")
     }))
 }
 
 /// Finds a selected delivery that was dead-lettered because its marker may have been purged.
-async fn before_cutoff(
+async fn find_before_cutoff(
     store: &Store,
     config: &Config,
     ids: &[LetterId],

@@ -24,9 +24,11 @@ pub async fn findings(config: &Config) -> anyhow::Result<Vec<Finding>> {
             findings.extend(store.findings(config).await?);
             failing = stuck_events(config, &store, &mut findings).await?;
             if config.consumes() {
-                let parked = or_empty(stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await)?;
-                findings
-                    .extend(parked.shown().iter().filter_map(|group| of_messages(group, parked.truncated)));
+                let parked =
+                    ignore_reported_errors(stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await)?;
+                findings.extend(
+                    parked.shown().iter().filter_map(|group| stuck_messages_finding(group, parked.truncated)),
+                );
             }
         }
         Err(error) => findings.push(Finding::error(
@@ -50,11 +52,15 @@ async fn stuck_events(
 ) -> anyhow::Result<Vec<String>> {
     let mut failing = Vec::new();
     for outbox in &config.outboxes {
-        let mut stuck = or_empty(stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await)?;
+        let mut stuck =
+            ignore_reported_errors(stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await)?;
         // If this service only consumes, other problems in the outbox belong to another service's relay.
         stuck.groups.retain(|group| config.produces() || group.cause == Cause::NoRoute);
         findings.extend(
-            stuck.shown().iter().map(|group| of_events(config, &outbox.name, group, stuck.truncated)),
+            stuck
+                .shown()
+                .iter()
+                .map(|group| stuck_events_finding(config, &outbox.name, group, stuck.truncated)),
         );
         let failed = stuck.groups.into_iter().filter(|group| group.cause == Cause::Failed);
         failing.extend(failed.filter_map(|group| group.target));
@@ -63,7 +69,7 @@ async fn stuck_events(
 }
 
 /// Ignores missing tables and unavailable databases, which other findings report.
-fn or_empty(groups: Result<Groups, StoreError>) -> Result<Groups, StoreError> {
+fn ignore_reported_errors(groups: Result<Groups, StoreError>) -> Result<Groups, StoreError> {
     match groups {
         Err(StoreError::Schema(_) | StoreError::Unavailable(_) | StoreError::Contended(_)) => {
             Ok(Groups::default())
@@ -72,12 +78,12 @@ fn or_empty(groups: Result<Groups, StoreError>) -> Result<Groups, StoreError> {
     }
 }
 
-fn of_events(config: &Config, outbox: &str, group: &Group, truncated: bool) -> Finding {
+fn stuck_events_finding(config: &Config, outbox: &str, group: &Group, truncated: bool) -> Finding {
     let subject = match &group.target {
         Some(destination) => format!("outbox {outbox:?}, destination {destination}"),
         None => format!("outbox {outbox:?}"),
     };
-    let text = describe(group, "event", truncated);
+    let text = describe_group(group, "event", truncated);
     let graded = if group.age >= GRACE { Finding::error } else { Finding::warning };
     let is_unroutable =
         matches!(FailureReason::parse(&group.error).root_cause(), FailureReason::Unroutable(_));
@@ -136,7 +142,7 @@ fn of_events(config: &Config, outbox: &str, group: &Group, truncated: bool) -> F
 }
 
 /// Skips held messages, which the store reports, and messages that were parked only recently.
-fn of_messages(group: &Group, truncated: bool) -> Option<Finding> {
+fn stuck_messages_finding(group: &Group, truncated: bool) -> Option<Finding> {
     let fix = if group.cause == Cause::OlderThanPurge {
         "list them with `consign dead list --reason \"marker purge\"`, and discard or requeue each"
     } else {
@@ -146,13 +152,13 @@ fn of_messages(group: &Group, truncated: bool) -> Option<Finding> {
         Finding::warning(
             "messages-parked",
             group.target.as_deref().unwrap_or_default(),
-            describe(group, "message", truncated),
+            describe_group(group, "message", truncated),
             fix,
         )
     })
 }
 
-fn describe(group: &Group, noun: &str, truncated: bool) -> String {
+fn describe_group(group: &Group, noun: &str, truncated: bool) -> String {
     let example = group.example.as_ref().map(|id| format!(", such as {id:?}")).unwrap_or_default();
     let members = counted(group.count, noun);
     let seconds = group.age.as_secs();

@@ -60,7 +60,7 @@ pub async fn try_message<'a>(
             ran: Vec::new(),
         },
         Ok((operation, change)) => {
-            let (outcome, ran) = attempt(&inbox.await?, &operation, &change).await?;
+            let (outcome, ran) = run_and_roll_back(&inbox.await?, &operation, &change).await?;
             Report { consumer: consumer.consumer.name(), operation: Some(operation), outcome, ran }
         }
     };
@@ -82,14 +82,14 @@ fn type_mismatch(consumer: &ConsumerConfig, message: &Message) -> Option<String>
 }
 
 /// Runs every step up to the commit, and rolls back.
-async fn attempt(
+async fn run_and_roll_back(
     inbox: &Inbox,
     operation: &Operation,
     change: &DeclaredChange,
 ) -> anyhow::Result<(Outcome, Vec<Ran>)> {
     let mut tx = inbox.begin().await?;
     let mut ran = Vec::new();
-    let outcome = steps(&mut tx, operation, change, &mut ran).await;
+    let outcome = run_steps(&mut tx, operation, change, &mut ran).await;
     tx.rollback().await.context("the rollback failed; the server rolls back when the connection ends")?;
     let outcome = match outcome? {
         Some(outcome) => outcome,
@@ -99,7 +99,7 @@ async fn attempt(
 }
 
 /// Returns `None` if the key already has a marker.
-async fn steps(
+async fn run_steps(
     tx: &mut Transaction,
     operation: &Operation,
     change: &DeclaredChange,
@@ -108,17 +108,17 @@ async fn steps(
     match tx.mark(operation).await {
         Ok(Mark::Inserted) => {}
         Ok(Mark::Taken) => return Ok(None),
-        Err(error) => return refused(error).map(Some),
+        Err(error) => return classify_error(error).map(Some),
     }
     if let Some(guard) = &operation.guard
-        && let Some(held) = held_back(tx, &operation.consumer, guard).await?
+        && let Some(held) = check_guard(tx, &operation.consumer, guard).await?
     {
         return Ok(Some(held));
     }
     for (index, (statement, values)) in change.steps().enumerate() {
         let rows = match tx.execute(statement.sql(), values).await {
             Ok(rows) => statement.matched(rows),
-            Err(error) => return refused(change.explain(index, error)).map(Some),
+            Err(error) => return classify_error(change.explain(index, error)).map(Some),
         };
         let expected = statement.expect_rows;
         ran.push(Ran { rows, expected });
@@ -131,23 +131,23 @@ async fn steps(
     if let Some(event) = change.pushed()
         && let Err(error) = tx.push(event.clone()).await
     {
-        return refused(error).map(Some);
+        return classify_error(error).map(Some);
     }
     if let Err(error) = tx.check_deferred_constraints().await {
-        return refused(error).map(Some);
+        return classify_error(error).map(Some);
     }
     Ok(Some(if change.is_skipped() { Outcome::Skipped } else { Outcome::Applied }))
 }
 
 /// Returns the outcome if the ordering guard blocks the operation.
-async fn held_back<Tx: InboxTransaction>(
+async fn check_guard<Tx: InboxTransaction>(
     tx: &mut Tx,
     consumer: &str,
     guard: &Guard,
 ) -> Result<Option<Outcome>, StoreError> {
     let applied = match tx.lock_progress(consumer, &[&guard.aggregate]).await {
         Ok(mut applied) => applied.pop().flatten(),
-        Err(error) => return refused(error).map(Some),
+        Err(error) => return classify_error(error).map(Some),
     };
     Ok(match guard.judge(applied.as_ref()) {
         Verdict::Apply(_) => None,
@@ -161,7 +161,7 @@ async fn held_back<Tx: InboxTransaction>(
 }
 
 /// Treats rejected data as a failure of the message, and any other error as a failure of the dry run.
-fn refused(error: StoreError) -> Result<Outcome, StoreError> {
+fn classify_error(error: StoreError) -> Result<Outcome, StoreError> {
     match error {
         StoreError::Data(reason) => Ok(Outcome::Refused(reason)),
         other => Err(other),
@@ -172,10 +172,14 @@ async fn compare_with_marker<S: InboxStore>(inbox: &S, operation: &Operation) ->
     let marker = inbox.marker(operation).await?;
     let marker =
         marker.context("the marker disappeared because another process is working on this key: try again")?;
-    Ok(if operation.same_as(&marker)? { Outcome::Duplicate } else { Outcome::Conflict(content(&marker)) })
+    Ok(if operation.same_as(&marker)? {
+        Outcome::Duplicate
+    } else {
+        Outcome::Conflict(format_marker(&marker))
+    })
 }
 
-fn content(marker: &StoredMarker) -> String {
+fn format_marker(marker: &StoredMarker) -> String {
     let columns = marker.columns.iter().map(|(name, text)| (name.as_str(), text.as_deref()));
     let fingerprint = marker.fingerprint.as_deref().map(|print| ("fingerprint", Some(print)));
     let parts: Vec<String> =

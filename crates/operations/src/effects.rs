@@ -58,7 +58,7 @@ impl Open {
     pub(crate) fn doubtful(config: &Config, record: &InDoubtRecord, status: Option<&str>) -> Option<Self> {
         let doubt = record.doubt.as_ref()?;
         let heard = doubt.heard.as_ref();
-        let next = match provider(config, &record.destination) {
+        let next = match find_provider(config, &record.destination) {
             _ if heard.is_some() => "its response arrived late, and the next attempt records it",
             Some(options) if options.lookup.is_some() => "the next attempt looks it up at the provider",
             Some(_) | None => "the next attempt sends it with the same key",
@@ -85,12 +85,12 @@ impl Open {
     }
 }
 
-fn provider<'c>(config: &'c Config, name: &str) -> Option<&'c Options> {
+fn find_provider<'c>(config: &'c Config, name: &str) -> Option<&'c Options> {
     config.destinations.get(&DestinationName::new(name))?.provider()
 }
 
 fn operator_action(config: &Config, record: &InDoubtRecord) -> Option<String> {
-    let options = provider(config, &record.destination)?;
+    let options = find_provider(config, &record.destination)?;
     let doubt = record.doubt.as_ref()?;
     options.terms().needs_people(&doubt.destination, doubt, options.limits.deadline)
 }
@@ -119,7 +119,7 @@ pub async fn withheld(
         let Some(result) = records.done(id.as_str()) else {
             return operator_action(config, records.doubts.get(id.as_str())?);
         };
-        let options = provider(config, &result.destination)?;
+        let options = find_provider(config, &result.destination)?;
         (!options.terms().bears_copy(result.since, options.limits.deadline)).then(|| {
             format!(
                 "was already executed at {}, which would execute it again: write a new event if you want \
@@ -139,7 +139,7 @@ pub fn reference(text: &str) -> anyhow::Result<String> {
 
 /// Returns the follow-up events that can mean success at a destination. With several, [`resolve`] needs one.
 pub fn follow_ups<'c>(config: &'c Config, destination: &str) -> Vec<&'c String> {
-    provider(config, destination).map(successes).unwrap_or_default()
+    find_provider(config, destination).map(success_event_types).unwrap_or_default()
 }
 
 /// Records that a dead event's call succeeded as `reference`, and returns the follow-up event type.
@@ -156,7 +156,7 @@ pub async fn resolve(
         .context("there is no such event: run `consign dead list` to see the dead letters")?;
     let event = traced.event.map_err(anyhow::Error::msg)?;
     let destination = config.routes.resolve(&event)?.destination;
-    let options = provider(config, destination.as_str()).with_context(|| {
+    let options = find_provider(config, destination.as_str()).with_context(|| {
         format!("the event goes to {destination}, which is not an HTTP provider: requeue or discard it")
     })?;
     let follow_up = match follow_up {
@@ -173,7 +173,7 @@ pub async fn resolve(
             );
             Some(named)
         }
-        None => match &successes(options)[..] {
+        None => match &success_event_types(options)[..] {
             events @ [_, _, ..] => {
                 bail!("several follow-up events can mean success: give --event with one of {events:?}")
             }
@@ -203,7 +203,7 @@ pub async fn resolve(
 }
 
 /// Returns the types of the follow-up events that are configured for a successful call.
-fn successes(options: &Options) -> Vec<&String> {
+fn success_event_types(options: &Options) -> Vec<&String> {
     let rules = options.answers.iter().filter(|rule| {
         rule.meaning == Meaning::Decided(Verdict::Confirmed)
             && rule.condition.statuses.iter().any(|statuses| *statuses.start() < 300)

@@ -74,7 +74,7 @@ impl Table {
         let widths: Vec<usize> = (0..columns)
             .map(|column| {
                 let cells = self.rows.iter().filter_map(|row| row.get(column)).chain(self.header.get(column));
-                cells.map(|cell| width(cell)).max().unwrap_or(0)
+                cells.map(|cell| terminal_width(cell)).max().unwrap_or(0)
             })
             .collect();
         let numeric: Vec<bool> = (0..columns)
@@ -87,7 +87,7 @@ impl Table {
             let mut line = String::new();
             for column in 0..columns {
                 let text = cell(row, column);
-                let padding = " ".repeat(widths[column] - width(&text));
+                let padding = " ".repeat(widths[column] - terminal_width(&text));
                 let text = style(&self.header[column], &text)
                     .map_or(text.clone(), |style| style.paint(&io::stdout(), &text));
                 let gap = if column == 0 { "" } else { "  " };
@@ -133,15 +133,15 @@ pub fn shortened(text: &str, characters: usize) -> String {
 
 /// Prints an error on stderr. Each line is escaped, because the text may contain stored data.
 pub fn print_error(text: impl fmt::Display) {
-    remark(Style::Red, "error", text);
+    print_remark(Style::Red, "error", text);
 }
 
 /// Prints a note on stderr, escaped like an error.
 pub fn print_note(text: impl fmt::Display) {
-    remark(Style::Bold, "note", text);
+    print_remark(Style::Bold, "note", text);
 }
 
-fn remark(style: Style, kind: &str, text: impl fmt::Display) {
+fn print_remark(style: Style, kind: &str, text: impl fmt::Display) {
     let text = text.to_string();
     let lines: Vec<String> = text.split('\n').map(printable).collect();
     progress::erase();
@@ -216,7 +216,7 @@ fn is_hidden(character: char) -> bool {
 }
 
 /// How many terminal columns a text takes: wide East Asian characters take two, combining marks none.
-fn width(text: &str) -> usize {
+fn terminal_width(text: &str) -> usize {
     unicode_width::UnicodeWidthStr::width(text)
 }
 

@@ -63,7 +63,7 @@ pub(crate) struct Receiver {
 impl Places {
     /// Opens all databases concurrently, waiting at most `timeout`.
     pub async fn open(config: &Arc<Config>, timeout: Duration) -> Self {
-        let neighbours = neighbours(config);
+        let neighbours = load_other_services(config);
         let others = neighbours.iter().filter_map(|(name, config)| Some((Some(name), config.as_ref().ok()?)));
         let services: Vec<_> = std::iter::once((None, config)).chain(others).collect();
         let mut senders = Vec::new();
@@ -108,7 +108,7 @@ impl Places {
     }
 }
 
-pub(crate) fn neighbours(config: &Config) -> BTreeMap<String, Answer<Arc<Config>>> {
+pub(crate) fn load_other_services(config: &Config) -> BTreeMap<String, Answer<Arc<Config>>> {
     let read = config.neighbours.iter().filter_map(|(name, neighbour)| {
         let unfit = |error| QueryError {
             reason: Reason::BadSchema,

@@ -10,7 +10,7 @@ use consign_core::route::{DestinationName, NoRoute, Route};
 use crate::places::Receiver;
 
 /// Returns whether a consumer receives an event that is published with the routes of `producer`.
-pub(crate) fn of_consumer(producer: &Config, event: &Event, to: &Receiver) -> Reach {
+pub(crate) fn reaches_consumer(producer: &Config, event: &Event, to: &Receiver) -> Reach {
     let consumer = &to.consumer;
     if !consumer.events.is_empty() && !consumer.events.contains(&event.event_type) {
         return Reach::Misses;

@@ -86,7 +86,7 @@ impl Options {
 
 /// Returns the names of all checks. Consumers have a check only if there is an outbox to compare them with.
 pub fn checks(config: &Config) -> Vec<String> {
-    let neighbours = places::neighbours(config);
+    let neighbours = places::load_other_services(config);
     let mut names: Vec<String> = config.reconcile.checks.iter().map(|check| check.name.clone()).collect();
     names.extend(config.providers().map(|(name, _)| provider::name(name)));
     let mut services = vec![(None, config)];

@@ -127,7 +127,7 @@ impl Tracer<'_> {
         for receiver in &self.places.receivers {
             let is_old = traced.age >= markers_kept(&receiver.config);
             let journey = Journey { event_id, copies, is_old, contents: self.contents };
-            match reach::of_consumer(config, event, receiver) {
+            match reach::reaches_consumer(config, event, receiver) {
                 Reach::Misses => {}
                 reach => asked.push(effect(receiver, reach, event, journey, position)),
             }

@@ -97,7 +97,7 @@ impl AdminOptions {
     /// [`AdminError::Address`] if the list is empty or an entry is malformed.
     pub fn new(name_servers: &str) -> Result<Self, AdminError> {
         let entries = name_servers.split([';', ',']).map(str::trim).filter(|entry| !entry.is_empty());
-        let name_servers: Vec<String> = entries.map(address).collect::<Result<_, _>>()?;
+        let name_servers: Vec<String> = entries.map(parse_address).collect::<Result<_, _>>()?;
         if name_servers.is_empty() {
             return Err(AdminError::Address { value: String::new() });
         }
@@ -112,7 +112,7 @@ impl AdminOptions {
     }
 }
 
-fn address(value: &str) -> Result<String, AdminError> {
+fn parse_address(value: &str) -> Result<String, AdminError> {
     let parsed = value.rsplit_once(':').filter(|(host, port)| {
         !host.is_empty() && !host.contains(['/', '@', ' ']) && port.parse::<u16>().is_ok_and(|port| port > 0)
     });
@@ -259,7 +259,7 @@ impl Admin {
         request: Command,
     ) -> Result<T, AdminError> {
         let answer = self.call(address, call, request).await?;
-        parsed(address, call, &answer)
+        parse_body(address, call, &answer)
     }
 
     fn connection<'a>(&'a self, address: &'a str) -> Connection<'a> {
@@ -281,7 +281,7 @@ impl Admin {
         if answer.code == response::SUCCESS {
             Ok(answer)
         } else {
-            Err(rejection(connection.address(), call, answer))
+            Err(rejection_error(connection.address(), call, answer))
         }
     }
 
@@ -310,7 +310,7 @@ impl Admin {
     }
 }
 
-fn rejection(address: &str, call: &'static str, answer: Command) -> AdminError {
+fn rejection_error(address: &str, call: &'static str, answer: Command) -> AdminError {
     let remark = answer.remark.unwrap_or_default();
     // Keep only the first line. Stack traces and links follow it.
     let remark = remark.lines().next().unwrap_or_default().trim().to_owned();
@@ -325,7 +325,11 @@ fn missing_as_none<T>(result: Result<T, AdminError>, missing: i32) -> Result<Opt
     }
 }
 
-fn parsed<T: DeserializeOwned>(address: &str, call: &'static str, answer: &Command) -> Result<T, AdminError> {
+fn parse_body<T: DeserializeOwned>(
+    address: &str,
+    call: &'static str,
+    answer: &Command,
+) -> Result<T, AdminError> {
     fastjson::parse(&answer.body).map_err(|reason| AdminError::Malformed {
         address: address.to_owned(),
         call,
@@ -333,7 +337,12 @@ fn parsed<T: DeserializeOwned>(address: &str, call: &'static str, answer: &Comma
     })
 }
 
-fn number(address: &str, call: &'static str, answer: &Command, field: &str) -> Result<u64, AdminError> {
+fn read_number_field(
+    address: &str,
+    call: &'static str,
+    answer: &Command,
+    field: &str,
+) -> Result<u64, AdminError> {
     let value = answer.fields.get(field).map(String::as_str);
     value.and_then(|value| value.parse().ok()).ok_or_else(|| AdminError::Malformed {
         address: address.to_owned(),

@@ -14,7 +14,7 @@ const BODY_BYTES_MAX: u64 = 128 << 20;
 
 /// Returns the decoded body, or else the raw body and the reason why decoding failed.
 pub(crate) fn decode(body: Bytes, system: &SystemProperties) -> (Bytes, Option<String>) {
-    if let Some(reason) = system.body_digest.as_ref().and_then(|digest| mismatch(&body, digest)) {
+    if let Some(reason) = system.body_digest.as_ref().and_then(|digest| check_digest(&body, digest)) {
         return (body, Some(reason));
     }
     match Encoding::try_from(system.body_encoding) {
@@ -29,7 +29,7 @@ pub(crate) fn decode(body: Bytes, system: &SystemProperties) -> (Bytes, Option<S
 }
 
 /// Returns an error message if the digest does not match. Unknown digest types are not checked.
-fn mismatch(body: &[u8], digest: &Digest) -> Option<String> {
+fn check_digest(body: &[u8], digest: &Digest) -> Option<String> {
     let fits = match DigestType::try_from(digest.r#type) {
         Ok(DigestType::Crc32) => {
             u32::from_str_radix(&digest.checksum, 16).is_ok_and(|sum| sum == crc32fast::hash(body))

@@ -238,8 +238,8 @@ impl Consumer {
             let link = shared.link(&address);
             match link.receive(request.clone(), deadline).await {
                 Ok(messages) => {
-                    let received = collect(messages, &link, &broker).await;
-                    attempt.answered(&received);
+                    let received = read_messages(messages, &link, &broker).await;
+                    attempt.record_response(&received);
                     return received;
                 }
                 Err(error @ CallError::NotSent { .. }) => failure = error,
@@ -279,7 +279,7 @@ impl Inner {
 
 /// Reads the response stream. Received messages are already leased, so they are returned even if the stream
 /// fails.
-async fn collect(
+async fn read_messages(
     mut messages: Messages,
     link: &Arc<Link>,
     broker: &Broker,
@@ -338,7 +338,7 @@ impl<'a> Attempt<'a> {
         Ok(Self { inner, target, id, lost: true })
     }
 
-    fn answered(mut self, received: &Result<Vec<Received>, CallError>) {
+    fn record_response(mut self, received: &Result<Vec<Received>, CallError>) {
         self.lost = matches!(received, Err(CallError::Unknown { .. }));
     }
 }

@@ -66,7 +66,7 @@ impl Identity {
     /// durations.
     pub(crate) fn request<Q>(&self, message: Q, deadline: Option<Instant>) -> Request<Q> {
         let mut headers = self.fixed.clone();
-        let date = stamp(since_1970());
+        let date = format_timestamp(since_1970());
         if let Some(login) = &self.login
             && let Ok(value) = authorization(&login.current(), &date).parse::<AsciiMetadataValue>()
         {
@@ -104,7 +104,7 @@ pub(crate) fn since_1970() -> Duration {
 }
 
 /// The date as `yyyyMMdd'T'HHmmss'Z'`, UTC.
-fn stamp(since_1970: Duration) -> String {
+fn format_timestamp(since_1970: Duration) -> String {
     jiff::Timestamp::UNIX_EPOCH
         .checked_add(since_1970)
         .unwrap_or_default()
@@ -125,7 +125,7 @@ mod tests {
             (1_764_633_599, "20251201T235959Z"),
             (4_107_542_400, "21000301T000000Z"),
         ] {
-            assert_eq!(stamp(Duration::from_secs(seconds)), date);
+            assert_eq!(format_timestamp(Duration::from_secs(seconds)), date);
         }
     }
 

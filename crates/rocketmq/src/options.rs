@@ -117,8 +117,8 @@ impl Default for Options {
 impl Options {
     fn set(&mut self, key: &str, value: String) -> Result<(), UrlError> {
         match key {
-            "connection_timeout" => self.connection_timeout = seconds("connection_timeout", value)?,
-            "request_timeout" => self.request_timeout = seconds("request_timeout", value)?,
+            "connection_timeout" => self.connection_timeout = parse_seconds("connection_timeout", value)?,
+            "request_timeout" => self.request_timeout = parse_seconds("request_timeout", value)?,
             "cacertfile" => self.tls()?.ca_file = Some(value.into()),
             "certfile" => self.tls()?.client_cert = Some(value.into()),
             "keyfile" => self.tls()?.client_key = Some(value.into()),
@@ -197,7 +197,7 @@ impl FromStr for Options {
     }
 }
 
-fn seconds(key: &'static str, value: String) -> Result<Duration, UrlError> {
+fn parse_seconds(key: &'static str, value: String) -> Result<Duration, UrlError> {
     match value.parse::<u16>() {
         Ok(number) if number > 0 => Ok(Duration::from_secs(number.into())),
         _ => {

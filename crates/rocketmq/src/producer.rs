@@ -102,7 +102,7 @@ impl Producer {
         let message_id = message.message_id.clone();
         let (entry, link) = self.send_one(message, Stage::Whole, deadline).await?;
         check(entry.status.as_ref())?;
-        Ok(receipt(message_id, &entry, &link))
+        Ok(build_receipt(message_id, &entry, &link))
     }
 
     /// Sends several messages in one request and returns their results in input order.
@@ -135,7 +135,7 @@ impl Producer {
         let result = |entry: &SendResultEntry, id, position| {
             check(entry.status.as_ref())?;
             let offset = entry.offset.saturating_add(position);
-            Ok(Receipt { offset, ..receipt(id, entry, &link) })
+            Ok(Receipt { offset, ..build_receipt(id, entry, &link) })
         };
         match entries.as_slice() {
             [entry] => ids.into_iter().zip(0..).map(|(id, index)| result(entry, id, index)).collect(),
@@ -193,7 +193,7 @@ impl Producer {
         for link in addresses.iter().map(|address| shared.link(address)) {
             match link.call(request.clone(), deadline).await {
                 Ok(response) => {
-                    let answer = entries(response);
+                    let answer = take_entries(response);
                     if answer.as_ref().is_err_and(|error| error.code() == Some(Code::TOPIC_NOT_FOUND)) {
                         shared.evict_route(topic);
                     }
@@ -215,7 +215,7 @@ impl Producer {
 }
 
 /// Returns the response's entries, or the overall error if there are none.
-fn entries(response: SendMessageResponse) -> Result<Vec<SendResultEntry>, CallError> {
+fn take_entries(response: SendMessageResponse) -> Result<Vec<SendResultEntry>, CallError> {
     if response.entries.is_empty() {
         check(response.status.as_ref())?;
         return Err(CallError::unknown("the response has no entries"));
@@ -224,7 +224,7 @@ fn entries(response: SendMessageResponse) -> Result<Vec<SendResultEntry>, CallEr
 }
 
 /// Builds a receipt with the caller's message id, because a batch's entry carries a different id.
-fn receipt(message_id: String, entry: &SendResultEntry, link: &Link) -> Receipt {
+fn build_receipt(message_id: String, entry: &SendResultEntry, link: &Link) -> Receipt {
     Receipt {
         message_id,
         offset: entry.offset,

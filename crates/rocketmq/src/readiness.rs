@@ -56,19 +56,19 @@ impl Proxies {
         Err(CallError::not_sent(format!("no proxy has accepted this client's settings: {reason}")))
     }
 
-    pub(crate) fn known(&self, address: &Address) {
+    pub(crate) fn mark_registered(&self, address: &Address) {
         self.proxies.send_modify(|proxies| drop(proxies.insert(address.clone(), Ok(()))));
         self.update_readiness(None);
     }
 
     /// Records that the proxy's telemetry stream ended or could not be opened.
-    pub(crate) fn lost(&self, address: &Address, reason: &str) {
+    pub(crate) fn mark_lost(&self, address: &Address, reason: &str) {
         let state = Err(reason.to_owned());
         self.proxies.send_modify(|proxies| drop(proxies.insert(address.clone(), state)));
         self.update_readiness(Some(reason.to_owned()));
     }
 
-    pub(crate) fn gone(&self, address: &Address) {
+    pub(crate) fn remove_proxy(&self, address: &Address) {
         self.proxies.send_modify(|proxies| drop(proxies.remove(address)));
         self.update_readiness(Some(format!("{address} no longer appears in any route")));
     }

@@ -254,7 +254,7 @@ async fn keep_routes(shared: Arc<Shared>) {
             let keep = wanted.contains(address);
             if !keep {
                 task.abort();
-                shared.proxies.gone(address);
+                shared.proxies.remove_proxy(address);
             }
             keep
         });

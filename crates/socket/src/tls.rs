@@ -81,7 +81,7 @@ impl Certificates {
 }
 
 /// Reads certificates on a blocking thread, because the system may have hundreds of certificate files.
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, TlsError> {
+async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, TlsError> {
     tokio::task::spawn_blocking(work).await.map_err(|error| TlsError(error.to_string()))
 }
 
@@ -98,7 +98,7 @@ impl Tls {
     /// Loads the certificate files. `protocol` is the ALPN protocol to offer, if any.
     pub async fn load(options: &TlsOptions, protocol: Option<&'static str>) -> Result<Self, TlsError> {
         let options = options.clone();
-        blocking(move || {
+        run_blocking(move || {
             let loaded = Mutex::new(Loaded::read(&options, protocol)?);
             Ok(Self(Arc::new(Certificates { options, protocol, loaded })))
         })
@@ -134,7 +134,7 @@ impl Tls {
         let server = ServerName::try_from(name.to_owned())
             .map_err(|_| TlsError(format!("server name {name:?} is neither a host name nor an address")))?;
         let certificates = Arc::clone(&self.0);
-        let connector = blocking(move || certificates.connector()).await?;
+        let connector = run_blocking(move || certificates.connector()).await?;
         connector.connect(server, stream).await.map_err(|error| {
             TlsError(if is_version_1(&error) {
                 format!("the server's certificate {VERSION_1}")
@@ -150,12 +150,12 @@ fn client_config(tls: &TlsOptions) -> Result<ClientConfig, TlsError> {
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
         .map_err(|error| TlsError(error.to_string()))?
-        .with_root_certificates(roots(tls.ca_file.as_deref())?);
+        .with_root_certificates(load_roots(tls.ca_file.as_deref())?);
     match (&tls.client_cert, &tls.client_key) {
         (None, None) => Ok(builder.with_no_client_auth()),
         (Some(certificate), Some(key)) => {
-            let chain = certificates(certificate)?;
-            let key = PrivateKeyDer::from_pem_file(key).map_err(|error| unreadable(key, &error))?;
+            let chain = read_certificates(certificate)?;
+            let key = PrivateKeyDer::from_pem_file(key).map_err(|error| unreadable_file(key, &error))?;
             let config = builder.with_client_auth_cert(chain, key);
             config.map_err(|error| {
                 let problem =
@@ -172,11 +172,11 @@ fn is_version_1(error: &dyn fmt::Debug) -> bool {
     format!("{error:?}").contains("UnsupportedCertVersion")
 }
 
-fn roots(ca_file: Option<&Path>) -> Result<RootCertStore, TlsError> {
+fn load_roots(ca_file: Option<&Path>) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
     if let Some(file) = ca_file {
-        for certificate in certificates(file)? {
-            roots.add(certificate).map_err(|error| unreadable(file, &error))?;
+        for certificate in read_certificates(file)? {
+            roots.add(certificate).map_err(|error| unreadable_file(file, &error))?;
         }
         return Ok(roots);
     }
@@ -190,16 +190,18 @@ fn roots(ca_file: Option<&Path>) -> Result<RootCertStore, TlsError> {
     Ok(roots)
 }
 
-fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+fn read_certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let certificates = CertificateDer::pem_file_iter(file).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     match certificates {
-        Ok(certificates) if certificates.is_empty() => Err(unreadable(file, &"it contains no certificate")),
+        Ok(certificates) if certificates.is_empty() => {
+            Err(unreadable_file(file, &"it contains no certificate"))
+        }
         Ok(certificates) => Ok(certificates),
-        Err(error) => Err(unreadable(file, &error)),
+        Err(error) => Err(unreadable_file(file, &error)),
     }
 }
 
-fn unreadable(file: &Path, error: &dyn fmt::Display) -> TlsError {
+fn unreadable_file(file: &Path, error: &dyn fmt::Display) -> TlsError {
     TlsError(format!("file {} is not usable: {error}", file.display()))
 }
 

@@ -68,7 +68,7 @@ pub fn parse(text: &str) -> Result<Parts, Malformed> {
         scheme: scheme.to_ascii_lowercase(),
         user: user.transpose()?,
         password: password.transpose()?,
-        addresses: urls.iter().map(address).collect::<Result<_, _>>()?,
+        addresses: urls.iter().map(host_and_port).collect::<Result<_, _>>()?,
         path: Some(decode(path, "path")?).filter(|path| !path.is_empty()),
         query: query.collect::<Result<_, _>>()?,
     })
@@ -89,7 +89,7 @@ fn parse_authority(credentials: &str, host: &str) -> Result<Url, Malformed> {
     }
 }
 
-fn address(url: &Url) -> Result<(String, Option<u16>), Malformed> {
+fn host_and_port(url: &Url) -> Result<(String, Option<u16>), Malformed> {
     let host = match url.host() {
         None | Some(Host::Domain("")) => return Err(Malformed::Host),
         Some(Host::Domain(name)) => decode(name, "host")?,

@@ -77,14 +77,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
             if self.session.is_over(now) {
                 break;
             }
-            self.arm(now);
+            self.arm_timer(now);
             std::future::poll_fn(|context| self.poll(context)).await;
         }
         // Close the command channel, then fail the remaining commands. This must use `recv`: `try_recv` would
         // miss a command that another thread is enqueuing, and its sender would wait forever.
         self.commands.close();
         while let Some(command) = self.commands.recv().await {
-            self.session.refuse(command);
+            self.session.refuse_command(command);
         }
         // A failed shutdown is harmless.
         drop(timeout(SHUTDOWN, self.stream.shutdown()).await);
@@ -92,7 +92,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
 
     /// Resets the timer only if it has fired or the new deadline is earlier. Deadlines change with every
     /// publish, and resetting a timer is not free.
-    fn arm(&mut self, now: Instant) {
+    fn arm_timer(&mut self, now: Instant) {
         let wake = self.session.next_wake().unwrap_or(now + IDLE);
         if self.sleep.is_elapsed() || wake < self.sleep.deadline() {
             self.sleep.as_mut().reset(wake);
@@ -122,7 +122,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
             self.session.start_close(now + ORPHAN_CLOSE);
         }
         for command in self.batch.drain(..) {
-            self.session.command(command, now);
+            self.session.on_command(command, now);
         }
         Poll::Ready(())
     }

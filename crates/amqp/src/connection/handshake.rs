@@ -68,16 +68,16 @@ where
     handshake.write(PROTOCOL_HEADER).await?;
     let (server, mechanisms) = match handshake.read().await? {
         Incoming::Start { server, mechanisms } => (server, mechanisms),
-        other => return Err(unexpected(&other)),
+        other => return Err(unexpected_method(&other)),
     };
     let start_ok = handshake.start_ok(&mechanisms)?;
     handshake.stage = Stage::Authenticating;
     handshake.write(&start_ok).await?;
     let (channel_max, frame_max, heartbeat) = match handshake.read().await? {
         Incoming::Tune { channel_max, frame_max, heartbeat } => {
-            handshake.agree(channel_max, frame_max, heartbeat)?
+            handshake.negotiate_limits(channel_max, frame_max, heartbeat)?
         }
-        other => return Err(unexpected(&other)),
+        other => return Err(unexpected_method(&other)),
     };
     handshake.stage = Stage::OpeningVirtualHost;
     let mut tune_ok = BytesMut::with_capacity(8);
@@ -96,7 +96,7 @@ where
             heartbeat: Duration::from_secs(u64::from(heartbeat)),
             rest: handshake.buffer,
         }),
-        other => Err(unexpected(&other)),
+        other => Err(unexpected_method(&other)),
     }
 }
 
@@ -114,13 +114,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
             self.stream.write_all(bytes).await?;
             self.stream.flush().await
         };
-        written.await.map_err(|source| self.broken(source))
+        written.await.map_err(|source| self.socket_error(source))
     }
 
     /// Reads the next method. Returns an error if the server closes the connection.
     async fn read(&mut self) -> Result<Incoming, ConnectError> {
         loop {
-            while let Some(frame) = decode(&mut self.buffer, self.frame_max).map_err(protocol)? {
+            while let Some(frame) = decode(&mut self.buffer, self.frame_max).map_err(protocol_error)? {
                 match frame.kind {
                     FrameKind::Heartbeat => {}
                     FrameKind::Method if frame.channel == 0 => {
@@ -136,9 +136,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
                 }
             }
             match self.stream.read_buf(&mut self.buffer).await {
-                Ok(0) => return Err(self.broken(io::ErrorKind::UnexpectedEof.into())),
+                Ok(0) => return Err(self.socket_error(io::ErrorKind::UnexpectedEof.into())),
                 Ok(_) => {}
-                Err(source) => return Err(self.broken(source)),
+                Err(source) => return Err(self.socket_error(source)),
             }
         }
     }
@@ -157,7 +157,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
     }
 
     /// Converts a socket error. Old servers reject a password by disconnecting without a reason.
-    fn broken(&self, source: io::Error) -> ConnectError {
+    fn socket_error(&self, source: io::Error) -> ConnectError {
         let ConnectOptions { host, port, user, .. } = self.options;
         match self.stage {
             Stage::Authenticating if source.kind() == io::ErrorKind::UnexpectedEof => {
@@ -192,7 +192,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
     }
 
     /// Negotiates the limits. A value of zero from the server means no limit or no preference.
-    fn agree(
+    fn negotiate_limits(
         &self,
         channel_max: u16,
         frame_max: u32,
@@ -241,7 +241,7 @@ fn server_info(properties: &FieldTable) -> ServerInfo {
     }
 }
 
-fn protocol(fatal: Fatal) -> ConnectError {
+fn protocol_error(fatal: Fatal) -> ConnectError {
     ConnectError::Protocol(fatal.text)
 }
 
@@ -249,6 +249,6 @@ fn too_long(error: &TooLong) -> ConnectError {
     ConnectError::Protocol(error.to_string())
 }
 
-fn unexpected(method: &Incoming) -> ConnectError {
+fn unexpected_method(method: &Incoming) -> ConnectError {
     ConnectError::Protocol(format!("unexpected method {} during the handshake", method.id()))
 }

@@ -19,7 +19,7 @@ pub(super) async fn connect(options: &ConnectOptions) -> Result<TcpStream, Conne
     })
 }
 
-pub(super) async fn secure(
+pub(super) async fn start_tls(
     stream: TcpStream,
     options: &ConnectOptions,
     tls: &TlsOptions,

@@ -83,7 +83,7 @@ impl ChannelState {
     }
 
     /// Registers a call and returns its frame. Replies arrive in call order.
-    pub(crate) fn called(&mut self, call: Call) -> Bytes {
+    pub(crate) fn register_call(&mut self, call: Call) -> Bytes {
         if let Some(sink) = call.sink {
             self.consuming = Some(Consuming { sink: Some(sink) });
         }
@@ -91,7 +91,7 @@ impl ChannelState {
         call.frame
     }
 
-    pub(crate) fn answer(&mut self, method: Incoming, content: Option<Content>) -> Result<(), Fatal> {
+    pub(crate) fn on_reply(&mut self, method: Incoming, content: Option<Content>) -> Result<(), Fatal> {
         let id = method.id();
         match self.calls.pop_front() {
             Some(call) if call.expects.contains(&id) => {
@@ -106,7 +106,7 @@ impl ChannelState {
         }
     }
 
-    pub(crate) fn confirm(
+    pub(crate) fn on_confirm(
         &mut self,
         tag: u64,
         multiple: bool,
@@ -132,7 +132,7 @@ impl ChannelState {
         }
     }
 
-    pub(crate) fn returned(&mut self, code: u16, text: &str, content: &Content) -> Result<(), Violation> {
+    pub(crate) fn on_return(&mut self, code: u16, text: &str, content: &Content) -> Result<(), Violation> {
         let message_id = Properties::message_id_of(&content.properties).ok().flatten();
         match (&mut self.confirms, message_id) {
             (Some(confirms), Some(message_id)) => confirms.on_return(&message_id, code, text),
@@ -190,7 +190,7 @@ impl ChannelState {
         frames.freeze()
     }
 
-    pub(crate) fn cancelled(&mut self) {
+    pub(crate) fn on_cancel(&mut self) {
         if let Some(sink) = self.consuming.as_mut().and_then(|consuming| consuming.sink.take()) {
             // If both sides cancel at once, keep the first reason.
             let _ = sink.end.set(ConsumerEnd::CancelledByServer);
@@ -216,14 +216,14 @@ impl ChannelState {
             let in_flight = confirms.in_flight();
             for waiter in confirms.on_close() {
                 deadlines.remove(waiter.due);
-                drop(waiter.reply.send(verdict(reason, in_flight)));
+                drop(waiter.reply.send(verdict_on_close(reason, in_flight)));
             }
         }
     }
 }
 
 /// Returns the verdict for a publish that was outstanding when its channel closed.
-fn verdict(reason: &ChannelError, in_flight: usize) -> Verdict {
+fn verdict_on_close(reason: &ChannelError, in_flight: usize) -> Verdict {
     match reason {
         ChannelError::Closed { code, text } => {
             Verdict::ChannelClosed { code: *code, text: text.clone(), in_flight }

@@ -46,7 +46,7 @@ impl Assembly {
         Self { method, keep_body, header: None }
     }
 
-    pub(crate) fn header(mut self, payload: &Bytes) -> Result<Progress, Fatal> {
+    pub(crate) fn on_header(mut self, payload: &Bytes) -> Result<Progress, Fatal> {
         if self.header.is_some() {
             return Err(Fatal::unexpected("a second content header for one message"));
         }
@@ -69,7 +69,7 @@ impl Assembly {
         Ok(self.progress())
     }
 
-    pub(crate) fn body(mut self, payload: &Bytes) -> Result<Progress, Fatal> {
+    pub(crate) fn on_body(mut self, payload: &Bytes) -> Result<Progress, Fatal> {
         let Some(header) = &mut self.header else {
             return Err(Fatal::unexpected("a body frame before its content header"));
         };

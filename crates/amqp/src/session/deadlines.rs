@@ -24,7 +24,7 @@ impl Deadlines {
         self.due.insert(key, Due { channel, tag: None });
     }
 
-    pub(crate) fn written(&mut self, key: (Instant, u64), tag: NonZeroU64) {
+    pub(crate) fn mark_written(&mut self, key: (Instant, u64), tag: NonZeroU64) {
         if let Some(due) = self.due.get_mut(&key) {
             due.tag = Some(tag);
         }
@@ -39,7 +39,7 @@ impl Deadlines {
     }
 
     /// Removes the earliest expired publish and returns it with its serial.
-    pub(crate) fn pop(&mut self, now: Instant) -> Option<(u64, Due)> {
+    pub(crate) fn pop_expired(&mut self, now: Instant) -> Option<(u64, Due)> {
         let first = self.due.first_entry()?;
         if first.key().0 > now {
             return None;

@@ -53,11 +53,11 @@ impl Session {
         }
         match method {
             Incoming::Ack { tag, multiple } => {
-                let result = channel.confirm(tag, multiple, true, &mut self.deadlines);
+                let result = channel.on_confirm(tag, multiple, true, &mut self.deadlines);
                 self.abort_on_violation(number, result);
             }
             Incoming::Nack { tag, multiple } => {
-                let result = channel.confirm(tag, multiple, false, &mut self.deadlines);
+                let result = channel.on_confirm(tag, multiple, false, &mut self.deadlines);
                 self.abort_on_violation(number, result);
             }
             Incoming::Return { .. } | Incoming::Deliver(_) | Incoming::GetOk(_) => {
@@ -78,12 +78,12 @@ impl Session {
                 self.output.push(flow_ok);
             }
             Incoming::Cancel { consumer_tag, no_wait } => {
-                channel.cancelled();
+                channel.on_cancel();
                 if !no_wait {
                     self.output.push(request::cancel_ok(number, &consumer_tag));
                 }
             }
-            answer => channel.answer(answer, None)?,
+            answer => channel.on_reply(answer, None)?,
         }
         Ok(())
     }
@@ -99,8 +99,8 @@ impl Session {
             return Err(Fatal::unexpected("a content frame without a preceding method"));
         };
         let progress = match frame.kind {
-            FrameKind::Header => assembly.header(&frame.payload)?,
-            _ => assembly.body(&frame.payload)?,
+            FrameKind::Header => assembly.on_header(&frame.payload)?,
+            _ => assembly.on_body(&frame.payload)?,
         };
         match progress {
             Progress::Incomplete(assembly) => {
@@ -124,7 +124,7 @@ impl Session {
         };
         match method {
             Incoming::Return { code, text } => {
-                let result = channel.returned(code, &text, &content);
+                let result = channel.on_return(code, &text, &content);
                 self.abort_on_violation(number, result);
             }
             Incoming::Deliver(origin) => match channel.deliver(origin, content)? {
@@ -137,7 +137,7 @@ impl Session {
             Incoming::GetOk(origin) if !channel.unsettled.deliver(origin.tag.get(), content.body.len()) => {
                 self.abort_channel(number, TAG_OUT_OF_ORDER);
             }
-            fetched => channel.answer(fetched, Some(content))?,
+            fetched => channel.on_reply(fetched, Some(content))?,
         }
         Ok(())
     }

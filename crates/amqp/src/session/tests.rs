@@ -76,12 +76,12 @@ impl World {
         let close = watch::channel(None).0;
         let mut session = Session::new(settings, commands.downgrade(), block, close, now);
         let (reply, mut opened) = oneshot::channel();
-        session.command(Command::OpenChannel { reply }, now);
+        session.on_command(Command::OpenChannel { reply }, now);
         let lease = opened.try_recv().unwrap().unwrap().lease;
         let (reply, _) = oneshot::channel();
         let frame = fixed_method(1, method::CONFIRM_SELECT, &[0]);
         let call = Call { key: lease.key, frame, expects: &[method::CONFIRM_SELECT_OK], sink: None, reply };
-        session.command(Command::Call(call), now);
+        session.on_command(Command::Call(call), now);
         let mut world = Self {
             session,
             _commands: commands,
@@ -133,7 +133,7 @@ impl World {
                 let (reply, verdict) = oneshot::channel();
                 let deadline = self.now + Duration::from_millis(timeout_ms);
                 let publish = Publish { key: self.lease.key, frames, message_id: id, deadline, reply };
-                self.session.command(Command::Publish(publish), self.now);
+                self.session.on_command(Command::Publish(publish), self.now);
                 self.waiting.push(verdict);
             }
             Step::Write(most) => self.write(most),
@@ -163,7 +163,7 @@ impl World {
             Step::Block(true) => self.frame(fixed_method(0, method::CONNECTION_BLOCKED, b"\x03low")),
             Step::Block(false) => self.frame(bare_method(0, method::CONNECTION_UNBLOCKED)),
             Step::CloseChannel => {
-                self.session.command(Command::CloseChannel { key: self.lease.key }, self.now);
+                self.session.on_command(Command::CloseChannel { key: self.lease.key }, self.now);
             }
             Step::ServerClosesChannel => self.frame(request::close(1, method::CHANNEL_CLOSE, 404, "no")),
             Step::Content(header) => {

@@ -115,7 +115,7 @@ async fn list(config: &Config, list: &List) -> anyhow::Result<Exit> {
     let more = conflicts.len() > limit;
     conflicts.truncate(limit);
     if list.json {
-        let conflicts: Vec<Value> = conflicts.iter().map(facts).map(Value::Object).collect();
+        let conflicts: Vec<Value> = conflicts.iter().map(summary_json).map(Value::Object).collect();
         output::print_json(&json!({ "conflicts": conflicts, "more": more }))?;
         return Ok(Exit::Fine);
     }
@@ -150,17 +150,20 @@ async fn list(config: &Config, list: &List) -> anyhow::Result<Exit> {
 async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
     let id = parse(id)?;
     let store = parts::open_store(config).await?;
-    let conflict = store.inbox(config)?.conflict(id).await?.with_context(|| missing(id))?;
+    let conflict = store.inbox(config)?.conflict(id).await?.with_context(|| not_found_message(id))?;
     match form {
         Form::Json => {
-            let mut document = facts(&conflict);
-            document.insert("reprocessable".into(), reprocessable(&conflict).into());
-            document.insert("headers".into(), headers(&conflict));
-            document.insert("payload".into(), received(&conflict).json());
-            document.insert("existing_payload".into(), applied(&conflict).map_or(Value::Null, Payload::json));
+            let mut document = summary_json(&conflict);
+            document.insert("reprocessable".into(), can_reprocess(&conflict).into());
+            document.insert("headers".into(), headers_json(&conflict));
+            document.insert("payload".into(), received_payload(&conflict).json());
+            document.insert(
+                "existing_payload".into(),
+                applied_payload(&conflict).map_or(Value::Null, Payload::json),
+            );
             output::print_json(&json!({ "conflict": document }))?;
         }
-        Form::Lines => output::print(page(&conflict))?,
+        Form::Lines => output::print(format_conflict(&conflict))?,
     }
     Ok(Exit::Fine)
 }
@@ -186,7 +189,7 @@ async fn resolve(config: &Config, resolve: &Resolve) -> anyhow::Result<Exit> {
                 "deleted the deduplication record; the running consumers will apply the message as a new \
                  operation, and the first operation is not undone",
             )?,
-            Ok(false) => decisions.failed(id, &unresolvable(&inbox, id).await),
+            Ok(false) => decisions.failed(id, &explain_unresolvable(&inbox, id).await),
             Err(error) => decisions.failed(id, &error.into()),
         }
     }
@@ -194,14 +197,14 @@ async fn resolve(config: &Config, resolve: &Resolve) -> anyhow::Result<Exit> {
 }
 
 /// Explains why the conflict `id` could not be resolved.
-async fn unresolvable(inbox: &Inbox, id: i64) -> anyhow::Error {
+async fn explain_unresolvable(inbox: &Inbox, id: i64) -> anyhow::Error {
     match inbox.conflict(id).await {
         Ok(Some(conflict)) => anyhow::anyhow!(
             "the conflict was already {} at {}; it reopens if the same content arrives again",
             conflict.resolution.as_deref().unwrap_or("resolved"),
             conflict.resolved_at.as_deref().unwrap_or("an unknown time")
         ),
-        Ok(None) => anyhow::anyhow!(missing(id)),
+        Ok(None) => anyhow::anyhow!(not_found_message(id)),
         Err(error) => error.into(),
     }
 }
@@ -213,12 +216,12 @@ fn parse(id: &str) -> anyhow::Result<i64> {
     }
 }
 
-fn missing(id: i64) -> String {
+fn not_found_message(id: i64) -> String {
     format!("there is no conflict {id}: run `consign conflicts list --all` to see all conflicts")
 }
 
 /// Returns the JSON fields that `list` and `show` share, without payloads.
-fn facts(conflict: &ConflictRecord) -> Map<String, Value> {
+fn summary_json(conflict: &ConflictRecord) -> Map<String, Value> {
     let facts = json!({
         "id": conflict.id,
         "consumer": conflict.consumer,
@@ -245,11 +248,11 @@ fn facts(conflict: &ConflictRecord) -> Map<String, Value> {
 }
 
 /// A message that was stored truncated cannot be reprocessed.
-fn reprocessable(conflict: &ConflictRecord) -> bool {
+fn can_reprocess(conflict: &ConflictRecord) -> bool {
     u64::try_from(conflict.payload.len()).is_ok_and(|kept| kept == conflict.payload_bytes)
 }
 
-fn headers(conflict: &ConflictRecord) -> Value {
+fn headers_json(conflict: &ConflictRecord) -> Value {
     conflict
         .headers
         .iter()
@@ -258,18 +261,18 @@ fn headers(conflict: &ConflictRecord) -> Value {
         .into()
 }
 
-fn received(conflict: &ConflictRecord) -> Payload<'_> {
+fn received_payload(conflict: &ConflictRecord) -> Payload<'_> {
     Payload::new(&conflict.payload, conflict.payload_bytes)
 }
 
-fn applied(conflict: &ConflictRecord) -> Option<Payload<'_>> {
+fn applied_payload(conflict: &ConflictRecord) -> Option<Payload<'_>> {
     let kept = conflict.existing_payload.as_ref()?;
     let length = u64::try_from(kept.len()).unwrap_or(u64::MAX);
     Some(Payload::new(kept, conflict.existing_payload_bytes.unwrap_or(length)))
 }
 
 /// Formats a conflict for `show`: shared fields, both versions side by side, then both payloads.
-fn page(conflict: &ConflictRecord) -> String {
+fn format_conflict(conflict: &ConflictRecord) -> String {
     let or_none = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".into());
     let mut common = Table::new(["CONFLICT", &conflict.id.to_string()]);
     let resolution = match (&conflict.resolution, &conflict.resolved_at) {
@@ -296,11 +299,11 @@ fn page(conflict: &ConflictRecord) -> String {
         .row(["event id", &or_none(&conflict.event_id), &or_none(&conflict.existing_event_id)])
         .row(["comparison", &conflict.comparison, &conflict.existing])
         .row(["payload", &bytes(Some(conflict.payload_bytes)), &bytes(conflict.existing_payload_bytes)]);
-    let existing = applied(conflict).map_or_else(
+    let existing = applied_payload(conflict).map_or_else(
         || "    (unknown: the applied event is not in any outbox of this database)\n".into(),
         Payload::lines,
     );
-    let hint = match (&conflict.resolution, reprocessable(conflict)) {
+    let hint = match (&conflict.resolution, can_reprocess(conflict)) {
         (Some(_), _) => String::new(),
         (None, true) => format!(
             "\nResolve it with `consign conflicts resolve {0} --keep` or `consign conflicts resolve {0} \
@@ -315,6 +318,6 @@ fn page(conflict: &ConflictRecord) -> String {
     };
     format!(
         "{common}\n{sides}\nreceived payload:\n{}\napplied payload:\n{existing}{hint}",
-        received(conflict).lines()
+        received_payload(conflict).lines()
     )
 }

@@ -50,7 +50,7 @@ pub async fn serve(
         Some(listener) => dashboard.serve_on(listener, &mut tasks),
         None => dashboard.listen(&mut tasks).await?,
     }
-    if supervisor::listens() {
+    if supervisor::expects_notifications() {
         tasks.spawn(supervisor::report_health(Arc::clone(&dashboard), shutdown.clone()));
     }
     let RelayConfig { settings, partitions, name, .. } = &config.relay;

@@ -38,7 +38,7 @@ pub fn print(findings: &[Finding], json: bool) -> anyhow::Result<()> {
             .iter()
             .map(|finding| {
                 json!({
-                    "code": finding.code, "severity": word(finding.severity), "subject": finding.subject,
+                    "code": finding.code, "severity": severity_label(finding.severity), "subject": finding.subject,
                     "text": finding.text, "fix": finding.fix,
                 })
             })
@@ -53,7 +53,7 @@ pub fn print(findings: &[Finding], json: bool) -> anyhow::Result<()> {
             Severity::Warning => Style::Yellow,
             Severity::Error => Style::Red,
         };
-        let word = word(finding.severity);
+        let word = severity_label(finding.severity);
         output::print(lines(finding).replacen(word, &style.paint(&std::io::stdout(), word), 1))?;
     }
     let errors = count(findings, Severity::Error);
@@ -67,14 +67,14 @@ pub fn lines(finding: &Finding) -> String {
     let [subject, text, fix] =
         [&finding.subject, &finding.text, &finding.fix].map(|text| output::printable(text));
     let fix = if fix.is_empty() { fix } else { format!("        fix: {fix}\n") };
-    format!("{:<8}{subject}: {text} [{}]\n{fix}", word(finding.severity), finding.code)
+    format!("{:<8}{subject}: {text} [{}]\n{fix}", severity_label(finding.severity), finding.code)
 }
 
 fn count(findings: &[Finding], severity: Severity) -> usize {
     findings.iter().filter(|finding| finding.severity == severity).count()
 }
 
-const fn word(severity: Severity) -> &'static str {
+const fn severity_label(severity: Severity) -> &'static str {
     match severity {
         Severity::Fine => "fine",
         Severity::Warning => "warning",

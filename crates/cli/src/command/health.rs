@@ -31,7 +31,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
              and restart the process"
         );
     };
-    let address = reachable(dashboard.listen);
+    let address = connect_address(dashboard.listen);
     let mut exit = Exit::Fine;
     for path in ["/healthz", "/readyz"] {
         let request = timeout(TIMEOUT, get(address, path));
@@ -47,7 +47,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
 }
 
 /// Replaces a wildcard listen address with the loopback address.
-fn reachable(listen: SocketAddr) -> SocketAddr {
+fn connect_address(listen: SocketAddr) -> SocketAddr {
     let ip = match listen.ip() {
         IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST.into(),
         IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv6Addr::LOCALHOST.into(),

@@ -76,7 +76,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         };
         return sent::run(&config, &purge).await;
     }
-    let retention = match retention(&config, &arguments) {
+    let retention = match marker_retention(&config, &arguments) {
         Ok(retention) => retention,
         Err(refusal) => {
             output::print_error(refusal);
@@ -94,14 +94,14 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     }
     let purge = PurgeMarkers { retention, page: arguments.batch, limit: None };
     if arguments.yes {
-        self::purge(&config, &purge, arguments.json).await
+        self::purge_markers(&config, &purge, arguments.json).await
     } else {
-        plan(&config, &purge, arguments.json).await
+        count_markers(&config, &purge, arguments.json).await
     }
 }
 
 /// Returns the age from which markers are purged, or an error if duplicates of their events may still arrive.
-fn retention(config: &Config, arguments: &Arguments) -> Result<Duration, String> {
+fn marker_retention(config: &Config, arguments: &Arguments) -> Result<Duration, String> {
     if !arguments.markers {
         return Err("choose what to purge: --markers for deduplication records, --sent for sent events, or \
              --answers for the records of an idempotent API"
@@ -125,7 +125,7 @@ fn retention(config: &Config, arguments: &Arguments) -> Result<Duration, String>
     Ok(retention)
 }
 
-async fn plan(config: &Config, purge: &PurgeMarkers, json: bool) -> anyhow::Result<Exit> {
+async fn count_markers(config: &Config, purge: &PurgeMarkers, json: bool) -> anyhow::Result<Exit> {
     let store = parts::open_store(config).await?;
     let PurgePlan { examined, old, undated, oldest_applied_at } =
         store.inbox(config)?.plan_purge(purge).await?;
@@ -149,7 +149,7 @@ async fn plan(config: &Config, purge: &PurgeMarkers, json: bool) -> anyhow::Resu
     Ok(Exit::Fine)
 }
 
-async fn purge(config: &Config, purge: &PurgeMarkers, json: bool) -> anyhow::Result<Exit> {
+async fn purge_markers(config: &Config, purge: &PurgeMarkers, json: bool) -> anyhow::Result<Exit> {
     let store = parts::open_store(config).await?;
     let (trigger, stop) = shutdown();
     signals::watch_between_steps(trigger)?;

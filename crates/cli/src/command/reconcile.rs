@@ -82,7 +82,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let form = Form::of(arguments.json);
     let grace = options.grace;
     if arguments.history {
-        report::history(&store.home, &options.checks, form).await?;
+        report::print_history(&store.home, &options.checks, form).await?;
         return Ok(Exit::Fine);
     }
     let progress = Mutex::new(Progress::start());

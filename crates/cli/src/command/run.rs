@@ -19,7 +19,7 @@ use consign_core::finding::{Finding, Severity};
 use consign_store::Inbox;
 use tokio::task::JoinSet;
 
-use crate::reload::{Reloads, reconfigure, rotate};
+use crate::reload::{Reloads, reconfigure_dashboard, rotate_credentials};
 use crate::{signals, supervisor};
 use consign_config::parts::{AnyFilter, Broker, running};
 use consign_config::{Config, ConfigArguments, TransactionConfig};
@@ -75,13 +75,13 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     let (trigger, shutdown) = shutdown();
     signals::watch(trigger)?;
     let (giver, reload) = reload();
-    let tables = crate::reload::watch(arguments.config, &config, giver)?;
+    let tables = crate::reload::reload_on_sighup(arguments.config, &config, giver)?;
     let controls = Controls { shutdown, reload, tables };
     let dashboard = Arc::new(Dashboard::new(&config, role.part(), controls.shutdown.clone()));
     // These tasks stop when the set is dropped, so health checks and metrics stay available during shutdown.
     let mut monitoring = JoinSet::new();
     dashboard.listen(&mut monitoring).await?;
-    if supervisor::listens() {
+    if supervisor::expects_notifications() {
         monitoring.spawn(supervisor::report_health(Arc::clone(&dashboard), controls.shutdown.clone()));
     }
     let clock = ProcessClock::start();
@@ -96,10 +96,10 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     };
     let store = opened.store.clone();
     store.warn_of_exposure();
-    monitoring.spawn(rotate(broker.providers().clone(), controls.tables.clone()));
-    monitoring.spawn(reconfigure(Arc::clone(&dashboard), controls.tables.clone()));
+    monitoring.spawn(rotate_credentials(broker.providers().clone(), controls.tables.clone()));
+    monitoring.spawn(reconfigure_dashboard(Arc::clone(&dashboard), controls.tables.clone()));
     dashboard.join_others(&mut monitoring);
-    if dashboard.is_exported() || supervisor::listens() {
+    if dashboard.is_exported() || supervisor::expects_notifications() {
         dashboard.follow_pauses(&store, role.part(), &mut monitoring);
         sampler::poll_stores(&config, &opened.outboxes, opened.inbox.as_ref(), &dashboard, &mut monitoring);
         if role.consumes() {

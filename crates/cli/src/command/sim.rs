@@ -22,7 +22,7 @@ use consign_sim::shrink::shrink;
 )]
 pub struct Arguments {
     /// Range of seeds to run, including A and excluding B.
-    #[arg(long, value_name = "A..B", default_value = "0..10000", value_parser = range)]
+    #[arg(long, value_name = "A..B", default_value = "0..10000", value_parser = parse_range)]
     seeds: Range<u64>,
     /// Number of threads [default: one per processor].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=256))]
@@ -42,7 +42,7 @@ pub struct Arguments {
     json: bool,
 }
 
-fn range(text: &str) -> Result<Range<u64>, String> {
+fn parse_range(text: &str) -> Result<Range<u64>, String> {
     let ends = text.split_once("..").and_then(|(from, to)| Some(from.parse().ok()?..to.parse().ok()?));
     match ends {
         Some(ends) if ends.start < ends.end => Ok(ends),
@@ -54,15 +54,15 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     let threads = arguments.threads.map_or(processors, usize::from);
     if arguments.mutants {
-        mutants(threads, arguments.json)
+        run_mutants(threads, arguments.json)
     } else if let Some(seed) = arguments.replay {
-        replay(seed, arguments.all)
+        replay_seed(seed, arguments.all)
     } else {
-        seeds(arguments.seeds.clone(), threads, arguments.json)
+        run_seeds(arguments.seeds.clone(), threads, arguments.json)
     }
 }
 
-fn seeds(range: Range<u64>, threads: usize, json: bool) -> anyhow::Result<Exit> {
+fn run_seeds(range: Range<u64>, threads: usize, json: bool) -> anyhow::Result<Exit> {
     let began = Instant::now();
     let all = range.end - range.start;
     let done = AtomicU64::new(0);
@@ -79,14 +79,14 @@ fn seeds(range: Range<u64>, threads: usize, json: bool) -> anyhow::Result<Exit> 
     } else {
         output::print(report.text(took))?;
         if let Some((seed, _)) = report.violations.first() {
-            output::print(failure(*seed))?;
+            output::print(format_failure(*seed))?;
         }
     }
     Ok(if report.passed() { Exit::Fine } else { Exit::Failed })
 }
 
 /// Reduces a failing seed to a minimal case and formats it as a table.
-fn failure(seed: u64) -> String {
+fn format_failure(seed: u64) -> String {
     let Some(shrunk) = shrink(&Options::draw(seed)) else {
         return format!("seed {seed} does not fail again\n");
     };
@@ -98,11 +98,11 @@ fn failure(seed: u64) -> String {
     )
 }
 
-fn replay(seed: u64, all: bool) -> anyhow::Result<Exit> {
+fn replay_seed(seed: u64, all: bool) -> anyhow::Result<Exit> {
     let outcome = run_options(Options::draw(seed), Cut::default(), true);
     let failed = outcome.violation.is_some();
     if failed && !all {
-        output::print(failure(seed))?;
+        output::print(format_failure(seed))?;
     } else {
         let world = render::world(&Options::draw(seed), &Cut::default());
         output::print(format!("seed {seed}:\n{world}\n{}", render::table(&outcome, all)))?;
@@ -112,7 +112,7 @@ fn replay(seed: u64, all: bool) -> anyhow::Result<Exit> {
 }
 
 #[cfg(feature = "mutants")]
-fn mutants(threads: usize, json: bool) -> anyhow::Result<Exit> {
+fn run_mutants(threads: usize, json: bool) -> anyhow::Result<Exit> {
     use consign_sim::mutants::{SEEDS_MAX, json as as_json, run_mutants, text};
 
     let verdicts = run_mutants(SEEDS_MAX, threads);
@@ -123,7 +123,7 @@ fn mutants(threads: usize, json: bool) -> anyhow::Result<Exit> {
 
 #[cfg(not(feature = "mutants"))]
 #[expect(clippy::unnecessary_wraps, reason = "the variant for the `mutants` feature can fail to print")]
-fn mutants(_: usize, _: bool) -> anyhow::Result<Exit> {
+fn run_mutants(_: usize, _: bool) -> anyhow::Result<Exit> {
     eprintln!(
         "error: this binary cannot disable its safeguards: run `cargo xtask mutants`, or build it with \
          `--features mutants`"
@@ -137,14 +137,14 @@ mod tests {
 
     #[test]
     fn a_range_of_seeds_has_a_first_and_a_last() {
-        assert_eq!(range("7..8"), Ok(7..8));
+        assert_eq!(parse_range("7..8"), Ok(7..8));
         for wrong in ["7", "8..7", "7..7", "a..b", "0..=9"] {
-            assert!(range(wrong).is_err(), "{wrong}");
+            assert!(parse_range(wrong).is_err(), "{wrong}");
         }
     }
 
     #[test]
     fn a_passing_seed_is_not_reported_as_a_failure() {
-        assert_eq!(failure(0), "seed 0 does not fail again\n");
+        assert_eq!(format_failure(0), "seed 0 does not fail again\n");
     }
 }

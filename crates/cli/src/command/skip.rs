@@ -35,7 +35,7 @@ pub struct Arguments {
     #[arg(long, conflicts_with = "offset")]
     lost: bool,
     /// The reason to record in the dead letter and the audit log, of at most 500 bytes.
-    #[arg(long, value_name = "TEXT", value_parser = reason)]
+    #[arg(long, value_name = "TEXT", value_parser = parse_reason)]
     reason: String,
     /// Print what would be skipped, and change nothing.
     #[arg(long)]
@@ -55,7 +55,7 @@ struct Step {
     text: String,
 }
 
-fn reason(text: &str) -> Result<String, &'static str> {
+fn parse_reason(text: &str) -> Result<String, &'static str> {
     (text.len() <= 500 && !text.trim().is_empty()).then(|| text.to_owned()).ok_or("use 1 to 500 bytes")
 }
 
@@ -107,7 +107,7 @@ async fn skip(
                 format!("the group has passed offset {offset}; its next offset is {}", lag.next()),
             ));
         }
-        (Some(offset), None) => record(config, consumer, admin, (topic, lag), offset).await?,
+        (Some(offset), None) => read_next_record(config, consumer, admin, (topic, lag), offset).await?,
     };
     let Step { letter, next, text } = step;
     if arguments.dry_run {
@@ -138,7 +138,7 @@ async fn skip(
 }
 
 /// Reads the group's next record, which must be the one at `offset`.
-async fn record(
+async fn read_next_record(
     config: &Config,
     consumer: &ConsumerConfig,
     admin: &Admin,

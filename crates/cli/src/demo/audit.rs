@@ -42,9 +42,9 @@ impl Audit {
     /// Queries the databases after all processes have stopped.
     pub async fn take(world: &World) -> anyhow::Result<Self> {
         let connection = world.connection();
-        let count = async |sql: &'static str| number(connection, sql).await;
-        let points = consumed(connection, "points-award", "points_entry").await?;
-        let sms = consumed(connection, "sms", "sms_message").await?;
+        let count = async |sql: &'static str| query_number(connection, sql).await;
+        let points = audit_consumer(connection, "points-award", "points_entry").await?;
+        let sms = audit_consumer(connection, "sms", "sms_message").await?;
         let never_published = count(
             "SELECT COUNT(*) FROM outbox_event AS event WHERE NOT EXISTS
              (SELECT 1 FROM queue.consign_queue_message AS copy
@@ -143,12 +143,12 @@ impl Consumed {
     }
 }
 
-async fn number(connection: &SqlitePool, sql: &'static str) -> anyhow::Result<i64> {
+async fn query_number(connection: &SqlitePool, sql: &'static str) -> anyhow::Result<i64> {
     Ok(sqlx::query_scalar(sql).fetch_one(connection).await?)
 }
 
 /// Audits one consumer. `effects` is a constant table name, so it is safe to put into the SQL.
-async fn consumed(connection: &SqlitePool, consumer: &str, effects: &str) -> anyhow::Result<Consumed> {
+async fn audit_consumer(connection: &SqlitePool, consumer: &str, effects: &str) -> anyhow::Result<Consumed> {
     let count = async |sql: String| -> anyhow::Result<i64> {
         Ok(sqlx::query_scalar(sqlx::AssertSqlSafe(sql)).bind(consumer).fetch_one(connection).await?)
     };

@@ -70,7 +70,7 @@ impl OrderService {
         Ok(Self { database, outbox, consumers: world.points_pool().await? })
     }
 
-    async fn buy(&self, purchase: Purchase) -> anyhow::Result<()> {
+    async fn place_order(&self, purchase: Purchase) -> anyhow::Result<()> {
         let mut tx = self.database.begin().await?;
         sqlx::query("INSERT INTO purchase_order (id, user_id, amount, status) VALUES (?, ?, ?, 'PAID')")
             .bind(purchase.order)
@@ -84,14 +84,14 @@ impl OrderService {
     }
 
     /// Appends another event for an existing order, with a new event id.
-    async fn repeat(&self, purchase: Purchase) -> anyhow::Result<()> {
+    async fn append_duplicate(&self, purchase: Purchase) -> anyhow::Result<()> {
         let mut tx = self.database.begin().await?;
         self.outbox.append(&mut tx, purchase.event()).await?;
         tx.commit().await?;
         Ok(())
     }
 
-    async fn applied(&self, order: i64) -> anyhow::Result<bool> {
+    async fn is_applied(&self, order: i64) -> anyhow::Result<bool> {
         let sql = "SELECT COUNT(*) FROM consumed_operation WHERE business_key = 'order:' || ? || ':paid'";
         let markers: i64 = sqlx::query_scalar(sql).bind(order).fetch_one(&self.consumers).await?;
         // Both consumers must apply the original event first, or the altered event could win.
@@ -140,14 +140,14 @@ impl Purchases {
         if !self.try_conflict(service).await? {
             if turn.is_multiple_of(DUPLICATE_EVERY) && !self.orders.is_empty() {
                 let chosen = self.rng.index(self.orders.len());
-                service.repeat(self.orders[chosen]).await?;
+                service.append_duplicate(self.orders[chosen]).await?;
             } else {
                 let order = self.orders.back().map_or(1, |last| last.order + 1);
                 let user = i64::try_from(self.rng.below(super::world::USERS))? + 1;
                 let user = if self.endless && order % NEW_USER_EVERY == 1 { 1_000 + order } else { user };
                 let amount = i64::try_from(self.rng.below(500))? + 1;
                 let purchase = Purchase { order, user, amount };
-                service.buy(purchase).await?;
+                service.place_order(purchase).await?;
                 self.orders.push_back(purchase);
                 if self.endless && self.orders.len() > RECENT {
                     self.orders.pop_front();
@@ -164,10 +164,10 @@ impl Purchases {
             return Ok(false);
         }
         let chosen = self.orders[self.rng.index(self.orders.len())];
-        if !service.applied(chosen.order).await? {
+        if !service.is_applied(chosen.order).await? {
             return Ok(false);
         }
-        service.repeat(Purchase { amount: chosen.amount + 1_000, ..chosen }).await?;
+        service.append_duplicate(Purchase { amount: chosen.amount + 1_000, ..chosen }).await?;
         self.conflicts_owed -= 1;
         Ok(true)
     }

@@ -62,11 +62,11 @@ impl KillPlan {
     }
 
     /// Returns whether a kill is due when `fraction` of the work is done.
-    pub fn due(&mut self, kind: Kind, fraction: f64) -> bool {
+    pub fn is_kill_due(&mut self, kind: Kind, fraction: f64) -> bool {
         self.of(kind).last().is_some_and(|next| fraction >= *next)
     }
 
-    pub fn remaining(&mut self, kind: Kind) -> bool {
+    pub fn has_kills_left(&mut self, kind: Kind) -> bool {
         !self.of(kind).is_empty()
     }
 }

@@ -23,7 +23,7 @@ const ROUND_EVENTS: u64 = 150;
 const LOG_BYTES_MAX: u64 = 1 << 20;
 
 /// Parses `--listen`. The demo's dashboard has no login, so other machines must not reach it.
-pub fn loopback(text: &str) -> Result<SocketAddr, &'static str> {
+pub fn parse_loopback_address(text: &str) -> Result<SocketAddr, &'static str> {
     let address = text.parse().ok().filter(|address: &SocketAddr| address.ip().is_loopback());
     address.ok_or(
         "the demo's dashboard has no login: use a loopback IP address and a port, such as 127.0.0.1:8080",

@@ -103,7 +103,7 @@ impl World {
     }
 
     pub async fn points_pool(&self) -> anyhow::Result<SqlitePool> {
-        pool(&self.folder.join("points.db")).await
+        open_pool(&self.folder.join("points.db")).await
     }
 
     /// Returns a connection to the orders database, with `queue` and `points` attached.
@@ -123,9 +123,9 @@ impl World {
 }
 
 async fn create_schema(folder: &Path) -> anyhow::Result<()> {
-    let orders = pool(&folder.join("orders.db")).await?;
+    let orders = open_pool(&folder.join("orders.db")).await?;
     sqlx::raw_sql(ORDERS_SCHEMA).execute(&orders).await?;
-    let points = pool(&folder.join("points.db")).await?;
+    let points = open_pool(&folder.join("points.db")).await?;
     sqlx::raw_sql(include_str!("points.sql")).execute(&points).await?;
     for user in 1..=i64::try_from(USERS)? {
         sqlx::query("INSERT INTO points_account (user_id, points) VALUES (?, 0)")
@@ -143,7 +143,7 @@ async fn create_schema(folder: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn pool(path: &Path) -> anyhow::Result<SqlitePool> {
+async fn open_pool(path: &Path) -> anyhow::Result<SqlitePool> {
     let options = SqliteConnectOptions::new()
         .filename(path)
         .create_if_missing(true)
@@ -161,7 +161,7 @@ async fn pool(path: &Path) -> anyhow::Result<SqlitePool> {
 }
 
 async fn open_attached(folder: &Path) -> anyhow::Result<SqlitePool> {
-    let connection = pool(&folder.join("orders.db")).await?;
+    let connection = open_pool(&folder.join("orders.db")).await?;
     for (file, name) in [("queue.db", "queue"), ("points.db", "points")] {
         let path = folder.join(file);
         let path = path.to_str().context("the demo's folder must have a UTF-8 path")?;

@@ -29,13 +29,13 @@ pub fn read(
     relay: &RelaySettings,
 ) -> Option<Options> {
     let key = |key: &str| format!("{section}.{key}");
-    let url = url(checker, &key("url"), raw.url.take());
-    let deadline = deadline(checker, &key("deadline_seconds"), raw.deadline_seconds, relay);
+    let url = read_url(checker, &key("url"), raw.url.take());
+    let deadline = read_deadline(checker, &key("deadline_seconds"), raw.deadline_seconds, relay);
     // Stand-in values let validation continue and report the remaining errors.
-    let second_copy = second_copy(checker, section, &raw, deadline).unwrap_or(SecondCopy::Harmful);
+    let second_copy = read_duplicates(checker, section, &raw, deadline).unwrap_or(SecondCopy::Harmful);
     let mut options = Options::new(url.or_else(|| "https://unknown.invalid".parse().ok())?, second_copy);
     options.limits.deadline = deadline;
-    options.credentials = credentials(checker, section, &raw);
+    options.credentials = read_credentials(checker, section, &raw);
     options.key_quoted = raw.key_quoted;
     if let Some(name) = raw.key_header.and_then(|name| header_name(checker, &key("key_header"), &name)) {
         options.key_header = name;
@@ -62,9 +62,9 @@ pub fn read(
         options.proxies.trusted = trusted;
     }
     for (index, rule) in raw.answer.into_iter().enumerate() {
-        options.answers.push(answers::rule(checker, &key(&format!("answer[{index}]")), rule));
+        options.answers.push(answers::read_rule(checker, &key(&format!("answer[{index}]")), rule));
     }
-    options.lookup = raw.lookup.and_then(|lookup| answers::lookup(checker, &key("lookup"), lookup));
+    options.lookup = raw.lookup.and_then(|lookup| answers::read_lookup(checker, &key("lookup"), lookup));
     let tls = tls_files(checker, section, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
     check_client(checker, section, &tls);
     if !options.url.is_encrypted() && tls != TlsFiles::default() {
@@ -85,7 +85,7 @@ pub fn read(
     Some(options)
 }
 
-fn url(checker: &mut Checker<'_>, key: &str, text: Option<String>) -> Option<Url> {
+fn read_url(checker: &mut Checker<'_>, key: &str, text: Option<String>) -> Option<Url> {
     let text = checker.required(key, text, "url = \"https://api.pay.example/v1/refunds\"")?;
     match checker.expanded(key, &text)?.expose().parse() {
         Ok(url) => Some(url),
@@ -99,7 +99,12 @@ fn url(checker: &mut Checker<'_>, key: &str, text: Option<String>) -> Option<Url
     }
 }
 
-fn deadline(checker: &mut Checker<'_>, key: &str, seconds: Option<u64>, relay: &RelaySettings) -> Duration {
+fn read_deadline(
+    checker: &mut Checker<'_>,
+    key: &str,
+    seconds: Option<u64>,
+    relay: &RelaySettings,
+) -> Duration {
     let Some(seconds) = seconds else { return relay.publish.deadline };
     let deadline = checker.seconds(key, seconds, 1..=3600);
     let lease = relay.lease.as_secs();
@@ -116,7 +121,7 @@ fn deadline(checker: &mut Checker<'_>, key: &str, seconds: Option<u64>, relay: &
     deadline
 }
 
-fn second_copy(
+fn read_duplicates(
     checker: &mut Checker<'_>,
     section: &str,
     raw: &Keys,
@@ -152,7 +157,7 @@ fn second_copy(
     None
 }
 
-fn credentials(checker: &mut Checker<'_>, section: &str, raw: &Keys) -> Credentials {
+fn read_credentials(checker: &mut Checker<'_>, section: &str, raw: &Keys) -> Credentials {
     let key = |key: &str| format!("{section}.{key}");
     let mut credentials = Credentials::default();
     let mut add = |checker: &mut Checker<'_>, key: &str, name: &str, value: Option<Secret>| {

@@ -71,10 +71,10 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettin
     let mut config = KafkaConfig { options, topics: Vec::new(), groups: Vec::new() };
     for (index, raw) in raw.topic.into_iter().enumerate() {
         config.options.tombstone_topics.extend(raw.name.clone().filter(|_| raw.tombstones));
-        config.topics.extend(topic(checker, &format!("{key}.topic[{index}]"), raw, &config.topics));
+        config.topics.extend(read_topic(checker, &format!("{key}.topic[{index}]"), raw, &config.topics));
     }
     for (index, raw) in raw.group.into_iter().enumerate() {
-        config.groups.extend(group(checker, &format!("{key}.group[{index}]"), raw, &config));
+        config.groups.extend(read_group(checker, &format!("{key}.group[{index}]"), raw, &config));
     }
     Some(config)
 }
@@ -159,7 +159,7 @@ fn token_login(
     Some(Sasl::with_token_file(checker.path(&file)))
 }
 
-fn topic(checker: &mut Checker<'_>, key: &str, raw: RawTopic, earlier: &[Topic]) -> Option<Topic> {
+fn read_topic(checker: &mut Checker<'_>, key: &str, raw: RawTopic, earlier: &[Topic]) -> Option<Topic> {
     let partitions = checker.within(&format!("{key}.partitions"), raw.partitions, 1..=10_000);
     let replicas = checker.within(&format!("{key}.replicas"), raw.replicas, 1..=100);
     let key = format!("{key}.name");
@@ -187,7 +187,12 @@ fn topic(checker: &mut Checker<'_>, key: &str, raw: RawTopic, earlier: &[Topic])
     Some(topic)
 }
 
-fn group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, config: &KafkaConfig) -> Option<SourceOptions> {
+fn read_group(
+    checker: &mut Checker<'_>,
+    key: &str,
+    raw: RawGroup,
+    config: &KafkaConfig,
+) -> Option<SourceOptions> {
     let choices = [("stop", OnLostRecords::Stop), ("continue", OnLostRecords::Continue)];
     let on_lost_records = checker.choice(&format!("{key}.on_lost_records"), &raw.on_lost_records, &choices);
     let session_timeout =

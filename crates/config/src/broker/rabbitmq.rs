@@ -51,11 +51,11 @@ impl RabbitMqConfig {
 
 pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) -> Option<RabbitMqConfig> {
     let exchange =
-        raw.exchange.and_then(|exchange| exchange_of(checker, &format!("{key}.exchange"), exchange));
+        raw.exchange.and_then(|exchange| read_exchange(checker, &format!("{key}.exchange"), exchange));
     let publishes_to_exchange = exchange.is_some();
     let mut exchanges: Vec<Exchange> = exchange.into_iter().collect();
     for (index, other) in raw.other_exchange.into_iter().enumerate() {
-        exchanges.extend(exchange_of(checker, &format!("{key}.other_exchange[{index}]"), other));
+        exchanges.extend(read_exchange(checker, &format!("{key}.other_exchange[{index}]"), other));
     }
     let names: Vec<&str> = exchanges.iter().map(|exchange| exchange.name.as_str()).collect();
     let first_other = usize::from(publishes_to_exchange);
@@ -67,7 +67,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
     };
     let mut queues = Vec::new();
     for (index, queue) in raw.queue.into_iter().enumerate() {
-        queues.extend(queue_of(checker, &format!("{key}.queue[{index}]"), queue, &context));
+        queues.extend(read_queue(checker, &format!("{key}.queue[{index}]"), queue, &context));
     }
     let names: Vec<&str> = queues.iter().map(|queue| queue.name.as_str()).collect();
     checker.unique(&names, |index| format!("{key}.queue[{index}].name"));
@@ -94,7 +94,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
     })
 }
 
-fn exchange_of(checker: &mut Checker<'_>, key: &str, raw: RawExchange) -> Option<Exchange> {
+fn read_exchange(checker: &mut Checker<'_>, key: &str, raw: RawExchange) -> Option<Exchange> {
     let kinds = [
         ("direct", ExchangeKind::Direct),
         ("topic", ExchangeKind::Topic),
@@ -116,7 +116,7 @@ fn exchange_of(checker: &mut Checker<'_>, key: &str, raw: RawExchange) -> Option
         "name = \"orders\", or remove exchange to use the default exchange",
     )?;
     check_short_string(checker, &name_key, &name);
-    let arguments = arguments(checker, &format!("{key}.arguments"), raw.arguments);
+    let arguments = read_arguments(checker, &format!("{key}.arguments"), raw.arguments);
     Some(Exchange {
         durable: raw.durable,
         arguments: arguments.into_iter().collect(),
@@ -125,7 +125,7 @@ fn exchange_of(checker: &mut Checker<'_>, key: &str, raw: RawExchange) -> Option
     })
 }
 
-fn queue_of(
+fn read_queue(
     checker: &mut Checker<'_>,
     key: &str,
     raw: RawQueue,
@@ -163,7 +163,7 @@ fn queue_of(
     queue.max_length =
         raw.max_length.map(|length| checker.within(&format!("{key}.max_length"), length, 1..=u64::MAX));
     let arguments_key = format!("{key}.arguments");
-    for (argument, value) in arguments(checker, &arguments_key, raw.arguments) {
+    for (argument, value) in read_arguments(checker, &arguments_key, raw.arguments) {
         let same = queue_key(&argument).filter(|same| checker.has(&format!("{key}.{same}")));
         let taken = match same {
             Some(same) => Err(format!("both {argument} and {same} are set: remove one of them")),
@@ -179,14 +179,14 @@ fn queue_of(
     Some(queue).filter(|queue| !queue.name.is_empty())
 }
 
-fn arguments(
+fn read_arguments(
     checker: &mut Checker<'_>,
     key: &str,
     raw: BTreeMap<String, Value>,
 ) -> Vec<(String, FieldValue)> {
     let mut arguments = Vec::new();
     for (name, value) in raw {
-        match field(value) {
+        match to_field_value(value) {
             Some(value) => arguments.push((name, value)),
             None => checker.reject(
                 key,
@@ -197,16 +197,16 @@ fn arguments(
     arguments
 }
 
-fn field(value: Value) -> Option<FieldValue> {
+fn to_field_value(value: Value) -> Option<FieldValue> {
     Some(match value {
         Value::String(text) => text.into(),
         Value::Integer(number) => number.into(),
         Value::Float(number) => number.into(),
         Value::Boolean(truth) => truth.into(),
         Value::Datetime(_) => return None,
-        Value::Array(items) => items.into_iter().map(field).collect::<Option<Vec<_>>>()?.into(),
+        Value::Array(items) => items.into_iter().map(to_field_value).collect::<Option<Vec<_>>>()?.into(),
         Value::Table(entries) => {
-            let entries = entries.into_iter().map(|(name, value)| Some((name, field(value)?)));
+            let entries = entries.into_iter().map(|(name, value)| Some((name, to_field_value(value)?)));
             entries.collect::<Option<FieldTable>>()?.into()
         }
     })

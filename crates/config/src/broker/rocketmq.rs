@@ -144,7 +144,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         .topic
         .into_iter()
         .enumerate()
-        .filter_map(|(index, raw)| topic(checker, &format!("{key}.topic[{index}]"), raw))
+        .filter_map(|(index, raw)| read_topic(checker, &format!("{key}.topic[{index}]"), raw))
         .collect();
     let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
     checker.unique(&names, |index| format!("{key}.topic[{index}].name"));
@@ -152,7 +152,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         .group
         .into_iter()
         .enumerate()
-        .filter_map(|(index, raw)| group(checker, &format!("{key}.group[{index}]"), raw, &topics))
+        .filter_map(|(index, raw)| read_group(checker, &format!("{key}.group[{index}]"), raw, &topics))
         .collect();
     for (index, group) in groups.iter().enumerate() {
         if groups[..index].iter().any(|earlier| earlier.name == group.name) {
@@ -167,12 +167,12 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
     let bytes_key = format!("{key}.message_bytes_max");
     let message_bytes_max = raw.message_bytes_max.map(|bytes| checker.within(&bytes_key, bytes, 1..=1 << 30));
     let tls = tls_files(checker, key, raw.tls_ca_file, raw.tls_client_cert_file, raw.tls_client_key_file);
-    let mut proxies = addresses(checker, &format!("{key}.endpoints"), &raw.endpoints, PROXY_PORT);
+    let mut proxies = read_addresses(checker, &format!("{key}.endpoints"), &raw.endpoints, PROXY_PORT);
     let remoting_proxies =
-        addresses(checker, &format!("{key}.remoting_endpoints"), &raw.remoting_endpoints, REMOTING_PORT);
+        read_addresses(checker, &format!("{key}.remoting_endpoints"), &raw.remoting_endpoints, REMOTING_PORT);
     let name_servers =
-        addresses(checker, &format!("{key}.name_servers"), &raw.name_servers, NAME_SERVER_PORT);
-    let url = url(checker, key, raw.url, raw.password_file)?;
+        read_addresses(checker, &format!("{key}.name_servers"), &raw.name_servers, NAME_SERVER_PORT);
+    let url = read_url(checker, key, raw.url, raw.password_file)?;
     check_tls(checker, key, &url, "rocketmqs", &tls);
     if name_servers.is_empty() {
         let text = "has no effect without name_servers: add name_servers or remove this key";
@@ -234,7 +234,7 @@ fn secure_administration(
 const ONE_SUBSCRIPTION: &str = "all members of a group must have the same subscription, because the proxy discards messages that a \
      member did not subscribe to; give each subscription its own group";
 
-fn url(
+fn read_url(
     checker: &mut Checker<'_>,
     key: &str,
     url: Option<String>,
@@ -304,7 +304,7 @@ fn check_timeouts(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl) {
     }
 }
 
-fn addresses(checker: &mut Checker<'_>, key: &str, written: &[String], port: u16) -> Vec<Address> {
+fn read_addresses(checker: &mut Checker<'_>, key: &str, written: &[String], port: u16) -> Vec<Address> {
     let mut addresses = Vec::new();
     for (index, text) in written.iter().enumerate() {
         let key = format!("{key}[{index}]");
@@ -372,7 +372,7 @@ fn message_type(
     }
 }
 
-fn topic(checker: &mut Checker<'_>, key: &str, raw: RawTopic) -> Option<Topic> {
+fn read_topic(checker: &mut Checker<'_>, key: &str, raw: RawTopic) -> Option<Topic> {
     let name_key = format!("{key}.name");
     let name = checker.required(&name_key, raw.name, "name = \"orders\"");
     if let Some(name) = &name {
@@ -390,7 +390,7 @@ fn topic(checker: &mut Checker<'_>, key: &str, raw: RawTopic) -> Option<Topic> {
     Some(Topic { name: name?, kind: kind?, queues })
 }
 
-fn group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, topics: &[Topic]) -> Option<GroupConfig> {
+fn read_group(checker: &mut Checker<'_>, key: &str, raw: RawGroup, topics: &[Topic]) -> Option<GroupConfig> {
     let name_key = format!("{key}.name");
     let topic_key = format!("{key}.topic");
     let name = checker.required(&name_key, raw.name, "name = \"points-award\"");

@@ -55,12 +55,12 @@ pub fn guard(
             let wait = checker.seconds(&format!("{key}.gap_seconds"), raw.gap_seconds, 1..=GAP_MAX);
             (DeclaredRule::Sequential { version, first: raw.first }, Some(wait))
         }
-        Rule::Transition => (transition(checker, key, raw.state, &raw.allowed)?, None),
+        Rule::Transition => (read_transition(checker, key, raw.state, &raw.allowed)?, None),
     };
     Some((DeclaredGuard { aggregate: aggregate?, rule }, wait))
 }
 
-fn transition(
+fn read_transition(
     checker: &mut Checker<'_>,
     key: &str,
     state: Option<String>,

@@ -16,24 +16,28 @@ use crate::clock::ProcessClock;
 use crate::draw::SystemDraw;
 use crate::shutdown::Shutdown;
 
+/// The [`WorkerContext`] of a real process. A worker reports each step as [`News`], which this type turns into log
+/// lines, calls of the observer, and the failures that the readiness check shows.
 pub(super) struct Process {
     pub consumer: String,
     pub observer: Arc<dyn Observe>,
+    /// Read by the readiness check.
     pub progress: Progress,
     pub clock: ProcessClock,
     /// Fires only after the source has stopped. A delivery returned to the broker earlier could be
     /// redelivered at once or lose its position in the queue.
     pub shutdown: Shutdown,
+    /// Wakes the task that retries parked deliveries.
     pub wake: Arc<Wake>,
     /// Set to the reason when the consumer must stop.
     pub halt: watch::Sender<Option<String>>,
-    /// True while the consumer must not take new deliveries.
+    /// True while the consumer must not take new deliveries, because the database is unavailable.
     pub resting: watch::Sender<bool>,
 }
 
 impl Process {
     /// Records failures for the readiness check. Waiting for an earlier aggregate version is not a failure.
-    fn note_failure(&self, news: &News<'_>) {
+    fn record_failure_for_readiness(&self, news: &News<'_>) {
         match *news {
             News::Refused { error: ProcessError::Gap { .. }, .. }
             | News::Processed { .. }
@@ -117,7 +121,7 @@ impl WorkerContext for Process {
     }
 
     fn tell_about(&self, message_id: Option<&str>, news: &News<'_>) {
-        self.note_failure(news);
+        self.record_failure_for_readiness(news);
         let consumer = self.consumer.as_str();
         match *news {
             News::Processed { operation, processed, message } => {

@@ -124,7 +124,7 @@ impl<D: RandomSource> Relay<D> {
             }
             #[cfg(feature = "mutants")]
             Outcome::Unknown(_) if !is_enabled(Safeguard::UnknownIsNotSent) => {
-                self.take_for_sent(now, publish)
+                self.take_for_sent(now, publish);
             }
             Outcome::Unknown(unknown) => self.judge_unknown(now, publish, name, &unknown),
         }

@@ -13,6 +13,7 @@ const MEMORY: Duration = Duration::from_mins(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Unreadable {
+    /// When the first and the latest row of this series were found.
     first: Monotonic,
     last: Monotonic,
     /// Up to [`FAILURES_TO_OPEN`] distinct ids, so that a row that an operator keeps requeuing counts only once.
@@ -21,6 +22,7 @@ pub(super) struct Unreadable {
 
 impl Unreadable {
     /// Returns true if the row may be marked DEAD: it is among the first few, or other events were sent.
+    /// `sent_at` is the time of the relay's latest success.
     pub(super) fn is_at_fault(&mut self, row: &EventId, now: Monotonic, sent_at: Option<Monotonic>) -> bool {
         if self.rows.is_empty() || now.since(self.last) > MEMORY {
             self.first = now;

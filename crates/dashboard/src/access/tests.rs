@@ -35,7 +35,7 @@ fn headers(lines: &[(&'static str, &str)]) -> HeaderMap {
 #[test]
 fn only_the_exact_bearer_token_is_accepted() {
     let gate = guarded(SECRET);
-    let gets_in = |shown: &str| gate.visitor(HERE, &headers(&[("authorization", shown)])).is_ok();
+    let gets_in = |shown: &str| gate.identify_visitor(HERE, &headers(&[("authorization", shown)])).is_ok();
 
     for shown in [
         "",
@@ -56,13 +56,13 @@ fn only_the_exact_bearer_token_is_accepted() {
 async fn an_address_that_guesses_tokens_is_blocked_for_a_minute() {
     let gate = guarded(SECRET);
     for _ in 0..GUESSES.0 {
-        assert_eq!(gate.token(HERE, "wrong").err(), Some(Refusal::Unknown));
+        assert_eq!(gate.find_token(HERE, "wrong").err(), Some(Refusal::Unknown));
     }
 
-    assert_eq!(gate.token(HERE, SECRET).err(), Some(Refusal::TooManyGuesses));
-    assert!(gate.token([127, 0, 0, 2].into(), SECRET).is_ok());
+    assert_eq!(gate.find_token(HERE, SECRET).err(), Some(Refusal::TooManyGuesses));
+    assert!(gate.find_token([127, 0, 0, 2].into(), SECRET).is_ok());
     tokio::time::advance(GUESSES.1).await;
-    assert!(gate.token(HERE, SECRET).is_ok());
+    assert!(gate.find_token(HERE, SECRET).is_ok());
 }
 
 #[test]
@@ -70,22 +70,22 @@ fn a_session_is_valid_in_every_process_until_it_expires_or_its_token_changes() {
     let token = &guarded(SECRET).settings.tokens[0];
     let holds = |secret, session: &str| {
         guarded(secret)
-            .visitor(HERE, &headers(&[("cookie", &format!("a=é; {SESSION_COOKIE}={session}"))]))
+            .identify_visitor(HERE, &headers(&[("cookie", &format!("a=é; {SESSION_COOKIE}={session}"))]))
             .is_ok()
     };
-    let fresh = session(token, unix_time() + SESSION);
+    let fresh = sign_session(token, unix_time() + SESSION);
 
     assert!(holds(SECRET, &fresh));
     assert!(!holds("another-token-by-now", &fresh));
     assert!(!holds(SECRET, &format!("9{fresh}")), "a session's expiry time cannot be changed");
-    assert!(!holds(SECRET, &session(token, unix_time())));
+    assert!(!holds(SECRET, &sign_session(token, unix_time())));
 }
 
 #[test]
 fn user_and_group_headers_are_trusted_only_from_the_proxy() {
     let gate = gate("proxy = { from = [\"10.1.0.0/24\"], operators = [\"sre\"] }");
     let may = |peer: &str, lines: &[_]| {
-        gate.visitor(peer.parse().unwrap(), &headers(lines)).ok().map(|it| it.permission)
+        gate.identify_visitor(peer.parse().unwrap(), &headers(lines)).ok().map(|it| it.permission)
     };
     let mei = ("x-forwarded-user", "mei");
     let sre = ("x-forwarded-groups", "dev, sre");
@@ -108,7 +108,7 @@ fn user_and_group_headers_are_trusted_only_from_the_proxy() {
 
 #[test]
 fn without_tokens_a_public_url_is_read_only() {
-    let may = |keys| gate(keys).visitor(HERE, &HeaderMap::new()).unwrap().permission;
+    let may = |keys| gate(keys).identify_visitor(HERE, &HeaderMap::new()).unwrap().permission;
 
     assert_eq!(
         (may(""), may("url = \"https://ops.example.com/\"")),
@@ -139,7 +139,7 @@ fn other_hosts_and_origins_are_rejected() {
         assert!(!is_same_origin(&[("origin", origin), same]), "{origin}");
     }
     assert_eq!(
-        gate.cookie(&headers(&[own]), "a", "b", SESSION),
+        gate.format_cookie(&headers(&[own]), "a", "b", SESSION),
         "a=b; Path=/consign; Max-Age=43200; HttpOnly; SameSite=Lax; Secure"
     );
 }
@@ -149,7 +149,7 @@ fn metrics_need_a_token_under_a_name_that_the_public_dns_could_rebind() {
     let may_scrape = |gate: &Gate, host: &str| {
         let bearer = format!("Bearer {SECRET}");
         let headers = headers(&[("host", host), ("authorization", &bearer), ("x-forwarded-user", "ada")]);
-        gate.may_scrape(&gate.visitor(HERE, &headers).unwrap(), HERE, &headers)
+        gate.may_scrape(&gate.identify_visitor(HERE, &headers).unwrap(), HERE, &headers)
     };
     let open = gate("url = \"https://ops.example.com\"");
     let proxied = gate("proxy = { from = [\"127.0.0.1\"] }");
@@ -178,7 +178,7 @@ fn a_session_cookie_is_secure_unless_the_browser_used_plain_http() {
     // A proxy that rewrites Host sends the same value as a browser that connects directly.
     let is_secure = |name, origin: &[_]| {
         let request = headers(&[&[("host", "10.1.2.3:9185")], origin].concat());
-        gate.cookie(&request, name, "b", SESSION).ends_with("; Secure")
+        gate.format_cookie(&request, name, "b", SESSION).ends_with("; Secure")
     };
 
     assert!(

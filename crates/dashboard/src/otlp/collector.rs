@@ -33,7 +33,7 @@ pub struct Collector {
 impl Collector {
     /// Returns `None` if the signal is not exported.
     pub async fn new(variables: &Variables, signal: Signal) -> anyhow::Result<Option<Self>> {
-        let Some(target) = variables.target(signal)? else { return Ok(None) };
+        let Some(target) = variables.export_target(signal)? else { return Ok(None) };
         let trust = TlsOptions { ca_file: target.certificate.clone(), ..TlsOptions::default() };
         let is_https = target.url.scheme_str() == Some("https");
         let tls = if is_https { Some(Tls::load(&trust, None).await?) } else { None };

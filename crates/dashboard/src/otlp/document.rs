@@ -18,7 +18,7 @@ use crate::{VERSION, unix_time};
 
 /// Each span starts its own trace and links to the producer's span. As a child it would join a trace that may
 /// have ended days ago, for example after a replay.
-pub fn span(config: &Config, span: &Span) -> SpanData {
+pub fn convert_span(config: &Config, span: &Span) -> SpanData {
     let name = span.name.as_str();
     let (operation, operation_type, kind, consumer) = match span.step {
         Step::Publish => ("publish", "send", SpanKind::Client, None),
@@ -72,12 +72,16 @@ pub fn span(config: &Config, span: &Span) -> SpanData {
         events: SpanEvents::default(),
         links,
         status: span.failure.map_or(Status::Unset, Status::error),
-        instrumentation_scope: scope(),
+        instrumentation_scope: instrumentation_scope(),
     }
 }
 
 /// Metrics keep the names that they have at `/metrics`, so that the same alert rules work for both.
-pub fn metrics(resource: &Resource, started: Duration, snapshot: &Snapshot) -> ExportMetricsServiceRequest {
+pub fn convert_metrics(
+    resource: &Resource,
+    started: Duration,
+    snapshot: &Snapshot,
+) -> ExportMetricsServiceRequest {
     let times = [started, unix_time()].map(|time| u64::try_from(time.as_nanos()).unwrap_or(u64::MAX));
     let all: Vec<_> = snapshot.0.iter().collect();
     let metrics = all.chunk_by(|((one, _), _), ((next, _), _)| one == next).map(|chunk| {
@@ -85,11 +89,11 @@ pub fn metrics(resource: &Resource, started: Duration, snapshot: &Snapshot) -> E
         otlp::Metric {
             name: metric.name.to_owned(),
             description: metric.help.to_owned(),
-            data: Some(data(chunk.iter().map(|((_, labels), value)| (labels, *value)), times)),
+            data: Some(convert_series(chunk.iter().map(|((_, labels), value)| (labels, *value)), times)),
             ..Default::default()
         }
     });
-    let scope = Some((scope(), None).into());
+    let scope = Some((instrumentation_scope(), None).into());
     let scope_metrics = vec![otlp::ScopeMetrics { scope, metrics: metrics.collect(), ..Default::default() }];
     let metrics =
         otlp::ResourceMetrics { resource: Some(resource.into()), scope_metrics, ..Default::default() };
@@ -97,7 +101,7 @@ pub fn metrics(resource: &Resource, started: Duration, snapshot: &Snapshot) -> E
 }
 
 /// Converts all series of one metric, which are of one kind.
-fn data<'a>(series: impl Iterator<Item = (&'a Labels, &'a Value)>, [start, now]: [u64; 2]) -> Data {
+fn convert_series<'a>(series: impl Iterator<Item = (&'a Labels, &'a Value)>, [start, now]: [u64; 2]) -> Data {
     let mut counters = Vec::new();
     let mut gauges = Vec::new();
     let mut histograms = Vec::new();
@@ -136,6 +140,6 @@ fn data<'a>(series: impl Iterator<Item = (&'a Labels, &'a Value)>, [start, now]:
     }
 }
 
-fn scope() -> InstrumentationScope {
+fn instrumentation_scope() -> InstrumentationScope {
     InstrumentationScope::builder("consign").with_version(VERSION).build()
 }

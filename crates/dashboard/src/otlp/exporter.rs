@@ -45,7 +45,7 @@ impl Exporter {
         }
         let millis = variables.get("OTEL_METRIC_EXPORT_INTERVAL").map(str::parse).transpose();
         let millis = millis.context("OTEL_METRIC_EXPORT_INTERVAL is not a number of milliseconds")?;
-        let resource = resource(dashboard, variables)?;
+        let resource = describe_process(dashboard, variables)?;
         let traces = traces.map(|collector| {
             let builder = SpanExporter::builder().with_http().with_protocol(Protocol::HttpJson);
             let builder = builder.with_endpoint(collector.url()).with_retry_policy(RetryPolicy::disabled());
@@ -70,7 +70,7 @@ impl Exporter {
         let waiting = lock(queue).len();
         let spans: Vec<Span> = (0..waiting).map_while(|_| lock(queue).try_recv().ok()).collect();
         for spans in spans.chunks(SPANS_PER_REQUEST) {
-            let batch = spans.iter().map(|span| document::span(&dashboard.config, span)).collect();
+            let batch = spans.iter().map(|span| document::convert_span(&dashboard.config, span)).collect();
             if let Err(error) = exporter.export(batch).await {
                 tracing::warn!(%error, "cannot encode spans for the OpenTelemetry collector");
             }
@@ -79,7 +79,7 @@ impl Exporter {
 
     async fn export_metrics(&self, dashboard: &Dashboard) {
         let Some(collector) = &self.metrics else { return };
-        let request = document::metrics(&self.resource, self.started, &dashboard.registry.snapshot());
+        let request = document::convert_metrics(&self.resource, self.started, &dashboard.registry.snapshot());
         match serde_json::to_vec(&request) {
             Ok(body) => collector.post(body.into()).await,
             Err(error) => tracing::warn!(%error, "cannot encode metrics for the OpenTelemetry collector"),
@@ -88,12 +88,12 @@ impl Exporter {
 }
 
 /// The attributes that identify this process. Later ones replace earlier ones of the same name.
-fn resource(dashboard: &Dashboard, variables: &Variables) -> anyhow::Result<Resource> {
+fn describe_process(dashboard: &Dashboard, variables: &Variables) -> anyhow::Result<Resource> {
     let defaults =
         [("service.name", "consign"), ("service.version", VERSION), ("service.instance.id", &dashboard.id)];
     let name = variables.get("OTEL_SERVICE_NAME").map(|name| ("service.name".to_owned(), name.to_owned()));
     let attributes = defaults.map(|(key, value)| (key.to_owned(), value.to_owned())).into_iter();
-    let attributes = attributes.chain(variables.pairs("OTEL_RESOURCE_ATTRIBUTES")?).chain(name);
+    let attributes = attributes.chain(variables.parse_pairs("OTEL_RESOURCE_ATTRIBUTES")?).chain(name);
     Ok(Resource::builder_empty()
         .with_attributes(attributes.map(|(key, value)| KeyValue::new(key, value)))
         .build())

@@ -45,7 +45,7 @@ impl Variables {
     }
 
     /// Parses a variable of the form `name=value,…`.
-    pub fn pairs(&self, name: &str) -> anyhow::Result<Vec<(String, String)>> {
+    pub fn parse_pairs(&self, name: &str) -> anyhow::Result<Vec<(String, String)>> {
         let pair = |text: &str| {
             let (key, value) =
                 text.split_once('=').with_context(|| format!("{name} is not a list of name=value"))?;
@@ -56,8 +56,8 @@ impl Variables {
 
     /// Whether the signal has an endpoint and is not switched off.
     pub fn is_exported(&self, signal: Signal) -> bool {
-        !self.is("OTEL_SDK_DISABLED", "true")
-            && !self.is(&format!("OTEL_{}_EXPORTER", signal.name()), "none")
+        !self.has_value("OTEL_SDK_DISABLED", "true")
+            && !self.has_value(&format!("OTEL_{}_EXPORTER", signal.name()), "none")
             && self.get(&self.effective_name(signal, "ENDPOINT")).is_some()
     }
 
@@ -68,14 +68,14 @@ impl Variables {
     }
 
     /// Returns `None` if the signal is not exported. Errors never quote values, which may hold a password.
-    pub fn target(&self, signal: Signal) -> anyhow::Result<Option<Target>> {
+    pub fn export_target(&self, signal: Signal) -> anyhow::Result<Option<Target>> {
         if !self.is_exported(signal) {
             return Ok(None);
         }
         let [protocol, endpoint, headers, certificate] = ["PROTOCOL", "ENDPOINT", "HEADERS", "CERTIFICATE"]
             .map(|option| self.effective_name(signal, option));
         let signal = signal.name().to_ascii_lowercase();
-        if self.is(&protocol, "grpc") {
+        if self.has_value(&protocol, "grpc") {
             tracing::warn!(
                 "{signal} are not exported, because {protocol} is grpc and consign supports only OTLP over HTTP: set it to http/json, and use the collector's HTTP port, usually 4318"
             );
@@ -98,11 +98,11 @@ impl Variables {
             let header = HeaderName::try_from(name).ok().zip(HeaderValue::try_from(value).ok());
             header.with_context(|| format!("{headers} has a name or a value that is not valid in HTTP"))
         };
-        let headers = self.pairs(&headers)?.into_iter().map(header).collect::<anyhow::Result<_>>()?;
+        let headers = self.parse_pairs(&headers)?.into_iter().map(header).collect::<anyhow::Result<_>>()?;
         Ok(Some(Target { url, headers, certificate: self.get(&certificate).map(Into::into) }))
     }
 
-    fn is(&self, name: &str, word: &str) -> bool {
+    fn has_value(&self, name: &str, word: &str) -> bool {
         self.get(name).is_some_and(|value| value.trim().eq_ignore_ascii_case(word))
     }
 
@@ -140,7 +140,7 @@ mod tests {
             });
 
             let targets = Signal::ALL.map(|signal| {
-                let Some(Target { url, headers, .. }) = variables.target(signal).unwrap() else {
+                let Some(Target { url, headers, .. }) = variables.export_target(signal).unwrap() else {
                     return String::new();
                 };
                 headers.iter().fold(url.to_string(), |line, (name, value)| {

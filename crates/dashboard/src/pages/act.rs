@@ -8,14 +8,14 @@ use consign_store::{Outbox, Scan};
 use hyper::StatusCode;
 use maud::{Markup, html};
 
-use super::parts::{Level, actions, date, duration, grouped, prose, table, text};
+use super::parts::{Level, actions, date, format_duration, format_number, prose, table, text};
 use super::visit::{Answer, Failure, Visit};
 use super::{filter, frame};
 use crate::real;
 use crate::reply::Reply;
 
 /// Lists every destination and consumer with its pause, and the button that changes it.
-pub async fn pauses(visit: &Visit<'_>) -> Markup {
+pub async fn render_pauses(visit: &Visit<'_>) -> Markup {
     let found = async { Ok::<_, Failure>(pause::list(visit.config, visit.store(None).await?).await?) };
     let content = match found.await {
         Ok(Some(pauses)) => pause_table(visit, &pauses),
@@ -42,7 +42,7 @@ fn pause_table(visit: &Visit<'_>, pauses: &[Pause]) -> Markup {
             sharing.retain(|other| *other != name);
             let state = match (own, paused().find(|pause| sharing.contains(&&*pause.name))) {
                 (Some(Pause { by, since, age, .. }), _) => html! {
-                    (Level::Warning.mark(html! { (visit.say("paused for ", "已暂停 ")) (duration(age.as_secs_f64())) }))
+                    (Level::Warning.mark(html! { (visit.say("paused for ", "已暂停 ")) (format_duration(age.as_secs_f64())) }))
                     p.quiet { (text(&*by.actor)) ", " (date(&**since)) " UTC" @if let Some(note) = &by.detail { ": " (text(&**note)) } }
                 },
                 (None, Some(other)) => Level::Warning.mark(
@@ -78,7 +78,7 @@ fn pause_table(visit: &Visit<'_>, pauses: &[Pause]) -> Markup {
 pub async fn set_paused(visit: &Visit<'_>) -> Answer {
     let subject = Pausable::ALL.iter().find_map(|kind| Some((*kind, visit.field(kind.word())?)));
     let (Some((kind, name)), Some(action @ ("pause" | "resume"))) = (subject, visit.field("action")) else {
-        return Err(incomplete(visit));
+        return Err(incomplete_form(visit));
     };
     pause::set((visit.config, visit.store(None).await?), kind, name, action == "pause", &visit.audit())
         .await?;
@@ -112,12 +112,12 @@ pub async fn retry_matching(
     if status != "NEW" || !visit.may_act() || !visit.config.produces() {
         return Ok(html! {});
     }
-    let criteria = filter::criteria(visit, Some(outbox), "NEW").await?;
+    let criteria = filter::read_criteria(visit, Some(outbox), "NEW").await?;
     let mut scan = Scan::default();
     let found = visit.store(Some(outbox)).await?.outbox(outbox)?.retriable(&criteria, &mut scan).await?.len();
-    let number = format!("{}{}", grouped(real(found as u64)), if scan.has_ended() { "" } else { "+" });
+    let number = format!("{}{}", format_number(real(found as u64)), if scan.has_ended() { "" } else { "+" });
     let label = visit.say(format!("Retry {number} now"), format!("立即重试 {number} 个事件"));
-    let fields = [&[("outbox", &*outbox.name)], &filter::fields(visit)[..]].concat();
+    let fields = [&[("outbox", &*outbox.name)], &filter::active_fields(visit)[..]].concat();
     Ok(html! {
         @if found > 0 {
             form method="post" action=(visit.link("events", &fields)) { (actions(visit, &[("retry_all", &label)])) }
@@ -129,7 +129,7 @@ pub async fn retry(visit: &Visit<'_>) -> Answer {
     let chosen = visit.outbox()?;
     let audit = visit.audit();
     let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
-    match (visit.field("action"), filter::value(visit, "event")?) {
+    match (visit.field("action"), filter::read_parameter(visit, "event")?) {
         (Some("retry"), Some(id)) => {
             let ids = [EventId::stored(id)];
             retry::check(&outbox, &ids[0]).await?;
@@ -137,11 +137,12 @@ pub async fn retry(visit: &Visit<'_>) -> Answer {
             Ok(Reply::see_other(&visit.link("event", &[("id", id)])))
         }
         (Some("retry_all"), None) => {
-            let criteria = filter::criteria(visit, Some(chosen), "NEW").await?;
+            let criteria = filter::read_criteria(visit, Some(chosen), "NEW").await?;
             let (ids, more) = retry::matching(&outbox, &criteria, retry::EVENTS_MAX).await?;
-            let number = grouped(real(retry::now(visit.config, &outbox, &ids, &audit).await?.len() as u64));
+            let number =
+                format_number(real(retry::now(visit.config, &outbox, &ids, &audit).await?.len() as u64));
             let fields =
-                [&[("outbox", &*chosen.name), ("status", "NEW")], &filter::fields(visit)[..]].concat();
+                [&[("outbox", &*chosen.name), ("status", "NEW")], &filter::active_fields(visit)[..]].concat();
             let content = html! {
                 (Level::Good.notice(html! { (visit.say("Events that are due now: ", "已到期的事件：")) (number) }))
                 @if more { (Level::Warning.notice(visit.say("More events match. Retry again for the next ones.", "还有更多匹配的事件，请再次重试。"))) }
@@ -149,11 +150,11 @@ pub async fn retry(visit: &Visit<'_>) -> Answer {
             };
             Ok(frame::page(visit, visit.say("Retry", "重试"), &content))
         }
-        _ => Err(incomplete(visit)),
+        _ => Err(incomplete_form(visit)),
     }
 }
 
-pub fn incomplete(visit: &Visit<'_>) -> Failure {
+pub fn incomplete_form(visit: &Visit<'_>) -> Failure {
     visit.failure(
         StatusCode::BAD_REQUEST,
         "Nothing was changed, because the form lacks its action or its subject. Reload the page.",

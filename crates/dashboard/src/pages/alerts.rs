@@ -13,7 +13,7 @@ use consign_operations::output::printable;
 use maud::{Markup, html};
 
 use super::parts::Level::{self, Bad, Warning};
-use super::parts::{duration, grouped};
+use super::parts::{format_duration, format_number};
 use super::visit::Visit;
 use crate::board::Figures;
 
@@ -57,11 +57,11 @@ const RULES: [Rule; 22] = [
 ];
 
 fn paused(age: f64) -> Option<String> {
-    (age > 0.0).then(|| duration(age))
+    (age > 0.0).then(|| format_duration(age))
 }
 
 fn late(age: f64) -> Option<String> {
-    (age > LATE).then(|| duration(age))
+    (age > LATE).then(|| format_duration(age))
 }
 
 fn none(number: f64) -> Option<String> {
@@ -69,16 +69,16 @@ fn none(number: f64) -> Option<String> {
 }
 
 fn any(number: f64) -> Option<String> {
-    (number > 0.0).then(|| grouped(number.ceil()))
+    (number > 0.0).then(|| format_number(number.ceil()))
 }
 
 /// Returns the current problems, most severe first.
-pub fn all(visit: &Visit<'_>, figures: &Figures) -> Vec<Markup> {
+pub fn render_alerts(visit: &Visit<'_>, figures: &Figures) -> Vec<Markup> {
     let mut alerts = Vec::new();
     let mut raise = |level: Level, id: String, link: String, line: String, cause: &str| {
         let content = html! {
-            a href=(link) { (visit.live(id.as_str(), printable(&line))) }
-            span.cause.quiet { (visit.live(id + " cause", printable(cause))) }
+            a href=(link) { (visit.live_value(id.as_str(), printable(&line))) }
+            span.cause.quiet { (visit.live_value(id + " cause", printable(cause))) }
         };
         alerts.push((level, level.notice(content)));
     };
@@ -86,7 +86,9 @@ pub fn all(visit: &Visit<'_>, figures: &Figures) -> Vec<Markup> {
         RULES.into_iter().enumerate()
     {
         let mut sums: BTreeMap<&str, f64> = BTreeMap::new();
-        figures.each(metric, labels).for_each(|(name, number)| *sums.entry(name).or_default() += number);
+        figures
+            .list_series(metric, labels)
+            .for_each(|(name, number)| *sums.entry(name).or_default() += number);
         // A paused consumer has disconnected on purpose.
         sums.retain(|name, _| {
             metric != QUEUE_CONSUMERS || figures.sum(CONSUMER_PAUSED, &[name]) <= Some(0.0)
@@ -95,8 +97,9 @@ pub fn all(visit: &Visit<'_>, figures: &Figures) -> Vec<Markup> {
             let [headline, usual] = visit.say(english, chinese);
             let own: Vec<&str> = std::iter::once(name).chain(labels.iter().skip(1).copied()).collect();
             // An open circuit has no error of its own; the failures that opened it have.
-            let failure = || figures.cause(FAILING_EVENTS, &own).filter(|_| metric == ACCEPTING);
-            let cause = figures.cause(metric, &own).or_else(failure).filter(|cause| !cause.is_empty());
+            let failure = || figures.find_error_text(FAILING_EVENTS, &own).filter(|_| metric == ACCEPTING);
+            let cause =
+                figures.find_error_text(metric, &own).or_else(failure).filter(|cause| !cause.is_empty());
             let status = (page == "events").then_some(("status", "NEW"));
             let fields: Vec<_> = status.into_iter().chain(field.zip(Some(name))).collect();
             let link = visit.link(page, &fields);

@@ -8,8 +8,8 @@ use maud::{Markup, html};
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::overview::{mean, rate};
-use super::parts::{Level, grouped, prose, tabs};
+use super::overview::{format_mean, format_rate};
+use super::parts::{Level, format_number, prose, tabs};
 use super::visit::Visit;
 use crate::history::STEP;
 use crate::reply::Reply;
@@ -75,14 +75,14 @@ impl Window {
     }
 
     /// Returns the start of each step since the first slot, without a step that has only just begun.
-    fn times(&self) -> impl Iterator<Item = u64> {
+    fn step_times(&self) -> impl Iterator<Item = u64> {
         let first = self.slots.first().map(|slot| slot.began.as_secs());
         let times = std::iter::successors(first, |time| Some(time + self.step));
         times.take_while(|time| time + self.step.min(60) <= self.now)
     }
 
     /// Returns a line's value at each of the times; `None` where no process has recorded one.
-    fn values(&self, line: Line) -> Vec<Option<f64>> {
+    fn line_values(&self, line: Line) -> Vec<Option<f64>> {
         let value = |time| {
             let at = self.slots.binary_search_by_key(&Duration::from_secs(time), |slot| slot.began).ok()?;
             let numbers: &Numbers = &self.slots[at].numbers;
@@ -98,21 +98,21 @@ impl Window {
                 }
             }
         };
-        self.times().map(value).collect()
+        self.step_times().map(value).collect()
     }
 }
 
 /// Returns the times and the two lines of each chart as JSON.
-pub fn points(visit: &Visit<'_>) -> Reply {
+pub fn serve_points(visit: &Visit<'_>) -> Reply {
     *lock(&visit.site.dashboard.history.watched) = Some(Instant::now());
     let window = Window::of(visit);
-    let charts = CHARTS.map(|(_, lines, _)| lines.map(|line| window.values(line)));
+    let charts = CHARTS.map(|(_, lines, _)| lines.map(|line| window.line_values(line)));
     let points =
-        json!({ "step": window.step, "times": window.times().collect::<Vec<_>>(), "charts": charts });
+        json!({ "step": window.step, "times": window.step_times().collect::<Vec<_>>(), "charts": charts });
     Reply::new(StatusCode::OK, "application/json", points.to_string())
 }
 
-pub fn section(visit: &Visit<'_>) -> Markup {
+pub fn render_section(visit: &Visit<'_>) -> Markup {
     let history = &visit.site.dashboard.history;
     if visit.page.is_empty() {
         *lock(&history.watched) = Some(Instant::now());
@@ -134,7 +134,7 @@ pub fn section(visit: &Visit<'_>) -> Markup {
     });
     html! {
         @if let Some((words, error)) = problem {
-            (Level::Warning.notice(html! { (visit.live("history error", words)) (prose(error)) }))
+            (Level::Warning.notice(html! { (visit.live_value("history error", words)) (prose(error)) }))
         }
         @if is_shown {
             section #history data-history-from=(visit.link("history", &[("range", window.name)])) {
@@ -144,17 +144,17 @@ pub fn section(visit: &Visit<'_>) -> Markup {
                 dl.card.figures.totals {
                     @for (column, [english, chinese]) in TOTALS {
                         @let total = window.slots.iter().filter_map(|slot| slot.numbers.get(column)).fold(0.0, |sum, it| sum + real(*it));
-                        div { dt { (visit.say(english, chinese)) } dd { (visit.live(format!("total {column}"), grouped(total))) } }
+                        div { dt { (visit.say(english, chinese)) } dd { (visit.live_value(format!("total {column}"), format_number(total))) } }
                     }
                 }
-                div.charts { @for number in 0..CHARTS.len() { (chart(visit, &window, number)) } }
+                div.charts { @for number in 0..CHARTS.len() { (render_chart(visit, &window, number)) } }
             }
         }
     }
 }
 
 /// Renders the place for a chart, and a legend that is also its text alternative.
-fn chart(visit: &Visit<'_>, window: &Window, number: usize) -> Markup {
+fn render_chart(visit: &Visit<'_>, window: &Window, number: usize) -> Markup {
     let (unit, lines, [english, chinese]) = CHARTS[number];
     let [title, names @ ..] = visit.say(english, chinese);
     let empty = visit.say("No data in this range yet.", "此时间范围内还没有数据。");
@@ -163,17 +163,17 @@ fn chart(visit: &Visit<'_>, window: &Window, number: usize) -> Markup {
             figcaption { (title) }
             div.plot aria-hidden="true" data-empty=(empty) {}
             @for (place, line) in lines.into_iter().enumerate() {
-                @let values = window.values(line);
+                @let values = window.line_values(line);
                 @let shown = |value: Option<f64>| match (line, value) {
-                    (Line::Rate(_), Some(value)) => rate(value),
-                    (Line::Level(_), Some(value)) => grouped(value),
-                    (Line::Mean(..), _) | (_, None) => mean(value),
+                    (Line::Rate(_), Some(value)) => format_rate(value),
+                    (Line::Level(_), Some(value)) => format_number(value),
+                    (Line::Mean(..), _) | (_, None) => format_mean(value),
                 };
                 @let (latest, peak) = (values.last().copied().flatten(), values.iter().flatten().copied().reduce(f64::max));
                 p.legend.quiet {
                     b { (names[place]) }
-                    (visit.say(" latest ", " 最新 ")) (visit.live(format!("latest {number} {place}"), shown(latest)))
-                    (visit.say(", peak ", "，峰值 ")) (visit.live(format!("peak {number} {place}"), shown(peak)))
+                    (visit.say(" latest ", " 最新 ")) (visit.live_value(format!("latest {number} {place}"), shown(latest)))
+                    (visit.say(", peak ", "，峰值 ")) (visit.live_value(format!("peak {number} {place}"), shown(peak)))
                 }
             }
         }

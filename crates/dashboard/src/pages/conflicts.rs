@@ -8,7 +8,7 @@ use consign_store::record::{ConflictFilter, ConflictRecord};
 use hyper::StatusCode;
 use maud::{Markup, html};
 
-use super::parts::{Level, ROWS, actions_with_note, command, date, event_link, table, text};
+use super::parts::{Level, ROWS, actions_with_note, date, equivalent_command, event_link, table, text};
 use super::visit::{Answer, Visit};
 use super::{frame, payload};
 use crate::reply::Reply;
@@ -19,7 +19,7 @@ pub async fn list(visit: &Visit<'_>) -> Answer {
     let conflicts = of_half(visit.config.consumes(), found.map_err(Into::into))?;
     let rows = conflicts.iter().map(|conflict| {
         [
-            html! { a href=(link(visit, conflict.id)) { (text(conflict.business_key.as_str())) } },
+            html! { a href=(conflict_link(visit, conflict.id)) { (text(conflict.business_key.as_str())) } },
             text(conflict.consumer.as_str()),
             text(visit.contents().of(&conflict.existing)),
             text(visit.contents().of(&conflict.comparison)),
@@ -32,13 +32,13 @@ pub async fn list(visit: &Visit<'_>) -> Answer {
         @if conflicts.len() == ROWS as usize {
             p.quiet { (visit.say("Only the newest conflicts are shown. Use the command below to list more.", "这里只列出最新的；命令行可列出更多。")) }
         }
-        (command(visit, &["conflicts", "list"]))
+        (equivalent_command(visit, &["conflicts", "list"]))
     };
     Ok(frame::page(visit, visit.say("Conflicts", "冲突"), &content))
 }
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
-    let found = visit.store(None).await?.inbox(visit.config)?.conflict(visit.numbered()?).await?;
+    let found = visit.store(None).await?.inbox(visit.config)?.conflict(visit.parse_subject()?).await?;
     let conflict = found.ok_or_else(|| visit.not_found())?;
     let compared = |content| text(visit.contents().of(content));
     let facts = [
@@ -59,7 +59,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     ];
     let content = html! {
         p { (text(conflict.consumer.as_str())) " · " (conflict.count) " × · " (date(conflict.last_seen_at.as_str())) }
-        (table(visit.say(["Field", "Applied", "Received later"], ["项目", "已生效", "后到"]), facts.into_iter().chain(payloads(visit, &conflict))))
+        (table(visit.say(["Field", "Applied", "Received later"], ["项目", "已生效", "后到"]), facts.into_iter().chain(compare_payloads(visit, &conflict))))
         @if let Some(resolution) = &conflict.resolution {
             (Level::Good.notice(html! { (text(resolution.as_str())) " · " (date(conflict.resolved_at.as_deref())) }))
         } @else if visit.may_act() {
@@ -67,27 +67,28 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
                 "Reprocess does not undo the first message: the later message is applied in addition to it.",
                 "重新处理不会撤销任何效果：后到的消息会在第一条之外再生效一次。",
             )))
-            form method="post" action=(link(visit, conflict.id)) { (actions_with_note(visit, &buttons, &["reprocess"])) }
+            form method="post" action=(conflict_link(visit, conflict.id)) { (actions_with_note(visit, &buttons, &["reprocess"])) }
         }
-        (command(visit, &["conflicts", "show", &conflict.id.to_string()]))
+        (equivalent_command(visit, &["conflicts", "show", &conflict.id.to_string()]))
     };
     Ok(frame::page(visit, &conflict.business_key, &content))
 }
 
 /// Compares two JSON payloads field by field and marks the differences. Other payloads are shown whole.
-fn payloads(visit: &Visit<'_>, conflict: &ConflictRecord) -> Vec<[Markup; 3]> {
+fn compare_payloads(visit: &Visit<'_>, conflict: &ConflictRecord) -> Vec<[Markup; 3]> {
     let applied = conflict.existing_payload.as_ref();
     let Some((applied, received)) = applied
-        .and_then(|kept| payload::members(visit, kept))
-        .zip(payload::members(visit, &conflict.payload))
+        .and_then(|kept| payload::masked_fields(visit, kept))
+        .zip(payload::masked_fields(visit, &conflict.payload))
     else {
-        let applied = applied
-            .map(|kept| payload::body(visit, kept, conflict.existing_payload_bytes.unwrap_or_default()));
+        let applied = applied.map(|kept| {
+            payload::render_body(visit, kept, conflict.existing_payload_bytes.unwrap_or_default())
+        });
         let applied = applied.unwrap_or_else(|| text(visit.say("unknown", "未知")));
         return vec![[
             text(visit.say("Payload", "消息体")),
             applied,
-            payload::body(visit, &conflict.payload, conflict.payload_bytes),
+            payload::render_body(visit, &conflict.payload, conflict.payload_bytes),
         ]];
     };
     let places: BTreeSet<&String> = applied.keys().chain(received.keys()).collect();
@@ -102,7 +103,7 @@ fn payloads(visit: &Visit<'_>, conflict: &ConflictRecord) -> Vec<[Markup; 3]> {
 }
 
 pub async fn resolve(visit: &Visit<'_>) -> Answer {
-    let id = visit.numbered()?;
+    let id = visit.parse_subject()?;
     let inbox = visit.store(None).await?.inbox(visit.config)?;
     let is_resolved = match visit.field("action") {
         Some("keep") => inbox.keep_conflict(id, &visit.audit()).await?,
@@ -122,9 +123,9 @@ pub async fn resolve(visit: &Visit<'_>) -> Answer {
             "未执行任何操作：它已不再等待处理。",
         ));
     }
-    Ok(Reply::see_other(&link(visit, id)))
+    Ok(Reply::see_other(&conflict_link(visit, id)))
 }
 
-fn link(visit: &Visit<'_>, id: i64) -> String {
+fn conflict_link(visit: &Visit<'_>, id: i64) -> String {
     visit.link(&format!("conflict/{id}"), &[])
 }

@@ -12,7 +12,8 @@ use maud::{Markup, html};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
 use super::parts::{
-    LONG, Level, actions_with_note, command, date, event_link, letter_link, linked, search_link, table, text,
+    LONG, Level, actions_with_note, date, equivalent_command, event_link, letter_link, prose_with_links,
+    search_link, table, text,
 };
 use super::visit::{Answer, Failure, Visit};
 use super::{filter, frame, payload, task};
@@ -25,26 +26,26 @@ const PREVIEWED: usize = 3;
 const IN_FORM: &AsciiSet = &CONTROLS.add(b'%');
 
 pub async fn list(visit: &Visit<'_>) -> Answer {
-    listed(visit, &html! {}).await
+    render_list(visit, &html! {}).await
 }
 
-async fn listed(visit: &Visit<'_>, news: &Markup) -> Answer {
+async fn render_list(visit: &Visit<'_>, news: &Markup) -> Answer {
     let config = visit.config;
-    let fields = filter::fields(visit);
+    let fields = filter::active_fields(visit);
     // Each letter has the time that the filter compares. `further` has a link for each table with more rows.
     let mut letters = Vec::new();
     let mut further = Vec::new();
     let mut notes = notes_on_queues(config, None);
     // A later page continues in one table.
-    let position = filter::position(visit)?;
+    let position = filter::read_position(visit)?;
     let after = visit.field("after").and_then(|id| id.parse().ok());
     let link = |more: &[(&str, &str)]| visit.link("dead", &[&*fields, more].concat());
     let is_continued = |name: &str| visit.field("outbox").is_none_or(|only| only == name) && after.is_none();
     for outbox in config.outboxes.iter().filter(|outbox| is_continued(&outbox.name)) {
-        let criteria = filter::criteria(visit, Some(outbox), "DEAD").await?;
+        let criteria = filter::read_criteria(visit, Some(outbox), "DEAD").await?;
         let page =
             visit.store(None).await?.outbox(outbox)?.find(&criteria, false, position.as_ref(), SHOWN).await;
-        let page = or_note(config.produces(), page, &mut notes)?;
+        let page = note_missing_table(config.produces(), page, &mut notes)?;
         further.extend(page.next.map(|next| {
             let link = link(&[("outbox", &outbox.name), ("due", &next.due_at), ("id", &next.event_id)]);
             filter::next(visit, &link, page.is_cut.then(|| date(&*next.due_at)))
@@ -55,9 +56,9 @@ async fn listed(visit: &Visit<'_>, news: &Markup) -> Answer {
         }));
     }
     if position.is_none() {
-        let criteria = filter::criteria(visit, None, "DEAD").await?;
+        let criteria = filter::read_criteria(visit, None, "DEAD").await?;
         let inbox = visit.store(None).await?.inbox(config)?;
-        let page = or_note(
+        let page = note_missing_table(
             config.consumes(),
             inbox.find_dead(&criteria, after.unwrap_or(0), SHOWN).await,
             &mut notes,
@@ -74,7 +75,11 @@ async fn listed(visit: &Visit<'_>, news: &Markup) -> Answer {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for dated @ (letter, _) in &letters {
         groups
-            .entry((owner(letter), letter.letter_type(), cause(letter.reason().unwrap_or_default())))
+            .entry((
+                owner_name(letter),
+                letter.letter_type(),
+                reason_pattern(letter.reason().unwrap_or_default()),
+            ))
             .or_default()
             .push(dated);
     }
@@ -82,14 +87,14 @@ async fn listed(visit: &Visit<'_>, news: &Markup) -> Answer {
     groups.sort_by_key(|group| std::cmp::Reverse(group.len()));
     let (largest, others) = groups.split_at(groups.len().min(LONG));
     let count = Count { matched: letters.len() as u64, is_capped: !further.is_empty() };
-    let withheld = super::effects::withheld(visit, &letters).await?;
+    let withheld = super::effects::find_withheld(visit, &letters).await?;
     let content = html! {
         (news)
-        (task::running(visit))
-        (filter::form(visit, "dead", &[], letters.iter().filter_map(|(letter, _)| letter.letter_type())))
+        (task::render_running_tasks(visit))
+        (filter::render_form(visit, "dead", &[], letters.iter().filter_map(|(letter, _)| letter.letter_type())))
         @if count.matched > 0 {
             p.quiet {
-                (filter::label(visit.say("Dead letters, grouped by cause:", "按原因分组的死信："), count))
+                (filter::label_with_count(visit.say("Dead letters, grouped by cause:", "按原因分组的死信："), count))
                 @if count.is_capped { (visit.say(" (more may follow on the next page)", "（下一页可能还有更多）")) }
             }
         } @else if fields.is_empty() && position.is_none() && after.is_none() {
@@ -97,22 +102,22 @@ async fn listed(visit: &Visit<'_>, news: &Markup) -> Answer {
         } @else if !count.is_capped {
             p.notice { (visit.say("No dead letters match the filter.", "没有符合条件的死信。")) }
         }
-        @for letters in largest { (group(visit, letters, &withheld)) }
+        @for letters in largest { (render_group(visit, letters, &withheld)) }
         @if !others.is_empty() {
             details {
                 summary { (visit.say("Further causes: ", "其他原因：")) (others.len()) }
-                @for letters in others { (group(visit, letters, &withheld)) }
+                @for letters in others { (render_group(visit, letters, &withheld)) }
             }
         }
         @for link in further { (link) }
-        @for note in notes { p.quiet { (linked(visit, &note)) } }
-        (command(visit, &["dead", "list"]))
+        @for note in notes { p.quiet { (prose_with_links(visit, &note)) } }
+        (equivalent_command(visit, &["dead", "list"]))
     };
     Ok(frame::page(visit, visit.say("Dead letters", "死信"), &content))
 }
 
 /// Turns a missing table into a note, so that the other tables are still listed.
-fn or_note<T: Default>(
+fn note_missing_table<T: Default>(
     is_used: bool,
     page: Result<T, StoreError>,
     notes: &mut Vec<String>,
@@ -125,7 +130,7 @@ fn or_note<T: Default>(
 }
 
 /// Returns the name of the dead letter's consumer or outbox.
-fn owner(letter: &Letter) -> &str {
+fn owner_name(letter: &Letter) -> &str {
     match letter {
         Letter::Event { outbox, .. } => outbox,
         Letter::Delivery(delivery) => &delivery.consumer,
@@ -133,17 +138,17 @@ fn owner(letter: &Letter) -> &str {
 }
 
 /// Strips the numbers from a reason, so that similar reasons form one group.
-fn cause(reason: &str) -> Vec<&str> {
+fn reason_pattern(reason: &str) -> Vec<&str> {
     reason.split(|character: char| character.is_ascii_digit()).filter(|words| !words.is_empty()).collect()
 }
 
-fn group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withheld: &[LetterId]) -> Markup {
+fn render_group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withheld: &[LetterId]) -> Markup {
     let first = &letters[0].0;
     let list = |letters: &[&(Letter, Option<String>)]| {
         let rows = letters.iter().map(|(letter, time)| {
             let id = letter.id();
             let chosen = html! {
-                @if visit.may_act() { input type="checkbox" name="id" value=(in_form(&id)) checked aria-label=(id); }
+                @if visit.may_act() { input type="checkbox" name="id" value=(form_value(&id)) checked aria-label=(id); }
                 (letter_link(visit, &id))
             };
             let attempts = letter.attempts().map(|attempts| attempts.to_string());
@@ -156,9 +161,9 @@ fn group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withheld: &[L
     };
     let (oldest, others) = letters.split_at(if letters.len() > LONG { PREVIEWED } else { letters.len() });
     html! {
-        form.card.letters method="post" action=(visit.link("dead", &filter::fields(visit))) {
-            h2 { span.step { (letters.len()) } (text(owner(first))) " · " (text(first.letter_type())) }
-            p { (linked(visit, first.reason().unwrap_or("–"))) }
+        form.card.letters method="post" action=(visit.link("dead", &filter::active_fields(visit))) {
+            h2 { span.step { (letters.len()) } (text(owner_name(first))) " · " (text(first.letter_type())) }
+            p { (prose_with_links(visit, first.reason().unwrap_or("–"))) }
             (list(oldest))
             @if !others.is_empty() {
                 details {
@@ -170,21 +175,21 @@ fn group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withheld: &[L
                 }
             }
             @if letters.iter().all(|(letter, _)| withheld.contains(&letter.id())) {
-                (super::effects::instead_of_requeue(visit))
+                (super::effects::render_withheld_notice(visit))
             } @else {
-                (buttons(visit, &first.id(), letters.len()))
+                (render_buttons(visit, &first.id(), letters.len()))
             }
         }
     }
 }
 
-pub fn form(visit: &Visit<'_>, id: &LetterId) -> Markup {
+pub fn render_form(visit: &Visit<'_>, id: &LetterId) -> Markup {
     html! {
-        form method="post" action=(visit.link("dead", &[])) { input type="hidden" name="id" value=(in_form(id)); (buttons(visit, id, 1)) }
+        form method="post" action=(visit.link("dead", &[])) { input type="hidden" name="id" value=(form_value(id)); (render_buttons(visit, id, 1)) }
     }
 }
 
-fn buttons(visit: &Visit<'_>, first: &LetterId, letters: usize) -> Markup {
+fn render_buttons(visit: &Visit<'_>, first: &LetterId, letters: usize) -> Markup {
     let requeue = if letters > 1 {
         visit.say("Requeue in steps", "分批重新入队")
     } else {
@@ -200,12 +205,12 @@ fn buttons(visit: &Visit<'_>, first: &LetterId, letters: usize) -> Markup {
     actions_with_note(visit, &all[usize::from(matches!(first, LetterId::Event { .. }))..], noted)
 }
 
-fn in_form(id: &LetterId) -> String {
+fn form_value(id: &LetterId) -> String {
     utf8_percent_encode(&id.to_string(), IN_FORM).to_string()
 }
 
-pub async fn delivery(visit: &Visit<'_>) -> Answer {
-    let number = visit.numbered()?;
+pub async fn show_delivery(visit: &Visit<'_>) -> Answer {
+    let number = visit.parse_subject()?;
     let found = visit.store(None).await?.inbox(visit.config)?.dead_delivery(number).await?;
     let dead = found.ok_or_else(|| visit.not_found())?;
     let id = LetterId::Delivery(number);
@@ -222,11 +227,11 @@ pub async fn delivery(visit: &Visit<'_>) -> Answer {
         text(dead.resolution.as_deref()),
     ];
     let content = html! {
-        (Level::Bad.notice(linked(visit, &dead.reason)))
+        (Level::Bad.notice(prose_with_links(visit, &dead.reason)))
         (table(headings, [facts]))
-        (payload::message(visit, &dead.headers, &dead.payload, dead.payload_bytes))
-        @if dead.resolution.is_none() { (form(visit, &id)) }
-        (command(visit, &["dead", "show", &id.to_string()]))
+        (payload::render_message(visit, &dead.headers, &dead.payload, dead.payload_bytes))
+        @if dead.resolution.is_none() { (render_form(visit, &id)) }
+        (equivalent_command(visit, &["dead", "show", &id.to_string()]))
     };
     Ok(frame::page(visit, &id.to_string(), &content))
 }
@@ -237,7 +242,7 @@ pub async fn act(visit: &Visit<'_>) -> Answer {
         .map(|id| LetterId::parse_for(visit.config, &percent_decode_str(id).decode_utf8_lossy()))
         .collect::<Result<_, _>>()?;
     match (visit.field("action"), ids.as_slice()) {
-        (Some("try"), [first, ..]) => listed(visit, &dry_run(visit, first).await?).await,
+        (Some("try"), [first, ..]) => render_list(visit, &dry_run(visit, first).await?).await,
         (Some("requeue"), [_]) => task::start(visit, Verb::Requeue, ids, visit.audit()),
         (Some("requeue"), [_, ..]) => task::start(visit, Verb::Requeue, ids, visit.audit_with_note()?),
         (Some("discard"), [_, ..]) => task::start(visit, Verb::Discard, ids, visit.audit_with_note()?),
@@ -254,7 +259,7 @@ async fn dry_run(visit: &Visit<'_>, id: &LetterId) -> Result<Markup, Failure> {
     let store = visit.store(None).await?;
     let config = visit.config;
     let letter = find(store, config, id).await?.ok_or_else(|| visit.not_found())?;
-    let consumer = config.consumers.iter().find(|consumer| consumer.consumer.name() == owner(&letter));
+    let consumer = config.consumers.iter().find(|consumer| consumer.consumer.name() == owner_name(&letter));
     let (consumer, message) = consumer.zip(letter.message()).ok_or_else(|| {
         let english = "A dry run needs a delivery whose consumer is in this config.";
         visit.failure(StatusCode::UNPROCESSABLE_ENTITY, english, "只能试运行本配置中消费者的投递。")

@@ -11,7 +11,7 @@ use maud::{Markup, html};
 use tokio::time::Instant;
 
 use super::frame;
-use super::parts::{Level, command, duration, linked, table, text};
+use super::parts::{Level, equivalent_command, format_duration, prose_with_links, table, text};
 use super::visit::Visit;
 use crate::lock;
 use crate::reply::Reply;
@@ -26,25 +26,25 @@ pub struct Inspection {
 }
 
 pub fn show(visit: &Visit<'_>) -> Reply {
-    let Inspection { is_running, last } = renewed(visit, &visit.site.inspection);
+    let Inspection { is_running, last } = refresh_inspection(visit, &visit.site.inspection);
     let content = html! {
         @if is_running { p.notice { (visit.say("Checking the servers…", "正在检查各服务器。")) } }
         @if let Some((ended, found)) = last {
-            @let age = duration(ended.elapsed().as_secs_f64());
+            @let age = format_duration(ended.elapsed().as_secs_f64());
             p.quiet { (visit.say(format!("Checked {age} ago."), format!("{age} 前的结果。"))) }
             @match found {
                 Ok(found) => (list(visit, found)),
-                Err(why) => (Level::Bad.notice(linked(visit, why.as_str()))),
+                Err(why) => (Level::Bad.notice(prose_with_links(visit, why.as_str()))),
             }
         }
-        (command(visit, &["doctor"]))
+        (equivalent_command(visit, &["doctor"]))
     };
     let page = frame::page(visit, visit.say("Doctor", "诊断"), &content);
-    if is_running { page.with(REFRESH, "1") } else { page }
+    if is_running { page.with_header(REFRESH, "1") } else { page }
 }
 
 /// Starts a new inspection if the last one is stale, and returns the current state.
-fn renewed(visit: &Visit<'_>, shared: &Arc<Mutex<Inspection>>) -> Inspection {
+fn refresh_inspection(visit: &Visit<'_>, shared: &Arc<Mutex<Inspection>>) -> Inspection {
     let mut inspection = lock(shared);
     if !inspection.is_running && inspection.last.as_ref().is_none_or(|(ended, _)| ended.elapsed() >= FRESH) {
         inspection.is_running = true;
@@ -66,8 +66,9 @@ fn list(visit: &Visit<'_>, mut found: Vec<Finding>) -> Markup {
             Severity::Warning => Level::Warning.mark(visit.say("warning", "警告")),
             Severity::Fine => Level::Good.mark(visit.say("fine", "正常")),
         };
-        let what = html! { (linked(visit, finding.text.as_str())) " " code.quiet { (finding.code) } };
-        [severity, text(finding.subject.as_str()), what, linked(visit, finding.fix.as_str())]
+        let what =
+            html! { (prose_with_links(visit, finding.text.as_str())) " " code.quiet { (finding.code) } };
+        [severity, text(finding.subject.as_str()), what, prose_with_links(visit, finding.fix.as_str())]
     });
     table(visit.say(["Severity", "Subject", "Finding", "Fix"], ["级别", "对象", "发现", "解决办法"]), rows)
 }

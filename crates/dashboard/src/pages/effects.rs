@@ -7,9 +7,10 @@ use consign_operations::effects;
 use consign_store::Outbox;
 use maud::{Markup, html};
 
-use super::act::incomplete;
+use super::act::incomplete_form;
 use super::parts::{
-    Level, ROWS, actions, actions_with_note, command, date, event_link, linked, table, tabs, text,
+    Level, ROWS, actions, actions_with_note, date, equivalent_command, event_link, prose_with_links, table,
+    tabs, text,
 };
 use super::visit::{Answer, Failure, Visit};
 use super::{filter, frame, task};
@@ -33,7 +34,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             level.mark(state),
             text(&*open.key),
             html! {
-                (linked(visit, &open.text))
+                (prose_with_links(visit, &open.text))
                 @if open.kind == "doubled" && visit.may_act() {
                     form method="post" action=(visit.link("effects", &[("outbox", &chosen.name), ("id", &open.event_id)])) {
                         (actions(visit, &[("undone", visit.say("Mark as handled", "标记为已处理"))]))
@@ -75,13 +76,13 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         (table(open_headings, open_rows))
         @if !results.is_empty() { h2 { (visit.say("Latest results", "最近的答复")) } }
         (table(result_headings, result_rows))
-        (command(visit, &["calls", "list"]))
+        (equivalent_command(visit, &["calls", "list"]))
     };
     Ok(frame::page(visit, visit.say("HTTP calls", "HTTP 调用"), &content))
 }
 
 /// Returns the dead letters that a requeue would refuse, because their call may have been executed.
-pub async fn withheld(
+pub async fn find_withheld(
     visit: &Visit<'_>,
     letters: &[(Letter, Option<String>)],
 ) -> Result<Vec<LetterId>, Failure> {
@@ -104,8 +105,8 @@ pub async fn withheld(
     Ok(found)
 }
 
-/// Renders the end of the form of a group of [`withheld`] dead letters.
-pub fn instead_of_requeue(visit: &Visit<'_>) -> Markup {
+/// Renders the end of the form of a group of [`find_withheld`] dead letters.
+pub fn render_withheld_notice(visit: &Visit<'_>) -> Markup {
     html! {
         p {
             (visit.say(
@@ -119,7 +120,7 @@ pub fn instead_of_requeue(visit: &Visit<'_>) -> Markup {
 
 /// Renders the actions on a DEAD event whose call is in doubt or cannot be sent again. Returns `None` for other
 /// events, which are ordinary dead letters.
-pub async fn decisions(
+pub async fn render_decisions(
     visit: &Visit<'_>,
     outbox: &OutboxConfig,
     store: &Outbox,
@@ -174,7 +175,7 @@ pub async fn decisions(
 pub async fn act(visit: &Visit<'_>) -> Answer {
     let config = visit.config;
     let chosen = visit.outbox()?;
-    let id = filter::value(visit, "id")?.ok_or_else(|| incomplete(visit))?;
+    let id = filter::read_parameter(visit, "id")?.ok_or_else(|| incomplete_form(visit))?;
     let outbox = visit.store(Some(chosen)).await?.outbox(chosen)?;
     let verb = match visit.field("action") {
         Some("done") => {
@@ -190,7 +191,7 @@ pub async fn act(visit: &Visit<'_>) -> Answer {
         Some("requeue") => Verb::Requeue,
         Some("renew") => Verb::Renew,
         Some("discard") => Verb::Discard,
-        _ => return Err(incomplete(visit)),
+        _ => return Err(incomplete_form(visit)),
     };
     task::start(visit, verb, vec![LetterId::of_event(config, chosen, id)], visit.audit_with_note()?)
 }

@@ -11,7 +11,7 @@ use consign_operations::trace::Tracer;
 use consign_operations::trace::report::{Evidence, Fact, Handoff, Report};
 use maud::{Markup, html};
 
-use super::parts::{Level, actions, command, date, event_link, linked, table, text};
+use super::parts::{Level, actions, date, equivalent_command, event_link, prose_with_links, table, text};
 use super::visit::{Answer, Failure, Visit};
 use super::{dead, frame, payload, search};
 use crate::lock;
@@ -21,8 +21,8 @@ use crate::reply::Reply;
 pub const DEPTH: u32 = 4000;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
-    let id = id(visit)?;
-    let places = places(visit).await;
+    let id = requested_id(visit)?;
+    let places = open_places(visit).await;
     let report = Tracer { places: &places, contents: visit.contents(), depth: DEPTH }.id_or_key(id).await;
     if !search::has_trace(&report, id) && report.facts.iter().all(|fact| fact.evidence == Evidence::Missing) {
         let content = html! {
@@ -38,16 +38,20 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     }
     let mut rows = Vec::new();
     for outbox in &visit.config.outboxes {
-        if report.facts.iter().any(|fact| is_row(fact) && fact.event == id && fact.place == outbox.name) {
-            rows.push(row(visit, outbox, id).await?);
+        if report
+            .facts
+            .iter()
+            .any(|fact| is_outbox_row(fact) && fact.event == id && fact.place == outbox.name)
+        {
+            rows.push(render_outbox_row(visit, outbox, id).await?);
         }
     }
-    let content = html! { (lines(visit, &report, id)) @for row in rows { (row) } (command(visit, &["trace", "--", id])) };
+    let content = html! { (render_facts(visit, &report, id)) @for row in rows { (row) } (equivalent_command(visit, &["trace", "--", id])) };
     Ok(frame::page(visit, id, &content))
 }
 
 pub async fn replay(visit: &Visit<'_>) -> Answer {
-    let id = id(visit)?;
+    let id = requested_id(visit)?;
     let outbox = visit.outbox()?;
     let config = visit.config;
     let outbox = visit.store(Some(outbox)).await?.outbox(outbox)?;
@@ -55,11 +59,12 @@ pub async fn replay(visit: &Visit<'_>) -> Answer {
     Ok(Reply::see_other(&visit.link("event", &[("id", id)])))
 }
 
-fn id<'v>(visit: &'v Visit<'_>) -> Result<&'v str, Failure> {
+fn requested_id<'v>(visit: &'v Visit<'_>) -> Result<&'v str, Failure> {
     visit.subject.as_deref().or(visit.field("id")).ok_or_else(|| visit.not_found())
 }
 
-pub async fn places(visit: &Visit<'_>) -> Arc<Places> {
+/// Returns the connections to all databases and brokers that a trace reads. They are cached once all are open.
+pub async fn open_places(visit: &Visit<'_>) -> Arc<Places> {
     if let Some(places) = lock(&visit.site.places).clone() {
         return places;
     }
@@ -68,22 +73,24 @@ pub async fn places(visit: &Visit<'_>) -> Arc<Places> {
     places
 }
 
-pub fn is_row(fact: &Fact) -> bool {
+/// Returns whether the fact is that the event has a row in an outbox.
+pub fn is_outbox_row(fact: &Fact) -> bool {
     (fact.handoff, fact.evidence) == (Handoff::Intent, Evidence::Recorded)
 }
 
-pub fn lines(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
+/// Renders a table of facts for each event in the report. The event named `title` gets no heading.
+pub fn render_facts(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
     let headings =
         visit.say(["Step", "Where", "Evidence", "Time", "Details"], ["步骤", "位置", "证据", "时间", "说明"]);
     html! {
         @for facts in report.facts.chunk_by(|one, next| one.event == next.event) {
             @let event = &facts[0].event;
             @if event != title { h2 { (event_link(visit, Some(event))) } }
-            (table(headings, facts.iter().map(|fact| line(visit, fact))))
+            (table(headings, facts.iter().map(|fact| render_fact(visit, fact))))
             @for gap in report.unknown.iter().filter(|gap| gap.event == *event) {
                 p.quiet {
                     strong { (visit.say("Not known: ", "无法得知：")) }
-                    (linked(visit, report.sentence(gap).as_str()))
+                    (prose_with_links(visit, report.sentence(gap).as_str()))
                 }
             }
         }
@@ -98,7 +105,7 @@ pub fn lines(visit: &Visit<'_>, report: &Report, title: &str) -> Markup {
     }
 }
 
-fn line(visit: &Visit<'_>, fact: &Fact) -> [Markup; 5] {
+fn render_fact(visit: &Visit<'_>, fact: &Fact) -> [Markup; 5] {
     let handoff = match fact.handoff {
         Handoff::Intent => visit.say("outbox", "发件箱"),
         Handoff::Broker => visit.say("publish", "发布"),
@@ -116,38 +123,39 @@ fn line(visit: &Visit<'_>, fact: &Fact) -> [Markup; 5] {
         text(fact.place.as_str()),
         level.mark(visit.say(fact.evidence.word(), evidence)),
         date(fact.at.as_deref()),
-        details(visit, &fact.text),
+        render_details(visit, &fact.text),
     ]
 }
 
 /// Renders a fact's text, with a link to the other event that it names.
-fn details(visit: &Visit<'_>, fact: &str) -> Markup {
+fn render_details(visit: &Visit<'_>, fact: &str) -> Markup {
+    // The words before and after an event id, in the facts that name one.
     let around = [
         ("a duplicate of ", ", which"),
         (" was applied by ", " with content"),
         ("stored as event ", ", which"),
     ];
-    let named = around.into_iter().find_map(|(before, after)| {
+    let id_range = around.into_iter().find_map(|(before, after)| {
         let start = fact.find(before)? + before.len();
         Some(start..start + fact[start..].find(after)?).filter(|id| &fact[id.clone()] != "an unknown event")
     });
-    let Some(id) = named else { return linked(visit, fact) };
-    html! { (text(&fact[..id.start])) (event_link(visit, Some(&fact[id.clone()]))) (linked(visit, &fact[id.end..])) }
+    let Some(id) = id_range else { return prose_with_links(visit, fact) };
+    html! { (text(&fact[..id.start])) (event_link(visit, Some(&fact[id.clone()]))) (prose_with_links(visit, &fact[id.end..])) }
 }
 
 /// Renders the event's payload and the available actions.
-async fn row(visit: &Visit<'_>, outbox: &OutboxConfig, id: &str) -> Result<Markup, Failure> {
+async fn render_outbox_row(visit: &Visit<'_>, outbox: &OutboxConfig, id: &str) -> Result<Markup, Failure> {
     let store = visit.store(Some(outbox)).await?.outbox(outbox)?;
     let Some(traced) = store.trace(&EventId::stored(id)).await? else { return Ok(html! {}) };
     Ok(html! {
         @if let Ok(event) = &traced.event {
             @let body = event.payload.as_deref().unwrap_or_default();
-            (payload::message(visit, &event.headers, body, body.len() as u64))
+            (payload::render_message(visit, &event.headers, body, body.len() as u64))
         }
         @if traced.status == "NEW" { (super::act::retry_one(visit, outbox, &store, id).await?) }
         @if traced.status == "DEAD" {
-            @let decisions = super::effects::decisions(visit, outbox, &store, id).await?;
-            (decisions.unwrap_or_else(|| dead::form(visit, &LetterId::of_event(visit.config, outbox, id))))
+            @let decisions = super::effects::render_decisions(visit, outbox, &store, id).await?;
+            (decisions.unwrap_or_else(|| dead::render_form(visit, &LetterId::of_event(visit.config, outbox, id))))
         }
         @if traced.status == "SENT" {
             form method="post" action=(visit.link("event", &[("outbox", &outbox.name), ("id", id)])) {

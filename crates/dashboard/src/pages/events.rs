@@ -9,7 +9,9 @@ use consign_store::criteria::{Count, Criteria, FoundEvent};
 use consign_store::mapping::STATUSES;
 use maud::{Markup, html};
 
-use super::parts::{Level, command, date, duration, event_link, search_link, table, tabs, text};
+use super::parts::{
+    Level, date, equivalent_command, event_link, format_duration, search_link, table, tabs, text,
+};
 use super::visit::{Answer, Failure, Visit};
 use super::{filter, frame};
 use crate::lock;
@@ -22,8 +24,8 @@ const REASON_SHOWN: usize = 160;
 pub async fn show(visit: &Visit<'_>) -> Answer {
     let outbox = visit.outbox()?;
     let store = visit.store(Some(outbox)).await?.outbox(outbox)?;
-    let mut criteria = filter::criteria(visit, Some(outbox), "NEW").await?;
-    let counts = counts(visit, &store, &criteria).await?;
+    let mut criteria = filter::read_criteria(visit, Some(outbox), "NEW").await?;
+    let counts = count_by_status(visit, &store, &criteria).await?;
     let count = |status| counts.iter().find(|(counted, _)| *counted == status).map(|(_, count)| *count);
     let stuck = stuck_events(visit, &outbox.name);
     let matched = |it| count(it).unwrap_or_default().matched;
@@ -39,15 +41,15 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     criteria.status = status;
     let newest = visit.field("order").map_or(is_finished(status), |order| order == "newest");
     let order = if newest { "newest" } else { "oldest" };
-    let after = filter::position(visit)?;
+    let after = filter::read_position(visit)?;
     let page = store.find(&criteria, newest, after.as_ref(), EVENTS).await;
     let page = of_half(visit.config.produces(), page.map_err(Into::into))?;
-    let fields = filter::fields(visit);
+    let fields = filter::active_fields(visit);
     let link = |outbox: &str, status: &str, more: &[(&str, &str)]| {
         visit.link("events", &[&[("outbox", outbox), ("status", status)], &*fields, more].concat())
     };
-    let labels =
-        STATUSES.map(|it| (it, count(it).map_or_else(|| it.into(), |count| filter::label(it, count))));
+    let labels = STATUSES
+        .map(|it| (it, count(it).map_or_else(|| it.into(), |count| filter::label_with_count(it, count))));
     let orders = [
         ("newest", visit.say("Newest first", "最新在前")),
         ("oldest", visit.say("Oldest first", "最早在前")),
@@ -59,7 +61,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             (tabs(visit.config.outboxes.iter().map(|it| (it.name.as_str(), link(&it.name, status, &[]), it.name == outbox.name))))
         }
         @if status == "NEW" && after.is_none() { (stuck) }
-        (filter::form(visit, "events", &kept, page.items.iter().map(|found| &*found.event.event_type)))
+        (filter::render_form(visit, "events", &kept, page.items.iter().map(|found| &*found.event.event_type)))
         (tabs(labels.iter().map(|(it, label)| (label.as_str(), link(&outbox.name, it, &[]), *it == status))))
         (tabs(orders.map(|(it, name)| (name, link(&outbox.name, status, &[("order", it)]), it == order))))
         @if count(status).is_some_and(|count| count.is_capped) { p.quiet { (filter::capped(visit)) } }
@@ -81,7 +83,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
                 @else { (visit.say("No events with this status match the filter.", "此状态下没有符合条件的事件。")) }
             }
         }
-        (command(visit, &["status"]))
+        (equivalent_command(visit, &["status"]))
     };
     Ok(frame::page(visit, visit.say("Events", "事件"), &content))
 }
@@ -92,7 +94,7 @@ fn is_finished(status: &str) -> bool {
 }
 
 /// Counts the matching events of each status, unless that would scan the table for want of an index.
-pub async fn counts(
+pub async fn count_by_status(
     visit: &Visit<'_>,
     store: &Outbox,
     criteria: &Criteria,
@@ -126,7 +128,7 @@ pub fn list(visit: &Visit<'_>, outbox: &str, events: &[FoundEvent], shows_status
             destination.map_or_else(|| text(None), |name| only("destination", name)),
             search_link(visit, event.aggregate_id.as_deref()),
             date(due_at.as_deref()),
-            html! { span.date { (text(age.map(|age| duration(age.as_secs_f64())).as_deref())) } },
+            html! { span.date { (text(age.map(|age| format_duration(age.as_secs_f64())).as_deref())) } },
             html! { (event.attempts) },
             text(event.last_error.as_ref().map(|reason| shortened(reason, REASON_SHOWN)).as_deref()),
         ]
@@ -146,7 +148,7 @@ fn stuck_events(visit: &Visit<'_>, outbox: &str) -> Markup {
             if group.cause == consign_operations::stuck::Cause::Paused { Level::Warning } else { Level::Bad }
                 .mark(html! { (group.count) @if found.truncated { "+" } }),
             text(group.target.as_deref()),
-            text(duration(group.age.as_secs_f64()).as_str()),
+            text(format_duration(group.age.as_secs_f64()).as_str()),
             event_link(visit, group.example.as_deref()),
             text(group.error.as_str()),
         ]

@@ -10,7 +10,7 @@ use consign_store::destination::DestinationFilter;
 use hyper::StatusCode;
 use maud::{Markup, html};
 
-use super::parts::grouped;
+use super::parts::format_number;
 use super::visit::{Failure, Visit};
 use crate::real;
 
@@ -19,24 +19,24 @@ const FIELDS: [&str; 6] = ["type", "destination", "key", "error", "from", "to"];
 pub const LENGTH_MAX: usize = 1024;
 
 /// Returns the filter's parameters that the request sets, for links and hidden form fields.
-pub fn fields<'v>(visit: &'v Visit<'_>) -> Vec<(&'static str, &'v str)> {
+pub fn active_fields<'v>(visit: &'v Visit<'_>) -> Vec<(&'static str, &'v str)> {
     FIELDS.into_iter().filter_map(|name| Some((name, visit.field(name)?))).collect()
 }
 
 /// Reads the filter from the request. The clock of the database of `outbox` turns ages into times.
-pub async fn criteria(
+pub async fn read_criteria(
     visit: &Visit<'_>,
     outbox: Option<&OutboxConfig>,
     status: &'static str,
 ) -> Result<Criteria, Failure> {
     let mut criteria = Criteria::new(status);
-    criteria.event_type = value(visit, "type")?.map(str::to_owned);
-    criteria.key = value(visit, "key")?.map(str::to_owned);
-    criteria.error = value(visit, "error")?.map(str::to_owned);
+    criteria.event_type = read_parameter(visit, "type")?.map(str::to_owned);
+    criteria.key = read_parameter(visit, "key")?.map(str::to_owned);
+    criteria.error = read_parameter(visit, "error")?.map(str::to_owned);
     criteria.destination =
-        value(visit, "destination")?.map(|name| DestinationFilter::new(name, &visit.config.routes));
+        read_parameter(visit, "destination")?.map(|name| DestinationFilter::new(name, &visit.config.routes));
     for (name, time) in [("from", &mut criteria.from), ("to", &mut criteria.to)] {
-        let Some(text) = value(visit, name)? else { continue };
+        let Some(text) = read_parameter(visit, name)? else { continue };
         let moment = parse_moment(text.trim()).map_err(|form| {
             let chinese = format!("{name} 不是有效的时间：请写 1h、7d 或 2026-03-01 12:30（数据库时区）。");
             visit.failure(StatusCode::BAD_REQUEST, &format!("\"{name}\" is not a time: {form}."), &chinese)
@@ -53,7 +53,7 @@ pub async fn criteria(
 }
 
 /// Returns a parameter, or fails if it is too long or has a NUL, which PostgreSQL cannot compare.
-pub fn value<'v>(visit: &'v Visit<'_>, name: &'static str) -> Result<Option<&'v str>, Failure> {
+pub fn read_parameter<'v>(visit: &'v Visit<'_>, name: &'static str) -> Result<Option<&'v str>, Failure> {
     match visit.field(name) {
         Some(text) if text.contains('\0') || text.chars().count() > LENGTH_MAX => Err(visit.failure(
             StatusCode::BAD_REQUEST,
@@ -65,13 +65,13 @@ pub fn value<'v>(visit: &'v Visit<'_>, name: &'static str) -> Result<Option<&'v 
 }
 
 /// Returns the position after which the list continues.
-pub fn position(visit: &Visit<'_>) -> Result<Option<Position>, Failure> {
-    let Some(due_at) = value(visit, "due")? else { return Ok(None) };
-    Ok(value(visit, "id")?.map(|id| Position { due_at: due_at.into(), event_id: id.into() }))
+pub fn read_position(visit: &Visit<'_>) -> Result<Option<Position>, Failure> {
+    let Some(due_at) = read_parameter(visit, "due")? else { return Ok(None) };
+    Ok(read_parameter(visit, "id")?.map(|id| Position { due_at: due_at.into(), event_id: id.into() }))
 }
 
 /// Renders the filter of `page`, which keeps the parameters `kept` and suggests the event types `types`.
-pub fn form<'t>(
+pub fn render_form<'t>(
     visit: &Visit<'_>,
     page: &str,
     kept: &[(&str, &str)],
@@ -102,19 +102,19 @@ pub fn form<'t>(
             @for (name, values) in &lists { datalist id={ (name) "s" } { @for value in values { option value=(value) {} } } }
             div {
                 button { (visit.say("Filter", "筛选")) }
-                @if !fields(visit).is_empty() { " " a href=(visit.link(page, kept)) { (visit.say("Clear", "清除")) } }
+                @if !active_fields(visit).is_empty() { " " a href=(visit.link(page, kept)) { (visit.say("Clear", "清除")) } }
             }
         }
     }
 }
 
 /// Returns a name with its count, which ends in a plus sign if more rows may match.
-pub fn label(name: &str, count: Count) -> String {
-    format!("{name} {}{}", grouped(real(count.matched)), if count.is_capped { "+" } else { "" })
+pub fn label_with_count(name: &str, count: Count) -> String {
+    format!("{name} {}{}", format_number(real(count.matched)), if count.is_capped { "+" } else { "" })
 }
 
 pub fn capped(visit: &Visit<'_>) -> String {
-    let rows = grouped(EXAMINED_MAX.into());
+    let rows = format_number(EXAMINED_MAX.into());
     visit.say(
         format!("+ means that counting stopped after {rows} events, so there may be more."),
         format!("+ 表示只统计了 {rows} 个事件，实际可能更多。"),
@@ -123,7 +123,7 @@ pub fn capped(visit: &Visit<'_>) -> String {
 
 /// Renders the link to the next page. `reached` is how far a search got that stopped at its bound.
 pub fn next(visit: &Visit<'_>, link: &str, reached: Option<Markup>) -> Markup {
-    let rows = grouped(EXAMINED_MAX.into());
+    let rows = format_number(EXAMINED_MAX.into());
     html! {
         @if let Some(reached) = reached {
             p.notice {

@@ -9,28 +9,28 @@ use consign_core::relay::Order;
 use maud::{Markup, html};
 
 use super::frame;
-use super::parts::{Level, command, grouped, linked, table, text};
+use super::parts::{Level, equivalent_command, format_number, prose_with_links, table, text};
 use super::visit::{Answer, Failure, Visit};
 use crate::board::Figures;
 use crate::sampler;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
     let config = visit.config;
-    let mut orders = Vec::new();
+    let mut partition_tables = Vec::new();
     if config.relay.settings.order != Order::Competing {
         for outbox in &config.outboxes {
-            orders.push(
-                order(visit, outbox)
-                    .await
-                    .unwrap_or_else(|failure| Level::Bad.notice(linked(visit, failure.text.as_str()))),
+            partition_tables.push(
+                render_partitions(visit, outbox).await.unwrap_or_else(|failure| {
+                    Level::Bad.notice(prose_with_links(visit, failure.text.as_str()))
+                }),
             );
         }
     }
     let board = &visit.site.dashboard.board;
     let figures = board.figures();
     let unknown = visit.say("unknown", "未知");
-    let number = |metric, labels: &[&str]| {
-        text(figures.sum(metric, labels).map(grouped).as_deref().unwrap_or(unknown))
+    let metric_cell = |metric, labels: &[&str]| {
+        text(figures.sum(metric, labels).map(format_number).as_deref().unwrap_or(unknown))
     };
     let processes = board.processes().into_iter().map(|process| {
         let state = match process.unready.join("; ").as_str() {
@@ -44,7 +44,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         let state = match figures.sum(ACCEPTING, &[name.as_str()]) {
             _ if figures.sum(DESTINATION_PAUSED, &[name.as_str()]) > Some(0.0) => Level::Warning.mark(visit.say("paused", "已暂停")),
             _ if failing > 0.0 => Level::Bad.mark(html! {
-                a href=(visit.link("events", &[("status", "NEW"), ("destination", name.as_str())])) { (visit.say("failing events: ", "发送失败的事件：")) (grouped(failing)) }
+                a href=(visit.link("events", &[("status", "NEW"), ("destination", name.as_str())])) { (visit.say("failing events: ", "发送失败的事件：")) (format_number(failing)) }
             }),
             Some(1.0..) => Level::Good.mark(visit.say("accepting messages", "正在接收")),
             Some(_) => Level::Bad.mark(visit.say("not accepting messages", "不接收")),
@@ -60,45 +60,50 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             text(name),
             text(consumer.queue.as_str()),
             text(consumer.consumer.handling().to_string().as_str()),
-            number(QUEUE_MESSAGES, &[name]),
-            number(QUEUE_CONSUMERS, &[name]),
-            number(INBOX_OPEN, &[name, "parked"]),
+            metric_cell(QUEUE_MESSAGES, &[name]),
+            metric_cell(QUEUE_CONSUMERS, &[name]),
+            metric_cell(INBOX_OPEN, &[name, "parked"]),
         ]
     });
-    let pauses = super::act::pauses(visit).await;
+    let pauses = super::act::render_pauses(visit).await;
     let content = html! {
         (table(visit.say(["Process", "Command", "Version", "State"], ["进程", "命令", "版本", "状态"]), processes))
         p.quiet { (visit.say("Processes are listed when their config has [dashboard].", "只列出配置中含有 [dashboard] 的进程。")) }
         @if let Some(why) = board.exchange_error() {
-            (Level::Warning.notice(html! { (visit.say("Cannot list other processes: ", "无法得知其他进程：")) (linked(visit, why.as_str())) }))
+            (Level::Warning.notice(html! { (visit.say("Cannot list other processes: ", "无法得知其他进程：")) (prose_with_links(visit, why.as_str())) }))
         }
         (table(visit.say(["Destination", "State"], ["目的地", "状态"]), destinations))
         (table(visit.say(["Consumer", "Queue", "Handling", "Messages", "Connected consumers", "Waiting for retry"], ["消费者", "队列", "处理方式", "消息数", "连接数", "暂存"]), queues))
-        (other_queues(visit, &figures))
+        (render_other_queues(visit, &figures))
         (pauses)
-        @for order in orders { (order) }
-        (command(visit, &["status"]))
+        @for tables in partition_tables { (tables) }
+        (equivalent_command(visit, &["status"]))
     };
     Ok(frame::page(visit, visit.say("Flow", "链路"), &content))
 }
 
 /// Renders the depth of dead-letter queues and of queues that other services read.
-pub fn other_queues(visit: &Visit<'_>, figures: &Figures) -> Markup {
+pub fn render_other_queues(visit: &Visit<'_>, figures: &Figures) -> Markup {
     let rows = visit.config.destinations.keys().flat_map(|name| {
-        sampler::other_queues(visit.config, name).into_iter().map(move |queue| {
+        sampler::list_other_queues(visit.config, name).into_iter().map(move |queue| {
             let depth = figures.sum(OTHER_QUEUE_MESSAGES, &[name.as_str(), &queue]);
-            let depth = depth.map_or_else(|| visit.say("unknown", "未知").into(), grouped);
-            [text(queue.as_str()), text(name.as_str()), visit.live(format!("depth {name} {queue}"), depth)]
+            let depth = depth.map_or_else(|| visit.say("unknown", "未知").into(), format_number);
+            [
+                text(queue.as_str()),
+                text(name.as_str()),
+                visit.live_value(format!("depth {name} {queue}"), depth),
+            ]
         })
     });
     table(visit.say(["Other queue", "Broker", "Messages"], ["其他队列", "中间件", "消息数"]), rows)
 }
 
-async fn order(visit: &Visit<'_>, outbox: &OutboxConfig) -> Result<Markup, Failure> {
+/// Renders how the relays of an ordered outbox share its partitions, and the aggregates that a DEAD event blocks.
+async fn render_partitions(visit: &Visit<'_>, outbox: &OutboxConfig) -> Result<Markup, Failure> {
     let status =
         visit.store(Some(outbox)).await?.order_status(visit.config, outbox).await?.unwrap_or_default();
     let shares = status.relays.iter().map(|share| [text(share.relay.as_str()), html! { (share.partitions) }]);
-    let free =
+    let unassigned =
         (status.free > 0).then(|| [Level::Bad.mark(visit.say("unassigned", "无")), html! { (status.free) }]);
     let blocked = status.blocked.iter().map(|blocked| {
         let id = blocked.aggregate_id.as_str();
@@ -110,7 +115,7 @@ async fn order(visit: &Visit<'_>, outbox: &OutboxConfig) -> Result<Markup, Failu
     });
     Ok(html! {
         h2 { (outbox.name) }
-        (table(visit.say(["Relay", "Partitions"], ["relay", "分区数"]), shares.chain(free)))
+        (table(visit.say(["Relay", "Partitions"], ["relay", "分区数"]), shares.chain(unassigned)))
         (table(visit.say(["Blocked aggregate", "Dead", "Waiting"], ["被阻塞的聚合", "死信", "等待中"]), blocked))
     })
 }

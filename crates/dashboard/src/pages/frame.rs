@@ -4,14 +4,14 @@ use consign::metrics::catalog::{DISCREPANCIES, EFFECTS_OPEN, EVENTS, INBOX_OPEN}
 use hyper::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 
-use super::parts::{Level, clock, duration, grouped, linked, text};
+use super::parts::{Level, format_duration, format_number, format_time_of_day, prose_with_links, text};
 use super::visit::{Failure, Visit};
 use crate::access::AuthMethod;
 use crate::reply::Reply;
 use crate::{VERSION, lock, unix_time};
 
 /// Serves a static asset. Assets need no authentication: they hold no data, and the sign-in page uses them.
-pub fn file(name: &str) -> Option<Reply> {
+pub fn serve_asset(name: &str) -> Option<Reply> {
     let (media_type, content) = match name {
         "style.css" => ("text/css", include_str!("../../assets/style.css")),
         "script.js" => ("text/javascript", include_str!("../../assets/script.js")),
@@ -25,19 +25,19 @@ pub fn file(name: &str) -> Option<Reply> {
 }
 
 pub fn page(visit: &Visit<'_>, title: &str, content: &Markup) -> Reply {
-    Reply::new(StatusCode::OK, "text/html", document(visit, title, content))
+    Reply::new(StatusCode::OK, "text/html", render_document(visit, title, content))
 }
 
 pub fn failure(visit: &Visit<'_>, failure: &Failure) -> Reply {
-    let content = Level::Bad.notice(linked(visit, failure.text.as_str()));
+    let content = Level::Bad.notice(prose_with_links(visit, failure.text.as_str()));
     Reply::new(
         failure.status,
         "text/html",
-        document(visit, visit.say("Request failed", "未能完成"), &content),
+        render_document(visit, visit.say("Request failed", "未能完成"), &content),
     )
 }
 
-pub fn document(visit: &Visit<'_>, title: &str, content: &Markup) -> String {
+pub fn render_document(visit: &Visit<'_>, title: &str, content: &Markup) -> String {
     let is_in = visit.visitor.is_ok();
     let document = html! {
         (DOCTYPE)
@@ -52,21 +52,21 @@ pub fn document(visit: &Visit<'_>, title: &str, content: &Markup) -> String {
             }
             body data-page=(visit.page) data-live-from=(visit.link("live", &[])) {
                 a.skip href="#main" { (visit.say("Skip to the content", "跳到正文")) }
-                (bar(visit))
-                @if is_in { (navigation(visit)) }
+                (render_top_bar(visit))
+                @if is_in { (render_navigation(visit)) }
                 main #main {
-                    @if is_in { (outages(visit)) }
+                    @if is_in { (render_outages(visit)) }
                     h1 { (text(title)) }
                     (content)
                 }
-                @if is_in { (footer(visit)) }
+                @if is_in { (render_footer(visit)) }
             }
         }
     };
     document.into_string()
 }
 
-fn bar(visit: &Visit<'_>) -> Markup {
+fn render_top_bar(visit: &Visit<'_>) -> Markup {
     let sought =
         visit.say("Event id or its start, type, key, aggregate", "事件 ID 或其开头、类型、业务键、聚合");
     let (next, theme) = match visit.theme {
@@ -82,22 +82,22 @@ fn bar(visit: &Visit<'_>) -> Markup {
                     input type="search" name="q" required value=[visit.field("q")] placeholder=(sought) aria-label=(sought);
                 }
             }
-            a #language href=(visit.again(Some(("language", visit.say("zh", "en"))))) { (visit.say("中文", "English")) }
-            a #theme href=(visit.again(Some(("theme", next)))) { "◐ " (theme) }
+            a #language href=(visit.link_to_self(Some(("language", visit.say("zh", "en"))))) { (visit.say("中文", "English")) }
+            a #theme href=(visit.link_to_self(Some(("theme", next)))) { "◐ " (theme) }
             @if let Ok(visitor) = &visit.visitor {
                 span.quiet {
                     (text(visitor.name.as_str())) " · "
                     @if visit.may_act() { (visit.say("operator", "操作员")) } @else { (visit.say("viewer", "查看者")) }
                 }
             }
-            @if visit.came_by(AuthMethod::Cookie) {
+            @if visit.is_authenticated_by(AuthMethod::Cookie) {
                 form method="post" action=(visit.link("logout", &[])) { button { (visit.say("Sign out", "退出")) } }
             }
         }
     }
 }
 
-fn navigation(visit: &Visit<'_>) -> Markup {
+fn render_navigation(visit: &Visit<'_>) -> Markup {
     let figures = visit.site.dashboard.board.figures();
     let open = |metric, kind| figures.sum(metric, &["*", kind]).unwrap_or(0.0);
     let pages = [
@@ -116,14 +116,14 @@ fn navigation(visit: &Visit<'_>) -> Markup {
         nav {
             @for (page, key, name, waiting) in pages {
                 a href=(visit.link(page, &[])) data-key=(key) aria-current=[(page == visit.page).then_some("page")] {
-                    (name) (visit.live(format!("waiting {page}"), if waiting > 0.0 { grouped(waiting) } else { String::new() }))
+                    (name) (visit.live_value(format!("waiting {page}"), if waiting > 0.0 { format_number(waiting) } else { String::new() }))
                 }
             }
         }
     }
 }
 
-fn outages(visit: &Visit<'_>) -> Markup {
+fn render_outages(visit: &Visit<'_>) -> Markup {
     let outages = lock(&visit.site.dashboard.outages).clone();
     html! {
         div #silent hidden role="alert" {
@@ -133,21 +133,21 @@ fn outages(visit: &Visit<'_>) -> Markup {
             )))
         }
         @for (place, since) in outages {
-            @let (long, since) = (duration(unix_time().saturating_sub(since).as_secs_f64()), clock(since));
+            @let (long, since) = (format_duration(unix_time().saturating_sub(since).as_secs_f64()), format_time_of_day(since));
             @let line = visit.say(
                 format!("{place} has been unavailable since {since} ({long})."),
                 format!("{place} 自 {since} 起无法连接，已持续 {long}。"),
             );
-            (Level::Bad.notice(visit.live(format!("away {place}"), line)))
+            (Level::Bad.notice(visit.live_value(format!("away {place}"), line)))
         }
     }
 }
 
-fn footer(visit: &Visit<'_>) -> Markup {
+fn render_footer(visit: &Visit<'_>) -> Markup {
     html! {
         footer.quiet {
             p {
-                "consign " (VERSION) " · " (visit.live("now", clock(unix_time()))) " · "
+                "consign " (VERSION) " · " (visit.live_value("now", format_time_of_day(unix_time()))) " · "
                 (visit.say("Times without a zone are in the database's time zone.", "未标时区的时间以所在数据库为准。"))
             }
             details #keys hidden {

@@ -8,42 +8,47 @@ use maud::html;
 use super::frame;
 use super::parts::Level;
 use super::visit::Visit;
-use crate::access::{Refusal, SESSION, SESSION_COOKIE, session};
+use crate::access::{Refusal, SESSION, SESSION_COOKIE, sign_session};
 use crate::reply::Reply;
 use crate::unix_time;
 
 /// Renders the sign-in page, which replaces any page for an unauthenticated request.
-pub fn form(visit: &Visit<'_>, refusal: Refusal) -> Reply {
+pub fn render_form(visit: &Visit<'_>, refusal: Refusal) -> Reply {
     let content = html! {
         @if visit.site.gate.settings.tokens.is_empty() {
             p { (visit.say("Open the dashboard through the authenticating proxy.", "请通过负责登录的代理访问。")) }
         } @else {
             @if visit.field("token").is_some() { (Level::Bad.notice(visit.say("Invalid token.", "令牌无效。"))) }
             form.actions method="post" action=(visit.link("login", &[])) {
-                input type="hidden" name="next" value=(visit.field("next").map_or_else(|| visit.again(None), str::to_owned));
+                input type="hidden" name="next" value=(visit.field("next").map_or_else(|| visit.link_to_self(None), str::to_owned));
                 label { (visit.say("Token", "令牌")) input type="password" name="token" required autofocus; }
                 button { (visit.say("Sign in", "登录")) }
             }
         }
     };
-    Reply::refusal(refusal, "text/html", &frame::document(visit, visit.say("Sign in", "登录"), &content))
+    Reply::refusal(
+        refusal,
+        "text/html",
+        &frame::render_document(visit, visit.say("Sign in", "登录"), &content),
+    )
 }
 
-pub fn enter(visit: &Visit<'_>) -> Reply {
+pub fn sign_in(visit: &Visit<'_>) -> Reply {
     let gate = &visit.site.gate;
-    match gate.token(visit.peer, visit.field("token").unwrap_or_default().trim()) {
+    match gate.find_token(visit.peer, visit.field("token").unwrap_or_default().trim()) {
         Ok(token) => {
             let next = visit
                 .field("next")
                 .and_then(|next| next.strip_prefix(visit.site.prefix()))
                 .unwrap_or_default();
-            let cookie = visit.cookie(SESSION_COOKIE, &session(token, unix_time() + SESSION), SESSION);
-            Reply::see_other(&visit.link(next, &[])).with(SET_COOKIE, &cookie)
+            let cookie = visit.cookie(SESSION_COOKIE, &sign_session(token, unix_time() + SESSION), SESSION);
+            Reply::see_other(&visit.link(next, &[])).with_header(SET_COOKIE, &cookie)
         }
-        Err(refusal) => form(visit, refusal),
+        Err(refusal) => render_form(visit, refusal),
     }
 }
 
-pub fn leave(visit: &Visit<'_>) -> Reply {
-    Reply::see_other(&visit.link("", &[])).with(SET_COOKIE, &visit.cookie(SESSION_COOKIE, "", Duration::ZERO))
+pub fn sign_out(visit: &Visit<'_>) -> Reply {
+    Reply::see_other(&visit.link("", &[]))
+        .with_header(SET_COOKIE, &visit.cookie(SESSION_COOKIE, "", Duration::ZERO))
 }

@@ -8,7 +8,7 @@ use hyper::StatusCode;
 use maud::{Markup, html};
 use serde_json::json;
 
-use super::parts::{Level, command, duration, grouped};
+use super::parts::{Level, equivalent_command, format_duration, format_number};
 use super::visit::Visit;
 use super::{alerts, charts, flow, frame};
 use crate::board::Figures;
@@ -18,43 +18,43 @@ use crate::reply::Reply;
 pub fn show(visit: &Visit<'_>) -> Reply {
     let dashboard = &visit.site.dashboard;
     let figures = dashboard.board.figures();
-    let problems = alerts::all(visit, &figures);
+    let problems = alerts::render_alerts(visit, &figures);
     let is_known = figures.sum(EVENTS, &[]).or(figures.sum(INBOX_OPEN, &[])).is_some()
         && lock(&dashboard.outages).is_empty();
     let content = html! {
         @if problems.is_empty() && is_known {
-            (Level::Good.notice(visit.live("quiet", visit.say("Nothing needs attention.", "一切正常，没有需要处理的事项。"))))
+            (Level::Good.notice(visit.live_value("quiet", visit.say("Nothing needs attention.", "一切正常，没有需要处理的事项。"))))
         }
         @for problem in problems { (problem) }
-        (charts::section(visit))
+        (charts::render_section(visit))
         h2 { (visit.say("Now", "当前")) }
-        div.steps { (outboxes(visit, &figures)) (destinations(visit, &figures)) (consumers(visit, &figures)) }
-        (flow::other_queues(visit, &figures))
-        (command(visit, &["status"]))
+        div.steps { (render_outboxes(visit, &figures)) (render_destinations(visit, &figures)) (render_consumers(visit, &figures)) }
+        (flow::render_other_queues(visit, &figures))
+        (equivalent_command(visit, &["status"]))
     };
     frame::page(visit, visit.say("Overview", "总览"), &content)
 }
 
 /// Returns the page's live values as JSON. They are collected by rendering the page, so the two always agree.
-pub fn live(visit: &Visit<'_>) -> Reply {
+pub fn serve_live_values(visit: &Visit<'_>) -> Reply {
     show(visit);
     Reply::new(StatusCode::OK, "application/json", json!(*lock(&visit.live)).to_string())
 }
 
-fn outboxes(visit: &Visit<'_>, figures: &Figures) -> Markup {
+fn render_outboxes(visit: &Visit<'_>, figures: &Figures) -> Markup {
     let outboxes = visit.config.outboxes.iter().filter(|_| visit.config.produces()).map(|outbox| {
         let name = outbox.name.as_str();
-        let events = |status| figures.sum(EVENTS, &[name, status]).map(grouped);
-        (name, [events("new"), events("sending"), figures.sum(OLDEST_PENDING, &[name]).map(duration)])
+        let events = |status| figures.sum(EVENTS, &[name, status]).map(format_number);
+        (name, [events("new"), events("sending"), figures.sum(OLDEST_PENDING, &[name]).map(format_duration)])
     });
     let words = visit.say(
         ["Outboxes", "Events committed by your service.", "waiting", "sending", "oldest"],
         ["发件箱", "事件行已提交。", "等待中", "发送中", "最早"],
     );
-    card(visit, 0, words, outboxes)
+    render_card(visit, 0, words, outboxes)
 }
 
-fn destinations(visit: &Visit<'_>, figures: &Figures) -> Markup {
+fn render_destinations(visit: &Visit<'_>, figures: &Figures) -> Markup {
     let destinations = visit.config.destinations.keys().map(|name| {
         let name = name.as_str();
         let all = figures.sum(PUBLISHES, &["*", name]);
@@ -63,9 +63,9 @@ fn destinations(visit: &Visit<'_>, figures: &Figures) -> Markup {
         (
             name,
             [
-                confirmed.map(rate),
-                failed.map(rate),
-                all.map(|_| mean(figures.sum(PUBLISH_DURATION, &[name]))),
+                confirmed.map(format_rate),
+                failed.map(format_rate),
+                all.map(|_| format_mean(figures.sum(PUBLISH_DURATION, &[name]))),
             ],
         )
     });
@@ -79,37 +79,37 @@ fn destinations(visit: &Visit<'_>, figures: &Figures) -> Markup {
         ],
         ["目的地", "发往中间件和 HTTP 服务的事件。", "发布/秒", "失败/秒", "耗时"],
     );
-    card(visit, 1, words, destinations)
+    render_card(visit, 1, words, destinations)
 }
 
-fn consumers(visit: &Visit<'_>, figures: &Figures) -> Markup {
+fn render_consumers(visit: &Visit<'_>, figures: &Figures) -> Markup {
     let consumers = visit.config.consumers.iter().map(|consumer| {
         let name = consumer.consumer.name();
         let applied = figures.sum(DELIVERIES, &[name, "applied"]);
-        let latency = applied.map(|_| mean(figures.sum(DELIVERY_DELAY, &[name])));
-        (name, [applied.map(rate), figures.sum(QUEUE_MESSAGES, &[name]).map(grouped), latency])
+        let latency = applied.map(|_| format_mean(figures.sum(DELIVERY_DELAY, &[name])));
+        (name, [applied.map(format_rate), figures.sum(QUEUE_MESSAGES, &[name]).map(format_number), latency])
     });
     let words = visit.say(
         ["Consumers", "Messages applied by your consumers.", "applied/s", "queued", "latency"],
         ["消费者", "消费者已处理的消息。", "处理/秒", "排队中", "延迟"],
     );
-    card(visit, 2, words, consumers)
+    render_card(visit, 2, words, consumers)
 }
 
-pub fn rate(per_second: f64) -> String {
+pub fn format_rate(per_second: f64) -> String {
     if per_second > 0.0 && per_second < 10.0 {
         format!("{:.1}", per_second.max(0.1))
     } else {
-        grouped(per_second)
+        format_number(per_second)
     }
 }
 
 /// Formats a mean duration, or a dash if there was no traffic.
-pub fn mean(seconds: Option<f64>) -> String {
-    seconds.map_or_else(|| "–".into(), duration)
+pub fn format_mean(seconds: Option<f64>) -> String {
+    seconds.map_or_else(|| "–".into(), format_duration)
 }
 
-fn card<'n>(
+fn render_card<'n>(
     visit: &Visit<'_>,
     number: usize,
     [title, subtitle, labels @ ..]: [&str; 5],
@@ -125,7 +125,7 @@ fn card<'n>(
                     dl.figures {
                         @for (place, figure) in numbers.into_iter().enumerate() {
                             @let figure = figure.unwrap_or_else(|| visit.say("unknown", "未知").into());
-                            div { dt { (labels[place]) } dd { (visit.live(format!("figure {number} {name} {place}"), figure)) } }
+                            div { dt { (labels[place]) } dd { (visit.live_value(format!("figure {number} {name} {place}"), figure)) } }
                         }
                     }
                 }

@@ -48,7 +48,7 @@ pub fn prose(message: &str) -> Markup {
 }
 
 /// Like [`prose`], and each command links to the page that shows the same, if there is one.
-pub fn linked(visit: &Visit<'_>, message: &str) -> Markup {
+pub fn prose_with_links(visit: &Visit<'_>, message: &str) -> Markup {
     with_code(message, &|code| {
         let words: Vec<&str> = code.strip_prefix("consign ")?.split(' ').collect();
         let number = words.last()?.trim_start_matches("delivery:").parse::<u64>().ok();
@@ -97,7 +97,7 @@ pub fn date<'t>(stored: impl Into<Option<&'t str>>) -> Markup {
 }
 
 /// Formats a whole number with thousands separators.
-pub fn grouped(number: f64) -> String {
+pub fn format_number(number: f64) -> String {
     let mut digits = format!("{number:.0}");
     for at in (1..digits.len().saturating_sub(2)).rev().step_by(3) {
         digits.insert(at, ',');
@@ -106,7 +106,7 @@ pub fn grouped(number: f64) -> String {
 }
 
 /// Formats a duration in the largest unit that gives a value of at least 2.
-pub fn duration(seconds: f64) -> String {
+pub fn format_duration(seconds: f64) -> String {
     let units = [(86_400.0, "d"), (3_600.0, "h"), (60.0, "min"), (1.0, "s")];
     let (length, unit) =
         units.into_iter().find(|(length, _)| seconds >= 2.0 * length).unwrap_or((0.001, "ms"));
@@ -114,7 +114,7 @@ pub fn duration(seconds: f64) -> String {
 }
 
 /// Formats the UTC time of day of a Unix time.
-pub fn clock(time: Duration) -> String {
+pub fn format_time_of_day(time: Duration) -> String {
     let seconds = time.as_secs();
     format!("{:02}:{:02}:{:02} UTC", seconds / 3600 % 24, seconds / 60 % 60, seconds % 60)
 }
@@ -148,12 +148,12 @@ pub fn tabs<'t>(links: impl IntoIterator<Item = (&'t str, String, bool)>) -> Mar
 }
 
 /// Renders the equivalent `consign` command, with each argument quoted for the shell.
-pub fn command(visit: &Visit<'_>, words: &[&str]) -> Markup {
-    let line = words.iter().fold("consign".to_owned(), |line, word| line + " " + &quoted(word));
+pub fn equivalent_command(visit: &Visit<'_>, words: &[&str]) -> Markup {
+    let line = words.iter().fold("consign".to_owned(), |line, word| line + " " + &quote_for_shell(word));
     html! { p.command { code { (line) } button type="button" data-copy hidden { (visit.say("Copy", "复制")) } } }
 }
 
-fn quoted(word: &str) -> String {
+fn quote_for_shell(word: &str) -> String {
     let is_plain = !word.is_empty()
         && word.chars().all(|character| character.is_ascii_alphanumeric() || "-_:./".contains(character));
     if is_plain { word.to_owned() } else { format!("'{}'", printable(word).replace('\'', r"'\''")) }
@@ -207,9 +207,9 @@ mod tests {
 
     #[test]
     fn numbers_and_durations_are_short() {
-        assert_eq!([0.0, 999.0, 1000.0, 1_204_331.4].map(grouped), ["0", "999", "1,000", "1,204,331"]);
+        assert_eq!([0.0, 999.0, 1000.0, 1_204_331.4].map(format_number), ["0", "999", "1,000", "1,204,331"]);
         assert_eq!(
-            [0.0, 0.031, 119.0, 900.0, 259_200.0].map(duration),
+            [0.0, 0.031, 119.0, 900.0, 259_200.0].map(format_duration),
             ["0 s", "31 ms", "119 s", "15 min", "3 d"]
         );
     }
@@ -229,7 +229,7 @@ mod tests {
     #[test]
     fn a_shell_reads_a_stored_word_as_it_is() {
         for word in ["e-42", "a b", "it's", "$(echo x); `echo y` *", ""] {
-            let line = format!("printf '[%s]' {}", quoted(word));
+            let line = format!("printf '[%s]' {}", quote_for_shell(word));
 
             let printed = std::process::Command::new("sh").args(["-c", &line]).output().unwrap().stdout;
 

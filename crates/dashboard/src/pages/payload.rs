@@ -19,24 +19,24 @@ const DEPTH_MAX: usize = 32;
 pub type Members<'p> = BTreeMap<String, &'p str>;
 
 /// Renders headers and payload. `kept` is the stored part of the payload, and `bytes` its full length.
-pub fn message(visit: &Visit<'_>, headers: &[(String, String)], kept: &[u8], bytes: u64) -> Markup {
+pub fn render_message(visit: &Visit<'_>, headers: &[(String, String)], kept: &[u8], bytes: u64) -> Markup {
     let redact = &visit.site.gate.settings.redact;
     let headers =
-        headers.iter().map(|(name, value)| [text(name.as_str()), text(masked(name, value, redact))]);
+        headers.iter().map(|(name, value)| [text(name.as_str()), text(mask_value(name, value, redact))]);
     html! {
         h2 { (visit.say("Payload", "消息体")) }
-        (body(visit, kept, bytes))
+        (render_body(visit, kept, bytes))
         @if visit.sees_payloads() { (table(visit.say(["Header", "Value"], ["消息头", "值"]), headers)) }
     }
 }
 
-pub fn body(visit: &Visit<'_>, kept: &[u8], bytes: u64) -> Markup {
+pub fn render_body(visit: &Visit<'_>, kept: &[u8], bytes: u64) -> Markup {
     html! {
         @if !visit.sees_payloads() {
             p.quiet { (visit.say("You are not allowed to see payloads: see the payloads setting in [dashboard].", "你无权查看消息体：见 [dashboard] 的 payloads。")) }
         } @else if visit.site.gate.settings.redact.is_empty() {
             pre { @for line in Payload::new(kept, bytes).lines().lines() { (line.strip_prefix("    ").unwrap_or(line)) "\n" } }
-        } @else if let Some(members) = members(visit, kept) {
+        } @else if let Some(members) = masked_fields(visit, kept) {
             (table(visit.say(["Field", "Value"], ["字段", "值"]), members.iter().map(|(place, value)| [text(place.as_str()), text(*value)])))
         } @else {
             p.quiet {
@@ -48,7 +48,7 @@ pub fn body(visit: &Visit<'_>, kept: &[u8], bytes: u64) -> Markup {
 }
 
 /// Returns the masked fields, or `None` if the user may not see payloads or the payload cannot be parsed.
-pub fn members<'p>(visit: &Visit<'_>, payload: &'p [u8]) -> Option<Members<'p>> {
+pub fn masked_fields<'p>(visit: &Visit<'_>, payload: &'p [u8]) -> Option<Members<'p>> {
     flatten(payload, &visit.site.gate.settings.redact).filter(|_| visit.sees_payloads())
 }
 
@@ -70,7 +70,7 @@ fn flatten<'p>(payload: &'p [u8], redact: &[String]) -> Option<Members<'p>> {
             _ => Vec::new(),
         };
         if inner.is_empty() {
-            members.insert(place, masked("", value, redact));
+            members.insert(place, mask_value("", value, redact));
             continue;
         }
         for (name, value) in inner {
@@ -87,7 +87,7 @@ fn flatten<'p>(payload: &'p [u8], redact: &[String]) -> Option<Members<'p>> {
 }
 
 /// Masks a whole value that mentions a redacted name, because a string may contain JSON or a query.
-fn masked<'v>(name: &str, value: &'v str, redact: &[String]) -> &'v str {
+fn mask_value<'v>(name: &str, value: &'v str, redact: &[String]) -> &'v str {
     let plain = serde_json::from_str::<String>(value).as_deref().unwrap_or(value).to_lowercase();
     if redact.iter().any(|secret| *secret == name.to_lowercase() || plain.contains(secret)) {
         MASK

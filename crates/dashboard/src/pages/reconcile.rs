@@ -7,7 +7,8 @@ use maud::{Markup, html};
 
 use super::frame;
 use super::parts::{
-    Level, ROWS, actions, command, date, event_link, grouped, linked, search_link, table, text,
+    Level, ROWS, actions, date, equivalent_command, event_link, format_number, prose_with_links, search_link,
+    table, text,
 };
 use super::visit::{Answer, Visit};
 use crate::real;
@@ -19,7 +20,7 @@ const RUNS: u32 = 20;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
     if let Some(check) = visit.field("check") {
-        return one(visit, check).await;
+        return show_check(visit, check).await;
     }
     // Read the state first, so that the history is at least as recent.
     let state = visit.site.dashboard.schedule.state();
@@ -40,25 +41,25 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         @match &state {
             RunState::Idle => {},
             RunState::Running(line) => (Level::Warning.notice(html! { (visit.say("Reconciliation is running. ", "正在对账。")) (line) })),
-            RunState::Failed(why) => (Level::Bad.notice(linked(visit, why.as_str()))),
+            RunState::Failed(why) => (Level::Bad.notice(prose_with_links(visit, why.as_str()))),
         }
-        (runs(visit, last.iter().map(|(run, check)| (check.as_str(), run.as_ref()))))
+        (render_runs(visit, last.iter().map(|(run, check)| (check.as_str(), run.as_ref()))))
         @if !is_running && !last.is_empty() {
             form method="post" action=(visit.link("reconcile", &[])) { (actions(visit, &[("run", visit.say("Run now", "立即对账"))])) }
         }
-        (command(visit, &["reconcile"]))
+        (equivalent_command(visit, &["reconcile"]))
     };
     let page = frame::page(visit, visit.say("Reconcile", "对账"), &content);
-    Ok(if is_running { page.with(REFRESH, "2") } else { page })
+    Ok(if is_running { page.with_header(REFRESH, "2") } else { page })
 }
 
 pub async fn run(visit: &Visit<'_>) -> Answer {
     visit.store(None).await?.home.note(&visit.audit(), "reconcile_run", "all checks").await?;
-    visit.site.dashboard.schedule.request();
+    visit.site.dashboard.schedule.request_run();
     Ok(Reply::see_other(&visit.link("reconcile", &[])))
 }
 
-async fn one(visit: &Visit<'_>, check: &str) -> Answer {
+async fn show_check(visit: &Visit<'_>, check: &str) -> Answer {
     let home = &visit.store(None).await?.home;
     let from: u32 = visit.field("from").and_then(|from| from.parse().ok()).unwrap_or(0);
     let found = home.discrepancies(check, from, ROWS).await?;
@@ -70,7 +71,10 @@ async fn one(visit: &Visit<'_>, check: &str) -> Answer {
             search_link(visit, Some(&found.key)),
             event_link(visit, found.event_id.as_deref()),
             text(found.place.as_deref()),
-            linked(visit, if shows_values { visit.contents().of(&found.detail) } else { &found.detail }),
+            prose_with_links(
+                visit,
+                if shows_values { visit.contents().of(&found.detail) } else { &found.detail },
+            ),
             date(found.first_seen_at.as_deref()),
         ]
     });
@@ -84,18 +88,18 @@ async fn one(visit: &Visit<'_>, check: &str) -> Answer {
         @if found.is_empty() { p.notice { (visit.say("No discrepancies are recorded.", "这里没有差异记录。")) } }
         @if found.len() == ROWS as usize { p { a rel="next" href=(next) { (visit.say("Next page", "下一页")) } } }
         h2 { (visit.say("History", "历史")) }
-        (runs(visit, history.iter().map(|run| (check, Some(run)))))
-        (command(visit, &["reconcile", "--check", check, "--repair"]))
+        (render_runs(visit, history.iter().map(|run| (check, Some(run)))))
+        (equivalent_command(visit, &["reconcile", "--check", check, "--repair"]))
     };
     Ok(frame::page(visit, check, &content))
 }
 
-fn runs<'r>(visit: &Visit<'_>, runs: impl Iterator<Item = (&'r str, Option<&'r Run>)>) -> Markup {
+fn render_runs<'r>(visit: &Visit<'_>, runs: impl Iterator<Item = (&'r str, Option<&'r Run>)>) -> Markup {
     let rows = runs.map(|(check, run)| {
         let outcome = run.map(|run| run.outcome.as_ref());
         let result = match outcome {
             None => Level::Warning.mark(visit.say("never run", "从未运行")),
-            Some(Err(why)) => Level::Bad.mark(linked(visit, why.as_str())),
+            Some(Err(why)) => Level::Bad.mark(prose_with_links(visit, why.as_str())),
             Some(Ok(counts)) if counts.discrepancies() > 0 => {
                 Level::Bad.mark(visit.say("discrepancies", "有差异"))
             }
@@ -104,7 +108,8 @@ fn runs<'r>(visit: &Visit<'_>, runs: impl Iterator<Item = (&'r str, Option<&'r R
         let numbers = outcome
             .and_then(Result::ok)
             .map(|it| [it.left, it.right, it.missing, it.extra, it.different, it.unjudged]);
-        let number = |place: usize| text(numbers.map(|numbers| grouped(real(numbers[place]))).as_deref());
+        let number =
+            |place: usize| text(numbers.map(|numbers| format_number(real(numbers[place]))).as_deref());
         let name = html! { a href=(visit.link("reconcile", &[("check", check)])) { (text(check)) } };
         [
             name,

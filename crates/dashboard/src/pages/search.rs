@@ -10,9 +10,9 @@ use consign_store::trace::Sought;
 use futures_util::future::{join, join_all};
 use maud::{Markup, html};
 
-use super::event::{DEPTH, is_row, lines, places};
+use super::event::{DEPTH, is_outbox_row, open_places, render_facts};
 use super::events::{self, EVENTS};
-use super::parts::{Level, command, prose, tabs, text};
+use super::parts::{Level, equivalent_command, prose, tabs, text};
 use super::visit::{Answer, Failure, Visit};
 use super::{filter, frame};
 use crate::reply::Reply;
@@ -21,7 +21,8 @@ use crate::reply::Reply;
 type Section = Result<(Markup, bool), Failure>;
 
 pub async fn show(visit: &Visit<'_>) -> Answer {
-    let Some(sought) = filter::value(visit, "q")?.map(str::trim).filter(|sought| !sought.is_empty()) else {
+    let Some(sought) = filter::read_parameter(visit, "q")?.map(str::trim).filter(|sought| !sought.is_empty())
+    else {
         return Ok(Reply::see_other(&visit.link("events", &[])));
     };
     if let Some((page @ ("delivery" | "conflict"), number)) = sought.split_once(':')
@@ -29,10 +30,10 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     {
         return Ok(Reply::see_other(&visit.link(&format!("{page}/{number}"), &[])));
     }
-    let places = places(visit).await;
+    let places = open_places(visit).await;
     let tracer = Tracer { places: &places, contents: visit.contents(), depth: DEPTH };
     let mut report = tracer.id_or_key(sought).await;
-    if let Some(first) = report.facts.first().filter(|first| is_row(first))
+    if let Some(first) = report.facts.first().filter(|first| is_outbox_row(first))
         && report.facts.iter().all(|fact| fact.event == first.event)
     {
         return Ok(Reply::see_other(&visit.link("event", &[("id", &first.event)])));
@@ -44,8 +45,8 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         report.facts.retain(|fact| fact.evidence == Evidence::Unknown);
         report.unknown.retain(|gap| gap.reason != Reason::NotSearched);
     }
-    let aggregates = places.outboxes().map(|(name, store)| of_aggregate(visit, name, store, sought));
-    let others = visit.config.outboxes.iter().map(|outbox| by_type_or_prefix(visit, outbox, sought));
+    let aggregates = places.outboxes().map(|(name, store)| search_aggregate(visit, name, store, sought));
+    let others = visit.config.outboxes.iter().map(|outbox| search_type_or_prefix(visit, outbox, sought));
     let (aggregates, others) = join(join_all(aggregates), join_all(others)).await;
     let mut sections = Vec::new();
     for found in aggregates.into_iter().chain(others) {
@@ -58,16 +59,16 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         @if report.facts.is_empty() && sections.is_empty() {
             p.notice { (visit.say("Nothing was found.", "没有找到任何结果。")) }
         }
-        (lines(visit, &report, sought))
-        @if is_traced { (command(visit, &["trace", "--", sought])) }
+        (render_facts(visit, &report, sought))
+        @if is_traced { (equivalent_command(visit, &["trace", "--", sought])) }
         @for section in sections { (section) }
-        @if is_partial { (further(visit, sought)) }
+        @if is_partial { (render_search_limit(visit, sought)) }
     };
     Ok(frame::page(visit, sought, &content))
 }
 
 /// Lists the newest events of an aggregate. Tracing each of them would take too long.
-async fn of_aggregate(visit: &Visit<'_>, name: &str, store: &Outbox, sought: &str) -> Section {
+async fn search_aggregate(visit: &Visit<'_>, name: &str, store: &Outbox, sought: &str) -> Section {
     let searched = store.search(Sought::Aggregate(sought), DEPTH, EVENTS).await;
     let searched = of_half(false, searched.map_err(Into::into))?;
     let found =
@@ -76,7 +77,7 @@ async fn of_aggregate(visit: &Visit<'_>, name: &str, store: &Outbox, sought: &st
         @if !searched.events.is_empty() {
             h2 { (visit.say("Events of this aggregate", "此聚合的事件")) " · " (name) }
             (events::list(visit, name, &found, true))
-            (command(visit, &["trace", "--aggregate", sought]))
+            (equivalent_command(visit, &["trace", "--aggregate", sought]))
         }
     };
     Ok((section, searched.more || searched.back_to.is_some()))
@@ -91,18 +92,19 @@ pub fn has_trace(report: &Report, sought: &str) -> bool {
 }
 
 /// Renders the events whose type is `sought` or whose id starts with it.
-async fn by_type_or_prefix(visit: &Visit<'_>, outbox: &OutboxConfig, sought: &str) -> Section {
+async fn search_type_or_prefix(visit: &Visit<'_>, outbox: &OutboxConfig, sought: &str) -> Section {
     let store = visit.store(Some(outbox)).await?.outbox(outbox)?;
     let mut criteria = Criteria::new("NEW");
     criteria.event_type = Some(sought.into());
     let mut types = Vec::new();
     let mut is_partial = false;
-    for (status, count) in events::counts(visit, &store, &criteria).await? {
+    for (status, count) in events::count_by_status(visit, &store, &criteria).await? {
         let link = visit.link("events", &[("outbox", &outbox.name), ("status", status), ("type", sought)]);
         is_partial |= count.is_capped && count.matched == 0;
-        types.extend((count.matched > 0).then(|| (filter::label(status, count), link)));
+        types.extend((count.matched > 0).then(|| (filter::label_with_count(status, count), link)));
     }
-    let after = filter::value(visit, "after")?.filter(|_| visit.field("outbox") == Some(&outbox.name));
+    let after =
+        filter::read_parameter(visit, "after")?.filter(|_| visit.field("outbox") == Some(&outbox.name));
     let page = store.find_by_prefix(sought, after, EVENTS).await;
     let page = of_half(visit.config.produces(), page.map_err(Into::into))?;
     let name = html! { @if visit.config.outboxes.len() > 1 { " · " (outbox.name) } };
@@ -126,7 +128,7 @@ async fn by_type_or_prefix(visit: &Visit<'_>, outbox: &OutboxConfig, sought: &st
 }
 
 /// Says that older rows were not searched, and links to the filters that can search them.
-fn further(visit: &Visit<'_>, sought: &str) -> Markup {
+fn render_search_limit(visit: &Visit<'_>, sought: &str) -> Markup {
     let kinds = [
         ("key", visit.say("as a key or aggregate", "按业务键或聚合")),
         ("type", visit.say("as a type", "按类型")),

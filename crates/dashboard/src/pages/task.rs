@@ -10,7 +10,7 @@ use hyper::header::REFRESH;
 use maud::{Markup, html};
 
 use super::frame;
-use super::parts::{Level, letter_link, linked, table, text};
+use super::parts::{Level, letter_link, prose_with_links, table, text};
 use super::visit::{Answer, Failure, Visit};
 use crate::bulk::{End, Task};
 use crate::lock;
@@ -32,41 +32,41 @@ pub fn start(visit: &Visit<'_>, verb: Verb, letters: Vec<LetterId>, audit: Audit
         tasks.remove(ended);
     }
     let task = Task::start(Arc::clone(&visit.site.dashboard), verb, letters, audit);
-    let reply = Reply::see_other(&link(visit, &task));
+    let reply = Reply::see_other(&task_link(visit, &task));
     tasks.push_back(task);
     Ok(reply)
 }
 
 pub async fn stop(visit: &Visit<'_>) -> Answer {
-    let task = find(visit)?;
+    let task = find_task(visit)?;
     task.is_stopped.store(true, Ordering::Relaxed);
     let subject = task.letters.first().map(ToString::to_string).unwrap_or_default();
     visit.store(None).await?.home.note(&visit.audit(), "task_stop", &subject).await?;
-    Ok(Reply::see_other(&link(visit, &task)))
+    Ok(Reply::see_other(&task_link(visit, &task)))
 }
 
-pub fn running(visit: &Visit<'_>) -> Markup {
+pub fn render_running_tasks(visit: &Visit<'_>) -> Markup {
     html! {
         @for task in lock(&visit.site.tasks).iter().filter(|task| lock(&task.end).is_none()) {
-            (Level::Warning.notice(html! { a href=(link(visit, task)) { (visit.say("A task is running.", "有任务正在进行。")) } }))
+            (Level::Warning.notice(html! { a href=(task_link(visit, task)) { (visit.say("A task is running.", "有任务正在进行。")) } }))
         }
     }
 }
 
 pub fn show(visit: &Visit<'_>) -> Answer {
-    let task = find(visit)?;
+    let task = find_task(visit)?;
     let end = lock(&task.end).clone();
     let lines = lock(&task.lines).clone();
     let rows = lines.iter().rev().map(|(id, result)| match result {
         Ok(meaning) => [letter_link(visit, id), Level::Good.mark(format!("{}: {meaning}", task.verb.done()))],
-        Err(why) => [letter_link(visit, id), Level::Warning.mark(linked(visit, why.as_str()))],
+        Err(why) => [letter_link(visit, id), Level::Warning.mark(prose_with_links(visit, why.as_str()))],
     });
     let content = html! {
         p { progress value=(lines.len()) max=(task.letters.len()) {} " " (lines.len()) " / " (task.letters.len()) }
         @if let Some(end) = &end {
-            (ending(visit, end, lines.iter().filter(|(_, result)| result.is_err()).count(), lines.len()))
+            (render_result(visit, end, lines.iter().filter(|(_, result)| result.is_err()).count(), lines.len()))
         } @else if visit.may_act() {
-            form.actions method="post" action=(link(visit, &task)) { button autofocus { (visit.say("Stop", "停止")) } }
+            form.actions method="post" action=(task_link(visit, &task)) { button autofocus { (visit.say("Stop", "停止")) } }
         }
         (table(visit.say(["Dead letter", "Result"], ["死信", "结果"]), rows))
     };
@@ -75,10 +75,10 @@ pub fn show(visit: &Visit<'_>) -> Answer {
         Verb::Discard => visit.say("Discard", "丢弃"),
     };
     let page = frame::page(visit, title, &content);
-    Ok(if end.is_some() { page } else { page.with(REFRESH, "2") })
+    Ok(if end.is_some() { page } else { page.with_header(REFRESH, "2") })
 }
 
-fn ending(visit: &Visit<'_>, end: &End, refused: usize, total: usize) -> Markup {
+fn render_result(visit: &Visit<'_>, end: &End, refused: usize, total: usize) -> Markup {
     let why = match end {
         End::Finished if refused > 0 && refused == total => {
             return Level::Bad.notice(visit.say(
@@ -101,17 +101,17 @@ fn ending(visit: &Visit<'_>, end: &End, refused: usize, total: usize) -> Markup 
             (letter_link(visit, id))
             (visit.say(" has not been processed: it is still failing, or no relay or consumer is running.", " 尚未通过：它仍被拒绝，或没有进程在处理它。"))
         },
-        End::Failed(why) => linked(visit, why.as_str()),
+        End::Failed(why) => prose_with_links(visit, why.as_str()),
     };
     Level::Bad
         .notice(html! { (visit.say("Stopped. The remaining dead letters are unchanged. ", "已停止，其余未作改动。")) (why) })
 }
 
-fn link(visit: &Visit<'_>, task: &Task) -> String {
+fn task_link(visit: &Visit<'_>, task: &Task) -> String {
     visit.link(&format!("task/{}", task.id), &[])
 }
 
-fn find(visit: &Visit<'_>) -> Result<Arc<Task>, Failure> {
+fn find_task(visit: &Visit<'_>) -> Result<Arc<Task>, Failure> {
     lock(&visit.site.tasks).iter().find(|task| visit.subject.as_ref() == Some(&task.id)).cloned().ok_or_else(
         || {
             visit.failure(

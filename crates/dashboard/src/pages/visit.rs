@@ -18,7 +18,7 @@ use maud::{Markup, html};
 use percent_encoding::percent_decode_str;
 
 use super::Site;
-use crate::access::{AuthMethod, Refusal, Visitor, cookies};
+use crate::access::{AuthMethod, Refusal, Visitor, find_cookies};
 use crate::reply::Reply;
 use crate::{HOME, lock, store_of};
 
@@ -64,22 +64,23 @@ impl<'v> Visit<'v> {
             .get(ACCEPT_LANGUAGE)
             .and_then(|languages| languages.to_str().ok())
             .unwrap_or_default();
-        let preferred = preferred.split(',').find_map(|tag| among(LANGUAGE, tag.trim().get(..2)?));
+        let preferred =
+            preferred.split(',').find_map(|tag| find_allowed_value(LANGUAGE, tag.trim().get(..2)?));
         let mut visit = Self {
             site,
             config: &site.dashboard.config,
             peer,
-            visitor: site.gate.visitor(peer, &head.headers),
+            visitor: site.gate.identify_visitor(peer, &head.headers),
             page,
             subject: (!rest.is_empty()).then(|| percent_decode_str(rest).decode_utf8_lossy().into_owned()),
             language: preferred.unwrap_or("en"),
             theme: "system",
             head,
-            fields: query(head).into_owned().collect(),
+            fields: parse_query(head).into_owned().collect(),
             live: Mutex::default(),
         };
-        visit.language = visit.choice(LANGUAGE).unwrap_or(visit.language);
-        visit.theme = visit.choice(THEME).unwrap_or(visit.theme);
+        visit.language = visit.read_preference(LANGUAGE).unwrap_or(visit.language);
+        visit.theme = visit.read_preference(THEME).unwrap_or(visit.theme);
         visit
     }
 
@@ -103,7 +104,7 @@ impl<'v> Visit<'v> {
         self.fields(name).next()
     }
 
-    pub fn numbered<T: FromStr>(&self) -> Result<T, Failure> {
+    pub fn parse_subject<T: FromStr>(&self) -> Result<T, Failure> {
         self.subject.as_ref().and_then(|subject| subject.parse().ok()).ok_or_else(|| self.not_found())
     }
 
@@ -126,32 +127,34 @@ impl<'v> Visit<'v> {
     }
 
     /// Returns the link to the current page, optionally with a changed preference.
-    pub fn again(&self, choice: Option<(&str, &str)>) -> String {
+    pub fn link_to_self(&self, choice: Option<(&str, &str)>) -> String {
         let fields: Vec<_> =
-            query(self.head).filter(|(name, _)| name != LANGUAGE.0 && name != THEME.0).collect();
+            parse_query(self.head).filter(|(name, _)| name != LANGUAGE.0 && name != THEME.0).collect();
         let fields: Vec<_> = fields.iter().map(|(name, value)| (&**name, &**value)).chain(choice).collect();
         self.link(self.site.path(&self.head.uri), &fields)
     }
 
-    fn choice(&self, choice: Choice) -> Option<&'static str> {
+    fn read_preference(&self, choice: Choice) -> Option<&'static str> {
         let cookie = format!("consign_{}", choice.0);
-        self.fields(choice.0).chain(cookies(&self.head.headers, &cookie)).find_map(|word| among(choice, word))
+        self.fields(choice.0)
+            .chain(find_cookies(&self.head.headers, &cookie))
+            .find_map(|word| find_allowed_value(choice, word))
     }
 
     pub fn cookie(&self, name: &str, value: &str, lasts: Duration) -> String {
-        self.site.gate.cookie(&self.head.headers, name, value, lasts)
+        self.site.gate.format_cookie(&self.head.headers, name, value, lasts)
     }
 
     /// Returns the cookie that stores a preference set by this request.
-    pub fn chosen(&self) -> Option<String> {
+    pub fn preference_cookie(&self) -> Option<String> {
         [LANGUAGE, THEME].into_iter().find_map(|choice| {
-            let word = among(choice, self.field(choice.0)?)?;
+            let word = find_allowed_value(choice, self.field(choice.0)?)?;
             Some(self.cookie(&format!("consign_{}", choice.0), word, CHOICE_LASTS))
         })
     }
 
     /// Renders a value that the page's script refreshes.
-    pub fn live(&self, name: impl Into<String>, text: impl Into<String>) -> Markup {
+    pub fn live_value(&self, name: impl Into<String>, text: impl Into<String>) -> Markup {
         let name = name.into();
         let text = text.into();
         let shown = html! { span data-live=(name) { (text) } };
@@ -159,20 +162,20 @@ impl<'v> Visit<'v> {
         shown
     }
 
-    pub fn came_by(&self, entrance: AuthMethod) -> bool {
+    pub fn is_authenticated_by(&self, entrance: AuthMethod) -> bool {
         self.visitor.as_ref().is_ok_and(|visitor| visitor.by == entrance)
     }
 
-    fn has(&self, permission: Permission) -> bool {
+    fn has_permission(&self, permission: Permission) -> bool {
         self.visitor.as_ref().is_ok_and(|visitor| visitor.permission >= permission)
     }
 
     pub fn may_act(&self) -> bool {
-        self.has(Permission::Operator) && !self.site.gate.settings.readonly
+        self.has_permission(Permission::Operator) && !self.site.gate.settings.readonly
     }
 
     pub fn sees_payloads(&self) -> bool {
-        self.site.gate.settings.payloads.is_some_and(|needed| self.has(needed))
+        self.site.gate.settings.payloads.is_some_and(|needed| self.has_permission(needed))
     }
 
     /// Hides compared values if any field is redacted, since a column name does not reveal which field it
@@ -226,11 +229,11 @@ impl<'v> Visit<'v> {
     }
 }
 
-fn query(head: &Parts) -> form_urlencoded::Parse<'_> {
+fn parse_query(head: &Parts) -> form_urlencoded::Parse<'_> {
     form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes())
 }
 
-fn among((_, words): Choice, word: &str) -> Option<&'static str> {
+fn find_allowed_value((_, words): Choice, word: &str) -> Option<&'static str> {
     words.iter().copied().find(|known| *known == word)
 }
 

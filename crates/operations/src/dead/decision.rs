@@ -60,7 +60,7 @@ impl Verb {
     }
 
     /// Explains why an event was not changed, given the status that was read afterwards.
-    fn refusal(self, status: &str) -> String {
+    fn explain_refusal(self, status: &str) -> String {
         let statuses = self.statuses();
         if statuses.contains(&status) || (self, status) == (Self::Discard, "SENDING") {
             return "a relay had claimed the event at that moment; try again".to_owned();
@@ -77,11 +77,11 @@ impl Decider<'_> {
         verb: Verb,
         batch: &[LetterId],
     ) -> anyhow::Result<Vec<anyhow::Result<String>>> {
-        let withheld = self.withheld(verb, batch).await?;
+        let withheld = self.find_withheld(verb, batch).await?;
         let why_withheld = |id: &LetterId| withheld.get(&event_id(id)?);
         let free: Vec<LetterId> = batch.iter().filter(|id| why_withheld(id).is_none()).cloned().collect();
         let decided = self.execute(verb, &free).await?;
-        let maybe_sent = self.maybe_sent(batch).await;
+        let maybe_sent = self.find_maybe_sent(batch).await;
         let mut results = Vec::with_capacity(batch.len());
         for id in batch {
             let warning = if maybe_sent.contains(id) {
@@ -99,13 +99,17 @@ impl Decider<'_> {
             } else if let Some(why) = why_withheld(id) {
                 Err(anyhow::anyhow!("the HTTP call {why}"))
             } else {
-                Err(self.unchanged(id, verb).await)
+                Err(self.explain_unchanged(id, verb).await)
             });
         }
         Ok(results)
     }
 
-    async fn withheld(&self, verb: Verb, batch: &[LetterId]) -> anyhow::Result<HashMap<EventId, String>> {
+    async fn find_withheld(
+        &self,
+        verb: Verb,
+        batch: &[LetterId],
+    ) -> anyhow::Result<HashMap<EventId, String>> {
         let (Verb::Requeue, [LetterId::Event { outbox: name, .. }, ..]) = (verb, batch) else {
             return Ok(HashMap::new());
         };
@@ -114,7 +118,7 @@ impl Decider<'_> {
     }
 
     /// Returns the events that may have reached the broker, or an empty set if the query fails.
-    async fn maybe_sent(&self, batch: &[LetterId]) -> HashSet<LetterId> {
+    async fn find_maybe_sent(&self, batch: &[LetterId]) -> HashSet<LetterId> {
         let [LetterId::Event { outbox: name, .. }, ..] = batch else { return HashSet::new() };
         let query = async {
             let outbox = self.store.outbox(letter::outbox(self.config, name.as_deref())?)?;
@@ -163,9 +167,9 @@ impl Decider<'_> {
     }
 
     /// Explains why a dead letter was not changed.
-    async fn unchanged(&self, id: &LetterId, verb: Verb) -> anyhow::Error {
+    async fn explain_unchanged(&self, id: &LetterId, verb: Verb) -> anyhow::Error {
         match super::find(self.store, self.config, id).await {
-            Ok(Some(Letter::Event { event, .. })) => anyhow::anyhow!(verb.refusal(&event.status)),
+            Ok(Some(Letter::Event { event, .. })) => anyhow::anyhow!(verb.explain_refusal(&event.status)),
             Ok(Some(Letter::Delivery(delivery))) => anyhow::anyhow!(
                 "the delivery was already {} at {}",
                 delivery.resolution.as_deref().unwrap_or("resolved"),
@@ -200,10 +204,14 @@ mod tests {
     #[test]
     fn only_a_race_with_a_relay_suggests_trying_again() {
         for status in ["NEW", "SENDING", "DEAD"] {
-            assert!(Verb::Discard.refusal(status).ends_with("try again"), "{status}");
+            assert!(Verb::Discard.explain_refusal(status).ends_with("try again"), "{status}");
         }
-        assert!(Verb::Discard.refusal("SENT").contains("is SENT, and only an event that is NEW or DEAD"));
-        assert!(Verb::Requeue.refusal("SENDING").contains("is SENDING, and only an event that is DEAD"));
+        assert!(
+            Verb::Discard.explain_refusal("SENT").contains("is SENT, and only an event that is NEW or DEAD")
+        );
+        assert!(
+            Verb::Requeue.explain_refusal("SENDING").contains("is SENDING, and only an event that is DEAD")
+        );
     }
 
     #[test]

@@ -19,7 +19,7 @@ pub fn notes(config: &Config, consumer: Option<&str>) -> Vec<String> {
             "dead letters of consumer {name:?} are not in this list: they go to destination {:?} under the key {:?}, {}",
             route.destination.as_str(),
             route.key,
-            place(config, route)
+            describe_queues(config, route)
         ));
     }
     notes
@@ -38,7 +38,7 @@ pub fn dead_letter_queues(config: &Config, consumer: &ConsumerConfig) -> Vec<Str
 }
 
 /// Describes the queues that a route leads to, according to the config.
-fn place(config: &Config, route: &Route) -> String {
+fn describe_queues(config: &Config, route: &Route) -> String {
     if let Some(cluster) =
         config.destinations.get(&route.destination).filter(|it| it.reads() == Reads::Groups)
     {

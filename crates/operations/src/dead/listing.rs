@@ -66,7 +66,7 @@ impl Filters {
     }
 
     /// Returns these filters with a minimum age of at least `age`.
-    pub(super) fn older(&self, age: Duration) -> Self {
+    pub(super) fn with_minimum_age(&self, age: Duration) -> Self {
         Self { older_than: Some(self.older_than.map_or(age, |own| own.max(age))), ..self.clone() }
     }
 
@@ -100,9 +100,11 @@ impl Filters {
         for side in self.sides() {
             let asked = self.only_side().is_some();
             let letters = match side {
-                Side::Outbox => of_half(asked || config.produces(), self.events(store, config, limit).await),
+                Side::Outbox => {
+                    of_half(asked || config.produces(), self.list_events(store, config, limit).await)
+                }
                 Side::Inbox => {
-                    of_half(asked || config.consumes(), self.deliveries(store, config, limit).await)
+                    of_half(asked || config.consumes(), self.list_deliveries(store, config, limit).await)
                 }
             };
             match letters {
@@ -132,10 +134,10 @@ impl Filters {
         Ok(listing)
     }
 
-    async fn events(&self, store: &Store, config: &Config, limit: u32) -> anyhow::Result<Vec<Letter>> {
+    async fn list_events(&self, store: &Store, config: &Config, limit: u32) -> anyhow::Result<Vec<Letter>> {
         let destination = self.destination.as_ref();
         let destination = destination.map(|name| DestinationFilter::new(name.as_str(), &config.routes));
-        let filter = DeadFilter { destination, ..self.common(limit) };
+        let filter = DeadFilter { destination, ..self.to_store_filter(limit) };
         let mut letters = Vec::new();
         for outbox in &config.outboxes {
             for event in store.outbox(outbox)?.dead(&filter).await? {
@@ -146,13 +148,21 @@ impl Filters {
         Ok(letters)
     }
 
-    async fn deliveries(&self, store: &Store, config: &Config, limit: u32) -> anyhow::Result<Vec<Letter>> {
-        let filter =
-            DeadFilter { consumer: self.consumer.clone(), unresolved_only: true, ..self.common(limit) };
+    async fn list_deliveries(
+        &self,
+        store: &Store,
+        config: &Config,
+        limit: u32,
+    ) -> anyhow::Result<Vec<Letter>> {
+        let filter = DeadFilter {
+            consumer: self.consumer.clone(),
+            unresolved_only: true,
+            ..self.to_store_filter(limit)
+        };
         Ok(store.inbox(config)?.dead_deliveries(&filter).await?.into_iter().map(Letter::Delivery).collect())
     }
 
-    fn common(&self, limit: u32) -> DeadFilter {
+    fn to_store_filter(&self, limit: u32) -> DeadFilter {
         DeadFilter {
             event_type: self.letter_type.clone(),
             reason_contains: self.reason.clone(),

@@ -118,7 +118,7 @@ fn events(
     let receiver = receiver.clone();
     let entry = move |OutboxRow { walked, .. }| {
         let event = &walked.event;
-        let at_most = match reach::of_consumer(&producer, event, &receiver) {
+        let at_most = match reach::reaches_consumer(&producer, event, &receiver) {
             Reach::Misses => return None,
             _ if !walked.is_sent => Weight::Unsent,
             _ if event.created_at_micros < since => Weight::Excused,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::command::Command;
-use super::{Admin, AdminError, missing_as_none, number, parsed, request, response};
+use super::{Admin, AdminError, missing_as_none, parse_body, read_number_field, request, response};
 
 /// A consumer group's config on one broker.
 ///
@@ -118,7 +118,7 @@ impl Admin {
                 }
                 answer => answer?,
             };
-            let page: GroupTable = parsed(address, CALL, &answer)?;
+            let page: GroupTable = parse_body(address, CALL, &answer)?;
             let known = groups.len();
             groups.extend(page.subscription_group_table);
             let all = answer.fields.get("totalGroupNum").and_then(|total| total.parse().ok()).unwrap_or(0);
@@ -173,7 +173,7 @@ impl Admin {
         const CALL: &str = "for the end of a queue";
         let request = Command::request(request::GET_MAX_OFFSET).with("topic", topic).with("queueId", queue);
         let answer = self.call(address, CALL, request).await?;
-        number(address, CALL, &answer, "offset")
+        read_number_field(address, CALL, &answer, "offset")
     }
 
     /// Returns the offset of a queue's oldest message, or [`Self::end_offset`] if the queue is empty.
@@ -181,7 +181,7 @@ impl Admin {
         const CALL: &str = "for the beginning of a queue";
         let request = Command::request(request::GET_MIN_OFFSET).with("topic", topic).with("queueId", queue);
         let answer = self.call(address, CALL, request).await?;
-        number(address, CALL, &answer, "offset")
+        read_number_field(address, CALL, &answer, "offset")
     }
 
     /// Returns a group's offset in a queue, or `None` if the group has not consumed from it yet.
@@ -200,7 +200,7 @@ impl Admin {
             .with("setZeroIfNotFound", false);
         let answered = self.call(address, CALL, request).await;
         match missing_as_none(answered, response::QUERY_NOT_FOUND)? {
-            Some(answer) => number(address, CALL, &answer, "offset").map(Some),
+            Some(answer) => read_number_field(address, CALL, &answer, "offset").map(Some),
             None => Ok(None),
         }
     }

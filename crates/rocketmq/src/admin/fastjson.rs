@@ -4,11 +4,12 @@ use serde::de::DeserializeOwned;
 
 pub(super) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, String> {
     let text = std::str::from_utf8(body).map_err(|error| format!("the body is not UTF-8: {error}"))?;
-    serde_json::from_str(&quoted(text)).map_err(|error| format!("the body is not the expected JSON: {error}"))
+    serde_json::from_str(&quote_keys(text))
+        .map_err(|error| format!("the body is not the expected JSON: {error}"))
 }
 
 /// Adds quotes around unquoted keys.
-fn quoted(text: &str) -> String {
+fn quote_keys(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 16);
     // A key may follow `{`, or `,` inside an object.
     let mut name_follows = false;
@@ -75,7 +76,7 @@ mod tests {
             (r#"{"ä":[{1:2},3,{"k":[4,5]}],6:7}"#, r#"{"ä":[{"1":2},3,{"k":[4,5]}],"6":7}"#),
         ];
         for (given, wanted) in cases {
-            assert_eq!(quoted(given), wanted);
+            assert_eq!(quote_keys(given), wanted);
         }
     }
 

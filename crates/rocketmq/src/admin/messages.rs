@@ -3,7 +3,7 @@
 use super::command::Command;
 use super::connection::Connection;
 use super::stored::StoredMessage;
-use super::{Admin, AdminError, missing_as_none, number, rejection, request, response};
+use super::{Admin, AdminError, missing_as_none, read_number_field, rejection_error, request, response};
 
 /// One page of messages from a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,15 +45,19 @@ impl Admin {
             .with("expressionType", "TAG");
         let answer = self.send(address, CALL, &request).await?;
         let (messages, more) = match answer.code {
-            response::SUCCESS => (decoded(address, CALL, &answer)?, true),
+            response::SUCCESS => (decode_messages(address, CALL, &answer)?, true),
             response::PULL_RETRY_IMMEDIATELY | response::PULL_OFFSET_MOVED => (Vec::new(), true),
             response::PULL_NOT_FOUND => (Vec::new(), false),
             response::TOPIC_NOT_EXIST => {
                 return Ok(Pulled { messages: Vec::new(), next_offset: offset, more: false });
             }
-            _ => return Err(rejection(address, CALL, answer)),
+            _ => return Err(rejection_error(address, CALL, answer)),
         };
-        Ok(Pulled { messages, next_offset: number(address, CALL, &answer, "nextBeginOffset")?, more })
+        Ok(Pulled {
+            messages,
+            next_offset: read_number_field(address, CALL, &answer, "nextBeginOffset")?,
+            more,
+        })
     }
 
     /// Finds all visible copies of a message on the broker at `address` by its message id. The broker indexes
@@ -97,7 +101,7 @@ impl Admin {
         let Some(answer) = missing_as_none(answered, response::QUERY_NOT_FOUND)? else {
             return Ok(Vec::new());
         };
-        let mut copies = decoded(connection.address(), CALL, &answer)?;
+        let mut copies = decode_messages(connection.address(), CALL, &answer)?;
         // The index is keyed by hash, so it may also return other messages.
         copies.retain(|copy| copy.message_id() == Some(message_id) && copy.topic == topic);
         Ok(copies)
@@ -111,7 +115,11 @@ impl Admin {
     }
 }
 
-fn decoded(address: &str, call: &'static str, answer: &Command) -> Result<Vec<StoredMessage>, AdminError> {
+fn decode_messages(
+    address: &str,
+    call: &'static str,
+    answer: &Command,
+) -> Result<Vec<StoredMessage>, AdminError> {
     StoredMessage::decode_all(answer.body.clone()).map_err(|reason| AdminError::Malformed {
         address: address.to_owned(),
         call,

@@ -218,19 +218,19 @@ fn read(bytes: &mut Bytes) -> Result<StoredMessage, Malformed> {
     let queue_offset = bytes.try_get_u64()?;
     let log_offset = bytes.try_get_u64()?;
     let flags = bytes.try_get_u32()?;
-    let born_at = date(bytes.try_get_u64()?)?;
-    let _born_host = host(bytes, flags & BORN_HOST_V6 != 0)?;
-    let stored_at = date(bytes.try_get_u64()?)?;
-    let store_host = host(bytes, flags & STORE_HOST_V6 != 0)?;
+    let born_at = to_system_time(bytes.try_get_u64()?)?;
+    let _born_host = take_host(bytes, flags & BORN_HOST_V6 != 0)?;
+    let stored_at = to_system_time(bytes.try_get_u64()?)?;
+    let store_host = take_host(bytes, flags & STORE_HOST_V6 != 0)?;
     let _consumed_again = bytes.try_get_u32()?;
     let _half_offset = bytes.try_get_u64()?;
     let body_length = bytes.try_get_u32()?;
-    let body = piece(bytes, body_length)?;
+    let body = take_bytes(bytes, body_length)?;
     let topic_length =
         if magic == MAGIC { u32::from(bytes.try_get_u8()?) } else { u32::from(bytes.try_get_u16()?) };
-    let topic = text(piece(bytes, topic_length)?, "topic")?;
+    let topic = to_text(take_bytes(bytes, topic_length)?, "topic")?;
     let properties_length = u32::from(bytes.try_get_u16()?);
-    let properties = text(piece(bytes, properties_length)?, "properties")?;
+    let properties = to_text(take_bytes(bytes, properties_length)?, "properties")?;
     Ok(StoredMessage {
         topic,
         queue_id,
@@ -245,13 +245,13 @@ fn read(bytes: &mut Bytes) -> Result<StoredMessage, Malformed> {
     })
 }
 
-fn date(milliseconds: u64) -> Result<SystemTime, Malformed> {
+fn to_system_time(milliseconds: u64) -> Result<SystemTime, Malformed> {
     SystemTime::UNIX_EPOCH
         .checked_add(Duration::from_millis(milliseconds))
         .ok_or_else(|| Malformed::Value(format!("timestamp {milliseconds} is out of range")))
 }
 
-fn host(bytes: &mut Bytes, v6: bool) -> Result<SocketAddr, Malformed> {
+fn take_host(bytes: &mut Bytes, v6: bool) -> Result<SocketAddr, Malformed> {
     let address: IpAddr = if v6 {
         Ipv6Addr::from(bytes.try_get_u128()?).into()
     } else {
@@ -262,7 +262,7 @@ fn host(bytes: &mut Bytes, v6: bool) -> Result<SocketAddr, Malformed> {
     Ok(SocketAddr::new(address, port))
 }
 
-fn piece(bytes: &mut Bytes, length: u32) -> Result<Bytes, Malformed> {
+fn take_bytes(bytes: &mut Bytes, length: u32) -> Result<Bytes, Malformed> {
     let length = usize::try_from(length).map_err(|_| Malformed::Short)?;
     if length > bytes.len() {
         return Err(Malformed::Short);
@@ -270,7 +270,7 @@ fn piece(bytes: &mut Bytes, length: u32) -> Result<Bytes, Malformed> {
     Ok(bytes.split_to(length))
 }
 
-fn text(bytes: Bytes, what: &str) -> Result<String, Malformed> {
+fn to_text(bytes: Bytes, what: &str) -> Result<String, Malformed> {
     String::from_utf8(bytes.into()).map_err(|_| Malformed::Value(format!("invalid UTF-8 in the {what}")))
 }
 

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use tokio::sync::{Mutex, mpsc, watch};
 use tokio::time::Instant;
 
-use super::{Producer, Receipt, receipt};
+use super::{Producer, Receipt, build_receipt};
 use crate::error::CallError;
 use crate::generated::messages::{
     EndTransactionRequest, Message as WireMessage, Resource, TransactionResolution, TransactionSource,
@@ -110,7 +110,7 @@ impl Producer {
         // it (`SendMessageProcessor` in apache/rocketmq).
         let transaction_id = Some(std::mem::take(&mut entry.transaction_id)).filter(|id| !id.is_empty());
         let transaction_id = transaction_id.unwrap_or_else(|| message_id.clone());
-        let receipt = receipt(message_id, &entry, &link);
+        let receipt = build_receipt(message_id, &entry, &link);
         let half = Half { receipt, transaction_id, topic, trace_context, link };
         let Err(error) = status else { return Ok(half) };
         if error.code().is_some_and(crate::Code::is_stored_not_safe) {

@@ -47,13 +47,13 @@ async fn keep_stream(shared: &Shared, link: &Arc<Link>, known: &Notify) {
     let mut pause = BACKOFF;
     loop {
         let opened = Instant::now();
-        let ended = stream(shared, link, known).await;
+        let ended = run_stream(shared, link, known).await;
         let reason = match ended {
             Ok(()) => format!("{}: the proxy ended the telemetry stream", link.address()),
             Err(error) => error.to_string(),
         };
         tracing::debug!(%reason, "telemetry stream ended");
-        shared.proxies.lost(link.address(), &reason);
+        shared.proxies.mark_lost(link.address(), &reason);
         if opened.elapsed() >= GOOD_AFTER {
             pause = BACKOFF;
         }
@@ -62,11 +62,11 @@ async fn keep_stream(shared: &Shared, link: &Arc<Link>, known: &Notify) {
     }
 }
 
-async fn stream(shared: &Shared, link: &Arc<Link>, known: &Notify) -> Result<(), CallError> {
+async fn run_stream(shared: &Shared, link: &Arc<Link>, known: &Notify) -> Result<(), CallError> {
     let deadline = Instant::now() + shared.options.connection_timeout + shared.options.request_timeout;
     let (commands, outgoing) = mpsc::channel(4);
     // The server sends its response headers only after the first command.
-    let first = commands.try_send(settings(shared));
+    let first = commands.try_send(settings_command(shared));
     first.map_err(|_| CallError::not_sent("cannot queue the client's settings"))?;
     let mut incoming = link.telemetry(ReceiverStream::new(outgoing), deadline).await?;
     let answer = timeout_at(deadline, next(&mut incoming)).await;
@@ -74,8 +74,8 @@ async fn stream(shared: &Shared, link: &Arc<Link>, known: &Notify) -> Result<(),
         Err(CallError::unknown("timed out waiting for the proxy to accept the client's settings"))
     })?;
     let Some(answer) = answer else { return Ok(()) };
-    handle(shared, link, answer)?;
-    shared.proxies.known(link.address());
+    handle_command(shared, link, answer)?;
+    shared.proxies.mark_registered(link.address());
     known.notify_one();
     let mut repeat = interval(SETTINGS_EVERY);
     repeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -83,12 +83,12 @@ async fn stream(shared: &Shared, link: &Arc<Link>, known: &Notify) -> Result<(),
     loop {
         tokio::select! {
             command = next(&mut incoming) => match command? {
-                Some(command) => handle(shared, link, command)?,
+                Some(command) => handle_command(shared, link, command)?,
                 None => return Ok(()),
             },
             () = async { tokio::select! { () = link.settings_wanted() => {}, _ = repeat.tick() => {} } } => {
                 // If the queue is full, it already holds unsent settings.
-                drop(commands.try_send(settings(shared)));
+                drop(commands.try_send(settings_command(shared)));
             }
         }
     }
@@ -100,7 +100,7 @@ async fn next(incoming: &mut Streaming<TelemetryCommand>) -> Result<Option<Telem
 }
 
 /// Handles a command from the proxy. Never blocks, so that the stream and heartbeats keep running.
-fn handle(shared: &Shared, link: &Arc<Link>, command: TelemetryCommand) -> Result<(), CallError> {
+fn handle_command(shared: &Shared, link: &Arc<Link>, command: TelemetryCommand) -> Result<(), CallError> {
     if command.status.is_some() {
         check(command.status.as_ref())?;
     }
@@ -154,7 +154,7 @@ async fn send_heartbeats(shared: &Shared, link: &Link, known: &Notify) {
     }
 }
 
-fn settings(shared: &Shared) -> TelemetryCommand {
+fn settings_command(shared: &Shared) -> TelemetryCommand {
     let settings = Settings {
         client_type: Some(shared.role.client_type.into()),
         access_point: Some(shared.access_point()),

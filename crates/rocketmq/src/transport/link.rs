@@ -66,7 +66,7 @@ impl Link {
             .is_ok_and(|state| state.sender.as_ref().is_some_and(|sender| !sender.is_closed()))
     }
 
-    async fn connected(&self, deadline: Instant) -> Result<SendRequest<Body>, CallError> {
+    async fn wait_for_connection(&self, deadline: Instant) -> Result<SendRequest<Body>, CallError> {
         let connecting = async {
             let mut state = self.state.lock().await;
             if let Some(sender) = state.sender.as_ref().filter(|sender| !sender.is_closed()) {
@@ -141,7 +141,7 @@ impl Link {
     }
 
     async fn stub(&self, deadline: Instant) -> Result<(Stub, Departure), CallError> {
-        let (carrier, departure) = Carrier::new(self.connected(deadline).await?);
+        let (carrier, departure) = Carrier::new(self.wait_for_connection(deadline).await?);
         Ok((Stub::new(carrier, self.origin.clone()), departure))
     }
 

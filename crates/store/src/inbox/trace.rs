@@ -23,12 +23,19 @@ use crate::table::introspection::catalog::own_columns;
 const CONFLICTS_MAX: usize = 100;
 
 /// One of consign's own tables, with the query that looks up a consumer's rows by a list of keys.
-type Records = (&'static str, File);
+type LookupTable = (&'static str, File);
 
-const PARKED: Records = ("consign_parked_delivery", PARKED_FIND);
-const DEAD: Records = ("consign_dead_delivery", DEAD_DELIVERY_FIND);
-const CONFLICTS: Records = ("consign_conflict", CONFLICT_FIND);
-const PROGRESS: Records = ("consign_progress", PROGRESS_FIND);
+const PARKED: LookupTable = ("consign_parked_delivery", PARKED_FIND);
+const DEAD: LookupTable = ("consign_dead_delivery", DEAD_DELIVERY_FIND);
+const CONFLICTS: LookupTable = ("consign_conflict", CONFLICT_FIND);
+const PROGRESS: LookupTable = ("consign_progress", PROGRESS_FIND);
+
+/// A message that had the business key of an applied one, but different content.
+struct Conflict {
+    content_digest: String,
+    event_id: Option<String>,
+    record: TracedRecord,
+}
 
 impl<D: Backend> Inbox<D> {
     /// Returns what `consumer` has recorded about a message. `operation` is the consumer's reading of the
@@ -57,15 +64,17 @@ impl<D: Backend> Inbox<D> {
         let keys: Vec<String> = operations.iter().map(|operation| operation.key.clone()).collect();
         let guards = operations.iter().filter_map(|operation| operation.guard.as_ref());
         let aggregates: Vec<String> = guards.map(|guard| guard.aggregate.clone()).collect();
+        // Parked rows and dead letters are found by the message's digest, and conflicts by its business key.
         let name = consumer.to_owned();
         let sought = digests.clone();
         // Read the tables in the order that a message moves through them, so a move cannot hide it.
         let reading = self.store().read(move |session| {
             async move {
-                let parked = find(session, PARKED, &name, &sought, parked).await?;
-                let dead = find(session, DEAD, &name, &sought, record).await?;
-                let conflicts = find(session, CONFLICTS, &name, &keys, conflict).await?;
-                Ok((parked, dead, conflicts, find(session, PROGRESS, &name, &aggregates, progress).await?))
+                let parked = find_records(session, PARKED, &name, &sought, read_parked).await?;
+                let dead = find_records(session, DEAD, &name, &sought, read_record).await?;
+                let conflicts = find_records(session, CONFLICTS, &name, &keys, read_conflict).await?;
+                let progress = find_records(session, PROGRESS, &name, &aggregates, read_progress).await?;
+                Ok((parked, dead, conflicts, progress))
             }
             .boxed()
         });
@@ -79,7 +88,7 @@ impl<D: Backend> Inbox<D> {
             conflict: operation.and_then(|operation| {
                 let mut under_key = conflicts.get(&operation.key)?.iter();
                 let content = comparison_digest(&operation.comparison);
-                under_key.find(|(digest, ..)| *digest == content).map(|(.., record)| record.clone())
+                under_key.find(|found| found.content_digest == content).map(|found| found.record.clone())
             }),
             dead: dead.get(digest).and_then(|found| found.first().cloned()),
             parked: parked.get(digest).and_then(|found| found.first().cloned()),
@@ -101,11 +110,11 @@ impl<D: Backend> Inbox<D> {
         let key = key.to_owned();
         let reading = self.store().read(move |session| {
             async move {
-                let row = applied(session, &prepared, &consumer, &key).await?;
-                let conflicts = find(session, CONFLICTS, &consumer, &[key], conflict).await?;
+                let row = find_marker(session, &prepared, &consumer, &key).await?;
+                let conflicts = find_records(session, CONFLICTS, &consumer, &[key], read_conflict).await?;
                 let applied = row.is_some();
                 let (event_id, applied_at) = row.unwrap_or_default();
-                let conflicting = conflicts.into_values().flatten().filter_map(|(_, event_id, _)| event_id);
+                let conflicting = conflicts.into_values().flatten().filter_map(|conflict| conflict.event_id);
                 let conflicting = conflicting.take(CONFLICTS_MAX).collect();
                 Ok(TracedKey { applied, event_id, applied_at, conflicting })
             }
@@ -116,14 +125,14 @@ impl<D: Backend> Inbox<D> {
 }
 
 /// Returns the event id and timestamp of a marker.
-async fn applied(
+async fn find_marker(
     session: &mut Session<'_>,
     prepared: &Prepared,
     consumer: &str,
     key: &str,
 ) -> Result<Option<(Option<String>, Option<String>)>, UnitError> {
-    let text = Text::new(session.dialect(), MARKER_FIND, prepared.mapping().names(), prepared.shape());
-    let row = query(&text).set("consumer", consumer).set("key", key).fetch_optional(session).await?;
+    let select = Text::new(session.dialect(), MARKER_FIND, prepared.mapping().names(), prepared.shape());
+    let row = query(&select).set("consumer", consumer).set("key", key).fetch_optional(session).await?;
     let text = |row: &Row, name: &str| if row.has(name) { row.get::<Option<String>>(name) } else { Ok(None) };
     let read = |row: Row| {
         let event_id = text(&row, "event_id")?.filter(|id| !id.is_empty());
@@ -133,9 +142,9 @@ async fn applied(
 }
 
 /// Looks up the rows for the keys in `sought`, grouped by their first column.
-async fn find<T>(
+async fn find_records<T>(
     session: &mut Session<'_>,
-    (table, file): Records,
+    (table, file): LookupTable,
     consumer: &str,
     sought: &[String],
     read: fn(&Row) -> Result<T, sqlx::Error>,
@@ -152,12 +161,15 @@ async fn find<T>(
     Ok(found)
 }
 
-/// Reads the content digest, event id and record of a conflict.
-fn conflict(row: &Row) -> Result<(String, Option<String>, TracedRecord), sqlx::Error> {
-    Ok((row.get("content_digest")?, row.get("event_id")?, record(row)?))
+fn read_conflict(row: &Row) -> Result<Conflict, sqlx::Error> {
+    Ok(Conflict {
+        content_digest: row.get("content_digest")?,
+        event_id: row.get("event_id")?,
+        record: read_record(row)?,
+    })
 }
 
-fn record(row: &Row) -> Result<TracedRecord, sqlx::Error> {
+fn read_record(row: &Row) -> Result<TracedRecord, sqlx::Error> {
     Ok(TracedRecord {
         id: if row.has("id") { row.get("id")? } else { None },
         reason: if row.has("reason") { row.get("reason")? } else { None },
@@ -166,7 +178,7 @@ fn record(row: &Row) -> Result<TracedRecord, sqlx::Error> {
     })
 }
 
-fn parked(row: &Row) -> Result<TracedParked, sqlx::Error> {
+fn read_parked(row: &Row) -> Result<TracedParked, sqlx::Error> {
     Ok(TracedParked {
         detail: row.get("detail")?,
         attempts: row.get("attempts")?,
@@ -174,6 +186,6 @@ fn parked(row: &Row) -> Result<TracedParked, sqlx::Error> {
     })
 }
 
-fn progress(row: &Row) -> Result<Progress, sqlx::Error> {
+fn read_progress(row: &Row) -> Result<Progress, sqlx::Error> {
     Ok(Progress { version: row.get(1)?, state: row.get(2)? })
 }

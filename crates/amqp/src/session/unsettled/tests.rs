@@ -192,12 +192,12 @@ impl World {
             }
             Step::RequeueAll => {
                 self.asked.extend(self.held.drain(..).map(|tag| (tag, Fate::Nacked { requeue: true })));
-                self.session.command(Command::RequeueAll { key: self.lease.key }, self.now);
+                self.session.on_command(Command::RequeueAll { key: self.lease.key }, self.now);
             }
             Step::Flush => self.flush(),
             Step::Write(most) => self.write(most),
             Step::CloseChannel => {
-                self.session.command(Command::CloseChannel { key: self.lease.key }, self.now);
+                self.session.on_command(Command::CloseChannel { key: self.lease.key }, self.now);
                 self.flush();
                 assert_eq!(self.peer.settled, self.asked, "all settlements must precede the close");
                 self.frame(bare_method(1, method::CHANNEL_CLOSE_OK));
@@ -235,7 +235,7 @@ impl World {
             Fate::Nacked { requeue } => give_back(method::BASIC_NACK, requeue),
             Fate::Rejected { requeue } => give_back(method::BASIC_REJECT, requeue),
         };
-        self.session.command(command, self.now);
+        self.session.on_command(command, self.now);
     }
 
     /// Opens a new channel with the same number, then acks the old channel's deliveries late.
@@ -253,7 +253,7 @@ impl World {
             self.deliver();
         }
         for tag in late {
-            self.session.command(Command::Ack { key: old.key, tag }, self.now);
+            self.session.on_command(Command::Ack { key: old.key, tag }, self.now);
         }
     }
 
@@ -270,7 +270,7 @@ fn consume(
     now: Instant,
 ) -> (ChannelLease, mpsc::UnboundedReceiver<(Origin, Content)>) {
     let (reply, mut opened) = oneshot::channel();
-    session.command(Command::OpenChannel { reply }, now);
+    session.on_command(Command::OpenChannel { reply }, now);
     let lease = opened.try_recv().unwrap().unwrap().lease;
     assert_eq!(lease.key.number, 1);
     let (sender, deliveries) = mpsc::unbounded_channel();
@@ -283,7 +283,7 @@ fn consume(
         sink: Some(sink),
         reply,
     };
-    session.command(Command::Call(call), now);
+    session.on_command(Command::Call(call), now);
     let answers = [
         request::fixed_method(1, method::CHANNEL_OPEN_OK, &[0; 4]),
         method_frame(1, method::BASIC_CONSUME_OK, |buffer| put_short(buffer, "tag", "c")).unwrap(),

@@ -48,7 +48,7 @@ pub(super) struct Session {
     /// librdkafka has stopped a partition. Its error names none, so all of them must be compared with the log.
     pub out_of_range: bool,
     /// Number of those errors, less the number of partitions that were found outside the log.
-    pub unexplained: i32,
+    pub unexplained_errors: i32,
     /// The partitions whose position is outside the log, each with the log's first offset.
     pub lost: BTreeMap<i32, i64>,
 }

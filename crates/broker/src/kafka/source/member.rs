@@ -106,6 +106,7 @@ impl Member {
         self.client.context()
     }
 
+    /// Returns whether this client has been in the group long enough to end an earlier failure.
     fn is_established(&self) -> bool {
         let session = self.group().session();
         session.blocked_since.is_none() && session.joined_at.is_some_and(|at| at.elapsed() >= RECOVERED_AFTER)
@@ -114,28 +115,18 @@ impl Member {
     fn consume(&self) -> KafkaResult<()> {
         self.client.subscribe(&[&self.shared.options.topic])?;
         let mut committed_at = Instant::now();
-        // Records that `next` has not been woken for. Waking it for each record would cost a context switch each.
-        let mut unannounced = false;
-        loop {
-            let rejoin = self.group().session().rejoin;
-            let intake = {
-                let mut state = self.shared.state();
-                let finished = |(partition, _): &(i32, _)| state.offsets.is_finished(*partition);
-                match state.stage {
-                    Stage::Closed => return Ok(()),
-                    Stage::Open if rejoin && state.offsets.positions().iter().all(finished) => return Ok(()),
-                    Stage::Open if !rejoin => state.offsets.intake(self.shared.now()),
-                    Stage::Open | Stage::Stopped => Intake::Pause,
-                }
-            };
+        // The consumer is woken once after a burst of records, because each wake-up costs a context switch.
+        let mut in_burst = false;
+        while let Some(intake) = self.next_intake() {
             let mut received = false;
             if intake != Intake::Wait {
-                self.pause(intake == Intake::Pause)?;
-                received = self.poll(if unannounced { Duration::ZERO } else { POLL_WAIT })?;
+                self.set_paused(intake == Intake::Pause)?;
+                received = self.poll(if in_burst { Duration::ZERO } else { POLL_WAIT })?;
             }
-            if std::mem::replace(&mut unannounced, received) && !received {
+            if in_burst && !received {
                 self.shared.arrived.notify_one();
             }
+            in_burst = received;
             if intake == Intake::Wait {
                 self.shared
                     .wait_while(POLL_WAIT, |state| state.stage == Stage::Open && state.offsets.is_full());
@@ -150,6 +141,21 @@ impl Member {
                 committed_at = Instant::now();
             }
         }
+        Ok(())
+    }
+
+    /// Returns whether to take more records. Returns `None` if this client must end, because the source is closed
+    /// or because the client is to be replaced and its records are finished.
+    fn next_intake(&self) -> Option<Intake> {
+        let rejoin = self.group().session().rejoin;
+        let mut state = self.shared.state();
+        let finished = |(partition, _): &(i32, _)| state.offsets.is_finished(*partition);
+        match state.stage {
+            Stage::Closed => None,
+            Stage::Open if rejoin && state.offsets.positions().iter().all(finished) => None,
+            Stage::Open if !rejoin => Some(state.offsets.intake(self.shared.now())),
+            Stage::Open | Stage::Stopped => Some(Intake::Pause),
+        }
     }
 
     /// Returns true if a record arrived.
@@ -162,7 +168,7 @@ impl Member {
             Some(Err(ClientError::MessageConsumption(RDKafkaErrorCode::AutoOffsetReset))) => {
                 let mut session = self.group().session();
                 session.out_of_range = true;
-                session.unexplained += 1;
+                session.unexplained_errors += 1;
             }
             Some(Err(fatal @ ClientError::MessageConsumptionFatal(_))) => return Err(fatal),
             // `Group::error` has handled it.
@@ -189,7 +195,7 @@ impl Member {
         self.shared.state().offsets.receive(position, message.body.len() + headers, Arc::new(message));
     }
 
-    fn pause(&self, paused: bool) -> KafkaResult<()> {
+    fn set_paused(&self, paused: bool) -> KafkaResult<()> {
         if self.group().session().paused.replace(paused) == Some(paused) {
             return Ok(());
         }
@@ -221,7 +227,8 @@ impl Member {
         Ok(())
     }
 
-    /// Finds, reports and stops the partitions whose position is outside the log.
+    /// Finds, reports and stops the partitions whose position is outside the log. librdkafka's out-of-range errors
+    /// name no partition, so an error that no such partition explains means that a log was rewritten.
     fn find_lost_records(&self) -> KafkaResult<()> {
         let SourceOptions { topic, group, on_lost_records, .. } = &self.shared.options;
         if matches!(
@@ -231,14 +238,14 @@ impl Member {
             return Ok(());
         }
         let positions = self.shared.state().offsets.positions();
-        let mut complete = true;
+        let mut all_checked = true;
         for (partition, position) in positions {
             let Some(position) = position.filter(|_| !self.group().session().lost.contains_key(&partition))
             else {
                 continue;
             };
             let Ok((first, end)) = self.client.fetch_watermarks(topic, partition, WATERMARKS_WAIT) else {
-                complete = false;
+                all_checked = false;
                 continue;
             };
             let cause = match position {
@@ -264,14 +271,14 @@ impl Member {
             self.client.pause(&list)?;
             let mut session = self.group().session();
             session.lost.insert(partition, first);
-            session.unexplained -= 1;
+            session.unexplained_errors -= 1;
         }
         let mut session = self.group().session();
-        session.out_of_range = !complete;
-        if session.unexplained <= 0 {
+        session.out_of_range = !all_checked;
+        if session.unexplained_errors <= 0 {
             // librdkafka cannot restart a single stopped partition of a subscription.
             session.rejoin = *on_lost_records == OnLostRecords::Continue && !session.lost.is_empty();
-        } else if complete {
+        } else if all_checked {
             tracing::error!(
                 topic,
                 group,

@@ -41,13 +41,13 @@ pub async fn run(config: &Config, json: bool) -> anyhow::Result<Exit> {
     }
     let store = parts::open_store(config).await?;
     store.check_pushes(config).await?;
-    let lines = lines(config, &store.inbox(config)?).await?;
+    let lines = check_consumers(config, &store.inbox(config)?).await?;
     print(&lines, json)?;
     let errors = lines.iter().flat_map(|line| &line.findings).any(is_error);
     Ok(if errors { Exit::Findings } else { Exit::Fine })
 }
 
-async fn lines(config: &Config, inbox: &Inbox) -> anyhow::Result<Vec<Line>> {
+async fn check_consumers(config: &Config, inbox: &Inbox) -> anyhow::Result<Vec<Line>> {
     let mut lines = Vec::new();
     let shared = inbox.findings().await?;
     let mut topologies: BTreeMap<&DestinationName, Vec<Finding>> = BTreeMap::new();
@@ -177,7 +177,7 @@ fn print(lines: &[Line], json: bool) -> anyhow::Result<()> {
     let findings = || lines.iter().flat_map(|line| &line.findings);
     let errors = findings().filter(|finding| is_error(finding)).count();
     if json {
-        let checks: Vec<Value> = lines.iter().map(as_json).collect();
+        let checks: Vec<Value> = lines.iter().map(line_json).collect();
         output::print_json(
             &json!({ "checks": checks, "errors": errors, "warnings": findings().count() - errors }),
         )?;
@@ -190,7 +190,7 @@ fn print(lines: &[Line], json: bool) -> anyhow::Result<()> {
         for finding in &line.findings {
             let word = if is_error(finding) { "error" } else { "warning" };
             let text = output::printable(&finding.text);
-            let place = place(line, finding);
+            let place = describe_location(line, finding);
             output::print(format!("{word:<9}{place}: {text} [{}]\n", finding.code))?;
             output::print(format!("         fix: {}\n", output::printable(&finding.fix)))?;
         }
@@ -200,14 +200,14 @@ fn print(lines: &[Line], json: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn place(line: &Line, finding: &Finding) -> String {
+fn describe_location(line: &Line, finding: &Finding) -> String {
     if line.subject == finding.subject {
         return line.subject.clone();
     }
     format!("{}: {}", line.subject, output::printable(&finding.subject))
 }
 
-fn as_json(line: &Line) -> Value {
+fn line_json(line: &Line) -> Value {
     let findings: Vec<Value> = line
         .findings
         .iter()

@@ -25,7 +25,7 @@ pub struct MessageArguments {
     #[arg(long, value_name = "ID", requires = "dry_run")]
     id: Option<String>,
     /// A message header. May be repeated.
-    #[arg(long = "header", value_name = "NAME=VALUE", requires = "dry_run", value_parser = header)]
+    #[arg(long = "header", value_name = "NAME=VALUE", requires = "dry_run", value_parser = parse_header)]
     headers: Vec<(String, String)>,
 }
 
@@ -35,7 +35,9 @@ pub async fn run(
     arguments: &MessageArguments,
     json: bool,
 ) -> anyhow::Result<Exit> {
-    let Some(consumer) = chosen(config, arguments.consumer.as_deref()) else { return Ok(Exit::Usage) };
+    let Some(consumer) = select_consumer(config, arguments.consumer.as_deref()) else {
+        return Ok(Exit::Usage);
+    };
     let message = Message {
         id: arguments.id.clone(),
         message_type: arguments.message_type.clone(),
@@ -52,7 +54,7 @@ pub async fn run(
 }
 
 /// Returns the selected consumer, or prints a usage error and returns `None`.
-fn chosen<'a>(config: &'a Config, name: Option<&str>) -> Option<&'a ConsumerConfig> {
+fn select_consumer<'a>(config: &'a Config, name: Option<&str>) -> Option<&'a ConsumerConfig> {
     let names: Vec<&str> = config.consumers.iter().map(|consumer| consumer.consumer.name()).collect();
     let found = match name {
         Some(name) => config.consumers.iter().find(|consumer| consumer.consumer.name() == name),
@@ -88,7 +90,7 @@ fn read(file: &Path) -> anyhow::Result<Vec<u8>> {
     std::fs::read(file).with_context(|| format!("cannot read the message in {}", file.display()))
 }
 
-fn header(text: &str) -> Result<(String, String), String> {
+fn parse_header(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
         _ => Err("write name=value".into()),
@@ -97,7 +99,7 @@ fn header(text: &str) -> Result<(String, String), String> {
 
 fn print(report: &Report<'_>, json: bool) -> anyhow::Result<()> {
     if json {
-        output::print_json(&as_json(report))?;
+        output::print_json(&report_json(report))?;
         return Ok(());
     }
     output::print(format!("consumer    {}\n", report.consumer))?;
@@ -126,7 +128,7 @@ fn print(report: &Report<'_>, json: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn as_json(report: &Report<'_>) -> Value {
+fn report_json(report: &Report<'_>) -> Value {
     let statements: Vec<Value> = report
         .ran
         .iter()

@@ -49,7 +49,7 @@ impl Totals {
 }
 
 pub async fn run(config: &Config, purge: &Purge) -> anyhow::Result<Exit> {
-    let ages = config.outboxes.iter().map(|outbox| Ok((outbox, retention(config, outbox, purge)?)));
+    let ages = config.outboxes.iter().map(|outbox| Ok((outbox, sent_retention(config, outbox, purge)?)));
     let ages: Vec<(&OutboxConfig, Duration)> = match ages.collect::<Result<_, String>>() {
         Ok(ages) => ages,
         Err(refusal) => {
@@ -61,7 +61,7 @@ pub async fn run(config: &Config, purge: &Purge) -> anyhow::Result<Exit> {
     let pace = Pace::new(None)?;
     let mut totals = Totals { finished: true, ..Totals::default() };
     for (outbox, age) in &ages {
-        totals.finished = walk(&store, outbox, *age, purge, &pace, &mut totals).await?;
+        totals.finished = purge_outbox(&store, outbox, *age, purge, &pace, &mut totals).await?;
         if !totals.finished {
             break;
         }
@@ -70,7 +70,7 @@ pub async fn run(config: &Config, purge: &Purge) -> anyhow::Result<Exit> {
 }
 
 /// Returns the age from which the outbox's sent rows are purged.
-fn retention(config: &Config, outbox: &OutboxConfig, purge: &Purge) -> Result<Duration, String> {
+fn sent_retention(config: &Config, outbox: &OutboxConfig, purge: &Purge) -> Result<Duration, String> {
     let age = purge.older_than.or(outbox.retention).ok_or_else(|| {
         format!(
             "no retention is configured for the sent events of outbox {:?}: set retention_days under its \
@@ -92,7 +92,7 @@ fn retention(config: &Config, outbox: &OutboxConfig, purge: &Purge) -> Result<Du
 }
 
 /// Purges or counts the rows of one outbox. Returns `false` if a signal interrupted the work.
-async fn walk(
+async fn purge_outbox(
     store: &Store,
     outbox: &OutboxConfig,
     age: Duration,

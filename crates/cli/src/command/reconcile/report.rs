@@ -20,11 +20,11 @@ pub type Repaired<'r> = (Repair<'r>, Option<anyhow::Result<EventId>>);
 
 pub fn print(all: &[Checked], repairs: &[Repaired<'_>], grace: Duration, form: Form) -> anyhow::Result<()> {
     let checks: Vec<Value> = all.iter().map(check).collect();
-    let repairs: Vec<Value> = repairs.iter().map(repair).collect();
+    let repairs: Vec<Value> = repairs.iter().map(repair_json).collect();
     if form == Form::Json {
         output::print_json(&json!({ "checks": checks, "repairs": repairs }))?;
     } else {
-        output::print(table(&[&["name"][..], &COUNTS].concat(), &checks))?;
+        output::print(table_from_json(&[&["name"][..], &COUNTS].concat(), &checks))?;
         for (Checked { name, .. }, check) in all.iter().zip(&checks) {
             let Some(found) = check["discrepancies"].as_array().filter(|found| !found.is_empty()) else {
                 continue;
@@ -33,13 +33,13 @@ pub fn print(all: &[Checked], repairs: &[Repaired<'_>], grace: Duration, form: F
             let more = if shown.len() < found.len() { "and more; use --json to list them\n" } else { "" };
             output::print(format_args!(
                 "\n{name}\n{}{more}",
-                table(&["kind", "key", "event_id", "place", "detail"], shown)
+                table_from_json(&["kind", "key", "event_id", "place", "detail"], shown)
             ))?;
         }
         if !repairs.is_empty() {
             output::print(format_args!(
                 "\n{}",
-                table(&["check", "key", "action", "result", "event_id", "error"], &repairs)
+                table_from_json(&["check", "key", "action", "result", "event_id", "error"], &repairs)
             ))?;
         }
     }
@@ -58,7 +58,7 @@ pub fn print(all: &[Checked], repairs: &[Repaired<'_>], grace: Duration, form: F
     Ok(())
 }
 
-pub async fn history(database: &Database, checks: &[String], form: Form) -> anyhow::Result<()> {
+pub async fn print_history(database: &Database, checks: &[String], form: Form) -> anyhow::Result<()> {
     let mut runs = Vec::new();
     for name in checks {
         for run in database.runs(name, SHOWN).await? {
@@ -70,7 +70,10 @@ pub async fn history(database: &Database, checks: &[String], form: Form) -> anyh
     match form {
         Form::Json => output::print_json(&json!({ "runs": runs }))?,
         Form::Lines => {
-            output::print(table(&[&["name", "finished_at_utc"][..], &COUNTS, &["error"]].concat(), &runs))?;
+            output::print(table_from_json(
+                &[&["name", "finished_at_utc"][..], &COUNTS, &["error"]].concat(),
+                &runs,
+            ))?;
         }
     }
     Ok(())
@@ -98,7 +101,7 @@ fn check(Checked { name, outcome }: &Checked) -> Value {
     line
 }
 
-fn repair((repair, result): &Repaired<'_>) -> Value {
+fn repair_json((repair, result): &Repaired<'_>) -> Value {
     let (word, event_id, error) = match result {
         None => ("planned", None, None),
         Some(Ok(event_id)) => ("done", Some(event_id.as_str()), None),
@@ -111,7 +114,7 @@ fn repair((repair, result): &Repaired<'_>) -> Value {
 }
 
 /// Builds a table from JSON objects, so that both output formats show the same values.
-fn table(keys: &[&str], lines: &[Value]) -> Table {
+fn table_from_json(keys: &[&str], lines: &[Value]) -> Table {
     let mut table = Table::new(keys.iter().map(|key| key.replace('_', " ").to_uppercase()));
     for line in lines {
         table.row(keys.iter().map(|key| match &line[key] {

@@ -62,13 +62,13 @@ pub async fn run_alongside<T>(
     work: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {
     let Some(Checker { running, halves }) = checker else { return work.await };
-    let (ended, totals) = together(work, running).await?;
+    let (ended, totals) = run_together(work, running).await?;
     halves.close().await;
     tracing::info!(totals = counters(&totals), "stopped answering transaction checks");
     Ok(ended)
 }
 
-async fn together<T, S>(
+async fn run_together<T, S>(
     work: impl Future<Output = anyhow::Result<T>>,
     service: JoinHandle<S>,
 ) -> anyhow::Result<(T, S)> {
@@ -85,7 +85,7 @@ mod tests {
     async fn a_panic_in_the_checker_ends_the_other_work() {
         let service = tokio::spawn(async { panic!("a query broke an invariant") });
 
-        let ended = together(std::future::pending::<anyhow::Result<()>>(), service).await;
+        let ended = run_together(std::future::pending::<anyhow::Result<()>>(), service).await;
 
         let error = ended.map(|((), ())| ()).unwrap_err();
         assert!(error.to_string().contains("the transaction checker panicked"), "{error}");
@@ -95,7 +95,7 @@ mod tests {
     async fn a_normal_shutdown_waits_for_the_work_and_the_checker() {
         let service = tokio::spawn(async { 7 });
 
-        let ended = together(async { Ok("drained") }, service).await;
+        let ended = run_together(async { Ok("drained") }, service).await;
 
         assert_eq!(ended.unwrap(), ("drained", 7));
     }

@@ -15,7 +15,7 @@ use crate::raw::word::Word;
 /// The width of the outbox's `event_type` column.
 const TYPE_CHARACTERS_MAX: usize = 64;
 
-pub fn rule(checker: &mut Checker<'_>, section: &str, raw: RawAnswer) -> AnswerRule {
+pub fn read_rule(checker: &mut Checker<'_>, section: &str, raw: RawAnswer) -> AnswerRule {
     let key = |key: &str| format!("{section}.{key}");
     let meanings = [
         ("confirmed", Meaning::Decided(Verdict::Confirmed)),
@@ -45,18 +45,18 @@ pub fn rule(checker: &mut Checker<'_>, section: &str, raw: RawAnswer) -> AnswerR
         };
         Some((pointer, when.is))
     });
-    let reference = raw.reference.inspect(|text| pointer(checker, &key("reference"), text));
+    let reference = raw.reference.inspect(|text| check_pointer(checker, &key("reference"), text));
     AnswerRule {
-        condition: condition(checker, section, &raw.status, when),
+        condition: read_condition(checker, section, &raw.status, when),
         meaning,
         event: raw.event,
         reference,
     }
 }
 
-pub fn lookup(checker: &mut Checker<'_>, section: &str, raw: RawLookup) -> Option<Lookup> {
+pub fn read_lookup(checker: &mut Checker<'_>, section: &str, raw: RawLookup) -> Option<Lookup> {
     let key = |key: &str| format!("{section}.{key}");
-    let url = super::url(checker, &key("url"), raw.url);
+    let url = super::read_url(checker, &key("url"), raw.url);
     if url.as_ref().is_some_and(|url| !url.has_placeholder()) && checker.is_own() {
         checker.reject(
             &key("url"),
@@ -67,9 +67,9 @@ pub fn lookup(checker: &mut Checker<'_>, section: &str, raw: RawLookup) -> Optio
         |equals: BTreeMap<String, Value>| equals.into_iter().map(|(pointer, value)| (pointer, vec![value]));
     let found_rule = raw.found.unwrap_or_default();
     let absent = raw.absent.unwrap_or_default();
-    let found = condition(checker, &key("found"), &found_rule.status, each(found_rule.equals));
-    let absent = condition(checker, &key("absent"), &absent.status, each(absent.equals));
-    let reference = found_rule.pointer.inspect(|text| pointer(checker, &key("found.pointer"), text));
+    let found = read_condition(checker, &key("found"), &found_rule.status, each(found_rule.equals));
+    let absent = read_condition(checker, &key("absent"), &absent.status, each(absent.equals));
+    let reference = found_rule.pointer.inspect(|text| check_pointer(checker, &key("found.pointer"), text));
     let shared = found
         .statuses
         .iter()
@@ -95,7 +95,7 @@ pub fn lookup(checker: &mut Checker<'_>, section: &str, raw: RawLookup) -> Optio
     Some(Lookup { url: url?, found, reference, event: found_rule.event, absent, settled })
 }
 
-fn condition(
+fn read_condition(
     checker: &mut Checker<'_>,
     section: &str,
     statuses: &[Word],
@@ -116,7 +116,7 @@ fn condition(
         }
     }
     for (text, values) in values {
-        pointer(checker, section, &text);
+        check_pointer(checker, section, &text);
         condition.values.push((
             text,
             values.iter().filter_map(|value| Json::parse(value.to_string().as_bytes()).ok()).collect(),
@@ -125,7 +125,7 @@ fn condition(
     condition
 }
 
-fn pointer(checker: &mut Checker<'_>, key: &str, text: &str) {
+fn check_pointer(checker: &mut Checker<'_>, key: &str, text: &str) {
     if !text.is_empty() && !text.starts_with('/') {
         checker.reject(key, format!("{text:?} is not a JSON pointer: write \"/{text}\""));
     }

@@ -3,7 +3,7 @@
 use consign_broker::rabbitmq::{Binding, Exchange, ExchangeKind, FieldValue, HeadersBinding, Queue};
 
 use super::keys::{RawBindingTable, RawQueueBinding};
-use super::{arguments, check_short_string};
+use super::{check_short_string, read_arguments};
 use crate::checker::Checker;
 
 /// The exchanges of a destination.
@@ -57,7 +57,7 @@ fn bind_once(
     let kind = owned.map(|exchange| &exchange.kind);
     if !raw.arguments.is_empty() {
         let arguments =
-            arguments(checker, key, raw.arguments).into_iter().map(|(header, value)| match value {
+            read_arguments(checker, key, raw.arguments).into_iter().map(|(header, value)| match value {
                 // A headers exchange matches a void value against any value. TOML has no null, so `{}` stands
                 // in.
                 FieldValue::Table(table) if table.is_empty() => (header, FieldValue::Void),

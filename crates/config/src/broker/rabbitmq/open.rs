@@ -50,7 +50,7 @@ impl BrokerConfig for RabbitMqConfig {
     }
 
     fn reach(&self, key: &str, _: &str, queue: &str) -> Reach {
-        reach::of(self, key, queue)
+        reach::find_reach(self, key, queue)
     }
 
     fn queues_for<'a>(&'a self, key: &'a str) -> Vec<&'a str> {

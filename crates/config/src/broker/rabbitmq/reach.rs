@@ -5,7 +5,7 @@ use consign_broker::rabbitmq::{Binding, ExchangeKind};
 use super::RabbitMqConfig;
 use crate::broker::Reach;
 
-pub fn of(broker: &RabbitMqConfig, key: &str, queue: &str) -> Reach {
+pub fn find_reach(broker: &RabbitMqConfig, key: &str, queue: &str) -> Reach {
     let Some(exchange) = broker.exchange() else { return Reach::gets(queue == key) };
     let declared = broker.topology.queues.iter().find(|declared| declared.name == queue);
     let Some(declared) = declared else { return Reach::Unknown };
