@@ -16,6 +16,7 @@ use crate::reply::Reply;
 pub async fn list(visit: &Visit<'_>) -> Answer {
     let filter = ConflictFilter { unresolved_only: true, limit: ROWS, ..ConflictFilter::default() };
     let found = visit.store(None).await?.inbox(visit.config)?.conflicts(&filter).await;
+    // A service without consumers need not have the table of conflicts.
     let conflicts = of_half(visit.config.consumes(), found.map_err(Into::into))?;
     let rows = conflicts.iter().map(|conflict| {
         [
@@ -40,6 +41,7 @@ pub async fn list(visit: &Visit<'_>) -> Answer {
 pub async fn show(visit: &Visit<'_>) -> Answer {
     let found = visit.store(None).await?.inbox(visit.config)?.conflict(visit.parse_subject()?).await?;
     let conflict = found.ok_or_else(|| visit.not_found())?;
+    // Compared values are hidden from users who may not see payloads.
     let compared = |content| text(visit.contents().of(content));
     let facts = [
         [
@@ -91,13 +93,13 @@ fn compare_payloads(visit: &Visit<'_>, conflict: &ConflictRecord) -> Vec<[Markup
             payload::render_body(visit, &conflict.payload, conflict.payload_bytes),
         ]];
     };
-    let places: BTreeSet<&String> = applied.keys().chain(received.keys()).collect();
-    let rows = places.into_iter().map(|place| {
-        let values = [&applied, &received].map(|members| members.get(place).copied());
+    let field_names: BTreeSet<&String> = applied.keys().chain(received.keys()).collect();
+    let rows = field_names.into_iter().map(|name| {
+        let values = [&applied, &received].map(|members| members.get(name).copied());
         let [one, other] = values.map(|value| value.map(|value| Json::parse(value.as_bytes()).ok()));
         let [applied, received] = values
             .map(|value| html! { @if one == other { (text(value)) } @else { mark { "≠ " (text(value)) } } });
-        [text(place.as_str()), applied, received]
+        [text(name.as_str()), applied, received]
     });
     rows.collect()
 }

@@ -24,10 +24,10 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     }
     // Read the state first, so that the history is at least as recent.
     let state = visit.site.dashboard.schedule.state();
-    let home = &visit.store(None).await?.home;
-    let mut last = Vec::new();
+    let database = &visit.store(None).await?.home;
+    let mut last_runs = Vec::new();
     for check in checks(visit.config) {
-        last.push((home.runs(&check, 1).await?.pop(), check));
+        last_runs.push((database.runs(&check, 1).await?.pop(), check));
     }
     let is_running = matches!(state, RunState::Running(_));
     let content = html! {
@@ -43,8 +43,8 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             RunState::Running(line) => (Level::Warning.notice(html! { (visit.say("Reconciliation is running. ", "正在对账。")) (line) })),
             RunState::Failed(why) => (Level::Bad.notice(prose_with_links(visit, why.as_str()))),
         }
-        (render_runs(visit, last.iter().map(|(run, check)| (check.as_str(), run.as_ref()))))
-        @if !is_running && !last.is_empty() {
+        (render_runs(visit, last_runs.iter().map(|(run, check)| (check.as_str(), run.as_ref()))))
+        @if !is_running && !last_runs.is_empty() {
             form method="post" action=(visit.link("reconcile", &[])) { (actions(visit, &[("run", visit.say("Run now", "立即对账"))])) }
         }
         (equivalent_command(visit, &["reconcile"]))
@@ -60,11 +60,12 @@ pub async fn run(visit: &Visit<'_>) -> Answer {
 }
 
 async fn show_check(visit: &Visit<'_>, check: &str) -> Answer {
-    let home = &visit.store(None).await?.home;
+    let database = &visit.store(None).await?.home;
     let from: u32 = visit.field("from").and_then(|from| from.parse().ok()).unwrap_or(0);
-    let found = home.discrepancies(check, from, ROWS).await?;
-    let history = home.runs(check, RUNS).await?;
+    let found = database.discrepancies(check, from, ROWS).await?;
+    let history = database.runs(check, RUNS).await?;
     let rows = found.iter().map(|found| {
+        // These details quote business values, which the user may not be allowed to see.
         let shows_values = found.kind == "different" && found.place.is_none();
         [
             text(found.kind.as_str()),
@@ -105,21 +106,18 @@ fn render_runs<'r>(visit: &Visit<'_>, runs: impl Iterator<Item = (&'r str, Optio
             }
             Some(Ok(_)) => Level::Good.mark(visit.say("consistent", "一致")),
         };
-        let numbers = outcome
-            .and_then(Result::ok)
-            .map(|it| [it.left, it.right, it.missing, it.extra, it.different, it.unjudged]);
-        let number =
-            |place: usize| text(numbers.map(|numbers| format_number(real(numbers[place]))).as_deref());
+        let counts = outcome.and_then(Result::ok);
+        let count_cell = |count: Option<u64>| text(count.map(|count| format_number(real(count))).as_deref());
         let name = html! { a href=(visit.link("reconcile", &[("check", check)])) { (text(check)) } };
         [
             name,
             result,
-            number(0),
-            number(1),
-            number(2),
-            number(3),
-            number(4),
-            number(5),
+            count_cell(counts.map(|counts| counts.left)),
+            count_cell(counts.map(|counts| counts.right)),
+            count_cell(counts.map(|counts| counts.missing)),
+            count_cell(counts.map(|counts| counts.extra)),
+            count_cell(counts.map(|counts| counts.different)),
+            count_cell(counts.map(|counts| counts.unjudged)),
             date(run.map(|run| run.finished_at.as_str())),
         ]
     });
