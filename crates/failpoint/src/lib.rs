@@ -16,6 +16,9 @@ pub const ONCE_POINTS: [&str; 3] = ["once.after_marker", "once.before_commit", "
 /// The crash points of a receipt for rows of an append-only table: after its commit, and after its rows' delete.
 pub const RECEIPT_POINTS: [&str; 2] = ["receipt.after_commit", "receipt.after_delete"];
 
+/// The crash points between the settle of a copy and the update of its row in a source table.
+pub const COPY_POINTS: [&str; 2] = ["copy.after_settle", "copy.after_update_before_commit"];
+
 /// The crash points of relays and consumers, in execution order.
 pub const POINTS: [&str; 15] = [
     "claim.before_begin",
@@ -110,7 +113,9 @@ mod tests {
             collect(&folder, &mut passed);
         }
 
-        let listed = [&POINTS[..], &EFFECT_POINTS, &ONCE_POINTS, &RECEIPT_POINTS, &RECONCILE_POINTS].concat();
+        let listed =
+            [&POINTS[..], &EFFECT_POINTS, &ONCE_POINTS, &RECEIPT_POINTS, &COPY_POINTS, &RECONCILE_POINTS]
+                .concat();
         assert_eq!(passed, listed.into_iter().map(str::to_owned).collect());
     }
 }

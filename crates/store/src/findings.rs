@@ -61,7 +61,7 @@ impl Database {
     /// no findings.
     pub async fn storage_findings(&self, table: &Identifier) -> Result<Vec<Finding>, StoreError> {
         let table = table.clone();
-        self.read(|session| async move { session.storage(&table).await }.boxed()).await
+        self.read(|session| async move { session.storage(&table, false).await }.boxed()).await
     }
 
     /// Warns if everyone, or the role of a public API, has access to these tables or to consign's own.
@@ -359,8 +359,9 @@ pub(crate) trait Checks {
         indexes: &'a [Index],
     ) -> Pending<'a, Vec<Finding>>;
 
-    /// Checks that a table is durable and transactional, and hides no rows from this account.
-    fn storage<'a>(&'a mut self, _: &'a Identifier) -> Pending<'a, Vec<Finding>> {
+    /// Checks that a table is durable and transactional, and hides no rows from this account. The relay
+    /// deletes its rows, unless `_is_updated` is set.
+    fn storage<'a>(&'a mut self, _: &'a Identifier, _is_updated: bool) -> Pending<'a, Vec<Finding>> {
         async { Ok(Vec::new()) }.boxed()
     }
 

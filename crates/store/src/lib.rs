@@ -35,16 +35,19 @@ pub mod transaction;
 pub use crate::driver::modules::*;
 pub use crate::driver::{Backend, Database, SqlxBackend};
 pub use crate::inbox::{Inbox, Transaction, demand};
-pub use crate::operators::append_only::DeleteWatch;
+pub use crate::operators::source::DeleteWatch;
 pub use crate::operators::{
     criteria, destination, history, pause, reconcile, record, replay, retention, status, trace, walk,
-};
-pub use crate::outbox::append_only::{
-    AppendOnlyOutbox, AppendOnlyTable, ExistingRows, Intake, IntakeStatus, PassedBy,
 };
 pub use crate::outbox::exclusive::ExclusiveOutbox;
 pub use crate::outbox::ordered::OrderedOutbox;
 pub use crate::outbox::postponed::Scan;
+pub use crate::outbox::source::{
+    ColumnValue, ExistingRows, Intake, IntakeStatus, InvalidSource, PassedBy, SourceOutbox, SourceSurvey,
+    SourceTable, StrandedRows, TypeSource, ValueCounts, WhenSent,
+};
+/// The earlier names of [`SourceOutbox`] and [`SourceTable`].
+pub use crate::outbox::source::{SourceOutbox as AppendOnlyOutbox, SourceTable as AppendOnlyTable};
 pub use crate::outbox::{Outbox, order, row, settling};
 pub use crate::schema::{Migration, PayloadColumn, Rebuilds, Schema, Step};
 pub use crate::table::{append, diagnostic, headers, ids, introspection, mapping};

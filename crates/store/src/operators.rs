@@ -1,6 +1,5 @@
 //! The records, filters and scans behind operator commands and the dashboard.
 
-pub(crate) mod append_only;
 pub(crate) mod audit;
 pub mod criteria;
 pub mod destination;
@@ -11,6 +10,7 @@ pub mod reconcile;
 pub mod record;
 pub mod replay;
 pub mod retention;
+pub(crate) mod source;
 pub mod status;
 pub mod trace;
 pub mod walk;

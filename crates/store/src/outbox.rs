@@ -20,13 +20,14 @@ use crate::findings;
 use crate::operators::retention::Keeping;
 use crate::outbox::bookmark::Bookmark;
 use crate::outbox::prepared::Prepared;
+use crate::outbox::source::Intake;
+use crate::outbox::source::kept::KeptRows;
 use crate::statement::text::Text;
 use crate::table::cache::Cached;
 use crate::table::introspection::TableShape;
 use crate::table::mapping::OutboxMapping;
 
 pub(crate) mod append;
-pub(crate) mod append_only;
 pub(crate) mod attempts;
 mod bookmark;
 pub(crate) mod claim;
@@ -49,6 +50,7 @@ pub mod row;
 mod sample;
 mod settle;
 pub mod settling;
+pub(crate) mod source;
 pub(crate) mod status;
 mod sweep;
 pub(crate) mod systemic_failures;
@@ -69,6 +71,8 @@ const SLOW_POLL: Duration = Duration::from_millis(20);
 pub struct Outbox<D = Database> {
     backend: D,
     shared: Arc<Shared>,
+    /// The rows that this outbox's source table keeps, which the queries of operators include.
+    kept: Option<Arc<KeptRows>>,
 }
 
 #[derive(Debug)]
@@ -85,10 +89,15 @@ struct Shared {
     careful: AtomicBool,
     /// Payloads above this size are not read.
     payload_bytes_max: AtomicU64,
+    /// Set if this outbox is only a view of that source table.
+    view_of: Option<Intake>,
 }
 
 impl Shared {
     fn read_definition(self: &Arc<Self>) -> BoxFuture<'_, Result<Prepared, StoreError>> {
+        if let Some(intake) = &self.view_of {
+            return intake.read_view_definition();
+        }
         let shared = Arc::clone(self);
         let reading = self.database.read(move |session| {
             async move {
@@ -118,10 +127,21 @@ impl<D: Backend> Outbox<D> {
         relay: impl Into<String>,
         keeping: Keeping,
     ) -> Self {
+        Self::create(database, mapping, relay.into(), keeping, None)
+    }
+
+    fn create(
+        database: D,
+        mapping: OutboxMapping,
+        relay: String,
+        keeping: Keeping,
+        view_of: Option<Intake>,
+    ) -> Self {
         let shared = Shared {
             database: database.clone().into(),
             mapping,
-            relay: relay.into(),
+            relay,
+            view_of,
             keeping,
             prepared: Cached::default(),
             bookmark: Arc::default(),
@@ -129,7 +149,7 @@ impl<D: Backend> Outbox<D> {
             careful: AtomicBool::new(false),
             payload_bytes_max: AtomicU64::new(u64::MAX),
         };
-        Self { backend: database, shared: Arc::new(shared) }
+        Self { backend: database, shared: Arc::new(shared), kept: None }
     }
 
     /// Sets the maximum payload size. A larger event is marked DEAD without being read into memory.
@@ -179,8 +199,9 @@ impl<D: Backend> Outbox<D> {
         self.shared.prepared.clear();
     }
 
+    /// Returns this outbox alone, without the rows of its source table.
     pub(crate) fn without_backend_type(&self) -> Outbox {
-        Outbox { backend: self.store().clone(), shared: Arc::clone(&self.shared) }
+        Outbox { backend: self.store().clone(), shared: Arc::clone(&self.shared), kept: None }
     }
 
     pub(crate) fn store(&self) -> &Database {

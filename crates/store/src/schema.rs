@@ -15,6 +15,7 @@ use crate::outbox::attempts::INLINE_COLUMNS;
 use crate::outbox::order::{index_holds_type, index_word};
 use crate::outbox::ordered::aggregate_index;
 use crate::outbox::prepared::PADDING_COLUMN;
+use crate::outbox::source::{self, SourceTable};
 use crate::sql::{
     self, ADD_COMPARISON_COLUMN, CREATE_CONSIGN_ATTEMPT, CREATE_CONSIGN_AUDIT, CREATE_CONSIGN_CONFLICT,
     CREATE_CONSIGN_DEAD_DELIVERY, CREATE_CONSIGN_DISCREPANCY, CREATE_CONSIGN_HISTORY,
@@ -78,6 +79,7 @@ struct Tables {
     outbox: Option<OutboxMapping>,
     ordered: bool,
     append_only: bool,
+    source: Option<SourceTable>,
     markers: Option<MarkerMapping>,
     comparison: Vec<ComparisonColumn>,
     payload: PayloadColumn,
@@ -128,6 +130,14 @@ impl<D: Backend> Schema<D> {
     pub fn with_append_only(mut self) -> Self {
         self.tables.append_only = true;
         self
+    }
+
+    /// Like [`Self::with_append_only`], and also adds the table that a source table with kept rows needs. The
+    /// migration fails if `table` is the outbox itself, which it would change.
+    #[must_use]
+    pub fn with_source(mut self, table: &SourceTable) -> Self {
+        self.tables.source = Some(table.clone());
+        self.with_append_only()
     }
 
     /// Adds the marker table, and the tables for conflicts, dead letters, guard progress and parked messages.
@@ -263,6 +273,9 @@ impl Tables {
     async fn missing_statements(&self, session: &mut Session<'_>) -> Result<Vec<String>, UnitError> {
         let mut statements = Vec::new();
         if let Some(mapping) = &self.outbox {
+            if let Some(source) = &self.source {
+                source::check_distinct(session, &source.table, mapping.table()).await?;
+            }
             statements.extend(self.missing_outbox(session, mapping).await?);
             let started = (ATTEMPT_ADDED.as_slice(), CREATE_CONSIGN_ATTEMPT, EXTEND_CONSIGN_ATTEMPT);
             statements.extend(record_table(session, "consign_attempt", started).await?);
@@ -270,17 +283,8 @@ impl Tables {
                 statements.extend(own_table(session, "consign_partition", CREATE_CONSIGN_PARTITION).await?);
                 statements.extend(own_table(session, "consign_relay", CREATE_CONSIGN_RELAY).await?);
             }
-            if self.append_only && !session.dialect().locks_all {
-                let receipts =
-                    session.dialect().receipts.then_some(("consign_receipt", sql::CREATE_CONSIGN_RECEIPT));
-                let deleted = ("consign_foreign_delete", sql::CREATE_CONSIGN_FOREIGN_DELETE);
-                let passed = ("consign_passed_by", sql::CREATE_CONSIGN_PASSED_BY);
-                for (table, file) in [("consign_intake", sql::CREATE_CONSIGN_INTAKE), passed, deleted]
-                    .into_iter()
-                    .chain(receipts)
-                {
-                    statements.extend(own_table(session, table, file).await?);
-                }
+            if self.append_only {
+                statements.extend(self.missing_source_tables(session).await?);
             }
         }
         if let Some(mapping) = &self.markers {
@@ -314,6 +318,26 @@ impl Tables {
         }
         if self.transactions {
             statements.extend(own_table(session, "consign_transaction", CREATE_CONSIGN_TRANSACTION).await?);
+        }
+        Ok(statements)
+    }
+
+    async fn missing_source_tables(&self, session: &mut Session<'_>) -> Result<Vec<String>, UnitError> {
+        let dialect = session.dialect();
+        let keeps_rows = self.source.as_ref().is_some_and(SourceTable::keeps_rows);
+        let mut statements = Vec::new();
+        for (table, file, is_needed) in [
+            // A server has this table for every outbox.
+            ("consign_partition", CREATE_CONSIGN_PARTITION, dialect.locks_all),
+            ("consign_intake", sql::CREATE_CONSIGN_INTAKE, true),
+            ("consign_passed_by", sql::CREATE_CONSIGN_PASSED_BY, true),
+            ("consign_foreign_delete", sql::CREATE_CONSIGN_FOREIGN_DELETE, !dialect.locks_all && !keeps_rows),
+            ("consign_receipt", sql::CREATE_CONSIGN_RECEIPT, dialect.receipts && !keeps_rows),
+            ("consign_copy", sql::CREATE_CONSIGN_COPY, keeps_rows),
+        ] {
+            if is_needed {
+                statements.extend(own_table(session, table, file).await?);
+            }
         }
         Ok(statements)
     }

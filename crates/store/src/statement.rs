@@ -20,7 +20,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::statement::macros::Macros;
-use crate::table::mapping::{Identifier, Names, STATUSES};
+use crate::table::mapping::{Identifier, Names, OutboxMapping, STATUSES};
 
 mod listing;
 pub(crate) mod macros;
@@ -270,8 +270,7 @@ impl<'a> Rendering<'a> {
         item: Option<(&str, &Identifier)>,
         out: &mut Draft,
     ) -> Option<&'t str> {
-        if let Some(call) = text.strip_prefix('@') {
-            let (body, rest) = self.macros?.expand(call)?;
+        if let Some((body, rest)) = self.expand(text) {
             let before = (out.sql().len(), out.0.len());
             self.lines(&body, item, out);
             if (out.sql().len(), out.0.len()) != before {
@@ -292,6 +291,17 @@ impl<'a> Rendering<'a> {
         };
         out.0.push(part);
         Some(rest)
+    }
+
+    /// Expands the macro or the derived table at the start of `text`. Returns its body and the rest of the text.
+    fn expand<'t>(&self, text: &'t str) -> Option<(String, &'t str)> {
+        let fragment = |name| self.names?.fragment(name).map(str::to_owned);
+        if let Some(rest) = text.strip_prefix("\"outbox_event\"") {
+            return Some((fragment(OutboxMapping::TABLE)?, rest));
+        }
+        let call = text.strip_prefix('@')?;
+        let (name, rest) = split_name(call);
+        fragment(name).map(|body| (body, rest)).or_else(|| self.macros?.expand(call))
     }
 
     fn identifier(&self, name: &str, item: Option<(&str, &Identifier)>, out: &mut String) {

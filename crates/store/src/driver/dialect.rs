@@ -104,6 +104,11 @@ pub(crate) struct Definition {
 }
 
 impl Dialect {
+    /// Returns whether a column can hold a value of any type.
+    pub(crate) fn has_loose_types(self) -> bool {
+        self.typing == Typing::Affinity
+    }
+
     /// Returns the driver's own text of a statement, or else the portable one; empty if neither exists.
     pub(crate) fn template(self, file: File) -> &'static str {
         file.find(self.files).or_else(|| file.find(PORTABLE)).unwrap_or_default()

@@ -34,6 +34,7 @@ pub struct ReplayEvent {
     pub position: String,
     pub at: String,
     /// The event's age by the database's clock. Its markers may be as old: a replay does not renew them.
+    /// It is [`Duration::MAX`] for a row of a source table that has no timestamps.
     pub age: Duration,
 }
 

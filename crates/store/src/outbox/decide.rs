@@ -51,6 +51,9 @@ impl<D: Backend> Outbox<D> {
 
     /// Makes SENT events due again with the same event ids. Returns the ids that were replayed.
     pub async fn replay(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
+        if let Some(kept) = &self.kept {
+            return kept.replay(ids, audit).await;
+        }
         self.decide(ids, REPLAY, None, audit).await
     }
 

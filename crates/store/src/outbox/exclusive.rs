@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use consign_core::leader::{FetchMode, Leader};
 use consign_core::lease::ClaimRequest;
-use consign_core::ports::{Claimed, StoreError};
+use consign_core::ports::{Claimed, OutboxStore, StoreError};
 use consign_core::settle::{SettleBatch, Settled};
 use consign_core::time::Monotonic;
 use futures_util::FutureExt;
@@ -39,7 +39,7 @@ const IDLE_TAKEOVER_INTERVAL: Duration = Duration::from_secs(1);
 pub struct ExclusiveOutbox<D = Database> {
     pub(super) outbox: Outbox<D>,
     pub(super) shared: Arc<Shared>,
-    pub(super) fed_by: Option<Arc<crate::AppendOnlyOutbox<D>>>,
+    pub(super) fed_by: Option<Arc<crate::SourceOutbox<D>>>,
 }
 
 #[derive(Debug)]
@@ -133,8 +133,8 @@ impl<D: Backend> ExclusiveOutbox<D> {
         &self.outbox
     }
 
-    /// Returns the append-only outbox whose retry table this is. A relay must then use that outbox instead.
-    pub fn append_only(&self) -> Option<&crate::AppendOnlyOutbox<D>> {
+    /// Returns the source outbox whose retry table this is. A relay must then use that outbox instead.
+    pub fn append_only(&self) -> Option<&crate::SourceOutbox<D>> {
         self.fed_by.as_deref()
     }
 
@@ -150,6 +150,10 @@ impl<D: Backend> ExclusiveOutbox<D> {
         let mut turn = self.shared.turn.lock().await;
         if turn.leaving {
             return Ok(Claimed::default());
+        }
+        // SQLite cannot compute the checksums that rows without a claim need.
+        if self.outbox.dialect().locks_all {
+            return self.outbox.claim(request).await;
         }
         let checks_lease =
             self.shared.leader_token().is_none() && self.shared.now() >= turn.next_idle_takeover;
@@ -324,7 +328,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
             sent: text(if prepared.deletes_sent { sql::LEADER_DELETE } else { sql::LEADER_SENT }),
             prepared: Arc::clone(&prepared),
         };
-        if !prepared.claims_whole {
+        if !prepared.claims_whole && !dialect.locks_all {
             tracing::warn!(
                 relay = self.shared.relay,
                 "the leader claims every row, because the table does not allow reading rows in one query: \

@@ -27,6 +27,9 @@ impl<D: Backend> Outbox<D> {
 
     /// Counts the matching events among the oldest or newest [`EXAMINED_MAX`] rows.
     pub async fn count(&self, criteria: &Criteria, newest_first: bool) -> Result<Count, StoreError> {
+        if let Some(kept) = &self.kept {
+            return kept.count(criteria, newest_first).await;
+        }
         let prepared = self.prepared().await?;
         let select = self.filter_query(EVENT_COUNT, &prepared, criteria, &[("newest", newest_first)]);
         let read = |row: &Row| {
@@ -44,6 +47,9 @@ impl<D: Backend> Outbox<D> {
         after: Option<&Position>,
         limit: u32,
     ) -> Result<Page<FoundEvent, Position>, StoreError> {
+        if let Some(kept) = &self.kept {
+            return kept.find(criteria, newest_first, after, limit).await;
+        }
         let prepared = self.prepared().await?;
         let select = |file, bounded| {
             let flags = [("newest", newest_first), ("behind", after.is_some()), ("bounded", bounded)];
@@ -75,6 +81,9 @@ impl<D: Backend> Outbox<D> {
         after: Option<&str>,
         limit: u32,
     ) -> Result<Page<FoundEvent, String>, StoreError> {
+        if let Some(kept) = &self.kept {
+            return kept.find_by_prefix(prefix, after, limit).await;
+        }
         let prepared = self.prepared().await?;
         let ids = &prepared.ids;
         let is_uuid = matches!(ids.kind(), IdKind::Uuid | IdKind::Bytes(_));
@@ -107,6 +116,9 @@ impl<D: Backend> Outbox<D> {
 
     /// Returns the events with these ids, newest first.
     pub async fn find_by_ids(&self, ids: &[String]) -> Result<Vec<FoundEvent>, StoreError> {
+        if let Some(kept) = &self.kept {
+            return kept.find_by_ids(ids).await;
+        }
         let prepared = self.prepared().await?;
         let select = self
             .search_query(EVENT_FIND, &prepared, [("by_id", true), ("newest", true)])

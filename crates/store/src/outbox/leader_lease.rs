@@ -38,13 +38,13 @@ pub(super) fn hex(token: u128) -> String {
 }
 
 impl LeaderLease {
-    /// Returns `None` if the database has no row locks, or if `consign_partition` does not exist.
+    /// Returns `None` if `consign_partition` does not exist. A file has that table only for a source table.
     pub(super) async fn read(
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
     ) -> Result<Option<Self>, UnitError> {
         let table = Identifier::table("consign_partition").expect("the constant is a valid table name");
-        if session.dialect().locks_all || !catalog::exists(session, &table).await? {
+        if !catalog::exists(session, &table).await? {
             return Ok(None);
         }
         let outbox = catalog::server_name(session, mapping.table()).await?.to_string();
@@ -72,6 +72,10 @@ impl LeaderLease {
         session: &mut Session<'_>,
         leader_token: Option<u128>,
     ) -> Result<(), UnitError> {
+        // In a file, the leader claims the rows of its retry table like any other relay.
+        if session.dialect().locks_all {
+            return Ok(());
+        }
         let Lease { relay, token, live } = self.lease(session).await?;
         if live && token != leader_token.map(hex) {
             let outbox = &self.outbox;

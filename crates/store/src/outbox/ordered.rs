@@ -108,6 +108,26 @@ impl<D: Backend> OrderedOutbox<D> {
         self.shared.settings
     }
 
+    /// Claims events, as the leader with this lease if the outbox has one.
+    pub(super) async fn claim_as(
+        &self,
+        request: ClaimRequest,
+        leader_token: Option<u128>,
+    ) -> Result<Claimed, StoreError> {
+        let settings = self.shared.settings;
+        let fence = (settings.partitions > 0)
+            .then(|| partition::Fence::new(self.outbox.mapping(), settings.partitions, self.held()));
+        if request.limit == 0 || fence.as_ref().is_some_and(partition::Fence::is_empty) {
+            return Ok(Claimed::default());
+        }
+        let prepared = self.outbox.prepared().await?;
+        let poll = prepared.idle_poll.clone();
+        let texts = self.texts().await?;
+        let claiming = claim::Claiming { prepared, texts, settings, fence, leader_token };
+        let result = self.outbox.unless_idle(&poll, claiming.run(self.outbox.store(), request)).await;
+        self.shared.texts.reset_if_stale(self.outbox.reset_if_stale(result))
+    }
+
     fn held(&self) -> Held {
         self.shared.held.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -125,18 +145,7 @@ impl<D: Backend> OrderedOutbox<D> {
 
 impl<D: Backend> OutboxStore for OrderedOutbox<D> {
     async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
-        let settings = self.shared.settings;
-        let fence = (settings.partitions > 0)
-            .then(|| partition::Fence::new(self.outbox.mapping(), settings.partitions, self.held()));
-        if request.limit == 0 || fence.as_ref().is_some_and(partition::Fence::is_empty) {
-            return Ok(Claimed::default());
-        }
-        let prepared = self.outbox.prepared().await?;
-        let poll = prepared.idle_poll.clone();
-        let texts = self.texts().await?;
-        let claiming = claim::Claiming { prepared, texts, settings, fence }.run(self.outbox.store(), request);
-        let result = self.outbox.unless_idle(&poll, claiming).await;
-        self.shared.texts.reset_if_stale(self.outbox.reset_if_stale(result))
+        self.claim_as(request, None).await
     }
 
     async fn settle(&self, batch: &SettleBatch) -> Result<Vec<Settled>, StoreError> {

@@ -32,6 +32,9 @@ impl<D: Backend> Outbox<D> {
         after: Option<&str>,
         rows: u32,
     ) -> Result<ReplayPage, StoreError> {
+        if let Some(kept) = &self.kept {
+            return kept.replay_page(filter, after, rows).await;
+        }
         let prepared = self.prepared().await?;
         let shape = &prepared.shape;
         let words = [

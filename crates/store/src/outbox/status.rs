@@ -37,6 +37,9 @@ impl<D: Backend> Outbox<D> {
 
     /// Returns only [`OutboxStatus::oldest_pending`], which is cheap enough to poll.
     pub async fn oldest_pending(&self) -> Result<Option<Duration>, StoreError> {
+        if let Some(kept) = &self.kept {
+            return kept.oldest_pending().await;
+        }
         let prepared = self.reset_if_stale(self.prepared().await)?;
         let text = Text::new(self.dialect(), OUTBOX_PENDING, &prepared.names, &prepared.shape);
         let reading = self.store().read(move |session| oldest(session, text).boxed());
@@ -92,6 +95,9 @@ impl<D: Backend> Outbox<D> {
         status.stuck =
             self.stuck(&mut counter, &Text::new(dialect, OUTBOX_WAITING, names, &prepared.shape)).await?;
         status.gave_up = counter.gave_up;
+        if let Some(kept) = &self.kept {
+            kept.add_counts(&mut status).await?;
+        }
         Ok(status)
     }
 

@@ -22,6 +22,9 @@ use crate::table::mapping::STATUSES;
 impl<D: Backend> Outbox<D> {
     /// Returns the event's row, whatever its status.
     pub async fn trace(&self, event_id: &EventId) -> Result<Option<TracedEvent>, StoreError> {
+        if let Some(kept) = &self.kept {
+            return kept.trace(event_id).await;
+        }
         let id = event_id.as_str();
         let prepared = self.prepared().await?;
         let select = self.search_query(EVENT_TRACE, &prepared, []).set("id", prepared.ids.bind(id));
@@ -64,6 +67,9 @@ impl<D: Backend> Outbox<D> {
     /// Returns the newest `limit` events of an aggregate or business key. Without an index, only the newest
     /// `depth` rows of each status are searched.
     pub async fn search(&self, sought: Sought<'_>, depth: u32, limit: u32) -> Result<Searched, StoreError> {
+        if let Some(kept) = &self.kept {
+            return kept.search(sought, depth, limit).await;
+        }
         let prepared = self.prepared().await?;
         let (column, value, by_key) = match sought {
             Sought::Aggregate(id) => ("aggregate_id", id.to_owned(), false),

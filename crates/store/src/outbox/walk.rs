@@ -1,5 +1,6 @@
 //! Scans all events of an outbox for `consign reconcile`, and appends events that are missing.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::event::{Aggregate, Event, EventId, NewEvent};
@@ -42,6 +43,18 @@ impl<D: Backend> Outbox<D> {
         rows: u32,
         keep: impl Fn(OutboxRow) -> Option<T> + Send + Sync + 'static,
     ) -> Result<Page<T>, StoreError> {
+        match &self.kept {
+            Some(kept) => kept.walk_rows(behind, rows, Arc::new(keep)).await,
+            None => self.walk_own_rows(behind, rows, Arc::new(keep)).await,
+        }
+    }
+
+    pub(super) async fn walk_own_rows<T: Send + 'static>(
+        &self,
+        behind: &Position,
+        rows: u32,
+        keep: Arc<impl Fn(OutboxRow) -> Option<T> + Send + Sync + 'static>,
+    ) -> Result<Page<T>, StoreError> {
         let prepared = self.prepared().await?;
         let behind = behind.first().map(|id| String::from_utf8_lossy(id));
         let words = [("behind", behind.is_some())];
@@ -73,6 +86,9 @@ impl<D: Backend> Outbox<D> {
 
     /// Like [`Outbox::revisit`], but includes unpublishable rows.
     pub async fn revisit_rows(&self, event_ids: &[&str]) -> Result<Vec<OutboxRow>, StoreError> {
+        if let Some(kept) = &self.kept {
+            return kept.revisit_rows(event_ids).await;
+        }
         let prepared = self.prepared().await?;
         let select = query(&Text::new(self.dialect(), EVENT_REVISIT, &prepared.names, &prepared.shape));
         let select = select.list("ids", prepared.ids.bind_all(event_ids.iter().copied()));

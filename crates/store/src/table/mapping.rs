@@ -139,6 +139,8 @@ fn is_name(part: &str) -> bool {
 pub struct Names {
     identifiers: BTreeMap<&'static str, Identifier>,
     statuses: Statuses,
+    /// Template text by name; see [`Names::define`].
+    fragments: BTreeMap<&'static str, String>,
 }
 
 impl Names {
@@ -166,6 +168,15 @@ impl Names {
     pub fn statuses(&self) -> &Statuses {
         &self.statuses
     }
+
+    /// Defines the macro `@name`. If `name` is that of the outbox table, the text replaces the table instead.
+    pub(crate) fn define(&mut self, name: &'static str, template: String) {
+        self.fragments.insert(name, template);
+    }
+
+    pub(crate) fn fragment(&self, name: &str) -> Option<&str> {
+        self.fragments.get(name).map(String::as_str)
+    }
 }
 
 /// Panics if the name is not mapped.
@@ -179,7 +190,7 @@ impl Index<&str> for Names {
 
 impl<const N: usize> From<[(&'static str, Identifier); N]> for Names {
     fn from(names: [(&'static str, Identifier); N]) -> Self {
-        Self { identifiers: names.into(), statuses: Statuses::default() }
+        Self { identifiers: names.into(), ..Self::default() }
     }
 }
 
@@ -354,7 +365,7 @@ fn standard_names<'a>(
     let mut identifiers: BTreeMap<_, _> =
         columns.map(|&column| (column, Identifier(column.into()))).collect();
     identifiers.insert(standard, table);
-    Names { identifiers, statuses: Statuses::default() }
+    Names { identifiers, ..Names::default() }
 }
 
 fn rename(

@@ -28,7 +28,6 @@ on_every_server!(
     large_rows_and_the_retry_table_get_their_turns_within_the_byte_limit,
     changed_columns_and_a_restored_table_are_picked_up,
 );
-on!(sqlite: a_file_says_that_it_cannot_have_one);
 
 const HOUR: Duration = Duration::from_hours(1);
 const PATIENCE: Duration = Duration::from_mins(2);
@@ -65,12 +64,12 @@ fn insert(ids: &str) -> String {
     format!("INSERT INTO outboxevent (id, type, payload) VALUES {}", rows.join(", "))
 }
 
-fn request(limit: u32) -> ClaimRequest {
+pub fn request(limit: u32) -> ClaimRequest {
     ClaimRequest::new(limit, 25_000, HOUR, uuid::Uuid::new_v4().into_bytes(), Monotonic::default())
 }
 
 /// Claims until there are events, as the relay engine does.
-async fn take(relay: &AppendOnlyOutbox, limit: u32) -> Vec<Claim> {
+pub async fn take(relay: &AppendOnlyOutbox, limit: u32) -> Vec<Claim> {
     let began = Instant::now();
     loop {
         match relay.claim(request(limit)).await {
@@ -81,7 +80,10 @@ async fn take(relay: &AppendOnlyOutbox, limit: u32) -> Vec<Claim> {
     }
 }
 
-async fn settle(relay: &AppendOnlyOutbox, settlements: impl IntoIterator<Item = Settlement>) -> Vec<Settled> {
+pub async fn settle(
+    relay: &AppendOnlyOutbox,
+    settlements: impl IntoIterator<Item = Settlement>,
+) -> Vec<Settled> {
     relay
         .settle(&SettleBatch { settlements: settlements.into_iter().collect(), repeat: false })
         .await
@@ -89,13 +91,13 @@ async fn settle(relay: &AppendOnlyOutbox, settlements: impl IntoIterator<Item = 
 }
 
 /// Returns the ids of the claims, with `*` marking possible duplicates.
-fn names(claims: &[Claim]) -> String {
+pub fn names(claims: &[Claim]) -> String {
     let star = |event: &Event| if event.headers.iter().any(|(name, _)| name == REPEAT) { "*" } else { "" };
     claims.iter().flat_map(|claim| [claim.event().id.as_str(), star(claim.event())]).collect()
 }
 
 /// Settles the next events as sent, and returns their names.
-async fn send(relay: &AppendOnlyOutbox, limit: u32) -> String {
+pub async fn send(relay: &AppendOnlyOutbox, limit: u32) -> String {
     let claims = take(relay, limit).await;
     let names = names(&claims);
     let applied = vec![Applied; claims.len()];
@@ -107,8 +109,8 @@ async fn left(site: &Site) -> String {
     site.lines("SELECT CONCAT(id, '') FROM outboxevent ORDER BY id").await.concat()
 }
 
-async fn end_lease(site: &Site) {
-    site.run("UPDATE consign_partition SET lease_until = CURRENT_TIMESTAMP(6)").await;
+pub async fn end_lease(site: &Site) {
+    site.run("UPDATE consign_partition SET lease_until = '2020-01-01'").await;
 }
 
 async fn an_event_is_the_same_from_every_kind_of_table_and_from_the_retry_table(place: Place) {
@@ -200,7 +202,7 @@ async fn existing_rows_wait_for_a_choice_and_unfit_tables_are_explained(place: P
     assert_eq!(site.number("SELECT COUNT(*) FROM consign_audit").await, 2);
     for (columns, problem) in [
         ("id CHAR(36) PRIMARY KEY", "has no column payload"),
-        ("id CHAR(36), payload TEXT", "has no key on id alone"),
+        ("id CHAR(36), payload TEXT", "has no key on id"),
         ("id CHAR(36) PRIMARY KEY, payload INT", "must be JSON, text or bytes"),
         ("id INT PRIMARY KEY, payload TEXT", "id_prefix"),
     ] {
@@ -429,13 +431,4 @@ async fn changed_columns_and_a_restored_table_are_picked_up(place: Place) {
         relay.settle(&batch).await.unwrap();
         assert_eq!(left(&site).await, "", "{change}");
     }
-}
-
-async fn a_file_says_that_it_cannot_have_one(place: Place) {
-    let site = site(place).await;
-    let relay = site.outbox().await.append_only(table("outboxevent"), "ada".into(), HOUR, 2);
-
-    let error = relay.check().await.unwrap_err();
-
-    assert!(error.to_string().contains("needs a database server"), "{error}");
 }

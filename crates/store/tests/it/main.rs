@@ -76,6 +76,7 @@ mod postgres;
 mod race;
 mod rejected_rows;
 mod site;
+mod source_table;
 mod sql_injection;
 mod sqlite;
 mod statements;

@@ -48,7 +48,7 @@ impl Checks for Link<'_> {
         markers(self.0, mapping, shape, indexes).boxed()
     }
 
-    fn storage<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Finding>> {
+    fn storage<'a>(&'a mut self, table: &'a Identifier, _: bool) -> Pending<'a, Vec<Finding>> {
         engine(self.0, table).boxed()
     }
 

@@ -24,6 +24,7 @@ use crate::table::mapping::{Identifier, MarkerMapping, Names, OutboxMapping};
 mod statement;
 
 const APPEND_ONLY_TABLE: &str = "append_only_table";
+const MARKED_TABLE: &str = "marked_table";
 
 /// The codes that the SQL files return.
 const CODES: [&str; 27] = [
@@ -168,8 +169,8 @@ impl Checks for Link<'_> {
         .boxed()
     }
 
-    fn storage<'a>(&'a mut self, table: &'a Identifier) -> Pending<'a, Vec<Finding>> {
-        let names = Names::from([(APPEND_ONLY_TABLE, table.clone())]);
+    fn storage<'a>(&'a mut self, table: &'a Identifier, is_updated: bool) -> Pending<'a, Vec<Finding>> {
+        let names = Names::from([(if is_updated { MARKED_TABLE } else { APPEND_ONLY_TABLE }, table.clone())]);
         async move { run(&mut self.session(), check(CHECK_TABLE, table, &names)).await }.boxed()
     }
 
@@ -205,11 +206,12 @@ impl Checks for Link<'_> {
 fn check(file: File, table: &Identifier, names: &Names) -> Query {
     let flags = [
         ("outbox", names.get(OutboxMapping::TABLE).is_some()),
-        ("append_only", names.get(APPEND_ONLY_TABLE).is_some()),
+        ("append_only", names.get(APPEND_ONLY_TABLE).or(names.get(MARKED_TABLE)).is_some()),
+        ("marked", names.get(MARKED_TABLE).is_some()),
     ];
     // Validated names need no escapes in JSON.
     let columns = names.iter().filter(|(standard, _)| {
-        ![OutboxMapping::TABLE, MarkerMapping::TABLE, APPEND_ONLY_TABLE].contains(standard)
+        ![OutboxMapping::TABLE, MarkerMapping::TABLE, APPEND_ONLY_TABLE, MARKED_TABLE].contains(standard)
     });
     let columns: Vec<String> =
         columns.map(|(standard, actual)| format!(r#""{standard}": "{actual}""#)).collect();

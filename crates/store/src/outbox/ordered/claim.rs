@@ -33,6 +33,8 @@ pub(super) struct Claiming {
     pub(super) texts: Arc<Texts>,
     pub(super) settings: OrderSettings,
     pub(super) fence: Option<Fence>,
+    /// The leader's lease, if the outbox is the retry table of a source table.
+    pub(super) leader_token: Option<u128>,
 }
 
 impl Claiming {
@@ -83,7 +85,7 @@ impl Claiming {
         let ids: Vec<String> = taken.iter().map(|row| row.id.clone()).collect();
         let pass = |point| (!ids.is_empty()).then(|| failpoint::pass(point));
         pass("claim.after_select");
-        mark(session, &self.prepared, request, &ids, None).await?;
+        mark(session, &self.prepared, request, &ids, self.leader_token).await?;
         for (delay, ids) in &plan.deferred {
             deferred += self.defer(session, *delay, ids).await?;
         }

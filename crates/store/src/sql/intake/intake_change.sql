@@ -1,4 +1,4 @@
--- Purpose: records a leader's progress on an append-only table.
+-- Purpose: records a leader's progress on a source table.
 -- Locks: the row; see owner_change.sql.
 -- Index: primary key.
 -- Guards: the leader's lease.

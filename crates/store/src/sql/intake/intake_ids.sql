@@ -1,10 +1,11 @@
--- Purpose: returns the ids of an append-only table's rows: all of them, or those of the `listed` rows that exist.
+-- Purpose: returns the ids of a source table's rows that have a state, as in intake_count.sql, or of the `listed` ones among them.
 -- Needs: append_only_table
 -- Locks: none. With `unlocked`, it returns and briefly locks only the rows that no other transaction has locked.
--- Index: the key on the id.
+-- Index: for `listed` rows, the key on the id.
 SELECT @intake_id AS event_id
-FROM @intake_table
--- ? listed: WHERE intake."event_id" IN (:ids)
--- ? !listed: LIMIT :limit
--- ? unlocked: FOR UPDATE SKIP LOCKED
+-- ? !listed: FROM "append_only_table" AS intake WHERE @has_state AND @usable_id(@id_value) LIMIT :limit
+-- ? listed: FROM @intake_table WHERE @is_listed
+-- ? listed !unlocked: AND @recheck(@has_state)
+-- ? unlocked !kept: @skip_undeletable
+-- ? unlocked kept: @skip_locked
 ;

@@ -1,14 +1,27 @@
--- Purpose: the fragments of the statements on an append-only table, which has the alias `intake`. The list `column` holds the
---   columns that are read as text: the aggregate's type and id, the event type, and the headers.
+-- Purpose: the fragments of the statements on a source table, which has the alias `intake`. The list `column` holds the columns
+--   that are read as text. outbox/source/fragments.rs writes the macros that depend on the table's settings:
+--   @id_value, @payload, @created_at, @available_at, @aggregate_id, @sequence_text and @text_columns read a row.
+--   @is_listed, @is_pending, @is_sent, @has_failed_values and @is_ignored are conditions.
+--   @set_sent, @set_failed and @set_retrying are assignments.
+--   @sort_columns, @cursor_values, @is_after_expanded, @is_page_row and the two that begin with `page` belong to a pass.
+--   @index_columns, @deciding_columns and @index_condition describe the index of the pending rows.
 
 -- @define intake_table
-"append_only_table" AS intake @force_index("key_index")
+"append_only_table" AS intake
+-- ? key_index: @force_index("key_index")
+
+-- The table in a search for pending rows.
+
+-- @define searched_table
+-- ? !paged: @intake_table
+-- ? paged: "append_only_table" AS intake
+-- ? paged pending_index: @force_index("pending_index")
 
 -- The id as the relay reads it. A number is read as text, so that it cannot be misread after its column's type has changed.
 
 -- @define intake_id
--- ? id_bytes: intake."event_id"
--- ? !id_bytes: @text(intake."event_id")
+-- ? id_bytes: @id_value
+-- ? !id_bytes: @text(@id_value)
 
 -- A column as text. The relay rejects a value that reaches this length.
 
@@ -18,25 +31,70 @@
 -- Whether a payload is read together with its row. A read of `listed` rows takes any payload that may be published.
 
 -- @define is_read
--- ? listed: @payload_size(intake."payload") <= :bytes_max
--- ? !listed: @is_light(intake."payload")
+-- ? listed !measured: @payload_size(@payload) <= :bytes_max
+-- ? listed measured: FALSE
+-- ? !listed: @is_light(@payload)
 -- @define is_light(payload)
 @is_small({payload})
 
--- Any key but a UUID can come again for another event, after a failover or a TRUNCATE. A late DELETE must not remove that
--- event, so it also compares this checksum. Each driver defines @row_key, the id as text, and @content_checksum.
+-- A late write must not mark or delete another event than the one that was published, so it compares this checksum. Any key but
+-- a UUID can come again after a failover or a TRUNCATE, and a row with a sent marker can be rewritten in place. Each driver
+-- defines @row_key, the id as text, and @content_checksum.
 
 -- @define intake_checksum
--- ? id_uuid: 0
--- ? id_bytes: 0
--- ? !id_uuid !id_bytes: CASE WHEN @id_characters LIKE '________-____-____-____-____________' THEN 0 ELSE @content_checksum END
+-- ? marked: @content_checksum
+-- ? !marked id_uuid: 0
+-- ? !marked id_bytes: 0
+-- ? !marked !id_uuid !id_bytes: CASE WHEN @id_characters LIKE '________-____-____-____-____________' THEN 0 ELSE @content_checksum END
 -- @define id_characters
 @row_key
 
--- A value of the row's entry in consign_passed_by; NULL without an entry.
+-- A value of the row's entry in consign_passed_by, and whether its copy in the retry table has failed. NULL without an entry.
 
 -- @define passed(value)
-(SELECT {value} FROM consign_passed_by AS passed WHERE passed.outbox = :outbox AND passed.row_key = @row_key)
+(SELECT {value} FROM consign_passed_by AS passed WHERE passed.outbox = @source_name AND passed.row_key = @row_key)
+-- @define is_passed_by
+COALESCE(@passed(passed.retry_at > @utc_now), FALSE)
+-- @define copy_failed
+(SELECT link.failed FROM consign_copy AS link WHERE link.outbox = @source_name AND link.row_key = @row_key)
+
+-- The rows that the leader has yet to publish. A row with a copy is published from the retry table. If the table is
+-- `resettable`, the leader has marked the row of a dead letter as failed, so only the application can have made it pending.
+
+-- @define is_unsent
+@is_pending AND @usable_id(@id_value)
+-- ? copies !resettable: AND @copy_failed IS NULL
+-- ? resettable: AND COALESCE(@copy_failed, 1) = 1
+-- @define is_scheduled_now
+-- ? available_at: COALESCE(@available_at <= @now, TRUE)
+-- ? !available_at: TRUE
+-- @define is_failed
+(@has_failed_values AND NOT COALESCE(@is_sent, FALSE))
+
+-- The rows of one state, for operators. A row with a copy belongs to the retry table.
+
+-- @define has_state
+-- ? !sent !failed !other: @is_unsent
+-- ? sent: @is_sent
+-- ? failed: @is_failed
+-- ? other: NOT COALESCE(@is_pending OR @is_sent OR @has_failed_values, FALSE)
+-- ? failed: AND NOT COALESCE(@is_ignored, FALSE)
+-- ? other: AND NOT COALESCE(@is_ignored, FALSE)
+-- ? failed copies: AND @copy_failed IS NULL
+-- ? other copies: AND @copy_failed IS NULL
+
+-- The next rows of a pass; see intake_read.sql.
+
+-- @define is_next
+@is_unsent
+-- ? !ordered: AND @is_scheduled_now
+-- ? onward: AND @is_after
+-- ? excluding: AND NOT COALESCE(@id_value IN (:held), FALSE)
+-- ? passing: AND NOT @is_passed_by
+-- ? passing ordered: AND COALESCE(@aggregate_id NOT IN (SELECT @aggregate_id FROM "append_only_table" AS intake
+-- ? passing ordered:     WHERE @aggregate_id IS NOT NULL AND @is_unsent AND @is_passed_by), TRUE)
+-- @define is_after
+(@sort_columns) > (@cursor_values)
 
 -- The fence. It may take a share lock on the lease, so it belongs only in statements that commit by themselves.
 
@@ -45,8 +103,64 @@ EXISTS (SELECT 1 FROM consign_partition AS lease
     WHERE lease.outbox = :leased AND lease.partition_count = 0 AND lease.partition_number = 0
         AND lease.token = :token AND lease.lease_until > @now)
 
--- These two make an interval of the microseconds between them, which may span lines.
+-- The rows that a source table keeps, with the columns of an ordinary outbox, for the statements of operators. A flag with the
+-- name of a status narrows the rows, so that the database can use an index. A search of an `indexed` column covers all statuses.
 
--- @define micros_begin
--- @define micros_end
+-- @define kept_rows
+(SELECT @id_value AS event_id,
+    @payload AS payload,
+    CASE WHEN @is_sent THEN 'SENT' WHEN @is_pending THEN 'NEW' WHEN @has_failed_values THEN 'failed' ELSE 'neither pending nor sent' END
+        AS status,
+    @timestamp(NULL) AS locked_until,
+    @kept_columns
+FROM "append_only_table" AS intake
+WHERE @copy_failed IS NULL
+-- ? NEW !indexed: AND @is_pending
+-- ? SENT: AND @is_sent
+-- ? SENDING: AND FALSE
+-- ? DEAD: AND FALSE
+-- ? DISCARDED: AND FALSE
+)
+
+-- The time that lies as many microseconds back as the value between these two says. The value may span lines.
+
+-- @define ago_begin
+@now -
+-- @define ago_end
 * INTERVAL '1 microsecond'
+
+-- The timestamp in a column. The size of a Unix time shows its unit, for all dates from 1974 on.
+
+-- @define stored_time(value)
+{value}
+-- @define unix_seconds(value)
+CASE WHEN {value} < 0 THEN 0 WHEN {value} < 100000000000 THEN {value} WHEN {value} < 100000000000000 THEN {value} / 1000.0
+    WHEN {value} < 100000000000000000 THEN {value} / 1000000.0 ELSE {value} / 1000000000.0 END
+
+-- Values. Each driver also defines @unix_time, @json_object and @json_field.
+
+-- @define true
+TRUE
+-- @define false
+FALSE
+-- @define now_in_whole_seconds
+@now
+-- @define hex(bytes)
+LOWER(HEX({bytes}))
+-- @define utf8(bytes)
+@text({bytes})
+-- @define uuid_text(hex)
+@concat(@concat(SUBSTR({hex}, 1, 8), '-'), @concat(@concat(SUBSTR({hex}, 9, 4), '-'), @uuid_end({hex})))
+-- @define uuid_end(hex)
+@concat(@concat(SUBSTR({hex}, 13, 4), '-'), @concat(@concat(SUBSTR({hex}, 17, 4), '-'), SUBSTR({hex}, 21)))
+-- @define ordered_join
+JOIN
+-- @define skip_undeletable
+FOR UPDATE SKIP LOCKED
+-- @define explain
+EXPLAIN
+
+-- The statement that creates an index of the pending rows.
+
+-- @define create_pending_index
+CREATE INDEX "new_index" ON "append_only_table" (@index_columns) WHERE @index_condition

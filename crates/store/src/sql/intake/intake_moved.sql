@@ -1,21 +1,23 @@
--- Purpose: completes the events that this transaction has moved from an append-only table to its retry table. They keep their
---   age. A `claimed` event waits for its settle. Any other event looks as if a sweep had recovered it from a crashed relay.
+-- Purpose: completes the events that this transaction has moved or copied from a source table to its retry table. They keep their
+--   age and due time. A `claimed` event waits for its settle. An `inherited` one looks as if a sweep had recovered it from a
+--   crashed relay.
 -- Needs: consign_intake
 -- Locks: none besides those of the INSERT.
 -- Index: the key on the id.
 UPDATE "outbox_event"
-SET "created_at" = @now - @micros_begin CASE "event_id" WHEN
+SET "created_at" = @ago_begin CASE "event_id" WHEN
 -- @row WHEN
         :ids THEN @integer(:ages)
 -- @end
-        END @micros_end,
-    "available_at" = @now - @micros_begin CASE "event_id" WHEN
+        END @ago_end,
+    "available_at" = @ago_begin CASE "event_id" WHEN
 -- @row WHEN
-        :ids THEN @integer(:ages)
+        :ids THEN @integer(:overdues)
 -- @end
-        END @micros_end
+        END @ago_end
 -- ? claimed: , "status" = 'SENDING', "attempts" = 1, "lease_token" = :token, "locked_until" = @after(@now, :lease)
--- ? !claimed last_outcome: , "last_outcome" = 'swept' @keep(locked_until)
--- ? !claimed !last_outcome: , "locked_until" = @now
+-- ? inherited last_outcome: , "last_outcome" = 'swept' @keep(locked_until)
+-- ? inherited !last_outcome: , "locked_until" = @now
+-- ? replayed last_outcome: , "last_outcome" = 'replayed'
     @keep(sent_at)
 WHERE "event_id" IN (:ids);

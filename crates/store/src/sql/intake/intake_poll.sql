@@ -1,8 +1,9 @@
--- Purpose: tells an idle relay whether an append-only table has any row.
+-- Purpose: tells an idle relay whether a source table has any row to publish.
 -- Needs: append_only_table
 -- Locks: none. It has no parameters, so that it can run outside a transaction.
--- Index: the first entry of the key on the id. ORDER BY keeps the planner on that index, where deleted rows cost least.
+-- Index: that of intake_read.sql. ORDER BY keeps the planner on that index, where deleted rows cost least.
 SELECT 1 AS found
-FROM @intake_table
-ORDER BY intake."event_id"
+FROM @searched_table
+WHERE @is_next
+ORDER BY @sort_columns
 LIMIT 1;

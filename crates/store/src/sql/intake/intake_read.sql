@@ -1,23 +1,29 @@
--- Purpose: reads the next rows of an append-only table, or the `listed` ones.
+-- Purpose: reads the next unsent rows of a source table, or the `listed` ones.
 -- Needs: append_only_table
 -- Locks: none.
--- Index: the key on the id, from the lowest id or `onward` from the last one that was read.
+-- Index: the index of the pending rows, or in an append-only table the key on the id; from the start or `onward` from the last
+--   row that was read.
 -- Guards: `excluding` leaves out the rows that are in flight; its COALESCE keeps that list away from the index. `passing` leaves
---   out the rows that were passed by until they are due.
+--   out the rows that were passed by until they are due, and in ordered mode their whole aggregates.
+-- Why: MySQL fails to sort large payloads (error 1038), so a `paged` read sorts only the keys.
 SELECT
--- * column: @intake_text(intake."column"),
+    @text_columns
     @intake_id AS event_id,
-    @integer(@intake_checksum) AS checksum,
+-- ? sql_checksum: @integer(@intake_checksum) AS checksum,
+-- ? !sql_checksum: NULL AS checksum,
 -- ? passing: @integer(@passed(passed.tries)) AS tries,
--- ? created_at: @epoch_micros(intake."created_at") AS created_at_micros,
--- ? created_at: @micros_between(intake."created_at", @now) AS age_micros,
-    CASE WHEN @is_read THEN @bytes(intake."payload") END AS payload,
-    CASE WHEN @is_read THEN NULL ELSE @payload_size(intake."payload") END AS payload_bytes
-FROM @intake_table
-WHERE TRUE
--- ? listed: AND intake."event_id" IN (:ids)
--- ? onward: AND intake."event_id" > :after
--- ? excluding: AND NOT COALESCE(intake."event_id" IN (:held), FALSE)
--- ? passing !listed: AND COALESCE(@passed(passed.retry_at <= @utc_now), TRUE)
--- ? !listed: ORDER BY intake."event_id" LIMIT :limit
+-- ? !passing: NULL AS tries,
+-- ? resettable: @integer(@copy_failed) AS copy_failed,
+-- ? sequence: @sequence_text AS sequence_text,
+-- ? created_at: @epoch_micros(@created_at) AS created_at_micros,
+-- ? created_at: @micros_between(@created_at, @now) AS age_micros,
+-- ? available_at: @micros_between(@available_at, @now) AS overdue_micros,
+    CASE WHEN @is_read THEN @bytes(@payload) END AS payload,
+    CASE WHEN @is_read THEN NULL ELSE @payload_size(@payload) END AS payload_bytes
+-- ? listed: FROM @intake_table WHERE @is_listed
+-- ? listed !any_state !sent: AND @recheck(@is_unsent)
+-- ? listed sent: AND @is_sent AND @copy_failed IS NULL
+-- ? !listed !paged: FROM @searched_table WHERE @is_next ORDER BY @sort_columns LIMIT :limit
+-- ? !listed paged: FROM (SELECT @page_columns FROM @searched_table WHERE @is_next ORDER BY @sort_columns LIMIT :limit) AS page
+-- ? !listed paged: @ordered_join @intake_table ON @is_page_row AND @is_pending ORDER BY @page_aliases
 ;

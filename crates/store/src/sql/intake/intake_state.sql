@@ -1,4 +1,4 @@
--- Purpose: returns what consign has recorded about an append-only table.
+-- Purpose: returns what consign has recorded about a source table.
 -- Needs: consign_intake
 -- Locks: none.
 -- Index: the primary keys.

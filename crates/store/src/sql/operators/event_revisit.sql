@@ -2,5 +2,5 @@
 -- Locks: none.
 -- Index: the key on `event_id`.
 SELECT @walked_columns
-FROM "outbox_event"
+FROM "outbox_event" AS listed
 WHERE "event_id" IN (:ids);

@@ -11,5 +11,5 @@ SELECT "event_id" AS event_id,
     @printed("locked_until") AS locked_until
 -- ? sent_at: , @printed("sent_at") AS sent_at
 -- ? last_error: , @text("last_error") AS last_error
-FROM "outbox_event"
+FROM "outbox_event" AS listed
 WHERE "event_id" = :id;

@@ -1,4 +1,4 @@
--- Purpose: the rows of append-only tables that cannot be read, moved or deleted, and when each is tried again.
+-- Purpose: the rows of source tables that cannot be read, moved, marked or deleted, and when each is tried again.
 -- Why: `row_key` is binary, so that it can be compared with an id of any collation.
 CREATE TABLE IF NOT EXISTS `consign_passed_by` (
     `outbox` VARCHAR(160) NOT NULL,

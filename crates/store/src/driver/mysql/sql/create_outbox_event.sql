@@ -10,7 +10,7 @@
 --   invisible columns. Two record a successful attempt (settle_sent.sql). `consign_room` is padding that a relay's first update
 --   frees: InnoDB fills pages to 15/16, so growing rows would split every page, which doubled the table's size and took a
 --   quarter of the UPDATE's time.
---   The retry table of an append-only table is `wide`, like the columns of Debezium.
+--   The retry table of a source table is `wide`, like the columns of Debezium.
 CREATE TABLE `outbox_event` (
     `event_id` VARCHAR(64) NOT NULL, -- ? !wide
 -- ? wide: `event_id` VARCHAR(255) NOT NULL,

@@ -1,4 +1,4 @@
--- Purpose: MySQL's and MariaDB's spellings of the macros for append-only tables.
+-- Purpose: MySQL's and MariaDB's spellings of the macros for source tables.
 
 -- A cast would turn bytes that are not UTF-8 into NULL, where the relay has to report them.
 
@@ -8,22 +8,43 @@ LEFT({value}, 65536)
 -- The addition removes the zeros of ZEROFILL.
 
 -- @define row_key
--- ? id_bytes: LOWER(HEX(intake."event_id"))
--- ? id_number: @text(intake."event_id" + 0)
--- ? !id_bytes !id_number: LEFT(@text(intake."event_id"), 255)
+-- ? id_bytes: LOWER(HEX(@id_value))
+-- ? id_number: @text(@id_value + 0)
+-- ? !id_bytes !id_number: LEFT(@text(@id_value), 255)
 
 -- Bytes are compared faster than characters.
 
 -- @define id_characters
-CAST(intake."event_id" AS BINARY)
+CAST(@id_value AS BINARY)
 
 -- @define content_checksum
-CRC32(CONCAT_WS(' ', CRC32(intake."event_id"),
+CRC32(CONCAT_WS(' ', CRC32(@id_value),
 -- * column: COALESCE(CRC32(intake."column"), -1),
--- ? created_at: intake."created_at",
-    COALESCE(CRC32(intake."payload"), -1)))
+-- ? created_at: @created_at,
+    COALESCE(CRC32(@payload), -1)))
 
--- @define micros_begin
-INTERVAL
--- @define micros_end
+-- Neither server seeks with a comparison of rows.
+
+-- @define is_after
+@is_after_expanded
+-- @define ordered_join
+STRAIGHT_JOIN
+
+-- @define ago_begin
+@now - INTERVAL
+-- @define ago_end
 MICROSECOND
+-- @define unix_time(value)
+FROM_UNIXTIME(@unix_seconds({value}))
+-- @define now_in_whole_seconds
+NOW()
+
+-- @define json_object(pairs)
+@text(JSON_OBJECT({pairs}))
+-- @define json_field(json, path)
+CASE WHEN JSON_VALID({json}) THEN @text(JSON_UNQUOTE(JSON_EXTRACT({json}, CONCAT('$.', {path})))) END
+
+-- Neither server has partial indexes.
+
+-- @define create_pending_index
+CREATE INDEX "new_index" ON "append_only_table" (@deciding_columns, @index_columns)

@@ -1,5 +1,6 @@
 -- Purpose: checks the storage and privileges of an outbox (with the flag `outbox`) or a marker table, and of consign's own
---   tables that its users write; see catalog_macros.sql. With the flag `append_only`, it checks only the storage of one table.
+--   tables that its users write; see catalog_macros.sql. With the flag `append_only`, it checks only the storage of one table,
+--   whose rows the relay deletes, or updates if it is `marked`.
 -- Locks: none.
 -- Why: a privilege that only some modes or commands need is a warning. An identity column needs no privilege on its sequence,
 --   but a serial column does.
@@ -48,12 +49,14 @@ SELECT 'table-row-security', 'error', subject,
     CASE WHEN restricted THEN format('ALTER ROLE %I BYPASSRLS', current_user)
         ELSE format('CREATE POLICY %I ON %s TO %I USING (true)', 'all_for_' || current_user, id, current_user) END
 FROM used, LATERAL (SELECT EXISTS (SELECT FROM policy WHERE polrelid = id AND NOT polpermissive
--- ? append_only: AND polcmd IN ('*', 'r', 'd')
+-- ? append_only !marked: AND polcmd IN ('*', 'r', 'd')
+-- ? marked: AND polcmd IN ('*', 'r', 'w')
 ) AS restricted) AS own
 WHERE row_security_active(id) AND (restricted
 -- ? !append_only: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd = '*')
 -- ? append_only: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd IN ('*', 'r'))
--- ? append_only: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd IN ('*', 'd'))
+-- ? append_only !marked: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd IN ('*', 'd'))
+-- ? marked: OR NOT EXISTS (SELECT FROM policy WHERE polrelid = id AND shows_all AND polcmd IN ('*', 'w'))
 )
 UNION ALL
 SELECT 'table-rights', CASE WHEN bool_or(strpos(needed, name) > 0) THEN 'error' ELSE 'warning' END, subject,

@@ -1,4 +1,4 @@
--- Purpose: one row for each append-only table that consign has adopted.
+-- Purpose: one row for each source table that consign has adopted.
 -- Why: `open_terms` is 1 while a leader publishes the table. A higher number counts the leaders that crashed in a row.
 CREATE TABLE "consign_intake" (
     "outbox" VARCHAR(160) COLLATE "C" NOT NULL,

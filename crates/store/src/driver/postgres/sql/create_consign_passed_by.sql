@@ -1,4 +1,4 @@
--- Purpose: the rows of append-only tables that cannot be read, moved or deleted, and when each is tried again.
+-- Purpose: the rows of source tables that cannot be read, moved, marked or deleted, and when each is tried again.
 CREATE TABLE "consign_passed_by" (
     "outbox" VARCHAR(160) COLLATE "C" NOT NULL,
     "row_key" VARCHAR(255) COLLATE "C" NOT NULL,

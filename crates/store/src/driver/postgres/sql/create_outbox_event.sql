@@ -7,7 +7,7 @@
 --   versions of a row, so that draining a backlog neither splits nor cleans their pages. That saves over a tenth of the CPU time.
 --   Only ordered mode has the index on the aggregate, because every status change has to maintain it.
 --   The last three columns are internal and never mapped; see settle_retry.sql and settle_sent.sql.
---   The retry table of an append-only table is `wide`, like the columns of Debezium.
+--   The retry table of a source table is `wide`, like the columns of Debezium.
 CREATE TABLE "outbox_event" (
     "event_id" VARCHAR(64) COLLATE "C" NOT NULL, -- ? !wide
 -- ? wide: "event_id" VARCHAR(255) COLLATE "C" NOT NULL,

@@ -1,4 +1,4 @@
--- Purpose: PostgreSQL's spellings of the macros for append-only tables.
+-- Purpose: PostgreSQL's spellings of the macros for source tables.
 
 -- The stored size needs no conversion to text. It says nothing about a compressed value, so such a value is measured.
 
@@ -6,12 +6,36 @@
 (pg_column_size({payload}) <= 4096 AND pg_column_compression({payload}) IS NULL)
 
 -- @define row_key
-LEFT(@exact_text(intake."event_id"), 255)
+LEFT(@exact_text(@id_value), 255)
 
 -- xmin would be cheaper, but transaction ids can come again after a failover, just like the keys.
 
 -- @define content_checksum
-hash_record_extended(ROW(@exact_text(intake."event_id"),
+hash_record_extended(ROW(@exact_text(@id_value),
 -- * column: @exact_text(intake."column"),
--- ? created_at: intake."created_at",
-    @exact_text(intake."payload")), 0)
+-- ? created_at: @created_at,
+    @exact_text(@payload)), 0)
+
+-- @define unix_time(value)
+to_timestamp(@unix_seconds({value}))
+-- @define now_in_whole_seconds
+date_trunc('second', @now)
+
+-- @define hex(bytes)
+encode({bytes}, 'hex')
+-- @define utf8(bytes)
+convert_from({bytes}, 'UTF8')
+-- @define json_object(pairs)
+@text(json_build_object({pairs}))
+
+-- Before version 16, no function tells whether text is JSON. The pattern keeps most other text away from the cast.
+
+-- @define json_field(json, path)
+CASE WHEN {json} ~ '^\s*\{.*\}\s*$' THEN CAST({json} AS JSON) #>> string_to_array({path}, '.') END
+
+-- A partitioned table cannot be indexed concurrently.
+
+-- @define create_pending_index
+CREATE INDEX
+-- ? !partitioned: CONCURRENTLY
+"new_index" ON "append_only_table" (@index_columns) WHERE @index_condition

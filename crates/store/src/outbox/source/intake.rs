@@ -1,4 +1,4 @@
-//! An append-only table as operators see it: its state, and the choice about its existing rows.
+//! A source table as operators see it: its state, and the choice about its existing rows.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -7,33 +7,38 @@ use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
 
-use super::table::{AppendOnlyTable, Key, Layout, ROWS_MAX};
+use super::key::Key;
+use super::layout::{Layout, ROWS_MAX, Reading};
+use super::table::SourceTable;
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::session::{Query, Row};
 use crate::findings::ROW_SECURITY;
 use crate::operators::audit;
 use crate::operators::record::Audit;
 use crate::operators::record::draft::AuditDraft;
+use crate::operators::retention::OnSent;
 use crate::outbox::Outbox;
 use crate::outbox::read_back::ReadBack;
 use crate::sql;
 use crate::table::cache::Cached;
+use crate::table::ids::IdKind;
 
 /// Maximum number of rows that an adoption deletes. Their ids are kept in memory.
 const EXISTING_ROWS_MAX: u32 = 1_000_000;
 
-/// An append-only table as operators see it. It needs no lease. Clones share all state.
+/// A source table as operators see it. It needs no lease. Clones share all state.
 #[derive(Clone, Debug)]
 pub struct Intake {
     /// The retry table.
     pub(super) outbox: Outbox,
-    pub(super) table: Arc<AppendOnlyTable>,
+    pub(super) table: Arc<SourceTable>,
     pub(super) layout: Arc<Cached<Layout>>,
     /// Whether the leader's reads have to look for rows that were passed by.
     pub(super) passing: Arc<AtomicBool>,
     /// The number of rows that the leader has tried to delete, counted before each statement.
     pub(super) deletes: Arc<AtomicU64>,
-    pub(super) delete_read_back: Arc<ReadBack>,
+    pub(super) sent_read_back: Arc<ReadBack>,
+    pub(super) is_ordered: bool,
 }
 
 /// What happens to the rows that an append-only table has before consign first publishes it.
@@ -44,11 +49,11 @@ pub enum ExistingRows {
     Delete,
 }
 
-/// The state of an append-only table.
+/// The state of a source table.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct IntakeStatus {
-    /// The recorded choice. Until there is one, relays leave a table with rows alone.
+    /// The recorded choice. Until there is one, relays leave an append-only table with rows alone.
     pub adopted: Option<ExistingRows>,
     /// The number of unsent rows, up to the requested limit. It includes those that were passed by.
     pub waiting: u64,
@@ -57,12 +62,12 @@ pub struct IntakeStatus {
     /// The number of rows that leaders have read or an adoption has deleted. It lags by a few seconds, and
     /// a crash makes it inexact.
     pub rows_met: u64,
-    /// The number of rows that stay in the table because they cannot be read, moved or deleted.
+    /// The number of rows that stay in the table because they cannot be read, moved, marked or deleted.
     pub passed_by: u64,
     pub(super) open_terms: u64,
 }
 
-/// A row that stays in the append-only table and is tried again later.
+/// A row that stays in the source table and is tried again later.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PassedBy {
@@ -70,12 +75,27 @@ pub struct PassedBy {
     pub reason: String,
 }
 
+/// Unsent rows of a source table that no relay will publish, and that the retry table does not have.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StrandedRows {
+    /// Their number, up to [`StrandedRows::COUNTED_MAX`].
+    pub rows: u64,
+    /// The id of one of them.
+    pub example: Option<String>,
+}
+
+impl StrandedRows {
+    pub const COUNTED_MAX: u32 = 10_000;
+}
+
 impl<D: Backend> Outbox<D> {
     /// Returns the operators' view of `table`, whose retry table this outbox is.
-    pub fn intake(&self, table: AppendOnlyTable) -> Intake {
+    pub fn intake(&self, table: SourceTable) -> Intake {
         Intake {
             outbox: self.without_backend_type(),
-            delete_read_back: Arc::default(),
+            sent_read_back: Arc::default(),
+            is_ordered: false,
             table: Arc::new(table),
             layout: Arc::default(),
             passing: Arc::default(),
@@ -90,32 +110,106 @@ impl Intake {
         let layout = self.layout().await?;
         let waiting_max = u64::from(waiting_max);
         let before = self.state(&layout).await?;
-        let count = layout.query(sql::INTAKE_COUNT, &[]).set("limit", waiting_max + before.receipted);
-        let rows: u64 = self.list(count, |row| row.get::<u64>("counted")).await?.iter().sum();
+        let rows = self.count(&layout, &[], waiting_max + before.receipted).await?;
         // A receipt that was cleared meanwhile must not hide other rows.
         let state = if before.receipted > 0 { self.state(&layout).await? } else { before.clone() };
         let waiting = rows.saturating_sub(state.receipted.min(before.receipted)).min(waiting_max);
         Ok(IntakeStatus { waiting, ..state })
     }
 
+    /// Counts the unsent rows, or those in the state that a flag of `@has_state` names.
+    pub(super) async fn count(
+        &self,
+        layout: &Layout,
+        state: &[(&str, bool)],
+        limit: u64,
+    ) -> Result<u64, StoreError> {
+        let count = layout.query(sql::INTAKE_COUNT, state).set("limit", limit);
+        Ok(self.list(count, |row| row.get::<u64>("counted")).await?.iter().sum())
+    }
+
+    /// Returns the rows that another program has marked as failed.
+    pub async fn failed_rows(&self) -> Result<StrandedRows, StoreError> {
+        if self.table.failed.is_empty() {
+            return Ok(StrandedRows::default());
+        }
+        self.stranded(&*self.layout().await?, "failed").await
+    }
+
+    /// Returns the rows that are neither pending nor sent, failed or ignored, such as those that an earlier poller has
+    /// left in its own status for rows in progress. It may read the whole table.
+    pub async fn unknown_rows(&self) -> Result<StrandedRows, StoreError> {
+        if self.table.has_only_two_states() {
+            return Ok(StrandedRows::default());
+        }
+        self.stranded(&*self.layout().await?, "other").await
+    }
+
+    pub(super) async fn stranded(&self, layout: &Layout, state: &str) -> Result<StrandedRows, StoreError> {
+        let select = layout.query(sql::INTAKE_IDS, &[(state, true)]).set("limit", StrandedRows::COUNTED_MAX);
+        let ids = self.list(select, |row| layout.key.read_id(row)).await?;
+        Ok(StrandedRows { rows: ids.len() as u64, example: ids.into_iter().next() })
+    }
+
+    /// Checks that the retry table can take the rows of the source table, and tell what became of them.
+    pub(crate) async fn check_retry_table(&self) -> Result<(), StoreError> {
+        let retries = self.outbox.prepared().await?;
+        let name = self.outbox.mapping().table().clone();
+        let keeps_rows = self.table.keeps_rows();
+        let problem = if keeps_rows && self.outbox.shared.keeping.on_sent == OnSent::Delete {
+            Some("deletes sent rows before their source rows are marked: remove on_sent")
+        } else if keeps_rows && retries.ids.kind() != IdKind::Text
+            || self.is_ordered && !retries.shape.has("sequence")
+        {
+            Some(
+                "needs text ids and the column sequence: name a new table in [[outbox]], and run `consign migrate`",
+            )
+        } else {
+            None
+        };
+        if let Some(problem) = problem {
+            return Err(StoreError::Schema(format!("the retry table {name} {problem}")));
+        }
+        let source = self.table.table.clone();
+        let store = self.outbox.store();
+        store
+            .read(|session| async move { super::check_distinct(session, &source, &name).await }.boxed())
+            .await
+    }
+
+    /// Fails if the database would refuse to mark or delete any row, as it does without the privilege.
+    pub(crate) async fn probe_writes(&self) -> Result<(), StoreError> {
+        let layout = self.layout().await?;
+        for failed in [false, true].into_iter().take(1 + usize::from(!self.table.failed.is_empty())) {
+            let probe =
+                layout.query(sql::INTAKE_PROBE, &[("failed", failed)]).set("attempts", 0).set("error", "");
+            if let Err(StoreError::Schema(why) | StoreError::Data(why)) =
+                self.list(probe.once(), |_| Ok(())).await
+            {
+                return Err(super::columns::unfit(
+                    &self.table,
+                    format!("does not accept the relay's writes: {why}"),
+                ));
+            }
+        }
+        Ok(())
+    }
+
     /// Returns whether the table has an unsent event with this id.
     pub async fn is_waiting(&self, event_id: &str) -> Result<bool, StoreError> {
         let layout = self.layout().await?;
-        let key = [Key { id: event_id.into(), ..Key::default() }];
+        let key = [Key::of(event_id)];
         let receipt = layout.query(sql::RECEIPT_SELECT, &[("naming", true)]).set("after", 0);
         let receipt = receipt.set("line", format!("\n{event_id}\t"));
-        let is_sent = layout.dialect.receipts && self.finds_any_row(receipt).await?;
-        Ok(!is_sent
-            && self
-                .finds_any_row(layout.list_query(sql::INTAKE_IDS, &key, ("unlocked", false)).searching())
-                .await?)
+        let is_sent = layout.has_flag("receipts") && self.finds_any_row(receipt).await?;
+        Ok(!is_sent && self.finds_any_row(layout.list_query(sql::INTAKE_IDS, &key, &[]).searching()).await?)
     }
 
     /// Returns up to `limit` of the rows that were passed by, or only the one with `event_id`.
     pub async fn passed_by(&self, event_id: Option<&str>, limit: u32) -> Result<Vec<PassedBy>, StoreError> {
         let layout = self.layout().await?;
         let select = layout.query(sql::PASSED_SELECT, &[("listed", event_id.is_some())]).set("limit", limit);
-        let select = select.set("row_key", event_id.and_then(|id| layout.row_key(id)));
+        let select = select.set("row_key", event_id.and_then(|id| layout.key.row_key(id)));
         self.list(select, |row| Ok(PassedBy { event_id: row.get("event_id")?, reason: row.get("reason")? }))
             .await
     }
@@ -124,6 +218,10 @@ impl Intake {
     /// without a change if a choice is already recorded. Rows that commit during the call are not deleted.
     pub async fn adopt(&self, choice: ExistingRows, audit: &Audit) -> Result<Option<u64>, StoreError> {
         let layout = self.layout().await?;
+        if choice == ExistingRows::Delete && !self.table.is_append_only() {
+            let problem = "has a sent marker, so it needs no adoption, and its pending rows are not deleted";
+            return Err(super::columns::unfit(&self.table, problem));
+        }
         if self.state(&layout).await?.adopted.is_some() {
             return Ok(None);
         }
@@ -150,7 +248,7 @@ impl Intake {
         let listing = self.outbox.store().read(move |session| {
             async move {
                 let mut rows = Vec::new();
-                let take = &mut |row| table.id(&row).map(|id| rows.push(Key { id, ..Key::default() }));
+                let take = &mut |row| table.key.read_id(&row).map(|id| rows.push(Key::of(id)));
                 select.each(session, take).await?;
                 Ok(rows)
             }
@@ -171,14 +269,10 @@ impl Intake {
         Ok(deleted)
     }
 
-    /// Returns the state, after adopting a table that is empty and has no recorded choice.
-    pub(super) async fn adopt_if_empty(&self, layout: &Layout) -> Result<IntakeStatus, StoreError> {
+    /// Returns the state, after adopting a table that has a sent marker or is empty.
+    pub(super) async fn adopt_if_safe(&self, layout: &Layout) -> Result<IntakeStatus, StoreError> {
         let state = self.state(layout).await?;
-        if state.adopted.is_some() || self.finds_any_row(layout.query(sql::INTAKE_POLL, &[])).await? {
-            return Ok(state);
-        }
-        // The table may only look empty.
-        if self.storage_findings().await?.iter().any(|finding| finding.code == ROW_SECURITY) {
+        if state.adopted.is_some() || self.table.is_append_only() && self.may_have_rows(layout).await? {
             return Ok(state);
         }
         self.execute(layout.query(sql::INTAKE_ADOPT, &[]).set("existing_rows", "publish").set("met", 0))
@@ -186,8 +280,18 @@ impl Intake {
         self.state(layout).await
     }
 
+    /// Row security can make a table look empty.
+    async fn may_have_rows(&self, layout: &Layout) -> Result<bool, StoreError> {
+        Ok(self.count(layout, &[], 1).await? > 0
+            || self.storage_findings().await?.iter().any(|finding| finding.code == ROW_SECURITY))
+    }
+
     pub(crate) async fn storage_findings(&self) -> Result<Vec<Finding>, StoreError> {
-        self.outbox.store().storage_findings(&self.table.table).await
+        let table = self.table.clone();
+        let store = self.outbox.store();
+        store
+            .read(|session| async move { session.storage(&table.table, table.keeps_rows()).await }.boxed())
+            .await
     }
 
     pub(super) async fn state(&self, layout: &Layout) -> Result<IntakeStatus, StoreError> {
@@ -207,12 +311,14 @@ impl Intake {
     }
 
     pub(super) async fn layout(&self) -> Result<Arc<Layout>, StoreError> {
-        let reading = self.outbox.store().read({
-            let table = self.table.clone();
-            let bytes_max = self.outbox.shared.payload_bytes_max.load(Ordering::Relaxed);
-            move |session| Layout::read(session, (*table).clone(), bytes_max).boxed()
-        });
-        self.layout.get(reading).await
+        self.layout.get(self.read_layout(true)).await
+    }
+
+    pub(super) async fn read_layout(&self, is_migrated: bool) -> Result<Layout, StoreError> {
+        let table = (*self.table).clone();
+        let payload_bytes_max = self.outbox.shared.payload_bytes_max.load(Ordering::Relaxed);
+        let reading = Reading { payload_bytes_max, is_ordered: self.is_ordered, is_migrated };
+        self.outbox.store().read(move |session| Layout::read(session, table, reading).boxed()).await
     }
 
     pub(super) async fn list<T>(
@@ -230,7 +336,15 @@ impl Intake {
     /// Runs a statement and commits it. With autocommit, a paused relay keeps no lock.
     pub(super) async fn execute(&self, statement: Query) -> Result<u64, StoreError> {
         let store = self.outbox.store();
-        let purpose = if store.dialect().autocommits { Purpose::Poll } else { Purpose::Settle };
-        store.transact(purpose, |session| async move { Ok(statement.execute(session).await?) }.boxed()).await
+        store
+            .transact(self.write_purpose(), |session| {
+                async move { Ok(statement.execute(session).await?) }.boxed()
+            })
+            .await
+    }
+
+    /// Selects autocommit if the database has it.
+    pub(super) fn write_purpose(&self) -> Purpose {
+        if self.outbox.dialect().autocommits { Purpose::Poll } else { Purpose::Settle }
     }
 }

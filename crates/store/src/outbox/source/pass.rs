@@ -1,5 +1,8 @@
-//! The leader's reads. A *pass* reads the table in the order of its key, and the next pass finds the rows that
-//! committed behind it. No position is stored, so none can skip an event.
+//! The leader's reads. A *pass* reads the pending rows in the order of their sequence and id, and the next pass finds
+//! the rows that committed behind it. No position is stored, so none can skip an event.
+//!
+//! In ordered mode, a pass is a single read. A row that committed behind a cursor could otherwise be overtaken by the
+//! next row of its aggregate.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -12,9 +15,11 @@ use consign_core::time::Monotonic;
 use consign_failpoint as failpoint;
 use futures_util::FutureExt;
 
-use super::AppendOnlyOutbox;
+use super::SourceOutbox;
+use super::key::Key;
+use super::layout::{Cursor, Layout};
 use super::removal::{Leased, Removal};
-use super::table::{Found, Key, Layout};
+use super::row::Found;
 use crate::driver::database::{Backend, Purpose};
 use crate::driver::session::Session;
 use crate::driver::unit::UnitError;
@@ -29,6 +34,12 @@ const EXCLUDED_MAX: usize = 1024;
 /// A first read that takes longer has to step over many deleted rows, or rows that were passed by.
 const QUICK_READ: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// Without an index, each poll of an idle table reads all of its sent rows, possibly on several cores. The pause
+/// after such a poll is this many times as long.
+const IDLE_PAUSE_FACTOR: u32 = 30;
+const IDLE_PAUSE_MAX: Duration = Duration::from_mins(1);
+/// The shortest interval between two searches for copies that an operator, a sweep or an earlier leader has changed.
+const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 const RECORD_INTERVAL: Duration = Duration::from_secs(2);
 
 /// What a leader knows during one lease.
@@ -50,8 +61,10 @@ pub(super) struct Term {
     met: u64,
     next_record: Monotonic,
     next_cleanup: Monotonic,
+    next_follow: Monotonic,
     next_read: Monotonic,
     last_first_read: Duration,
+    recent_reads: [Duration; 3],
     /// Lower than the request's limit while rows are large, because the server measures every row.
     limit: u32,
     empty_reads: u8,
@@ -61,8 +74,7 @@ pub(super) struct Term {
 #[derive(Debug, Default)]
 pub(super) struct Pass {
     pub(super) number: u64,
-    /// The last id that was read.
-    cursor: Option<String>,
+    cursor: Option<Cursor>,
     rows: usize,
     /// Whether the pass goes on. Only then are sent rows named in receipts.
     pub(super) in_backlog: bool,
@@ -81,7 +93,7 @@ pub(super) struct Held {
 }
 
 struct Read {
-    after: Option<String>,
+    after: Option<Cursor>,
     /// The held rows of earlier passes, from before the query: their settles may commit at any time.
     held: Vec<String>,
     passing: bool,
@@ -94,14 +106,15 @@ struct Page {
     rows: Vec<Found>,
     /// The number of rows that the cursor advances by, and the last of them.
     seen: u32,
-    last: Option<String>,
+    last: Option<Cursor>,
     is_cut: bool,
     took: Duration,
 }
 
-impl<D: Backend> AppendOnlyOutbox<D> {
-    /// Returns the next events of the append-only table.
+impl<D: Backend> SourceOutbox<D> {
+    /// Returns the next events of the source table.
     pub(super) async fn take(&self, leased: &Leased, request: &ClaimRequest) -> Result<Claimed, StoreError> {
+        self.follow_all_copies(leased).await?;
         if self.now() < self.term().next_read || !self.begin_term(leased).await? {
             return Ok(Claimed::default());
         }
@@ -111,7 +124,7 @@ impl<D: Backend> AppendOnlyOutbox<D> {
         if is_clearing && self.term().pass.cursor.is_none() {
             return Ok(clearing);
         }
-        let (read, is_idle) = self.plan(request);
+        let (read, is_idle) = self.plan(&leased.layout, request);
         let is_first = read.after.is_none();
         let limit = read.limit;
         let mut page = self.page(leased, read, is_idle).await.inspect_err(|error| {
@@ -121,19 +134,7 @@ impl<D: Backend> AppendOnlyOutbox<D> {
         })?;
         failpoint::pass("claim.after_select");
         let met = page.rows.iter().filter(|row| row.key.tries == 0).count() as u64;
-        let unreadable = page.rows.extract_if(.., |row| row.event.is_err());
-        let unreadable: Vec<_> = unreadable.filter_map(|row| Some((row.key, row.event.err()?))).collect();
-        if !unreadable.is_empty() {
-            self.intake.layout.clear();
-            leased.pass_by(&unreadable).await?;
-        }
-        let inherited = page.rows.len().min(self.term().to_inherit);
-        if inherited > 0 {
-            let keys: Vec<Key> = page.rows.drain(..inherited).map(|row| row.key).collect();
-            leased.remove(&keys, Removal::Inherit).await?;
-            self.intake.outbox.shared.bookmark.clear();
-            self.expect_retries();
-        }
+        let inherited = self.hand_over(leased, &mut page.rows).await?;
         if is_first && page.seen == 0 {
             self.forget_vanished(leased).await?;
         }
@@ -146,20 +147,66 @@ impl<D: Backend> AppendOnlyOutbox<D> {
         term.met += met;
         term.to_inherit -= inherited;
         let is_full = term.advance(&mut page, limit, is_first, now);
+        if self.table().keeps_rows() {
+            term.pause_if_idle(page.took, now);
+        }
         let deferred = clearing.deferred + page.seen as usize - page.rows.len();
         let mut claimed = Claimed { more: is_full || is_clearing || inherited > 0, deferred, ..clearing };
         let token = request.token().bits();
         let until = now.plus(request.length);
         let pass = term.pass.number;
-        for Found { key, event, age, .. } in page.rows {
-            let (Ok(mut event), repeated) = (event, term.repeating_passes > 0) else { continue };
+        let repeated = term.repeating_passes > 0;
+        if self.ordered.is_some() {
+            term.pass.in_backlog = false;
+        }
+        for row in page.rows {
+            let delay = row.delay();
+            let Found { key, event: Ok(mut event), age, .. } = row else { continue };
             if repeated || key.tries > 0 {
                 event.mark_repeat();
             }
             term.held.insert(key.id.clone(), Held { key, token, pass, until, repeated });
-            claimed.claims.push(request.claim(event, 1, age));
+            claimed.claims.push(request.claim(event, 1, age).delayed(delay));
         }
         Ok(claimed)
+    }
+
+    /// Takes the rows out of `rows` that the leader does not publish directly: it passes them by, or passes them to
+    /// the retry table. Returns how many of them a crashed leader may have held.
+    async fn hand_over(&self, leased: &Leased, rows: &mut Vec<Found>) -> Result<usize, StoreError> {
+        let is_ordered = self.ordered.is_some();
+        // In ordered mode, an unreadable row must fail in its turn, so that it blocks the rest of its aggregate.
+        let unreadable = rows.extract_if(.., |row| row.event.is_err() && !is_ordered);
+        let unreadable: Vec<_> = unreadable.filter_map(|row| Some((row.key, row.event.err()?))).collect();
+        if !unreadable.is_empty() {
+            self.intake.layout.clear();
+            leased.pass_by(&unreadable).await?;
+        }
+        let queued = rows.extract_if(.., |row| is_ordered || row.key.has_dead_copy);
+        let queued: Vec<Key> = queued.map(|row| row.key).collect();
+        let inherited = rows.len().min(self.term().to_inherit);
+        let inherited: Vec<Key> = rows.drain(..inherited).map(|row| row.key).collect();
+        for (keys, how) in [(&queued, Removal::Enqueue), (&inherited, Removal::Inherit)] {
+            if !keys.is_empty() {
+                leased.remove(keys, how).await?;
+                self.intake.outbox.shared.bookmark.clear();
+                self.expect_retries();
+            }
+        }
+        Ok(inherited.len())
+    }
+
+    /// Brings all source rows up to date with their copies, using at most a twentieth of the time.
+    async fn follow_all_copies(&self, leased: &Leased) -> Result<(), StoreError> {
+        let began = self.now();
+        if !self.table().keeps_rows() || began < self.term().next_follow {
+            return Ok(());
+        }
+        let _alone = self.shared.following_copies.lock().await;
+        let is_done = leased.follow_copies(None).await?;
+        let pause = if is_done { FOLLOW_INTERVAL.max(20 * self.now().since(began)) } else { Duration::ZERO };
+        self.term().next_follow = self.now().plus(pause);
+        Ok(())
     }
 
     /// Begins the term of a new lease. Returns false if an operator has yet to adopt the table.
@@ -167,7 +214,7 @@ impl<D: Backend> AppendOnlyOutbox<D> {
         if self.term().token == Some(leased.token) {
             return Ok(true);
         }
-        let state = self.intake.adopt_if_empty(&leased.layout).await?;
+        let state = self.intake.adopt_if_safe(&leased.layout).await?;
         if state.adopted.is_none() {
             let mut term = self.term();
             term.next_read = self.now().plus(PAUSE_MAX);
@@ -221,7 +268,7 @@ impl<D: Backend> AppendOnlyOutbox<D> {
                 return Ok(());
             }
             // The last receipt of the previous leader may have committed after this term began.
-            term.has_receipts |= leased.layout.dialect.receipts;
+            term.has_receipts |= leased.layout.has_flag("receipts");
             term.open_terms()
         };
         self.record(leased, open_terms).await.map(drop)
@@ -261,11 +308,12 @@ impl<D: Backend> AppendOnlyOutbox<D> {
     }
 
     /// Returns the next read, and whether the table is so quiet that a poll comes first.
-    fn plan(&self, request: &ClaimRequest) -> (Read, bool) {
+    fn plan(&self, layout: &Layout, request: &ClaimRequest) -> (Read, bool) {
         let now = self.now();
         let mut term = self.term();
         term.expire(now);
-        let earlier = term.held.values().filter(|held| held.pass < term.pass.number);
+        // If ids can repeat, a row ahead of the cursor may have the id of a held one, and must wait for it.
+        let earlier = term.held.values().filter(|held| held.pass < term.pass.number || !layout.has_unique_id);
         let read = Read {
             after: term.pass.cursor.clone(),
             held: earlier.map(|held| held.key.id.clone()).collect(),
@@ -293,7 +341,8 @@ impl<D: Backend> AppendOnlyOutbox<D> {
                 return Ok(Page { took, ..Page::default() });
             }
         }
-        let purpose = if layout.dialect.autocommits { Purpose::Poll } else { Purpose::Claim };
+        let needs_no_transaction = layout.dialect.autocommits || layout.dialect.locks_all;
+        let purpose = if needs_no_transaction { Purpose::Poll } else { Purpose::Claim };
         store.transact(purpose, move |session| async move { read.run(session, &layout).await }.boxed()).await
     }
 
@@ -342,6 +391,17 @@ impl Term {
         }
         is_full
     }
+
+    /// Limits the cost of polling an idle table whose pending rows have no index.
+    fn pause_if_idle(&mut self, took: Duration, now: Monotonic) {
+        // Several slow polls in a row are no coincidence, and no aftermath of a backlog.
+        self.recent_reads.rotate_left(1);
+        self.recent_reads[0] = took;
+        let took = self.recent_reads.into_iter().min().unwrap_or_default();
+        if self.empty_reads > 1 && took > QUICK_READ {
+            self.next_read = now.plus((IDLE_PAUSE_FACTOR * took).min(IDLE_PAUSE_MAX));
+        }
+    }
 }
 
 impl Read {
@@ -353,9 +413,11 @@ impl Read {
             ("excluding", !excluded.is_empty()),
             ("passing", self.passing),
         ];
-        let select = (layout.query(sql::INTAKE_READ, &words).set("limit", self.limit))
-            .set("after", self.after.as_deref().map(|id| layout.bind(id)))
-            .cases("held", layout.pad_list(excluded).map(|id| layout.bind(id)));
+        let mut select = (layout.query(sql::INTAKE_READ, &words).set("limit", self.limit))
+            .cases("held", layout.pad_list(excluded).map(|id| layout.key.bind(id)));
+        if let Some(cursor) = &self.after {
+            select = layout.bind_cursor(select, cursor);
+        }
         let mut page = Page::default();
         let mut bytes = 0_usize;
         let began = Instant::now();
@@ -365,13 +427,23 @@ impl Read {
             page.is_cut |= bytes > self.bytes_max && page.seen > 0;
             if !page.is_cut {
                 page.seen += 1;
-                page.last.get_or_insert_default().clone_from(&found.key.id);
+                let last = page.last.get_or_insert_default();
+                last.id.clone_from(&found.key.id);
+                last.sequence.clone_from(&found.sequence);
                 page.rows.extend((!others.contains(&found.key.id)).then_some(found));
             }
             Ok(())
         };
         select.each(session, take).await?;
         page.took = began.elapsed();
+        if !layout.has_unique_id {
+            let mut ids = HashSet::new();
+            page.rows.retain(|row| ids.insert(row.key.id.clone()));
+        }
+        if layout.reading.is_ordered {
+            // The transaction that passes the rows on reads their payloads.
+            return Ok(page);
+        }
         let large: Vec<Key> = page.rows.extract_if(.., |row| row.is_partial).map(|row| row.key).collect();
         page.rows.extend(layout.fetch(session, &large).await?);
         Ok(page)

@@ -1,4 +1,4 @@
-//! Guards the switch to an append-only table: its findings, and the copy trigger as an alternative.
+//! The findings of a source table, and the copy trigger as an alternative for an append-only table.
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -13,9 +13,10 @@ use crate::table::headers;
 use crate::table::ids::UuidBytes;
 use crate::table::introspection::{ColumnKind, catalog};
 use crate::table::mapping::{Identifier, OutboxMapping};
-use crate::{AppendOnlyTable, Backend, Outbox};
+use crate::{Backend, Outbox, SourceTable};
 
 mod deletes;
+mod marker;
 
 pub use deletes::DeleteWatch;
 
@@ -24,24 +25,26 @@ const STOP_DELETING: &str = "make producers keep their rows (Quarkus: \
     install the trigger of `consign migrate --print --copy-trigger`";
 
 impl<D: Backend> Outbox<D> {
-    /// Checks the append-only `table`, and this outbox as its retry table.
-    pub async fn append_only_findings(&self, table: &AppendOnlyTable) -> Result<Vec<Finding>, StoreError> {
+    /// Checks the source `table`, and this outbox as its retry table.
+    pub async fn append_only_findings(&self, table: &SourceTable) -> Result<Vec<Finding>, StoreError> {
         let intake = self.intake(table.clone());
         let name = table.table.as_str();
         let status = match intake.status(1).await {
             Err(StoreError::Schema(text)) => {
-                let fix = "run `consign migrate`, or correct [outbox.append_only] or the table";
+                let section = if table.is_append_only() { "append_only" } else { "source" };
+                let fix = format!("run `consign migrate`, or correct [outbox.{section}] or the table");
                 return Ok(vec![Finding::error("append-only-table", name, text, fix)]);
             }
             status => status?,
         };
         let mut findings = self.retry_findings(table).await?;
         findings.extend(intake.storage_findings().await?);
-        for own in ["consign_intake", "consign_passed_by", "consign_receipt"] {
+        for own in ["consign_intake", "consign_passed_by", "consign_receipt", "consign_copy"] {
             let own = Identifier::table(own).expect("the constant is a valid table name");
             findings.extend(self.store().storage_findings(&own).await?);
         }
-        if status.adopted.is_none() && status.waiting > 0 {
+        findings.extend(marker::findings(self.store(), &intake, table).await?);
+        if table.is_append_only() && status.adopted.is_none() && status.waiting > 0 {
             let text =
                 "the table has rows that may already be published, so no relay publishes any of its rows";
             let fix =
@@ -56,6 +59,28 @@ impl<D: Backend> Outbox<D> {
             let fix = "remove that cause; the relay tries again by itself";
             findings.push(Finding::error("append-only-passed-by", name, text, fix));
         }
+        if self.can_detect_deletes(table) {
+            findings.extend(self.delete_findings(table, status.adopted.is_some()).await?);
+        }
+        if findings.is_empty() {
+            let step = if table.keeps_rows() { "mark" } else { "delete" };
+            findings.push(Finding::fine(
+                "append-only",
+                name,
+                format!("relays can publish and {step} its rows"),
+            ));
+        }
+        Ok(findings)
+    }
+
+    /// Looks for signs of producers that delete their rows.
+    async fn delete_findings(
+        &self,
+        table: &SourceTable,
+        is_adopted: bool,
+    ) -> Result<Vec<Finding>, StoreError> {
+        let name = table.table.as_str();
+        let mut findings = Vec::new();
         if let rows @ 1.. = self.deleted_by_others(table).await? {
             let text = format!(
                 "another program has deleted {}, and may have lost their events",
@@ -74,7 +99,7 @@ impl<D: Backend> Outbox<D> {
                  performance_schema.table_io_waits_summary_by_table; on PostgreSQL, turn on track_counts; or revoke \
                  the producers' DELETE privilege, so that they cannot delete",
             )),
-            Ok(count) if count.deletes > 0 && status.adopted.is_none() => {
+            Ok(count) if count.deletes > 0 && !is_adopted => {
                 let text = format!(
                     "the server has counted {} before the first start; a row that its producer deletes is never published",
                     counted(count.deletes, "deleted row")
@@ -83,14 +108,11 @@ impl<D: Backend> Outbox<D> {
             }
             Ok(_) => {}
         }
-        if findings.is_empty() {
-            findings.push(Finding::fine("append-only", name, "relays can publish and delete its rows"));
-        }
         Ok(findings)
     }
 
     /// Checks that rows can move from `table` to this outbox.
-    async fn retry_findings(&self, table: &AppendOnlyTable) -> Result<Vec<Finding>, StoreError> {
+    async fn retry_findings(&self, table: &SourceTable) -> Result<Vec<Finding>, StoreError> {
         let shape = match self.shape().await {
             // The outbox's own findings report this.
             Err(StoreError::Schema(_)) => return Ok(Vec::new()),
@@ -99,30 +121,38 @@ impl<D: Backend> Outbox<D> {
         let mut findings = Vec::new();
         let quote = self.dialect().quote;
         let retries = self.mapping().table();
-        let from = table.table.quoted(quote);
         let to = retries.quoted(quote);
         let id = self.mapping().names()["event_id"].quoted(quote);
+        let intake = self.intake(table.clone());
+        if let Err(StoreError::Schema(text)) = intake.check_retry_table().await {
+            findings.push(Finding::error("append-only-table", retries.as_str(), text, "correct [[outbox]]"));
+        }
+        if let Err(StoreError::Schema(text)) = intake.probe_writes().await {
+            let fix = if table.keeps_rows() {
+                format!(
+                    "GRANT UPDATE ON {} to the relay's account, or correct `sent` and `failed`",
+                    table.table
+                )
+            } else {
+                format!("GRANT DELETE ON {} to the relay's account", table.table)
+            };
+            findings.push(Finding::error("append-only-rights", table.table.as_str(), text, fix));
+        }
         // EXPLAIN checks the privileges, and fires no trigger.
-        for (right, subject, probe) in [
-            ("DELETE", &table.table, format!("EXPLAIN DELETE FROM {from} WHERE 1 = 0")),
-            ("INSERT", retries, format!("EXPLAIN INSERT INTO {to} ({id}) SELECT {id} FROM {to} WHERE 1 = 0")),
-        ] {
+        let insert = ("INSERT", format!("EXPLAIN INSERT INTO {to} ({id}) SELECT {id} FROM {to} WHERE 1 = 0"));
+        let delete = table.keeps_rows().then(|| ("DELETE", format!("EXPLAIN DELETE FROM {to} WHERE 1 = 0")));
+        for (right, probe) in std::iter::once(insert).chain(delete) {
             let probe = query(&Text::written(self.dialect(), probe)).once();
             let probing = self.store().read(|session| async { Ok(probe.fetch_all(session).await?) }.boxed());
             if let Err(StoreError::Schema(text)) = probing.await {
-                let fix = format!("GRANT {right} ON {subject} to the relay's account");
-                findings.push(Finding::error("append-only-rights", subject.as_str(), text, fix));
+                let fix = format!("GRANT {right} ON {retries} to the relay's account");
+                findings.push(Finding::error("append-only-rights", retries.as_str(), text, fix));
             }
         }
         let sources = self.store().table_columns(table.table.clone()).await?;
         let mut unfit = Vec::new();
-        for (standard, source) in [
-            ("event_id", &table.event_id),
-            ("aggregate_type", &table.aggregate_type),
-            ("aggregate_id", &table.aggregate_id),
-            ("event_type", &table.event_type),
-            ("payload", &table.payload),
-        ] {
+        for standard in ["event_id", "aggregate_type", "aggregate_id", "event_type", "payload"] {
+            let Some(source) = table.column(standard) else { continue };
             let Some((source, _)) = sources.iter().find(|it| it.0.name.eq_ignore_ascii_case(source.as_str()))
             else {
                 continue;
@@ -145,7 +175,7 @@ impl<D: Backend> Outbox<D> {
                 "retry-table-narrow",
                 retries.as_str(),
                 format!("these columns cannot take every value of {}: {}", table.table, unfit.join(", ")),
-                "give them the types of the append-only table's columns, or name a new table in [[outbox]] and run \
+                "give them the types of the source table's columns, or name a new table in [[outbox]] and run \
                  `consign migrate`",
             ));
         }
@@ -153,7 +183,7 @@ impl<D: Backend> Outbox<D> {
     }
 
     /// Returns the SQL of a trigger that copies each new row of `table` into this outbox, as migrated.
-    pub async fn copy_trigger(&self, table: &AppendOnlyTable) -> Result<String, StoreError> {
+    pub async fn copy_trigger(&self, table: &SourceTable) -> Result<String, StoreError> {
         let dialect = self.dialect();
         let mut names = self.mapping().names().clone();
         let sources = self.store().table_columns(table.table.clone()).await?;
@@ -164,6 +194,8 @@ impl<D: Backend> Outbox<D> {
         };
         let refusal = if sources.is_empty() {
             Some("it does not exist: correct [outbox.append_only]")
+        } else if !table.has_debezium_layout() {
+            Some("a trigger can copy only the columns that [outbox.append_only] maps")
         } else if is_bytes(&table.event_id) && table.ids.bytes != UuidBytes::InOrder {
             Some("the trigger cannot reorder the bytes of an id: remove id_bytes")
         } else {

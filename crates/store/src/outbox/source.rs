@@ -1,12 +1,24 @@
-//! The append-only outbox: a table without a status, in which every row is an unsent event (decision 23).
+//! Publishes a source table: an application's own outbox table, whose definition consign does not change
+//! (decision 23).
 //!
-//! The leader of an ordinary outbox, the *retry table*, also publishes the append-only table. It deletes the
-//! rows that were sent, and moves all others to the retry table. `pass` reads, `removal` writes, `table`
-//! knows the columns, and `intake` serves operators.
+//! The leader of an ordinary outbox, the *retry table*, also publishes the source table. It marks or deletes the rows
+//! that were sent, and passes all others to the retry table.
+//!
+//! - The table: `table` has its settings, and `layout` its statements, built from `columns`, `key` and `fragments`.
+//! - The leader: `pass` reads, `row` decodes, `removal` writes, and `copies` follows the retry table.
+//! - Operators: `intake` has the table's state, `kept` serves their queries, and `survey` serves `consign init`.
 
+mod columns;
+mod copies;
+mod fragments;
 mod intake;
+pub(super) mod kept;
+mod key;
+mod layout;
 mod pass;
 mod removal;
+mod row;
+mod survey;
 mod table;
 
 use std::collections::BTreeMap;
@@ -16,27 +28,40 @@ use std::time::Duration;
 
 use consign_core::lease::ClaimRequest;
 use consign_core::ports::{Claimed, StoreError};
+use consign_core::relay::Order;
 use consign_core::settle::{SettleBatch, Settled, Settlement, Transition};
 use consign_core::time::Monotonic;
 use consign_failpoint as failpoint;
 
 use super::Outbox;
 use super::exclusive::{ExclusiveOutbox, RESIGN_POLL_INTERVAL};
+use super::order::OrderSettings;
+use super::ordered::OrderedOutbox;
 use super::settling::Selection;
 use crate::driver::database::{Backend, Database};
-pub use intake::{ExistingRows, Intake, IntakeStatus, PassedBy};
+use crate::driver::session::Session;
+use crate::driver::unit::UnitError;
+use crate::table::introspection::catalog;
+use crate::table::mapping::Identifier;
+pub use intake::{ExistingRows, Intake, IntakeStatus, PassedBy, StrandedRows};
+use key::Key;
 use pass::Term;
 use removal::{Leased, Removal};
-pub use table::AppendOnlyTable;
-use table::Key;
+pub use survey::{SourceSurvey, ValueCounts};
+pub use table::{ColumnValue, InvalidSource, SourceTable, TypeSource, WhenSent};
 
 /// The interval between claims from the retry table doubles within these bounds while they find nothing.
 const RETRY_POLL: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
 
-/// An append-only table and its retry table, which one leader publishes. Clones share all state.
+/// In ordered mode, the longest time for which a backlog in the retry table keeps further rows out of it.
+const FEED_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A source table and its retry table, which one leader publishes. Clones share all state.
 #[derive(Clone, Debug)]
-pub struct AppendOnlyOutbox<D = Database> {
+pub struct SourceOutbox<D = Database> {
     retries: ExclusiveOutbox<D>,
+    /// In ordered mode, every row passes through the retry table, whose claims keep the order.
+    ordered: Option<OrderedOutbox<D>>,
     intake: Intake,
     shared: Arc<Shared>,
 }
@@ -47,6 +72,8 @@ struct Shared {
     term: Mutex<Term>,
     /// Locked from the decision to write a receipt until the receipt has committed.
     writing_receipt: tokio::sync::Mutex<()>,
+    /// Locked while source rows are brought up to date with their copies, so that no attempt counts twice.
+    following_copies: tokio::sync::Mutex<()>,
     retry_poll: Mutex<RetryPoll>,
 }
 
@@ -54,41 +81,76 @@ struct Shared {
 struct RetryPoll {
     due: Monotonic,
     interval: Duration,
-    /// Whether the append-only table had the last claim although the retry table was due.
+    /// Whether the source table had the last claim although the retry table was due.
     has_waited: bool,
+    /// In ordered mode: when further rows go to the retry table.
+    next_feed: Monotonic,
 }
 
 impl<D: Backend> Outbox<D> {
     /// Publishes `table` too, with this outbox as its retry table. See [`Outbox::exclusive`] for the rest.
-    pub fn append_only(
+    pub fn source(
         self,
-        table: AppendOnlyTable,
+        table: SourceTable,
+        order: Order,
         relay: String,
         lease: Duration,
         held_max: usize,
-    ) -> AppendOnlyOutbox<D> {
-        let shared = Arc::new(Shared { held_max, ..Shared::default() });
-        AppendOnlyOutbox {
-            intake: self.intake(table),
-            retries: self.exclusive(relay, lease, held_max),
-            shared,
+    ) -> SourceOutbox<D> {
+        let ordered = match order {
+            Order::Competing => None,
+            Order::PerAggregate { dead } => Some(self.ordered(OrderSettings { partitions: 0, dead })),
+        };
+        let outbox = self.with_kept_rows(&table);
+        SourceOutbox {
+            intake: Intake { is_ordered: ordered.is_some(), ..outbox.intake(table) },
+            ordered,
+            retries: outbox.exclusive(relay, lease, held_max),
+            shared: Arc::new(Shared { held_max, ..Shared::default() }),
         }
+    }
+
+    /// Like [`Self::source`], without order.
+    pub fn append_only(
+        self,
+        table: SourceTable,
+        relay: String,
+        lease: Duration,
+        held_max: usize,
+    ) -> SourceOutbox<D> {
+        self.source(table, Order::Competing, relay, lease, held_max)
     }
 }
 
-impl<D: Backend> AppendOnlyOutbox<D> {
+/// Fails if the source table is its own retry table under another spelling, such as `public.outbox_event`.
+pub(crate) async fn check_distinct(
+    session: &mut Session<'_>,
+    source: &Identifier,
+    retries: &Identifier,
+) -> Result<(), UnitError> {
+    if catalog::server_name(session, source).await? != catalog::server_name(session, retries).await? {
+        return Ok(());
+    }
+    let text = format!(
+        "table {source} is already used by an outbox, as {retries}: give [[outbox]] another table for the events \
+         that fail, such as consign_retry"
+    );
+    Err(StoreError::Schema(text).into())
+}
+
+impl<D: Backend> SourceOutbox<D> {
     /// Returns the retry table.
     pub const fn outbox(&self) -> &Outbox<D> {
         self.retries.outbox()
     }
 
-    /// Returns the operators' view of the append-only table.
+    /// Returns the operators' view of the source table.
     pub const fn intake(&self) -> &Intake {
         &self.intake
     }
 
-    /// Returns the names of the append-only table and its columns.
-    pub fn table(&self) -> &AppendOnlyTable {
+    /// Returns the names of the source table and its columns.
+    pub fn table(&self) -> &SourceTable {
         &self.intake.table
     }
 
@@ -103,15 +165,28 @@ impl<D: Backend> AppendOnlyOutbox<D> {
         ExclusiveOutbox { fed_by: Some(Arc::new(self.clone())), ..self.retries }
     }
 
-    /// Checks both tables, and adopts the append-only table if it is empty.
+    /// Returns the retry table's ordered claims, in ordered mode.
+    pub const fn ordered(&self) -> Option<&OrderedOutbox<D>> {
+        self.ordered.as_ref()
+    }
+
+    /// Checks both tables, and adopts the source table unless its existing rows need a decision.
     pub async fn check(&self) -> Result<(), StoreError> {
         let layout = self.intake.layout().await?;
         self.retries.check().await?;
-        self.intake.adopt_if_empty(&layout).await.map(drop)
+        self.intake.check_retry_table().await?;
+        if self.table().keeps_rows() {
+            // Otherwise every row would be published again and again, because it cannot be marked.
+            self.intake.probe_writes().await?;
+        }
+        self.intake.adopt_if_safe(&layout).await.map(drop)
     }
 
     /// Returns events of one table if this relay is the leader. The tables take turns while both have events.
     pub async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
+        if let Some(ordered) = &self.ordered {
+            return self.claim_in_order(ordered, request).await;
+        }
         let (is_due, has_waited) = {
             let mut poll = self.retry_poll();
             let is_due = self.now() >= poll.due;
@@ -119,7 +194,7 @@ impl<D: Backend> AppendOnlyOutbox<D> {
             poll.has_waited = is_due && !has_waited;
             (is_due, has_waited)
         };
-        // If the append-only table is left out, the engine has to claim again at once.
+        // If the source table is left out, the engine has to claim again at once.
         let mut read = Claimed { more: true, deferred: 1, ..Claimed::default() };
         if !has_waited {
             // After any error, the table's columns may have changed.
@@ -138,8 +213,35 @@ impl<D: Backend> AppendOnlyOutbox<D> {
         let [least, most] = RETRY_POLL;
         let is_busy = claimed.as_ref().is_ok_and(|it| it.claims.len() + it.malformed.len() + it.deferred > 0);
         let interval = if is_busy { Duration::ZERO } else { (2 * poll.interval).clamp(least, most) };
-        *poll = RetryPoll { due: self.now().plus(interval), interval, has_waited: false };
+        *poll = RetryPoll { due: self.now().plus(interval), interval, ..RetryPoll::default() };
         claimed.map(|it| Claimed { more: it.more || read.more, deferred: it.deferred + read.deferred, ..it })
+    }
+
+    /// Passes the next rows of the source table to the retry table, and claims from there.
+    async fn claim_in_order(
+        &self,
+        ordered: &OrderedOutbox<D>,
+        request: ClaimRequest,
+    ) -> Result<Claimed, StoreError> {
+        let mut fed = Claimed { more: true, ..Claimed::default() };
+        let is_feeding = self.now() >= self.retry_poll().next_feed;
+        if is_feeding {
+            let taken = self.lead_and_take(&request).await.inspect_err(|_| self.intake.layout.clear())?;
+            let Some(taken) = taken else { return Ok(Claimed::default()) };
+            fed = taken;
+        }
+        let turn = self.retries.shared.turn.lock().await;
+        let Some(token) = self.retries.shared.leader_token().filter(|_| !turn.leaving) else {
+            return Ok(Claimed::default());
+        };
+        let claimed = ordered.claim_as(request, Some(token)).await?;
+        let mut poll = self.retry_poll();
+        if !claimed.more {
+            poll.next_feed = Monotonic::default();
+        } else if is_feeding {
+            poll.next_feed = self.now().plus(FEED_INTERVAL);
+        }
+        Ok(Claimed { more: claimed.more || fed.more, deferred: claimed.deferred + fed.deferred, ..claimed })
     }
 
     /// Returns `None` if another relay is the leader, or if this one is resigning.
@@ -164,7 +266,7 @@ impl<D: Backend> AppendOnlyOutbox<D> {
         let holds_rows = !self.term().held.is_empty();
         if holds_rows && let Some(leased) = self.leader_lease().await? {
             for (how, (places, keys)) in self.removals(batch, &leased) {
-                let passed = if how == Removal::Delete {
+                let passed = if how == Removal::Sent {
                     self.confirm(&leased, &keys).await?
                 } else {
                     if turn.is_none() {
@@ -176,7 +278,7 @@ impl<D: Backend> AppendOnlyOutbox<D> {
                 // The retry table settles the moved rows. It also fences all rows after the lease is lost.
                 let Some(passed) = passed else { break };
                 for (place, key) in places.into_iter().zip(&keys) {
-                    let is_done = how == Removal::Delete || passed.contains(&key.id);
+                    let is_done = how == Removal::Sent || passed.contains(&key.id);
                     answers[place] = is_done.then_some(Settled::Applied);
                 }
             }
@@ -187,6 +289,7 @@ impl<D: Backend> AppendOnlyOutbox<D> {
         if !rest.settlements.is_empty() {
             settled = self.retries.settle_selection(&rest).await?.into_iter();
             self.expect_retries();
+            self.follow_settled(&rest).await;
         }
         let held = &mut self.term().held;
         for one in &batch.settlements {
@@ -197,7 +300,24 @@ impl<D: Backend> AppendOnlyOutbox<D> {
         Ok(answers.into_iter().filter_map(|answer| answer.or_else(|| settled.next())).collect())
     }
 
-    /// Groups the batch's rows of the append-only table, each with its place in the batch.
+    /// Brings the source rows of settled copies up to date. A later claim repeats that if it fails.
+    async fn follow_settled(&self, settled: &Selection<'_>) {
+        if !self.table().keeps_rows() {
+            return;
+        }
+        failpoint::pass("copy.after_settle");
+        let ids: Vec<&str> = settled.settlements.iter().map(|one| one.id().as_str()).collect();
+        let following = async {
+            let Some(leased) = self.leader_lease().await? else { return Ok(()) };
+            let _alone = self.shared.following_copies.lock().await;
+            leased.follow_copies(Some(&ids)).await.map(drop)
+        };
+        if let Err::<(), StoreError>(error) = following.await {
+            tracing::debug!(%error, "cannot update the source rows of settled events yet");
+        }
+    }
+
+    /// Groups the batch's rows of the source table, each with its place in the batch.
     fn removals(&self, batch: &SettleBatch, leased: &Leased) -> BTreeMap<Removal, (Vec<usize>, Vec<Key>)> {
         let term = self.term();
         let mut groups = BTreeMap::<_, (Vec<_>, Vec<_>)>::new();
@@ -208,14 +328,14 @@ impl<D: Backend> AppendOnlyOutbox<D> {
             if let Some(held) =
                 term.held.get(one.id().as_str()).filter(|held| held.token == one.token().bits())
             {
-                let how = if is_sent(one) { Removal::Delete } else { Removal::Claim(held.token) };
+                let how = if is_sent(one) { Removal::Sent } else { Removal::Claim(held.token) };
                 groups.entry(how).or_default().extend([(place, held.key.clone())]);
             }
         }
         groups
     }
 
-    /// Deletes sent rows, or names them in a receipt. The result is that of [`Leased::remove`].
+    /// Marks or deletes sent rows, or names them in a receipt. The result is that of [`Leased::remove`].
     async fn confirm(&self, leased: &Leased, keys: &[Key]) -> Result<Option<Vec<String>>, StoreError> {
         let writing = self.shared.writing_receipt.lock().await;
         let receipt = {
@@ -223,7 +343,8 @@ impl<D: Backend> AppendOnlyOutbox<D> {
             // A row of an earlier pass may lie ahead of the cursor, where it would be read again.
             let is_behind =
                 |key: &Key| term.held.get(&key.id).is_some_and(|held| held.pass == term.pass.number);
-            let may = leased.layout.dialect.receipts && term.pass.in_backlog && keys.iter().all(is_behind);
+            let may =
+                leased.layout.has_flag("receipts") && term.pass.in_backlog && keys.iter().all(is_behind);
             may.then(|| leased.receipt(keys)).flatten().inspect(|_| term.has_receipts = true)
         };
         let passed = if let Some(receipt) = receipt {
@@ -232,7 +353,7 @@ impl<D: Backend> AppendOnlyOutbox<D> {
             is_written.then(Vec::new)
         } else {
             drop(writing);
-            leased.remove(keys, Removal::Delete).await?
+            leased.remove(keys, Removal::Sent).await?
         };
         failpoint::pass("settle.after_update_before_commit");
         Ok(passed)
@@ -276,7 +397,8 @@ impl<D: Backend> AppendOnlyOutbox<D> {
 
     fn expect_retries(&self) {
         let mut poll = self.retry_poll();
-        (poll.due, poll.interval) = Default::default();
+        poll.due = Monotonic::default();
+        poll.interval = Duration::ZERO;
     }
 
     fn now(&self) -> Monotonic {

@@ -16,7 +16,7 @@ use crate::sql::{FOREIGN_DELETE_ADD, FOREIGN_DELETE_SELECT, INTROSPECT_DELETES};
 use crate::statement::text::Text;
 use crate::table::introspection::catalog;
 use crate::table::mapping::Identifier;
-use crate::{AppendOnlyOutbox, AppendOnlyTable, Backend, Outbox};
+use crate::{Backend, Outbox, SourceOutbox, SourceTable};
 
 /// The number of looks after which the server has certainly counted a delete that was sent.
 const COUNTED_AFTER: usize = 24;
@@ -71,11 +71,11 @@ impl DeleteWatch {
     pub const EVERY: Duration = Duration::from_secs(3);
 
     /// Returns how many rows other programs have deleted since the last look, at least, and records them.
-    pub async fn look<D: Backend>(&mut self, outbox: &AppendOnlyOutbox<D>) -> Result<u64, StoreError> {
+    pub async fn look<D: Backend>(&mut self, outbox: &SourceOutbox<D>) -> Result<u64, StoreError> {
         let database = outbox.outbox().store();
         let table = &outbox.table().table;
         let (before, _) = outbox.delete_progress();
-        if before.is_none() {
+        if before.is_none() || !outbox.outbox().can_detect_deletes(outbox.table()) {
             return Ok(0);
         }
         let Ok(count) = count(database, table).await? else { return Ok(0) };
@@ -116,8 +116,16 @@ impl DeleteWatch {
 }
 
 impl<D: Backend> Outbox<D> {
+    /// A table with a sent marker has a clean-up job, and a file does not count deletes.
+    pub(super) fn can_detect_deletes(&self, table: &SourceTable) -> bool {
+        table.is_append_only() && !self.dialect().locks_all
+    }
+
     /// Returns how many rows leaders have seen other programs delete from the append-only `table`.
-    pub async fn deleted_by_others(&self, table: &AppendOnlyTable) -> Result<u64, StoreError> {
+    pub async fn deleted_by_others(&self, table: &SourceTable) -> Result<u64, StoreError> {
+        if !self.can_detect_deletes(table) {
+            return Ok(0);
+        }
         let select =
             query(&Text::own(self.dialect(), FOREIGN_DELETE_SELECT)).set("name", table.table.as_str());
         let rows = self.store().list(select, |row| row.get::<i64>("deleted_rows")).await?;

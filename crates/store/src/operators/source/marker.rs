@@ -1,0 +1,79 @@
+//! The findings about the sent marker of a source table.
+
+use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
+
+use crate::driver::database::Database;
+use crate::table::diagnostic::counted;
+use crate::{Intake, SourceTable, StrandedRows};
+
+pub(super) async fn findings(
+    database: &Database,
+    intake: &Intake,
+    table: &SourceTable,
+) -> Result<Vec<Finding>, StoreError> {
+    if table.is_append_only() {
+        return Ok(Vec::new());
+    }
+    let name = table.table.as_str();
+    let mut findings = rejected_values(database, table).await?;
+    if let Some(statement) = intake.missing_index().await? {
+        let text = "the pending rows have no index, so each poll reads the whole table, and the relay polls less often";
+        findings.push(Finding::warning("source-index-missing", name, text, statement));
+    }
+    for (code, state, fix, found) in [
+        (
+            "source-rows-unknown",
+            "neither pending nor sent, as when an earlier poller was stopped while it was sending them",
+            "make them pending again, or list their values in `pending` or `ignored` of [outbox.source]",
+            intake.unknown_rows().await,
+        ),
+        (
+            "source-rows-failed",
+            "marked as failed by another program",
+            "make them pending again, or list their values in `ignored` of [outbox.source]",
+            intake.failed_rows().await,
+        ),
+    ] {
+        match found {
+            Ok(StrandedRows { rows, example: Some(id) }) => {
+                let least = if rows >= StrandedRows::COUNTED_MAX.into() { "at least " } else { "" };
+                let text =
+                    format!("no relay publishes {least}{}, such as {id:?}: {state}", counted(rows, "row"));
+                findings.push(Finding::warning(code, name, text, fix));
+            }
+            Ok(_) => {}
+            Err(StoreError::Contended(_)) => {
+                let text = format!("the search for rows that are {state} timed out");
+                findings.push(Finding::warning(
+                    code,
+                    name,
+                    text,
+                    "delete old sent rows, or run that search yourself",
+                ));
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(findings)
+}
+
+/// Reports the values that the relay would write, and that an enum type or a CHECK constraint does not allow.
+async fn rejected_values(database: &Database, table: &SourceTable) -> Result<Vec<Finding>, StoreError> {
+    let columns = database.table_columns(table.table.clone()).await?;
+    let mut findings = Vec::new();
+    for (name, value) in table.sent_values().iter().chain(&table.failed) {
+        let column = columns.iter().find(|(column, _)| column.name.eq_ignore_ascii_case(name.as_str()));
+        let Some(((column, _), value)) = column.zip(value.text()) else { continue };
+        let allowed = database.allowed_values(&table.table, column).await?;
+        if !allowed.is_empty() && !allowed.iter().any(|it| it.eq_ignore_ascii_case(&value)) {
+            findings.push(Finding::error(
+                "source-value-rejected",
+                format!("{}.{name}", table.table),
+                format!("the column does not allow {value:?}, so the relay cannot mark rows and would send them again"),
+                format!("use one of {allowed:?} in `sent` and `failed` of [outbox.source]"),
+            ));
+        }
+    }
+    Ok(findings)
+}

@@ -1,0 +1,288 @@
+//! The copies of source rows in the retry table.
+//!
+//! A kept row whose publish fails stays pending, so that the application's own poller could still send it. The retry
+//! table gets a copy, and an entry in `consign_copy` keeps the row out of the leader's reads. The leader then *follows*
+//! the copy: it writes its attempts and its failure to the source row, and once the copy is SENT, one transaction marks
+//! the row and deletes the copy and the entry. Following compares states, so it repairs whatever a crash interrupts.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use consign_core::event::{Event, NewEvent};
+use consign_core::ports::StoreError;
+use consign_failpoint as failpoint;
+use futures_util::FutureExt;
+
+use super::intake::Intake;
+use super::key::Key;
+use super::layout::{Layout, ROWS_MAX};
+use super::removal::{LOCKED, Leased, UPDATE_IGNORED, bisect};
+use super::row::Found;
+use crate::driver::database::Purpose;
+use crate::driver::session::{Bind, Query, Row, Session, query};
+use crate::driver::unit::UnitError;
+use crate::outbox::append::Appending;
+use crate::outbox::leader_lease::hex;
+use crate::outbox::prepared::Prepared;
+use crate::outbox::rejected_rows::{check_count, is_rejection};
+use crate::outbox::settling::micros;
+use crate::sql::{self, File};
+use crate::statement::text::Text;
+use crate::table::append::AppendError;
+use crate::table::diagnostic::fitted;
+
+/// The state in which an event arrives in the retry table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Arrival {
+    New,
+    /// Claimed with this lease token.
+    Claimed(u128),
+    /// As if a sweep had recovered it from a crashed relay.
+    Inherited,
+    /// As if an operator had replayed it there.
+    Replayed,
+}
+
+/// What has become of a copy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum State {
+    Waiting,
+    /// Dead or discarded.
+    Failed,
+    Sent,
+    /// Deleted by another program. The leader reads the source row again.
+    Gone,
+}
+
+/// A change that one statement can write to many source rows.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Change {
+    state: State,
+    /// The copy's attempts, and how many of them the source row does not count yet.
+    attempts: i64,
+    new_attempts: i64,
+    error: Option<String>,
+}
+
+fn on_retry_table(layout: &Layout, retries: &Prepared, file: File, words: &[(&'static str, bool)]) -> Query {
+    let words = retries.update_words().chain(words.iter().copied());
+    query(&Text::with_words(layout.dialect, file, &retries.names, &retries.shape, words))
+        .set("outbox", &layout.name)
+}
+
+fn ids<'k>(retries: &Prepared, rows: &'k [Key]) -> Vec<Bind<'k>> {
+    retries.ids.bind_all(rows.iter().map(|row| row.id.as_str())).collect()
+}
+
+fn row_keys(layout: &Layout, rows: &[Key]) -> Vec<Option<String>> {
+    rows.iter().map(|row| layout.key.row_key(&row.id)).collect()
+}
+
+/// Inserts the events of `found` into the retry table, in their order. If the source table keeps its rows, also records
+/// them as copies.
+pub(super) async fn insert(
+    session: &mut Session<'_>,
+    intake: &Intake,
+    layout: &Layout,
+    retries: &Prepared,
+    found: Vec<Found>,
+    arrival: Arrival,
+) -> Result<(), UnitError> {
+    let ages: Vec<i64> = found.iter().map(|row| micros(row.age)).collect();
+    let overdues: Vec<i64> = found.iter().map(|row| row.overdue_micros).collect();
+    let mut keys = Vec::new();
+    let mut events = Vec::new();
+    for row in found {
+        let Event { id, aggregate, event_type, payload, headers, route_key, business_key, .. } =
+            row.event.map_err(StoreError::Data)?;
+        let empty = NewEvent::new(event_type, "", "");
+        events.push(NewEvent { id: Some(id), aggregate, payload, headers, route_key, business_key, ..empty });
+        keys.push(row.key);
+    }
+    let statement = |file, words: &[_]| on_retry_table(layout, retries, file, words);
+
+    let replaced: Vec<Key> = keys.iter().filter(|key| key.has_dead_copy).cloned().collect();
+    let mut places = Vec::new();
+    if layout.reading.is_ordered {
+        places = statement(sql::COPY_SEQUENCE, &[])
+            .list("ids", ids(retries, &replaced))
+            .fetch_all(session)
+            .await?;
+    }
+    statement(sql::COPY_REMOVE, &[]).list("ids", ids(retries, &replaced)).execute(session).await?;
+    Appending { prepared: retries }.run(session, events).await.map_err(|error| match error {
+        AppendError::Store(error) => error,
+        refusal => StoreError::Data(refusal.to_string()),
+    })?;
+    for row in places {
+        let update = statement(sql::COPY_REORDER, &[]).set("id", row.get::<String>("event_id")?);
+        update.set("place", row.get::<i64>("place")?).execute(session).await?;
+    }
+
+    let token = if let Arrival::Claimed(token) = arrival { Some(hex(token)) } else { None };
+    let words = [
+        ("claimed", token.is_some()),
+        ("inherited", arrival == Arrival::Inherited),
+        ("replayed", arrival == Arrival::Replayed),
+    ];
+    (statement(sql::INTAKE_MOVED, &words).list("ids", ids(retries, &keys)))
+        .list("ages", ages)
+        .list("overdues", overdues)
+        .set("token", token)
+        .set("lease", micros(intake.outbox.shared.keeping.lease))
+        .execute(session)
+        .await?;
+    if layout.table.keeps_rows() {
+        (layout.query(sql::COPY_INSERT, &[]).list("row_keys", row_keys(layout, &keys)))
+            .list("ids", ids(retries, &keys))
+            .list("checksums", keys.iter().map(|key| key.checksum))
+            .execute(session)
+            .await?;
+    }
+    Ok(())
+}
+
+impl Leased {
+    /// Brings source rows up to date with their copies: those with these event ids, or any. Returns false if more
+    /// may be left.
+    pub(super) async fn follow_copies(&self, event_ids: Option<&[&str]>) -> Result<bool, StoreError> {
+        let layout = &self.layout;
+        let retries = self.intake.outbox.prepared().await?;
+        let listed = event_ids.unwrap_or_default().iter().filter_map(|id| layout.key.row_key(id));
+        let limit = event_ids.map_or(ROWS_MAX, <[_]>::len);
+        let select = on_retry_table(layout, &retries, sql::COPY_CHANGED, &[("listed", event_ids.is_some())]);
+        let select = select.list("row_keys", listed).set("limit", limit as u64);
+        let changed = self.intake.list(select, |row| self.decode_change(&retries, row)).await?;
+        let is_done = changed.len() < limit;
+        let mut groups: VecDeque<_> = changed.chunks(ROWS_MAX).map(<[_]>::to_vec).collect();
+        let mut passed = Vec::new();
+        while let Some(group) = groups.pop_front() {
+            let keys: Vec<Key> = group.iter().map(|(_, key)| key.clone()).collect();
+            let reason = match self.follow_group(group.clone()).await {
+                Ok(()) => {
+                    self.forget(&keys).await?;
+                    continue;
+                }
+                Err(_) if !self.is_leader().await? => return Ok(true),
+                Err(error) if is_rejection(&error) && group.len() > 1 => {
+                    bisect(group, &mut groups);
+                    continue;
+                }
+                Err(error) if is_rejection(&error) => error.to_string(),
+                Err(StoreError::Contended(_)) => LOCKED.to_owned(),
+                Err(error) => return self.intake.layout.reset_if_stale(Err(error)),
+            };
+            let reason =
+                format!("the row cannot be given the state of its copy in the retry table: {reason}");
+            passed.extend(keys.into_iter().map(|key| (key, reason.clone())));
+        }
+        self.pass_by(&passed).await?;
+        Ok(is_done)
+    }
+
+    /// Decodes a row of `copy_changed.sql`.
+    fn decode_change(&self, retries: &Prepared, row: &Row) -> Result<(Change, Key), sqlx::Error> {
+        let key = Key {
+            checksum: row.get("checksum")?,
+            tries: row.get::<Option<i64>>("tries")?.unwrap_or(0),
+            ..Key::of(retries.ids.read(row, "event_id")?)
+        };
+        let state = match row.get::<i64>("state")? {
+            0 => State::Waiting,
+            1 => State::Failed,
+            2 => State::Sent,
+            _ => State::Gone,
+        };
+        let mut change = Change { state, attempts: 0, new_attempts: 0, error: None };
+        if matches!(state, State::Waiting | State::Failed) {
+            change.attempts = row.get("attempts")?;
+            // A requeue starts the copy's count again.
+            change.new_attempts = (change.attempts - row.get::<i64>("known_attempts")?).max(0);
+            let column = self.layout.table.last_error.as_ref().map(|name| &self.layout.columns[name]);
+            let error = row.get::<Option<String>>("last_error")?;
+            change.error = error.zip(column).map(|(error, column)| fitted(&error, column));
+        }
+        Ok((change, key))
+    }
+
+    async fn follow_group(&self, group: Vec<(Change, Key)>) -> Result<(), StoreError> {
+        let mut changes = BTreeMap::<Change, Vec<Key>>::new();
+        for (change, key) in group {
+            changes.entry(change).or_default().push(key);
+        }
+        let this = self.clone();
+        let outbox = &self.intake.outbox;
+        let retries = outbox.prepared().await?;
+        let following = outbox.store().transact(Purpose::Settle, move |session| {
+            async move {
+                for (change, rows) in &changes {
+                    this.update_rows(session, change, rows).await?;
+                    this.update_copies(session, &retries, change, rows).await?;
+                }
+                // The fence is a query of its own here, because a paused leader must keep no lock on the lease.
+                check_count("the check of the lease", this.owns_in(session).await?.into(), 1)?;
+                failpoint::pass("copy.after_update_before_commit");
+                Ok(())
+            }
+            .boxed()
+        });
+        outbox.reset_if_stale(following.await)
+    }
+
+    /// Writes a change to the source rows. One that was deleted or rewritten meanwhile is left alone.
+    async fn update_rows(
+        &self,
+        session: &mut Session<'_>,
+        change: &Change,
+        rows: &[Key],
+    ) -> Result<(), UnitError> {
+        let layout = &self.layout;
+        let assignments = match change.state {
+            State::Sent => "set_sent",
+            State::Failed => "set_failed",
+            State::Waiting => "set_retrying",
+            State::Gone => return Ok(()),
+        };
+        if layout.names.fragment(assignments).is_none_or(str::is_empty) {
+            return Ok(());
+        }
+        let rows = layout.unchanged(session, rows).await?;
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let words = [("sent", change.state == State::Sent), ("failed", change.state == State::Failed)];
+        let update = layout.list_query(sql::INTAKE_MARK, &rows, &words).set("attempts", change.new_attempts);
+        update.set("error", Bind::lossy(&change.error)).execute(session).await?;
+        Ok(())
+    }
+
+    async fn update_copies(
+        &self,
+        session: &mut Session<'_>,
+        retries: &Prepared,
+        change: &Change,
+        rows: &[Key],
+    ) -> Result<(), UnitError> {
+        let layout = &self.layout;
+        let file = match change.state {
+            State::Waiting | State::Failed => sql::COPY_CHANGE,
+            State::Sent | State::Gone => sql::COPY_DELETE,
+        };
+        (layout.query(file, &[]).list("row_keys", row_keys(layout, rows)))
+            .set("failed", change.state == State::Failed)
+            .set("attempts", change.attempts)
+            .execute(session)
+            .await?;
+        if change.state == State::Sent {
+            let delete = on_retry_table(layout, retries, sql::COPY_REMOVE, &[("sent", true)]);
+            let deleted = delete.list("ids", ids(retries, rows)).execute(session).await?;
+            check_count("deleting the sent copies", deleted, rows.len())?;
+        }
+        // A row that is still pending would now be published again.
+        let must_end_pending =
+            change.state == State::Sent || change.state == State::Failed && layout.has_flag("resettable");
+        if must_end_pending && !layout.fetch_where(session, rows, &[("measured", true)]).await?.is_empty() {
+            return Err(StoreError::Mismatch(UPDATE_IGNORED.into()).into());
+        }
+        Ok(())
+    }
+}

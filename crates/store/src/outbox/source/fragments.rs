@@ -1,0 +1,309 @@
+//! Writes the SQL fragments that depend on the settings of a source table. `intake_macros.sql` lists them.
+//!
+//! A fragment is template text. Its column names and literals were validated, and all other values are bound.
+
+use super::columns::{Columns, is_binary_uuid};
+use super::key::ID_PARTS;
+use super::table::{ColumnValue, ID_COLUMNS_MAX, SourceTable, TypeSource};
+use crate::table::introspection::ColumnKind;
+use crate::table::mapping::Identifier;
+
+/// The parameters for the position of a pass: one for `sequence`, and one for each id column.
+pub(super) const CURSOR_PARTS: [&str; ID_COLUMNS_MAX + 1] =
+    ["after0", "after1", "after2", "after3", "after4", "after5", "after6", "after7", "after8"];
+
+pub(super) struct Fragments<'a> {
+    pub(super) table: &'a SourceTable,
+    pub(super) columns: &'a Columns,
+    /// The lower-case names of the timestamps that every UPDATE changes unless it assigns them.
+    pub(super) on_update: &'a [String],
+}
+
+fn qualified(name: &Identifier) -> String {
+    format!("intake.\"{name}\"")
+}
+
+fn unqualified(name: &Identifier) -> String {
+    format!("\"{name}\"")
+}
+
+fn join(items: impl IntoIterator<Item = String>, separator: &str) -> String {
+    items.into_iter().collect::<Vec<_>>().join(separator)
+}
+
+/// Joins conditions with AND, or returns `otherwise` if there are none.
+fn all(conditions: impl IntoIterator<Item = String>, otherwise: &str) -> String {
+    let joined = join(conditions, " AND ");
+    if joined.is_empty() { otherwise.into() } else { format!("({joined})") }
+}
+
+/// Returns the columns by which a pass reads the table.
+pub(super) fn sort_columns(table: &SourceTable) -> Vec<&Identifier> {
+    let sequence = table.sequence.iter().filter(|name| **name != table.event_id);
+    sequence.chain(table.id_columns()).collect()
+}
+
+impl Fragments<'_> {
+    /// Returns all fragments by name. `texts` are the columns that the relay reads as text.
+    pub(super) fn write(&self, texts: &[&Identifier]) -> Vec<(&'static str, String)> {
+        let table = self.table;
+        let time =
+            |name: &Option<Identifier>| name.as_ref().map_or("@timestamp(NULL)".into(), |it| self.time(it));
+        let text_columns = texts.iter().map(|name| format!("@intake_text({}),", self.text(name)));
+        let sequence = table.sequence.as_ref().map_or("NULL".into(), |name| self.as_text(name));
+        let mut fragments = vec![
+            ("id_value", self.id_value()),
+            ("is_listed", self.is_listed()),
+            ("payload", self.payload()),
+            ("created_at", time(&table.created_at)),
+            ("available_at", time(&table.available_at)),
+            ("aggregate_id", qualified(&table.aggregate_id)),
+            ("sequence_text", sequence),
+            ("text_columns", join(text_columns, "\n")),
+            ("is_pending", self.has_values(&table.pending, qualified, "TRUE")),
+            ("index_condition", self.has_values(&table.pending, unqualified, "TRUE")),
+            ("is_ignored", self.has_values(&table.ignored, qualified, "FALSE")),
+            ("is_sent", self.is_marked(table.sent_values())),
+            ("has_failed_values", self.is_marked(&table.failed)),
+            ("set_sent", self.set_sent()),
+            ("set_failed", self.set_progress(&table.failed)),
+            ("set_retrying", self.set_progress(&self.restored_values())),
+            ("kept_columns", self.kept_columns()),
+        ];
+        fragments.extend(self.pass_fragments());
+        fragments
+    }
+
+    fn pass_fragments(&self) -> [(&'static str, String); 8] {
+        let sorted = sort_columns(self.table);
+        let columns = || sorted.iter().map(|name| qualified(name));
+        let aliases = || (0..sorted.len()).map(|place| format!("sort{place}"));
+        let pairs = || columns().zip(aliases());
+        let expanded = columns().zip(CURSOR_PARTS).rev().fold(None, |rest, (column, after)| {
+            Some(match rest {
+                None => format!("{column} > :{after}"),
+                Some(rest) => format!("({column} > :{after} OR ({column} = :{after} AND {rest}))"),
+            })
+        });
+        [
+            ("sort_columns", join(columns(), ", ")),
+            ("index_columns", join(sorted.iter().copied().map(unqualified), ", ")),
+            ("deciding_columns", join(self.table.pending.iter().map(|(name, _)| unqualified(name)), ", ")),
+            (
+                "cursor_values",
+                join(CURSOR_PARTS[..sorted.len()].iter().map(|after| format!(":{after}")), ", "),
+            ),
+            ("is_after_expanded", expanded.unwrap_or_default()),
+            ("page_columns", join(pairs().map(|(column, alias)| format!("{column} AS {alias}")), ", ")),
+            ("page_aliases", join(aliases().map(|alias| format!("page.{alias}")), ", ")),
+            ("is_page_row", all(pairs().map(|(column, alias)| format!("@same({column}, page.{alias})")), "")),
+        ]
+    }
+
+    /// A value as text that [`bind_text`](super::key::bind_text) converts back.
+    fn as_text(&self, name: &Identifier) -> String {
+        let convert = if self.columns[name].kind == ColumnKind::Bytes { "hex" } else { "text" };
+        format!("@{convert}({})", qualified(name))
+    }
+
+    fn id_value(&self) -> String {
+        if self.table.more_id_columns.is_empty() {
+            return qualified(&self.table.event_id);
+        }
+        let escaped = |name| format!("REPLACE(REPLACE({}, '%', '%25'), ':', '%3A')", self.as_text(name));
+        let parts = self.table.id_columns().map(escaped);
+        parts.reduce(|left, right| format!("@concat({left}, @concat(':', {right}))")).unwrap_or_default()
+    }
+
+    fn is_listed(&self) -> String {
+        if self.table.more_id_columns.is_empty() {
+            return format!("{} IN (:ids)", qualified(&self.table.event_id));
+        }
+        let parts = self.table.id_columns().zip(ID_PARTS);
+        let row = all(parts.map(|(name, part)| format!("{} = :{part}", qualified(name))), "");
+        format!("(\n-- @row OR\n{row}\n-- @end\n)")
+    }
+
+    /// A column as a part of a message. An append-only table's bytes stay bytes, as they do with Debezium.
+    fn text(&self, name: &Identifier) -> String {
+        if is_binary_uuid(&self.columns[name]) && !self.table.is_append_only() {
+            format!("@uuid_text(@hex({}))", qualified(name))
+        } else {
+            qualified(name)
+        }
+    }
+
+    fn time(&self, name: &Identifier) -> String {
+        let convert =
+            if self.columns[name].kind == ColumnKind::Integer { "unix_time" } else { "stored_time" };
+        format!("@{convert}({})", qualified(name))
+    }
+
+    fn object<'n>(&self, fields: impl Iterator<Item = (&'n str, &'n Identifier)>) -> String {
+        let value = |name| match self.columns[name].kind {
+            ColumnKind::Bytes if !is_binary_uuid(&self.columns[name]) => self.as_text(name),
+            _ => self.text(name),
+        };
+        format!("@json_object({})", join(fields.map(|(key, name)| format!("'{key}', {}", value(name))), ", "))
+    }
+
+    fn payload(&self) -> String {
+        match &self.table.payload_columns[..] {
+            [] => qualified(&self.table.payload),
+            columns => self.object(columns.iter().map(|name| (name.as_str(), name))),
+        }
+    }
+
+    fn literal(&self, name: &Identifier, value: &ColumnValue) -> String {
+        let column = &self.columns[name];
+        match value {
+            ColumnValue::Null => "NULL".into(),
+            // A server would round the fraction, possibly into the future.
+            ColumnValue::Now if column.fraction == Some(0) => "@now_in_whole_seconds".into(),
+            ColumnValue::Now => "@now".into(),
+            ColumnValue::NowUnixSeconds => "(@epoch_micros(@now) / 1000000)".into(),
+            ColumnValue::NowUnixMillis => "(@epoch_micros(@now) / 1000)".into(),
+            // MySQL would compare text with a number as a number, and take it as the position in an ENUM.
+            ColumnValue::Integer(number) if column.kind == ColumnKind::Text => format!("'{number}'"),
+            ColumnValue::Integer(number) => number.to_string(),
+            ColumnValue::Boolean(truth) if column.kind == ColumnKind::Text => format!("'{truth}'"),
+            ColumnValue::Boolean(truth) if column.kind == ColumnKind::Integer => u8::from(*truth).to_string(),
+            ColumnValue::Boolean(truth) => format!("@{truth}"),
+            ColumnValue::Text(text) => match text.parse::<i64>() {
+                Ok(number) if column.kind == ColumnKind::Integer => number.to_string(),
+                _ => format!("'{text}'"),
+            },
+        }
+    }
+
+    fn has_value(
+        &self,
+        name: &Identifier,
+        values: &[ColumnValue],
+        spell: fn(&Identifier) -> String,
+    ) -> String {
+        let column = spell(name);
+        let constants = values.iter().filter(|value| value.text().is_some());
+        let literals: Vec<String> = constants.map(|value| self.literal(name, value)).collect();
+        let alternatives = [
+            values.contains(&ColumnValue::Null).then(|| format!("{column} IS NULL")),
+            values.iter().any(ColumnValue::is_time).then(|| format!("{column} IS NOT NULL")),
+            match &literals[..] {
+                [] => None,
+                [only] => Some(format!("{column} = {only}")),
+                several => Some(format!("{column} IN ({})", several.join(", "))),
+            },
+        ];
+        match &alternatives.into_iter().flatten().collect::<Vec<_>>()[..] {
+            [only] => only.clone(),
+            several => format!("({})", several.join(" OR ")),
+        }
+    }
+
+    fn has_values(
+        &self,
+        conditions: &[(Identifier, Vec<ColumnValue>)],
+        spell: fn(&Identifier) -> String,
+        otherwise: &str,
+    ) -> String {
+        all(conditions.iter().map(|(name, values)| self.has_value(name, values, spell)), otherwise)
+    }
+
+    /// Whether a row has the written values, in the columns that decide whether it is pending.
+    fn is_marked(&self, values: &[(Identifier, ColumnValue)]) -> String {
+        let deciding = values.iter().filter(|(name, _)| self.table.pending_values(name).is_some());
+        all(
+            deciding.map(|(name, value)| self.has_value(name, std::slice::from_ref(value), qualified)),
+            "FALSE",
+        )
+    }
+
+    /// The values that make a failed row pending again.
+    fn restored_values(&self) -> Vec<(Identifier, ColumnValue)> {
+        let restored =
+            |name: &Identifier| Some((name.clone(), self.table.pending_values(name)?.first()?.clone()));
+        self.table.failed.iter().filter_map(|(name, _)| restored(name)).collect()
+    }
+
+    fn assignments(&self, values: &[(Identifier, ColumnValue)], others: Vec<String>) -> String {
+        let assigned =
+            values.iter().map(|(name, value)| format!("\"{name}\" = {}", self.literal(name, value)));
+        let assigned: Vec<String> = assigned.chain(others).collect();
+        // These two identify the event and its place in the order.
+        let mut kept: Vec<&Identifier> = self.table.created_at.iter().chain(&self.table.sequence).collect();
+        kept.dedup();
+        kept.retain(|name| {
+            !assigned.is_empty() && self.on_update.contains(&name.as_str().to_ascii_lowercase())
+        });
+        join(assigned.into_iter().chain(kept.iter().map(|name| format!("\"{name}\" = \"{name}\""))), ", ")
+    }
+
+    fn set_sent(&self) -> String {
+        let error = self.table.last_error.iter().filter(|name| self.columns[name].nullable);
+        self.assignments(self.table.sent_values(), error.map(|name| format!("\"{name}\" = NULL")).collect())
+    }
+
+    /// The assignments for an event that has failed. Empty if the table records nothing of that.
+    fn set_progress(&self, values: &[(Identifier, ColumnValue)]) -> String {
+        let attempts =
+            self.table.attempts.iter().map(|it| format!("\"{it}\" = COALESCE(\"{it}\", 0) + :attempts"));
+        let error = self.table.last_error.iter().map(|it| format!("\"{it}\" = COALESCE(:error, \"{it}\")"));
+        self.assignments(values, attempts.chain(error).collect())
+    }
+
+    /// The columns of `@kept_rows` that depend on the settings.
+    fn kept_columns(&self) -> String {
+        let table = self.table;
+        let text =
+            |standard| format!("@text({})", table.column(standard).map_or("NULL".into(), |it| self.text(it)));
+        let number =
+            |standard| format!("@integer({})", table.column(standard).map_or("NULL".into(), qualified));
+        let event_type = match &table.type_source {
+            TypeSource::Column => text("event_type"),
+            TypeSource::Constant(name) => format!("@text('{name}')"),
+            TypeSource::PayloadField(path) => {
+                let is_bytes =
+                    table.column("payload").is_some_and(|it| self.columns[it].kind == ColumnKind::Bytes);
+                let json = if is_bytes { "@utf8(@payload)" } else { "@text(@payload)" };
+                format!("@json_field({json}, '{path}')")
+            }
+        };
+        let headers = if table.headers.is_none() && !table.header_columns.is_empty() {
+            self.object(table.header_columns.iter().map(|(header, name)| (header.as_str(), name)))
+        } else {
+            text("headers")
+        };
+        let sent_at = table.sent_values().iter().find(|(_, value)| value.is_time());
+        // The time of sending is the best estimate of a missing creation time.
+        let created_at = table.created_at.as_ref().or(sent_at.map(|(name, _)| name));
+        let columns = [
+            // The column itself, so that a search can use its index.
+            (
+                "aggregate_id",
+                table.column("aggregate_id").map_or(text("aggregate_id"), |name| self.text(name)),
+            ),
+            ("aggregate_type", text("aggregate_type")),
+            ("aggregate_version", number("aggregate_version")),
+            ("event_type", event_type),
+            ("business_key", text("business_key")),
+            ("route_key", format!("NULLIF({}, '')", text("route_key"))),
+            ("headers", headers),
+            ("attempts", format!("COALESCE({}, 0)", number("attempts"))),
+            ("last_error", text("last_error")),
+            ("sent_at", sent_at.map_or("@timestamp(NULL)".into(), |(name, _)| self.time(name))),
+            ("created_at", created_at.map_or("@timestamp(NULL)".into(), |name| self.time(name))),
+            ("available_at", self.due_time(created_at)),
+        ];
+        join(columns.map(|(name, value)| format!("{value} AS {name}")), ",\n")
+    }
+
+    /// The time by which operators list rows.
+    fn due_time(&self, created_at: Option<&Identifier>) -> String {
+        let known = self.table.available_at.iter().chain(created_at);
+        match &known.map(|name| self.time(name)).collect::<Vec<_>>()[..] {
+            [] => "@timestamp(NULL)".into(),
+            [only] => only.clone(),
+            both => format!("COALESCE({})", both.join(", ")),
+        }
+    }
+}

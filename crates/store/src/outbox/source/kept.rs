@@ -1,0 +1,359 @@
+//! Lets the queries of operators see the rows that a source table keeps.
+//!
+//! A *view* is an [`Outbox`] whose table is the derived table `@kept_rows`, so it runs the same statements as any other
+//! outbox. It leaves out the rows that have a copy, so each event is either in the view or in the retry table.
+//! [`KeptRows`] asks both, the retry table first.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use consign_core::event::EventId;
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+
+use super::copies::{self, Arrival};
+use super::intake::Intake;
+use super::key::Key;
+use super::layout::Layout;
+use super::table::SourceTable;
+use crate::driver::database::{Backend, Purpose};
+use crate::operators::audit;
+use crate::operators::criteria::{self, Count, Criteria, FoundEvent};
+use crate::operators::record::Audit;
+use crate::operators::record::draft::AuditDraft;
+use crate::operators::replay::{ReplayFilter, ReplayPage};
+use crate::operators::status::{OutboxStatus, PENDING_MAX};
+use crate::operators::trace::{Searched, Sought, TracedEvent};
+use crate::operators::walk::{self, OutboxRow};
+use crate::outbox::Outbox;
+use crate::outbox::prepared::Prepared;
+use crate::outbox::settling::count;
+use crate::sql;
+use crate::table::introspection::{Column, ColumnKind, TableShape};
+use crate::table::mapping::{OutboxMapping, Statuses};
+
+/// Begins a position in the view, as opposed to one in the retry table.
+const IN_VIEW: &str = "row:";
+
+type Answer<'a, T> = BoxFuture<'a, Result<T, StoreError>>;
+
+#[derive(Debug)]
+pub(crate) struct KeptRows {
+    intake: Intake,
+    view: Outbox,
+}
+
+impl<D: Backend> Outbox<D> {
+    /// Makes this retry table's status, traces, searches, scans and replays include the rows that the source `table`
+    /// keeps. It changes nothing for a table whose sent rows are deleted.
+    #[must_use]
+    pub fn with_kept_rows(mut self, table: &SourceTable) -> Self {
+        if table.keeps_rows() {
+            let intake = self.intake(table.clone());
+            let mut mapping = OutboxMapping::new(table.table.clone());
+            // A search looks for indexes on these.
+            for standard in ["aggregate_id", "business_key"] {
+                let mapped =
+                    table.column(standard).map(|name| mapping.clone().with_column(standard, name.clone()));
+                mapping = mapped.and_then(Result::ok).unwrap_or(mapping);
+            }
+            let relay = self.shared.relay.clone();
+            let view = Outbox::create(
+                self.store().clone(),
+                mapping,
+                relay,
+                self.shared.keeping,
+                Some(intake.clone()),
+            );
+            self.kept = Some(Arc::new(KeptRows { intake, view }));
+        }
+        self
+    }
+}
+
+impl Intake {
+    /// Returns the definition of the view. Only its queries are of use.
+    pub(in crate::outbox) fn read_view_definition(&self) -> Answer<'_, Prepared> {
+        Box::pin(async move {
+            let layout = self.layout().await?;
+            let retries = self.outbox.shared.read_definition().await?;
+            let mut names = layout.names.clone();
+            names.define(OutboxMapping::TABLE, "@kept_rows".into());
+            let ids = layout.key.ids.clone();
+            Ok(Prepared { shape: view_shape(&layout), names, ids, statuses: Statuses::default(), ..retries })
+        })
+    }
+
+    /// Gives sent rows a copy in the retry table, which publishes them again. The rows stay marked as sent.
+    async fn replay(&self, ids: &[EventId], audit: &Audit) -> Result<Vec<EventId>, StoreError> {
+        let layout = self.layout().await?;
+        let retries = self.outbox.prepared().await?;
+        let keys: Vec<Key> = ids.iter().map(|id| Key::of(id.as_str())).collect();
+        let this = self.clone();
+        let audit = audit.clone();
+        let replaying = self.outbox.store().transact(Purpose::General, move |session| {
+            async move {
+                let mut found = layout.select(session, &keys, &[("sent", true)]).await?;
+                found.retain(|row| row.event.is_ok());
+                found.sort_by_key(|row| keys.iter().position(|key| key.id == row.key.id));
+                found.dedup_by(|one, other| one.key.id == other.key.id);
+                for row in &mut found {
+                    row.overdue_micros = 0;
+                }
+                let ids: Vec<EventId> =
+                    found.iter().map(|row| EventId::stored(row.key.id.as_str())).collect();
+                if !ids.is_empty() {
+                    copies::insert(session, &this, &layout, &retries, found, Arrival::Replayed).await?;
+                    let drafts = ids.iter().map(|id| AuditDraft::new(&audit, "event_replay", id.as_str()));
+                    audit::insert_all(session, &drafts.collect::<Vec<_>>()).await?;
+                }
+                Ok(ids)
+            }
+            .boxed()
+        });
+        replaying.await
+    }
+
+    async fn oldest_pending(&self) -> Result<Option<Duration>, StoreError> {
+        if self.table.created_at.is_none() && self.table.available_at.is_none() {
+            return Ok(None);
+        }
+        let select = self.layout().await?.query(sql::INTAKE_OLDEST, &[]).set("limit", PENDING_MAX);
+        let ages = self.list(select, |row| row.get::<Option<i64>>("age_micros")).await?;
+        Ok(ages.into_iter().flatten().max().map(|micros| Duration::from_micros(count(micros))))
+    }
+}
+
+/// Describes the columns of `@kept_rows`. The statements depend on the types of only three.
+fn view_shape(layout: &Layout) -> TableShape {
+    const COLUMNS: &str = "event_id payload aggregate_id aggregate_type aggregate_version event_type business_key \
+                           route_key headers status attempts last_error sent_at created_at available_at locked_until";
+    let id = &layout.columns[&layout.table.event_id];
+    let text = Column { kind: ColumnKind::Text, declared: "text".into(), ..id.clone() };
+    let column = |standard: &str| {
+        let is_typed = match standard {
+            "event_id" => !layout.key.is_composite(),
+            _ => ["payload", "aggregate_id"].contains(&standard),
+        };
+        layout.table.column(standard).filter(|_| is_typed).map_or(&text, |name| &layout.columns[name]).clone()
+    };
+    let columns = COLUMNS.split_whitespace().map(|standard| (standard.to_owned(), column(standard)));
+    TableShape { columns: columns.collect(), ..TableShape::default() }
+}
+
+/// Records a timeout under `name`. Counting the sent rows reads the whole table.
+fn unless_slow<T>(
+    result: Result<T, StoreError>,
+    name: &'static str,
+    gave_up: &mut Vec<&'static str>,
+) -> Result<Option<T>, StoreError> {
+    match result {
+        Err(StoreError::Contended(_)) => {
+            gave_up.push(name);
+            Ok(None)
+        }
+        result => result.map(Some),
+    }
+}
+
+impl KeptRows {
+    const fn retries(&self) -> &Outbox {
+        &self.intake.outbox
+    }
+
+    pub(crate) async fn add_counts(&self, status: &mut OutboxStatus) -> Result<(), StoreError> {
+        let layout = self.intake.layout().await?;
+        for (name, total) in [("new", &mut status.new), ("sent", &mut status.sent)] {
+            let rows = self.intake.count(&layout, &[("sent", name == "sent")], i64::MAX.unsigned_abs()).await;
+            *total = unless_slow(rows, name, &mut status.gave_up)?.zip(*total).map(|(rows, own)| rows + own);
+        }
+        let oldest =
+            unless_slow(self.intake.oldest_pending().await, "oldest_pending_seconds", &mut status.gave_up)?;
+        status.oldest_pending = status.oldest_pending.max(oldest.flatten());
+        Ok(())
+    }
+
+    pub(crate) fn oldest_pending(&self) -> Answer<'_, Option<Duration>> {
+        Box::pin(async {
+            Ok(self.retries().oldest_pending().await?.max(self.intake.oldest_pending().await?))
+        })
+    }
+
+    pub(crate) fn trace<'a>(&'a self, id: &'a EventId) -> Answer<'a, Option<TracedEvent>> {
+        Box::pin(async move {
+            if let Some(traced) = self.retries().trace(id).await? {
+                return Ok(Some(traced));
+            }
+            // The row may have been copied between the two queries.
+            match self.view.trace(id).await? {
+                None => self.retries().trace(id).await,
+                traced => Ok(traced),
+            }
+        })
+    }
+
+    pub(crate) fn search<'a>(&'a self, sought: Sought<'a>, depth: u32, limit: u32) -> Answer<'a, Searched> {
+        Box::pin(async move {
+            let mut found = self.retries().search(sought, depth, limit).await?;
+            let column = if matches!(sought, Sought::Key(_)) { "business_key" } else { "aggregate_id" };
+            if self.intake.table.column(column).is_some() {
+                let kept = self.view.search(sought, depth, limit).await?;
+                found.events.extend(kept.events);
+                found.more |= kept.more || found.events.len() > limit as usize;
+                found.events.truncate(limit as usize);
+                found.back_to = found.back_to.max(kept.back_to);
+            }
+            Ok(found)
+        })
+    }
+
+    pub(crate) fn count<'a>(&'a self, criteria: &'a Criteria, newest_first: bool) -> Answer<'a, Count> {
+        Box::pin(async move {
+            let own = self.retries().count(criteria, newest_first).await?;
+            let kept = match self.view.count(criteria, newest_first).await {
+                Err(StoreError::Contended(_)) => Count { matched: 0, is_capped: true },
+                kept => kept?,
+            };
+            Ok(Count { matched: own.matched + kept.matched, is_capped: own.is_capped || kept.is_capped })
+        })
+    }
+
+    /// Lists the retry table's events, and then those of the view.
+    pub(crate) fn find<'a>(
+        &'a self,
+        criteria: &'a Criteria,
+        newest_first: bool,
+        after: Option<&'a criteria::Position>,
+        limit: u32,
+    ) -> Answer<'a, criteria::Page<FoundEvent, criteria::Position>> {
+        Box::pin(async move {
+            let in_view = after.and_then(|after| {
+                let due_at = after.due_at.strip_prefix(IN_VIEW)?.into();
+                Some(criteria::Position { due_at, event_id: after.event_id.clone() })
+            });
+            let mut items = Vec::new();
+            if in_view.is_none() {
+                let page = self.retries().find(criteria, newest_first, after, limit).await?;
+                if page.next.is_some() {
+                    return Ok(page);
+                }
+                items = page.items;
+            }
+            let room = limit.saturating_sub(u32::try_from(items.len()).unwrap_or(limit)).max(1);
+            let mut page = self.view.find(criteria, newest_first, in_view.as_ref(), room).await?;
+            page.items.splice(..0, items);
+            if let Some(next) = &mut page.next {
+                next.due_at.insert_str(0, IN_VIEW);
+            }
+            Ok(page)
+        })
+    }
+
+    pub(crate) fn find_by_prefix<'a>(
+        &'a self,
+        prefix: &'a str,
+        after: Option<&'a str>,
+        limit: u32,
+    ) -> Answer<'a, criteria::Page<FoundEvent, String>> {
+        Box::pin(async move {
+            let mut page = self.view.find_by_prefix(prefix, after, limit).await?;
+            if after.is_none() {
+                let own = self.retries().find_by_prefix(prefix, None, limit).await?;
+                page.items.splice(..0, own.items);
+                page.next = page.next.or(own.next);
+            }
+            Ok(page)
+        })
+    }
+
+    pub(crate) fn find_by_ids<'a>(&'a self, ids: &'a [String]) -> Answer<'a, Vec<FoundEvent>> {
+        Box::pin(async move {
+            let mut found = self.retries().find_by_ids(ids).await?;
+            found.extend(self.view.find_by_ids(ids).await?);
+            Ok(found)
+        })
+    }
+
+    pub(crate) fn revisit_rows<'a>(&'a self, ids: &'a [&'a str]) -> Answer<'a, Vec<OutboxRow>> {
+        Box::pin(async move {
+            let mut rows = self.retries().revisit_rows(ids).await?;
+            let is_new = |id: &&str| rows.iter().all(|row| row.walked.event.id.as_str() != *id);
+            let others: Vec<&str> = ids.iter().copied().filter(is_new).collect();
+            rows.extend(self.view.revisit_rows(&others).await?);
+            Ok(rows)
+        })
+    }
+
+    /// Scans the retry table, and then the view. A position in the view has a second element.
+    pub(crate) async fn walk_rows<T: Send + 'static>(
+        &self,
+        behind: &walk::Position,
+        rows: u32,
+        keep: Arc<impl Fn(OutboxRow) -> Option<T> + Send + Sync + 'static>,
+    ) -> Result<walk::Page<T>, StoreError> {
+        let mut page = walk::Page::default();
+        let mut in_view = behind.clone();
+        if behind.len() < 2 {
+            page = self.retries().walk_own_rows(behind, rows, Arc::clone(&keep)).await?;
+            if page.rows == rows {
+                return Ok(page);
+            }
+            in_view.clear();
+        }
+        let rest = self.view.walk_own_rows(&in_view, rows - page.rows, keep).await?;
+        page.kept.extend(rest.kept);
+        page.rows += rest.rows;
+        page.end = rest.end;
+        page.end.push(IN_VIEW.into());
+        Ok(page)
+    }
+
+    /// Scans the retry table, and then the view, so that a row is not met again after its replay has copied it.
+    pub(crate) fn replay_page<'a>(
+        &'a self,
+        filter: &'a ReplayFilter,
+        after: Option<&'a str>,
+        rows: u32,
+    ) -> Answer<'a, ReplayPage> {
+        Box::pin(async move {
+            let in_view = after.and_then(|after| after.strip_prefix(IN_VIEW));
+            let mut chosen = Vec::new();
+            if in_view.is_none() {
+                let page = self.retries().replay_page(filter, after, rows).await?;
+                if page.more {
+                    return Ok(page);
+                }
+                chosen = page.chosen;
+            }
+            let table = &self.intake.table;
+            let is_dated =
+                table.created_at.is_some() || table.sent_values().iter().any(|(_, it)| it.is_time());
+            if !is_dated && filter.from.is_some() {
+                let table = &table.table;
+                return Err(StoreError::Data(format!(
+                    "{table} has no timestamps: select its events by id or type"
+                )));
+            }
+            let filter = ReplayFilter { until: filter.until.clone().filter(|_| is_dated), ..filter.clone() };
+            let mut page = self.view.replay_page(&filter, in_view, rows).await?;
+            for event in &mut page.chosen {
+                event.position.insert_str(0, IN_VIEW);
+                if !is_dated {
+                    event.age = Duration::MAX;
+                }
+            }
+            page.last = page.last.map(|position| format!("{IN_VIEW}{position}"));
+            page.chosen.splice(..0, chosen);
+            Ok(page)
+        })
+    }
+
+    pub(crate) fn replay<'a>(&'a self, ids: &'a [EventId], audit: &'a Audit) -> Answer<'a, Vec<EventId>> {
+        Box::pin(async move {
+            let mut replayed = self.retries().replay(ids, audit).await?;
+            replayed.extend(self.intake.replay(ids, audit).await?);
+            Ok(replayed)
+        })
+    }
+}

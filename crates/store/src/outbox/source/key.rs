@@ -1,0 +1,124 @@
+//! Converts between the event id of a source row and the values of its id columns.
+
+use consign_core::finding::Finding;
+use consign_core::ports::StoreError;
+
+use super::columns::Columns;
+use super::table::{ID_COLUMNS_MAX, SourceTable};
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Bind, Row};
+use crate::table::ids::{IdKind, Ids};
+use crate::table::introspection::{ColumnKind, TableShape};
+use crate::table::mapping::OutboxMapping;
+
+/// The parameters for the columns of a composite id.
+pub(super) const ID_PARTS: [&str; ID_COLUMNS_MAX] = ["id0", "id1", "id2", "id3", "id4", "id5", "id6", "id7"];
+
+const KEEP_DEBEZIUM_IDS: &str =
+    "to replace Debezium, set id_prefix = \"\", which keeps its id header; otherwise ";
+
+/// What is needed to mark, copy or delete a row after it was read.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Key {
+    pub(super) id: String,
+    /// See `@intake_checksum`.
+    pub(super) checksum: i64,
+    /// How often the row was passed by.
+    pub(super) tries: i64,
+    /// The size of the event in memory.
+    pub(super) bytes: usize,
+    /// The aggregate id, in ordered mode.
+    pub(super) aggregate: Option<Vec<u8>>,
+    /// Whether the retry table has a dead letter for the row, which the application has made pending again.
+    pub(super) has_dead_copy: bool,
+}
+
+impl Key {
+    pub(super) fn of(id: impl Into<String>) -> Self {
+        Self { id: id.into(), ..Self::default() }
+    }
+}
+
+/// The id format of a source table.
+#[derive(Debug)]
+pub(super) struct KeyFormat {
+    /// For a composite id, the format of the joined text.
+    pub(super) ids: Ids,
+    /// The type of each column of a composite id; empty for an id in one column.
+    parts: Vec<ColumnKind>,
+}
+
+impl KeyFormat {
+    pub(super) fn new(dialect: Dialect, table: &SourceTable, columns: &Columns) -> Result<Self, StoreError> {
+        if !table.more_id_columns.is_empty() {
+            let parts = table.id_columns().map(|name| columns[name].kind).collect();
+            return Ok(Self { ids: Ids::new(IdKind::Text, &table.ids), parts });
+        }
+        let mut shape = TableShape::default();
+        shape.columns.insert("event_id".into(), columns[&table.event_id].clone());
+        let mapping = OutboxMapping::new(table.table.clone()).with_ids(table.ids.clone());
+        let (ids, _) = crate::findings::ids::read(dialect, &mapping, &shape).map_err(
+            |Finding { code, subject, text, fix, .. }| {
+                let may_be_debezium = code == "outbox-id-prefix" && table.is_append_only();
+                let keeps_ids = if may_be_debezium { KEEP_DEBEZIUM_IDS } else { "" };
+                StoreError::Schema(format!("{subject} {text}: {keeps_ids}{fix}"))
+            },
+        )?;
+        Ok(Self { ids, parts: Vec::new() })
+    }
+
+    pub(super) const fn is_composite(&self) -> bool {
+        !self.parts.is_empty()
+    }
+
+    /// Returns the value of `@id_value` for an event id.
+    pub(super) fn bind<'i>(&self, id: &'i str) -> Bind<'i> {
+        match (self.ids.bind(id), self.ids.kind()) {
+            (Bind::Null, IdKind::Bytes(_)) => hex::decode(id).ok().into(),
+            (bound, _) => bound,
+        }
+    }
+
+    /// Returns the value of each id column for an event id.
+    pub(super) fn bind_parts(&self, id: &str) -> Vec<Bind<'static>> {
+        if !self.is_composite() {
+            return vec![self.bind(id).into_owned()];
+        }
+        let mut texts = id.strip_prefix(self.ids.prefix()).unwrap_or_default().split(':');
+        let unescaped = |text: &str| text.replace("%3A", ":").replace("%25", "%");
+        self.parts.iter().map(|kind| bind_text(texts.next().map(unescaped), *kind)).collect()
+    }
+
+    /// Returns the value of `@row_key` for an event id.
+    pub(super) fn row_key(&self, id: &str) -> Option<String> {
+        match self.bind(id) {
+            Bind::Text(text) => Some(text.chars().take(255).collect()),
+            Bind::Integer(number) => Some(number.to_string()),
+            Bind::Bytes(bytes) => Some(hex::encode(bytes)),
+            _ => None,
+        }
+    }
+
+    /// Returns the row's event id. Bytes that are no UUID become hexadecimal digits.
+    pub(super) fn read_id(&self, row: &Row) -> Result<String, sqlx::Error> {
+        if let IdKind::Bytes(_) = self.ids.kind() {
+            return self
+                .ids
+                .find(row, "event_id")?
+                .map_or_else(|| row.get::<Vec<u8>>("event_id").map(hex::encode), Ok);
+        }
+        let text: String = row.get("event_id")?;
+        let number = text.parse::<i128>().ok().filter(|_| matches!(self.ids.kind(), IdKind::Number { .. }));
+        Ok([self.ids.prefix(), &number.map_or(text, |number| number.to_string())].concat())
+    }
+}
+
+/// Converts a value that was read as text back to its column's type. Bytes were read as hexadecimal digits.
+pub(super) fn bind_text(text: Option<String>, kind: ColumnKind) -> Bind<'static> {
+    let Some(text) = text else { return Bind::Null };
+    match kind {
+        ColumnKind::Integer => text.parse().map_or(Bind::Null, Bind::Integer),
+        ColumnKind::Bytes => hex::decode(text).ok().into(),
+        _ => text.into(),
+    }
+}

@@ -1,0 +1,322 @@
+//! A source table as the database defines it, and the statements for it.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Mutex, PoisonError};
+
+use consign_core::json::Json;
+
+use super::columns::{Columns, unfit};
+use super::fragments::{CURSOR_PARTS, Fragments, sort_columns};
+use super::key::{ID_PARTS, Key, KeyFormat, bind_text};
+use super::row::{Field, Found, text_fields};
+use super::table::SourceTable;
+use crate::driver::dialect::Dialect;
+use crate::driver::session::{Query, Session, query};
+use crate::driver::unit::UnitError;
+use crate::sql::{self, File};
+use crate::statement::padded;
+use crate::statement::text::{Text, enabled_flags};
+use crate::table::introspection::{ColumnKind, Index, catalog};
+use crate::table::mapping::{Identifier, Names};
+
+/// Maximum number of rows that one statement lists.
+pub(super) const ROWS_MAX: usize = 512;
+
+/// How a source table is read.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reading {
+    pub(super) payload_bytes_max: u64,
+    pub(super) is_ordered: bool,
+    /// False for a survey, which runs before consign's own tables exist.
+    pub(super) is_migrated: bool,
+}
+
+/// The last row that a pass has read.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Cursor {
+    pub(super) id: String,
+    pub(super) sequence: Option<String>,
+}
+
+/// An introspected source table.
+#[derive(Debug)]
+pub(super) struct Layout {
+    pub(super) dialect: Dialect,
+    /// The server's name for the table, under which consign's own tables record it.
+    pub(super) name: String,
+    pub(super) table: SourceTable,
+    pub(super) columns: Columns,
+    pub(super) key: KeyFormat,
+    /// False if the table's key has further columns, as that of a partitioned table has.
+    pub(super) has_unique_id: bool,
+    pub(super) reading: Reading,
+    /// The columns that are read as text, in the order of the result.
+    pub(super) fields: Vec<(Field, Identifier)>,
+    pub(super) names: Names,
+    flags: BTreeSet<String>,
+    texts: Mutex<HashMap<(&'static str, Vec<String>), Text>>,
+}
+
+impl Layout {
+    pub(super) async fn read(
+        session: &mut Session<'_>,
+        table: SourceTable,
+        reading: Reading,
+    ) -> Result<Self, UnitError> {
+        let dialect = session.dialect();
+        table.validate().map_err(|invalid| unfit(&table, format!("has an invalid setting: {invalid}")))?;
+        if reading.is_ordered && !table.has_order() {
+            return Err(unfit(&table, "needs the columns sequence and aggregate_id for ordered mode").into());
+        }
+        let actual = session.columns(&table.table).await?;
+        if actual.is_empty() {
+            return Err(unfit(&table, "does not exist: create it, or correct its name in the config").into());
+        }
+        let columns = Columns::find(dialect, &table, &actual)?;
+        let indexes = session.indexes(&table.table).await?;
+        check_key(dialect, &table, &columns, &indexes)?;
+        let key = KeyFormat::new(dialect, &table, &columns)?;
+        let name = catalog::server_name(session, &table.table).await?.to_string();
+        let fields = text_fields(&table);
+
+        let id = &columns[&table.event_id];
+        let mut names = Names::from([("append_only_table", table.table.clone())]);
+        let mut flags = flags(dialect, &table, &columns, &key, reading);
+        for (standard, actual) in [
+            ("id_character_set", id.character_set.as_ref()),
+            ("id_collation", id.collation.as_ref()),
+            ("key_index", key_index(&table, &indexes).map(|index| &index.name)),
+            ("pending_index", pending_index(&table, &indexes).map(|index| &index.name)),
+        ] {
+            // An index whose name cannot be quoted is not forced.
+            if let Some(Ok(actual)) = actual.map(|actual| Identifier::table(&format!("`{actual}`"))) {
+                names.insert(standard, actual);
+                flags.insert(standard.into());
+            }
+        }
+        let on_update = if table.keeps_rows() {
+            catalog::automatic_columns(session, &table.table).await?.on_update
+        } else {
+            Vec::new()
+        };
+        let texts: Vec<&Identifier> = fields.iter().map(|(_, column)| column).collect();
+        for (fragment, text) in
+            (Fragments { table: &table, columns: &columns, on_update: &on_update }).write(&texts)
+        {
+            names.define(fragment, text);
+        }
+        // A validated name contains no quote.
+        names.define("source_name", format!("'{name}'"));
+        let has_unique_id = has_unique_id(dialect, &table, &columns, &indexes);
+        let texts = Mutex::default();
+        Ok(Self { dialect, name, table, columns, key, has_unique_id, reading, fields, names, flags, texts })
+    }
+
+    pub(super) fn has_flag(&self, flag: &str) -> bool {
+        self.flags.contains(flag)
+    }
+
+    /// Renders a statement with these template flags.
+    pub(super) fn text(&self, file: File, words: &[(&str, bool)]) -> Text {
+        let mut texts = self.texts.lock().unwrap_or_else(PoisonError::into_inner);
+        let text = texts.entry((file.0, enabled_flags(words.iter().copied()).collect())).or_insert_with_key(
+            |(_, words)| {
+                let present = self.flags.iter().chain(words).cloned().collect();
+                let rendering = self.dialect.rendering().names(&self.names).present(&present);
+                let checked = self.fields.iter().map(|(_, column)| column).collect();
+                Text::rendered(self.dialect, &rendering.list("column", checked), file)
+            },
+        );
+        text.clone()
+    }
+
+    /// Begins a statement with these template flags.
+    pub(super) fn query(&self, file: File, words: &[(&str, bool)]) -> Query {
+        query(&self.text(file, words)).set("outbox", &self.name).set("bytes_max", self.bytes_max())
+    }
+
+    fn bytes_max(&self) -> u64 {
+        self.reading.payload_bytes_max.min(i32::MAX as u64)
+    }
+
+    /// Pads a list that is not empty, so that its statement runs once and has few prepared forms.
+    pub(super) fn pad_list<'i, T>(&self, items: &'i [T]) -> impl Iterator<Item = &'i T> + use<'i, T> {
+        let is_array = self.dialect.arrays && !self.key.is_composite();
+        padded(items).take(if is_array { items.len() } else { usize::MAX })
+    }
+
+    /// Begins a statement on 1 to [`ROWS_MAX`] rows.
+    pub(super) fn list_query(&self, file: File, rows: &[Key], words: &[(&str, bool)]) -> Query {
+        let statement = self.query(file, &[&[("listed", true)], words].concat());
+        let statement = statement.cases("checksums", self.pad_list(rows).map(|row| row.checksum));
+        if !self.key.is_composite() {
+            return statement.cases("ids", self.pad_list(rows).map(|row| self.key.bind(&row.id)));
+        }
+        let parts: Vec<_> = self.pad_list(rows).map(|row| self.key.bind_parts(&row.id)).collect();
+        self.table.id_columns().zip(ID_PARTS).enumerate().fold(statement, |statement, (place, (_, name))| {
+            statement.cases(name, parts.iter().map(|row| row[place].clone()))
+        })
+    }
+
+    /// Sets the parameters of `@is_after`.
+    pub(super) fn bind_cursor(&self, statement: Query, cursor: &Cursor) -> Query {
+        let sequence = self.table.sequence.as_ref().filter(|_| self.has_flag("sequence"));
+        let sequence = sequence.map(|name| bind_text(cursor.sequence.clone(), self.columns[name].kind));
+        let values = sequence.into_iter().chain(self.key.bind_parts(&cursor.id));
+        CURSOR_PARTS
+            .into_iter()
+            .zip(values)
+            .fold(statement, |statement, (name, value)| statement.set(name, value))
+    }
+
+    /// Begins the DELETE of some rows. MySQL gets them as JSON.
+    pub(super) fn delete(&self, rows: &[Key], fenced: bool) -> Query {
+        let checked = self.has_flag("sql_checksum") && rows.iter().any(|row| row.checksum != 0);
+        let words = [("checked", checked), ("fenced", fenced)];
+        let delete = self.list_query(sql::INTAKE_DELETE, rows, &words);
+        if self.dialect.arrays {
+            return delete;
+        }
+        let pair = |row: &Key| {
+            Some(Json::Array([self.key.row_key(&row.id)?, row.checksum.to_string()].map(Json::Text).into()))
+        };
+        delete.set("rows", Json::Array(rows.iter().filter_map(pair).collect()).canonical())
+    }
+
+    /// Reads unsent rows with their payloads, in the given order. Leaves out those that are gone, are no longer
+    /// pending, or have another checksum.
+    pub(super) async fn fetch(
+        &self,
+        session: &mut Session<'_>,
+        rows: &[Key],
+    ) -> Result<Vec<Found>, UnitError> {
+        self.fetch_where(session, rows, &[]).await
+    }
+
+    /// Like [`Self::fetch`], with the flags of `intake_read.sql`.
+    pub(super) async fn fetch_where(
+        &self,
+        session: &mut Session<'_>,
+        rows: &[Key],
+        words: &[(&str, bool)],
+    ) -> Result<Vec<Found>, UnitError> {
+        let found = self.select(session, rows, words).await?.into_iter();
+        let mut found: HashMap<_, _> =
+            found.map(|row| ((row.key.id.clone(), row.key.checksum), row)).collect();
+        let unchanged =
+            |key: &Key| Some(Found { key: key.clone(), ..found.remove(&(key.id.clone(), key.checksum))? });
+        Ok(rows.iter().filter_map(unchanged).collect())
+    }
+
+    /// Reads the rows with these ids, whatever their checksums.
+    pub(super) async fn select(
+        &self,
+        session: &mut Session<'_>,
+        rows: &[Key],
+        words: &[(&str, bool)],
+    ) -> Result<Vec<Found>, UnitError> {
+        let mut found = Vec::new();
+        for rows in rows.chunks(ROWS_MAX) {
+            let take = &mut |row| self.decode_row(&row).map(|row| found.push(row));
+            self.list_query(sql::INTAKE_READ, rows, words).each(session, take).await?;
+        }
+        Ok(found)
+    }
+
+    /// Leaves out the rows whose content has changed, unless the write that follows compares checksums itself.
+    /// The transaction of such a database locks all rows.
+    pub(super) async fn unchanged(
+        &self,
+        session: &mut Session<'_>,
+        rows: &[Key],
+    ) -> Result<Vec<Key>, UnitError> {
+        if self.has_flag("sql_checksum") {
+            return Ok(rows.to_vec());
+        }
+        let found = self.fetch_where(session, rows, &[("any_state", true)]).await?;
+        Ok(found.into_iter().map(|row| row.key).collect())
+    }
+}
+
+/// Returns the template flags that depend only on the settings and on the types of columns.
+fn flags(
+    dialect: Dialect,
+    table: &SourceTable,
+    columns: &Columns,
+    key: &KeyFormat,
+    reading: Reading,
+) -> BTreeSet<String> {
+    let has_sequence = sort_columns(table).len() > table.id_columns().count();
+    let has_copies = table.keeps_rows() && reading.is_migrated;
+    let flags = [
+        ("json", table.column("payload").is_some_and(|name| columns[name].kind == ColumnKind::Json)),
+        ("created_at", table.created_at.is_some()),
+        ("available_at", table.available_at.is_some()),
+        ("sequence", has_sequence),
+        ("composite", key.is_composite()),
+        ("marked", !table.is_append_only()),
+        ("kept", table.keeps_rows()),
+        ("copies", has_copies),
+        ("resettable", has_copies && !table.failed.is_empty()),
+        ("ordered", reading.is_ordered),
+        ("paged", dialect.sorts_payloads && (has_sequence || key.is_composite() || !table.is_append_only())),
+        ("receipts", dialect.receipts && !table.keeps_rows()),
+        ("sql_checksum", !dialect.locks_all),
+    ];
+    enabled_flags(flags).chain(key.ids.kind().word().map(str::to_owned)).collect()
+}
+
+fn lower(name: &Identifier) -> String {
+    name.as_str().to_ascii_lowercase()
+}
+
+/// Requires that the id is part of a key. The key of a partitioned table has further columns.
+fn check_key(
+    dialect: Dialect,
+    table: &SourceTable,
+    columns: &Columns,
+    indexes: &[Index],
+) -> Result<(), UnitError> {
+    let id = &columns[&table.event_id];
+    let is_key = |index: &Index| {
+        index.unique
+            && !index.partial
+            && table.id_columns().any(|name| index.columns().contains(&lower(name)))
+    };
+    // SQLite allows NULL in a primary key.
+    let is_required = !id.nullable || dialect.has_loose_types();
+    if id.numbered || is_required && indexes.iter().any(is_key) {
+        return Ok(());
+    }
+    let problem =
+        format!("has no key on {}: name the columns of its primary key in columns.event_id", id.name);
+    Err(unfit(table, problem).into())
+}
+
+fn has_unique_id(dialect: Dialect, table: &SourceTable, columns: &Columns, indexes: &[Index]) -> bool {
+    let ids: Vec<String> = table.id_columns().map(lower).collect();
+    let is_key =
+        |index: &Index| index.unique && !index.partial && index.columns().iter().all(|it| ids.contains(it));
+    dialect.numbered_is_unique && columns[&table.event_id].numbered || indexes.iter().any(is_key)
+}
+
+/// Returns the best index for finding rows by their ids.
+fn key_index<'i>(table: &SourceTable, indexes: &'i [Index]) -> Option<&'i Index> {
+    let ids: Vec<String> = table.id_columns().map(lower).collect();
+    let leading = |index: &Index| index.columns().iter().take_while(|column| ids.contains(column)).count();
+    let usable = indexes.iter().filter(|index| !index.partial && !index.fulltext && leading(index) > 0);
+    usable.max_by_key(|index| (leading(index), index.unique, index.name == "PRIMARY"))
+}
+
+/// Returns the best index that begins with a column that decides whether a row is pending.
+fn pending_index<'i>(table: &SourceTable, indexes: &'i [Index]) -> Option<&'i Index> {
+    let deciding: Vec<String> = table.pending.iter().map(|(name, _)| lower(name)).collect();
+    let first_sorted = lower(sort_columns(table)[0]);
+    let rank = |index: &Index| {
+        let columns = index.columns();
+        let leading = columns.iter().take_while(|column| deciding.contains(column)).count();
+        (leading, columns.get(leading) == Some(&first_sorted))
+    };
+    let usable = indexes.iter().filter(|index| !index.partial && !index.fulltext && rank(index).0 > 0);
+    usable.max_by_key(|index| rank(index))
+}

@@ -1,0 +1,323 @@
+//! The leader's writes: it marks or deletes sent rows, or names them in a receipt, and passes other rows to the retry
+//! table. A row that allows neither is passed by.
+
+use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use consign_core::ports::StoreError;
+use consign_failpoint as failpoint;
+use futures_util::FutureExt;
+
+use super::copies::{self, Arrival};
+use super::intake::Intake;
+use super::key::Key;
+use super::layout::{Layout, ROWS_MAX};
+use crate::driver::database::Purpose;
+use crate::driver::session::{Bind, Query, Session};
+use crate::driver::unit::UnitError;
+use crate::outbox::leader_lease::{LeaderLease, hex};
+use crate::outbox::prepared::Prepared;
+use crate::outbox::rejected_rows::{check_count, is_rejection};
+use crate::outbox::settling::micros;
+use crate::sql;
+use crate::table::diagnostic::cut;
+
+/// Maximum size of the events that one transaction moves, unless it moves only one.
+const MOVE_BYTES_MAX: usize = 1 << 20;
+/// Maximum size of a receipt, which is below any usual packet limit.
+const RECEIPT_BYTES_MAX: usize = 512 << 10;
+/// The wait before a row is tried again doubles up to 2 to the power of this, in seconds.
+const DOUBLINGS_MAX: i64 = 8;
+const DELETE_IGNORED: &str = "the row cannot be deleted: the DELETE succeeded but left it in the table, so check the \
+    table's row security policies, rules and triggers";
+pub(super) const UPDATE_IGNORED: &str = "the UPDATE succeeded but left the row pending, so check the table's row \
+    security policies, rules and triggers";
+pub(super) const LOCKED: &str = "another transaction has locked the row";
+
+/// A source table under one leader lease.
+#[derive(Clone)]
+pub(super) struct Leased {
+    pub(super) intake: Intake,
+    pub(super) layout: Arc<Layout>,
+    pub(super) lease: LeaderLease,
+    pub(super) token: u128,
+}
+
+/// How rows stop being the leader's to read. A table that keeps its rows gives the retry table a copy, and any other
+/// table gives it the row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Removal {
+    /// Mark the rows as sent, or delete them.
+    Sent,
+    /// Pass the rows to the retry table, as claims with this lease token.
+    Claim(u128),
+    /// Pass the rows to the retry table, as events that a crashed relay had claimed.
+    Inherit,
+    /// Pass the rows to the retry table as new events, in their order. No row overtakes one of its aggregate.
+    Enqueue,
+}
+
+/// Splits rows into groups that each fit one transaction.
+fn groups(rows: &[Key], how: Removal) -> VecDeque<Vec<Key>> {
+    let mut groups = VecDeque::<Vec<Key>>::new();
+    let mut bytes = 0;
+    for row in rows {
+        let weight = if how == Removal::Sent { 0 } else { row.bytes };
+        bytes += weight;
+        if let Some(group) =
+            groups.back_mut().filter(|group| group.len() < ROWS_MAX && bytes <= MOVE_BYTES_MAX)
+        {
+            group.push(row.clone());
+        } else {
+            groups.push_back(vec![row.clone()]);
+            bytes = weight;
+        }
+    }
+    groups
+}
+
+/// Puts the two halves of a rejected group back, in their order.
+pub(super) fn bisect<T>(mut group: Vec<T>, groups: &mut VecDeque<Vec<T>>) {
+    groups.push_front(group.split_off(group.len() / 2));
+    groups.push_front(group);
+}
+
+impl Leased {
+    /// Sets the parameters of `@is_leader`.
+    pub(super) fn bind_leader(&self, statement: Query) -> Query {
+        statement.set("leased", &self.lease.outbox).set("token", hex(self.token))
+    }
+
+    /// Removes the rows that are still unsent and unchanged. Returns the ids of those that were passed by
+    /// instead, or `None` if the lease is lost. It is safe to repeat.
+    pub(super) async fn remove(&self, rows: &[Key], how: Removal) -> Result<Option<Vec<String>>, StoreError> {
+        let mut groups = groups(rows, how);
+        let mut passed: Vec<(Key, String)> = Vec::new();
+        // In ordered mode: the aggregates with a row that has stayed behind.
+        let mut blocked = HashSet::new();
+        while let Some(mut group) = groups.pop_front() {
+            blocked.extend(passed.iter().filter_map(|(row, _)| row.aggregate.clone()));
+            group.retain(|row| row.aggregate.as_ref().is_none_or(|aggregate| !blocked.contains(aggregate)));
+            if group.is_empty() {
+                continue;
+            }
+            let result = self.remove_group(&group, how).await;
+            if result != Ok(true) {
+                // The table's columns may have changed.
+                self.intake.layout.clear();
+                if !self.is_leader().await? {
+                    return Ok(None);
+                }
+            }
+            match result {
+                Ok(all) if how == Removal::Sent && (!all || self.intake.sent_read_back.is_due()) => {
+                    passed.extend(self.read_back(group).await?);
+                }
+                Ok(false) if how == Removal::Enqueue => {
+                    blocked.extend(group.into_iter().filter_map(|row| row.aggregate));
+                }
+                Ok(_) => self.forget(&group).await?,
+                Err(error) if is_rejection(&error) && group.len() > 1 => bisect(group, &mut groups),
+                Err(error) if is_rejection(&error) => {
+                    passed.push((group.remove(0), format!("the row cannot be {}: {error}", self.step(how))));
+                }
+                // A paused leader may keep its rows locked for hours. Its copies lock no source row.
+                Err(StoreError::Contended(_)) if how != Removal::Sent && self.layout.table.keeps_rows() => {
+                    passed.extend(group.into_iter().map(|row| (row, format!("{LOCKED}'s copy"))));
+                }
+                // Looking for locks needs a privilege that the account may lack, and the caller then simply tries again.
+                Err(error @ StoreError::Contended(_)) => {
+                    let select = self.layout.list_query(sql::INTAKE_IDS, &group, &[("unlocked", true)]);
+                    let Ok(free) = self.intake.list(select, |row| self.layout.key.read_id(row)).await else {
+                        return Err(error);
+                    };
+                    if free.len() == group.len() {
+                        return Err(error);
+                    }
+                    let locked = group.extract_if(.., |row| !free.contains(&row.id));
+                    passed.extend(locked.map(|row| (row, LOCKED.to_owned())));
+                    groups.push_front(group);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        if !passed.is_empty() {
+            // The operator may widen a column of the retry table before the next try.
+            self.intake.outbox.look_again();
+        }
+        self.pass_by(&passed).await?;
+        Ok(Some(passed.into_iter().map(|(row, _)| row.id).collect()))
+    }
+
+    fn step(&self, how: Removal) -> &'static str {
+        match (how == Removal::Sent, self.layout.table.keeps_rows()) {
+            (true, true) => "marked as sent",
+            (true, false) => "deleted",
+            (false, true) => "copied to the retry table",
+            (false, false) => "moved to the retry table",
+        }
+    }
+
+    /// Returns whether every row was removed.
+    async fn remove_group(&self, rows: &[Key], how: Removal) -> Result<bool, StoreError> {
+        self.intake.deletes.fetch_add(rows.len() as u64, Ordering::SeqCst);
+        let this = self.clone();
+        let rows = rows.to_vec();
+        let outbox = &self.intake.outbox;
+        let arrival = match how {
+            Removal::Sent => {
+                let purpose = self.intake.write_purpose();
+                let finishing = outbox.store().transact(purpose, move |session| {
+                    async move { this.finish_in(session, &rows).await }.boxed()
+                });
+                return finishing.await;
+            }
+            Removal::Claim(token) => Arrival::Claimed(token),
+            Removal::Inherit => Arrival::Inherited,
+            Removal::Enqueue => Arrival::New,
+        };
+        let retries = outbox.prepared().await?;
+        let moving = outbox.store().transact(Purpose::Settle, move |session| {
+            async move { this.move_in(session, &retries, &rows, arrival).await }.boxed()
+        });
+        outbox.reset_if_stale(moving.await)
+    }
+
+    /// Marks or deletes sent rows, in one statement that also checks the lease.
+    async fn finish_in(&self, session: &mut Session<'_>, rows: &[Key]) -> Result<bool, UnitError> {
+        let unchanged = self.layout.unchanged(session, rows).await?;
+        if unchanged.is_empty() {
+            return Ok(false);
+        }
+        let write = if self.layout.table.keeps_rows() {
+            self.layout.list_query(sql::INTAKE_MARK, &unchanged, &[("sent", true), ("fenced", true)])
+        } else {
+            self.layout.delete(&unchanged, true)
+        };
+        Ok(self.bind_leader(write).execute(session).await? == rows.len() as u64)
+    }
+
+    /// Returns the sent rows that are still pending and unchanged, which the next read would publish again.
+    async fn read_back(&self, mut rows: Vec<Key>) -> Result<Vec<(Key, String)>, StoreError> {
+        let layout = Arc::clone(&self.layout);
+        let listed = rows.clone();
+        let reading = self.intake.outbox.store().read(|session| {
+            async move { layout.fetch_where(session, &listed, &[("measured", true)]).await }.boxed()
+        });
+        let remaining = reading.await?;
+        if !remaining.is_empty() {
+            self.intake.sent_read_back.record_fault();
+        }
+        rows.retain(|row| remaining.iter().all(|other| other.key.id != row.id));
+        self.forget(&rows).await?;
+        let reason = if self.layout.table.keeps_rows() {
+            format!("the row cannot be marked as sent: {UPDATE_IGNORED}")
+        } else {
+            DELETE_IGNORED.to_owned()
+        };
+        Ok(remaining.into_iter().map(|row| (row.key, reason.clone())).collect())
+    }
+
+    async fn move_in(
+        &self,
+        session: &mut Session<'_>,
+        retries: &Prepared,
+        rows: &[Key],
+        arrival: Arrival,
+    ) -> Result<bool, UnitError> {
+        let found = self.layout.fetch(session, rows).await?;
+        let keys: Vec<Key> = found.iter().map(|row| row.key.clone()).collect();
+        // A row that has changed is read again, and must keep its place until then.
+        if keys.is_empty() || arrival == Arrival::New && keys.len() < rows.len() {
+            return Ok(false);
+        }
+        copies::insert(session, &self.intake, &self.layout, retries, found, arrival).await?;
+        let removed = if self.layout.table.keeps_rows() {
+            keys.len() as u64
+        } else {
+            self.layout.delete(&keys, false).execute(session).await?
+        };
+        // The fence is a query of its own here, because a paused leader must keep no lock on the lease.
+        check_count("the move", if self.owns_in(session).await? { removed } else { 0 }, keys.len())?;
+        failpoint::pass("settle.after_update_before_commit");
+        Ok(keys.len() == rows.len())
+    }
+
+    pub(super) async fn is_leader(&self) -> Result<bool, StoreError> {
+        let this = self.clone();
+        self.intake.outbox.store().read(|session| async move { this.owns_in(session).await }.boxed()).await
+    }
+
+    pub(super) async fn owns_in(&self, session: &mut Session<'_>) -> Result<bool, UnitError> {
+        let lease = self.lease.lease(session).await?;
+        Ok(lease.live && lease.token == Some(hex(self.token)))
+    }
+
+    /// Records and logs rows that stay in the table, each with its reason.
+    pub(super) async fn pass_by(&self, rows: &[(Key, String)]) -> Result<(), StoreError> {
+        let Some((Key { id: event_id, .. }, reason)) = rows.first() else { return Ok(()) };
+        tracing::error!(
+            table = self.layout.name,
+            rows = rows.len(),
+            event_id,
+            reason,
+            "rows stay in the source table and will be tried again; the table consign_passed_by lists them"
+        );
+        let rows: BTreeMap<_, _> =
+            rows.iter().filter_map(|row| Some((self.layout.key.row_key(&row.0.id)?, row))).collect();
+        let delay = |row: &Key| micros(Duration::from_secs(1 << (row.tries + 1).clamp(1, DOUBLINGS_MAX)));
+        let insert = (self.layout.query(sql::PASSED_INSERT, &[]).list("row_keys", rows.keys()))
+            .list("event_ids", rows.values().map(|(row, _)| cut(&row.id, 255)))
+            .list("reasons", rows.values().map(|(_, reason)| Bind::lossy(cut(reason, 1024))))
+            .list("tries", rows.values().map(|(row, _)| row.tries + 1))
+            .list("delays", rows.values().map(|(row, _)| delay(row)));
+        self.intake.passing.store(true, Ordering::Relaxed);
+        self.intake.execute(insert).await.map(drop)
+    }
+
+    pub(super) async fn forget(&self, rows: &[Key]) -> Result<(), StoreError> {
+        let keys: Vec<_> =
+            rows.iter().filter(|row| row.tries > 0).map(|row| self.layout.key.row_key(&row.id)).collect();
+        if !keys.is_empty() {
+            self.intake
+                .execute(self.layout.query(sql::PASSED_DELETE, &[("listed", true)]).list("row_keys", keys))
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the statement that writes a receipt for the rows, if a receipt can name them.
+    pub(super) fn receipt(&self, rows: &[Key]) -> Option<Query> {
+        let lines = rows.iter().flat_map(|row| ["\n".into(), row.id.clone(), format!("\t{}", row.checksum)]);
+        let lines: String = lines.collect();
+        let is_plain = |row: &Key| row.tries == 0 && !row.id.contains(['\n', '\t']);
+        (lines.len() <= RECEIPT_BYTES_MAX && rows.iter().all(is_plain)).then(|| {
+            let insert = self.bind_leader(self.layout.query(sql::RECEIPT_INSERT, &[]));
+            insert.set("row_count", rows.len() as u64).set("sent_rows", lines.into_bytes())
+        })
+    }
+
+    /// Deletes the rows of up to `limit` receipts, each receipt after its rows. Returns true if none is left.
+    pub(super) async fn clear_receipts(&self, limit: usize) -> Result<bool, StoreError> {
+        let mut after = 0_i64;
+        for _ in 0..limit {
+            let select = self.layout.query(sql::RECEIPT_SELECT, &[]).set("after", after);
+            let found = self.intake.list(select, |row| Ok((row.get("id")?, row.get::<String>("sent_rows")?)));
+            let Some((id, lines)) = found.await?.pop() else { return Ok(true) };
+            let key = |line: &str| {
+                let (id, checksum) = line.rsplit_once('\t')?;
+                Some(Key { id: id.into(), checksum: checksum.parse().ok()?, ..Key::default() })
+            };
+            let rows: Vec<Key> = lines.split('\n').filter_map(key).collect();
+            if self.remove(&rows, Removal::Sent).await?.is_none() {
+                break;
+            }
+            failpoint::pass("receipt.after_delete");
+            self.intake.execute(self.layout.query(sql::RECEIPT_DELETE, &[]).set("id", id)).await?;
+            after = id;
+        }
+        Ok(false)
+    }
+}

@@ -1,0 +1,188 @@
+//! Converts a row of a source table to an event.
+
+use std::time::Duration;
+
+use consign_core::event::{Event, REPEAT};
+use consign_core::json::Json;
+use sha2::{Digest, Sha256};
+
+use super::key::Key;
+use super::layout::Layout;
+use super::table::{SourceTable, TypeSource};
+use crate::driver::session::Row;
+use crate::outbox::row::StoredRow;
+use crate::outbox::settling::count;
+use crate::table::mapping::Identifier;
+
+/// The length at which `@intake_text` cuts a value.
+const TEXT_CUT: usize = 65_536;
+
+/// The part of an event that a column is read into.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Field {
+    AggregateType,
+    AggregateId,
+    EventType,
+    Header(String),
+    Headers,
+    RouteKey,
+    BusinessKey,
+    AggregateVersion,
+}
+
+pub(super) struct Found {
+    pub(super) key: Key,
+    /// The event, or why the row cannot be read.
+    pub(super) event: Result<Event, String>,
+    pub(super) age: Duration,
+    /// The time since the row became due, in microseconds. It is negative for a row that is scheduled for later.
+    pub(super) overdue_micros: i64,
+    /// The value of the column `sequence`, as text.
+    pub(super) sequence: Option<String>,
+    /// Whether the payload was only measured, and is still to be read.
+    pub(super) is_partial: bool,
+}
+
+impl Found {
+    /// Returns for how long after its creation the row was scheduled.
+    pub(super) fn delay(&self) -> Duration {
+        self.age.saturating_sub(Duration::from_micros(count(self.overdue_micros)))
+    }
+}
+
+/// Returns the columns that are read as text. Stored checksums depend on their order.
+pub(super) fn text_fields(table: &SourceTable) -> Vec<(Field, Identifier)> {
+    let mapped = |(field, standard)| Some((field, table.column(standard)?.clone()));
+    let before = [
+        (Field::AggregateType, "aggregate_type"),
+        (Field::AggregateId, "aggregate_id"),
+        (Field::EventType, "event_type"),
+    ];
+    let headers =
+        table.header_columns.iter().map(|(name, column)| (Field::Header(name.clone()), column.clone()));
+    let after = [
+        (Field::Headers, "headers"),
+        (Field::RouteKey, "route_key"),
+        (Field::BusinessKey, "business_key"),
+        (Field::AggregateVersion, "aggregate_version"),
+    ];
+    before.into_iter().filter_map(mapped).chain(headers).chain(after.into_iter().filter_map(mapped)).collect()
+}
+
+impl Layout {
+    /// Decodes a row of `intake_read.sql`.
+    pub(super) fn decode_row(&self, row: &Row) -> Result<Found, sqlx::Error> {
+        let optional =
+            |column, is_read: bool| if is_read { row.get::<Option<i64>>(column) } else { Ok(None) };
+        let bytes_max = self.reading.payload_bytes_max;
+        let id = self.key.read_id(row)?;
+        let payload = row.get::<Option<Vec<u8>>>("payload")?;
+        let measured = row.get::<Option<i64>>("payload_bytes")?.map(count);
+        let size = measured.or(payload.as_ref().map(|bytes| bytes.len() as u64)).unwrap_or(0);
+        let texts: Vec<Option<Vec<u8>>> =
+            (0..self.fields.len()).map(|place| row.get(place)).collect::<Result<_, _>>()?;
+        let checksum = match row.get("checksum")? {
+            Some(checksum) => checksum,
+            None => checksum(texts.iter().chain([&payload]), size),
+        };
+        let is_ordering = |(field, _): &&(Field, _)| self.reading.is_ordered && *field == Field::AggregateId;
+        let aggregate =
+            self.fields.iter().position(|it| is_ordering(&it)).and_then(|place| texts[place].clone());
+        let has_created_at = self.table.created_at.is_some();
+        let stored = if size > bytes_max {
+            StoredRow::too_long(id.clone(), size, bytes_max)
+        } else {
+            let payload = payload.map(Into::into);
+            let created_at_micros = optional("created_at_micros", has_created_at)?;
+            StoredRow { event_id: id.clone(), payload, created_at_micros, ..StoredRow::default() }
+        };
+        let event = self.event(stored, texts, measured.is_some());
+        let unread = measured.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX / 2));
+        let age_micros = optional("age_micros", has_created_at)?.unwrap_or(0).max(0);
+        let overdue_micros = optional("overdue_micros", self.table.available_at.is_some())?;
+        let key = Key {
+            id,
+            checksum,
+            tries: row.get::<Option<i64>>("tries")?.unwrap_or(0),
+            bytes: event.as_ref().map_or(0, |event| event.weight() + unread),
+            aggregate,
+            has_dead_copy: optional("copy_failed", self.has_flag("resettable"))?.is_some(),
+        };
+        Ok(Found {
+            key,
+            age: Duration::from_micros(count(age_micros)),
+            overdue_micros: overdue_micros.map_or(age_micros, |overdue| overdue.min(age_micros)),
+            sequence: if self.has_flag("sequence") { row.get("sequence_text")? } else { None },
+            is_partial: measured.is_some() && event.is_ok(),
+            event,
+        })
+    }
+
+    fn event(
+        &self,
+        mut stored: StoredRow,
+        texts: Vec<Option<Vec<u8>>>,
+        is_partial: bool,
+    ) -> Result<Event, String> {
+        stored.unread.take().map_or(Ok(()), Err)?;
+        if self.key.ids.key(&stored.event_id).is_none() {
+            return Err(format!("the id is not {}: correct it", self.key.ids.kind().describe_type()));
+        }
+        let mut headers = Vec::new();
+        for ((field, column), text) in self.fields.iter().zip(texts) {
+            let Some(text) = text else { continue };
+            if text.len() >= TEXT_CUT {
+                return Err(format!("{column} has {TEXT_CUT} bytes or more: shorten it"));
+            }
+            let utf8 =
+                |text| String::from_utf8(text).map_err(|_| format!("{column} is not UTF-8: correct it"));
+            match field {
+                Field::AggregateType => stored.aggregate_type = Some(text),
+                Field::AggregateId => stored.aggregate_id = Some(text),
+                Field::EventType => stored.event_type = Some(text),
+                Field::Header(name) if name == REPEAT => {}
+                Field::Header(name) => headers.push((name.clone(), utf8(text)?)),
+                Field::Headers => stored.headers = Some(text),
+                Field::RouteKey => stored.route_key = Some(text).filter(|key| !key.is_empty()),
+                Field::BusinessKey => stored.business_key = Some(text),
+                Field::AggregateVersion => {
+                    let version =
+                        utf8(text)?.parse().map_err(|_| format!("{column} is not an integer: correct it"));
+                    stored.aggregate_version = Some(version?);
+                }
+            }
+        }
+        match &self.table.type_source {
+            TypeSource::Constant(name) => stored.event_type = Some(name.clone().into()),
+            TypeSource::PayloadField(path) if !is_partial => {
+                stored.event_type =
+                    Some(string_field(stored.payload.as_deref().unwrap_or_default(), path)?.into());
+            }
+            TypeSource::Column | TypeSource::PayloadField(_) => {}
+        }
+        let mut event = stored.event()?;
+        event.headers.retain(|(name, _)| headers.iter().all(|(own, _)| own != name));
+        event.headers.extend(headers);
+        Ok(event)
+    }
+}
+
+fn string_field(payload: &[u8], path: &str) -> Result<String, String> {
+    let json = Json::parse(payload).map_err(|error| {
+        format!("the event type is the field {path}, but the payload is not JSON: {error}")
+    })?;
+    match json.pointer(&format!("/{}", path.replace('.', "/"))) {
+        Some(Json::Text(text)) => Ok(text.clone()),
+        _ => Err(format!("the payload has no string {path} for the event type: correct it")),
+    }
+}
+
+/// Stands in for `@intake_checksum` in a database without a hash function. Tables store the result.
+fn checksum<'v>(values: impl Iterator<Item = &'v Option<Vec<u8>>>, payload_bytes: u64) -> i64 {
+    let mut digest = Sha256::new_with_prefix(payload_bytes.to_be_bytes());
+    for value in values {
+        digest.update(value.as_ref().map_or(u64::MAX, |bytes| bytes.len() as u64).to_be_bytes());
+        digest.update(value.as_deref().unwrap_or_default());
+    }
+    i64::from_be_bytes(*digest.finalize().first_chunk().expect("a digest has 32 bytes"))
+}

@@ -1,0 +1,193 @@
+//! Reads what `consign init` and `consign doctor` need to know about a source table. Nothing here writes, and nothing
+//! needs consign's own tables.
+
+use consign_core::event::Event;
+use consign_core::ports::StoreError;
+use futures_util::FutureExt;
+
+use super::intake::{Intake, StrandedRows};
+use super::layout::Layout;
+use super::table::SourceTable;
+use crate::driver::database::Database;
+use crate::driver::session::query;
+use crate::findings::{ids, status_column};
+use crate::outbox::Outbox;
+use crate::sql;
+use crate::statement::text::{Text, enabled_flags};
+use crate::table::ids::UuidBytes;
+use crate::table::introspection::{Column, ColumnKind, TableShape, catalog};
+use crate::table::mapping::{Identifier, Names, OutboxMapping};
+
+/// The rows of a source table under given settings. A count is `None` if the database did not finish it in time.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct SourceSurvey {
+    pub sent: Option<u64>,
+    pub pending: Option<u64>,
+    pub failed: Option<StrandedRows>,
+    /// The rows in no state that the settings name.
+    pub unknown: Option<StrandedRows>,
+    /// The first event that a relay would publish, or why it could not.
+    pub first: Option<Result<Event, String>>,
+    /// The statement that creates an index of the pending rows, if the table has none.
+    pub missing_index: Option<String>,
+    /// The byte order of binary ids, if it is not the configured one.
+    pub id_bytes: Option<UuidBytes>,
+}
+
+/// The combinations of values in some columns, each with its number of rows, the most frequent first. A value is text
+/// of at most 300 characters, and `None` for NULL.
+pub type ValueCounts = Vec<(Vec<Option<String>>, u64)>;
+
+/// Returns `None` after a timeout.
+fn in_time<T>(result: Result<T, StoreError>) -> Result<Option<T>, StoreError> {
+    match result {
+        Err(StoreError::Contended(_)) => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+impl Database {
+    /// Checks the settings of a source table against the database, and counts its rows.
+    pub async fn survey_source(&self, table: &SourceTable) -> Result<SourceSurvey, StoreError> {
+        let intake = Outbox::new(self.clone(), OutboxMapping::default(), "").intake(table.clone());
+        let layout = intake.read_layout(false).await?;
+        let all = i64::MAX.unsigned_abs();
+        let first = layout.query(sql::INTAKE_READ, &[]).set("limit", 1);
+        let first =
+            in_time(intake.list(first, |row| layout.decode_row(row)).await)?.and_then(|mut rows| rows.pop());
+        let mut survey = SourceSurvey {
+            sent: in_time(intake.count(&layout, &[("sent", true)], all).await)?,
+            pending: in_time(intake.count(&layout, &[], all).await)?,
+            failed: in_time(intake.stranded(&layout, "failed").await)?,
+            unknown: in_time(intake.stranded(&layout, "other").await)?,
+            missing_index: intake.missing_index_of(&layout).await?,
+            ..SourceSurvey::default()
+        };
+        let reading = self.read(move |session| {
+            async move {
+                let first = match first {
+                    Some(row) if row.is_partial => layout.fetch(session, &[row.key]).await?.pop(),
+                    first => first,
+                };
+                let table = &layout.table;
+                let mapping = OutboxMapping::new(table.table.clone()).with_ids(table.ids.clone());
+                let mapping = mapping.with_column("event_id", table.event_id.clone()).unwrap_or_default();
+                let mut shape = TableShape::default();
+                shape.columns.insert("event_id".into(), layout.columns[&table.event_id].clone());
+                Ok((first.map(|row| row.event), ids::other_order(session, &mapping, &shape).await?))
+            }
+            .boxed()
+        });
+        (survey.first, survey.id_bytes) = reading.await?;
+        Ok(survey)
+    }
+
+    /// Counts up to `depth` rows of a table by their values in `columns`. Of the columns in `presence`, it reads only
+    /// whether they are NULL. Returns at most 64 combinations.
+    pub async fn value_counts(
+        &self,
+        table: &Identifier,
+        columns: &[&Column],
+        presence: &[&Column],
+        depth: u64,
+    ) -> Result<ValueCounts, StoreError> {
+        let name = |column: &Column| {
+            Identifier::column(&column.name).map_err(|it| StoreError::Schema(it.to_string()))
+        };
+        let mut values = Vec::new();
+        for column in columns {
+            let name = name(column)?;
+            let is_bit = column.kind == ColumnKind::Other && column.declared.starts_with("bit");
+            let value =
+                if is_bit { format!("@integer(intake.\"{name}\")") } else { format!("intake.\"{name}\"") };
+            values.push(format!("@exact(@left(@text({value}), 300))"));
+        }
+        for column in presence {
+            values.push(format!("CASE WHEN intake.\"{}\" IS NOT NULL THEN 'set' END", name(column)?));
+        }
+        let aliases: Vec<String> = (0..values.len()).map(|place| format!("value{place}")).collect();
+        let aliased: Vec<String> =
+            values.iter().zip(&aliases).map(|(value, alias)| format!("{value} AS {alias}")).collect();
+        let mut names = Names::from([("append_only_table", table.clone())]);
+        names.define("value_aliases", aliases.join(", "));
+        names.define("value_columns", aliased.join(", "));
+        let text = Text::new(self.dialect(), sql::INTAKE_VALUES, &names, &TableShape::default());
+        let select = query(&text).set("depth", depth).set("limit", 64).once();
+        self.list(select, |row| {
+            let bytes = (0..values.len()).map(|place| row.get::<Option<Vec<u8>>>(place));
+            let texts =
+                bytes.map(|bytes| Ok(bytes?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned())));
+            Ok((texts.collect::<Result<_, sqlx::Error>>()?, row.get("counted")?))
+        })
+        .await
+    }
+
+    /// Returns the values that a column's enum type or CHECK constraint allows; none if it has neither.
+    pub async fn allowed_values(
+        &self,
+        table: &Identifier,
+        column: &Column,
+    ) -> Result<Vec<String>, StoreError> {
+        if let Some(values) = status_column::declared(column) {
+            return Ok(values);
+        }
+        let table = table.clone();
+        let reading = self.read(move |session| {
+            async move {
+                let rows = catalog::introspect_table(session, sql::INTROSPECT_CONSTRAINTS, &table).await?;
+                Ok(rows.iter().map(|row| row.get("definition")).collect::<Result<Vec<String>, _>>()?)
+            }
+            .boxed()
+        });
+        match reading.await {
+            // MySQL has CHECK constraints only since 8.0.16.
+            Err(StoreError::Schema(_)) => Ok(Vec::new()),
+            definitions => Ok(definitions?
+                .iter()
+                .find_map(|it| status_column::checked(it, &column.name))
+                .unwrap_or_default()),
+        }
+    }
+
+    /// Returns the columns of each primary or unique key of a table, in lower case. Shorter keys come first.
+    pub async fn unique_keys(&self, table: &Identifier) -> Result<Vec<Vec<String>>, StoreError> {
+        let table = table.clone();
+        let mut indexes = self.read(|session| async move { session.indexes(&table).await }.boxed()).await?;
+        indexes.retain(|index| index.unique && !index.partial);
+        indexes.sort_by_key(|index| index.parts.len());
+        Ok(indexes.iter().map(crate::table::introspection::Index::columns).collect())
+    }
+}
+
+impl Intake {
+    /// Returns the statement that creates an index of the pending rows, if the table needs one.
+    pub(crate) async fn missing_index(&self) -> Result<Option<String>, StoreError> {
+        self.missing_index_of(&*self.layout().await?).await
+    }
+
+    async fn missing_index_of(&self, layout: &Layout) -> Result<Option<String>, StoreError> {
+        if !self.table.keeps_rows() || layout.has_flag("pending_index") {
+            return Ok(None);
+        }
+        // Only the planner knows whether a partial index applies. A database that reads in pages has none.
+        let mut plan = String::new();
+        if !layout.has_flag("paged") {
+            let explain = layout.query(sql::INTAKE_PLAN, &[]).once();
+            plan = self.list(explain, |row| row.get::<String>(row.len() - 1)).await?.join("\n");
+        }
+        let uses_index = ["Index Scan", "Index Only Scan", " INDEX "].iter().any(|step| plan.contains(step));
+        if uses_index && !plan.contains("Seq Scan") {
+            return Ok(None);
+        }
+        let mut names = layout.names.clone();
+        let table = self.table.table.local().replace(['.', '-'], "_");
+        let index = Identifier::column(&format!("pending_{table:.50}"))
+            .map_err(|it| StoreError::Schema(it.to_string()));
+        names.insert("new_index", index?);
+        let flags = enabled_flags([("partitioned", plan.contains("Append"))]).collect();
+        let statement =
+            layout.dialect.rendering().names(&names).present(&flags).render("@create_pending_index");
+        Ok(Some(statement.lines().map(str::trim).collect::<Vec<_>>().join(" ")))
+    }
+}

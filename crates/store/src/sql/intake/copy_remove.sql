@@ -1,0 +1,11 @@
+-- Purpose: deletes copies from a retry table: `sent` ones whose source rows this transaction marks, or dead letters that it replaces.
+-- Needs: consign_copy
+-- Locks: the rows.
+-- Index: the key on the id.
+-- Guards: `status`, because an operator may have replayed or requeued a copy.
+-- ? keyed: @delete_listed("outbox_event")
+-- ? !keyed: DELETE FROM "outbox_event"
+WHERE "event_id" IN (:ids)
+-- ? sent: AND @recheck("status" = 'SENT')
+-- ? !sent: AND @recheck("status" IN ('DEAD', 'DISCARDED'))
+;

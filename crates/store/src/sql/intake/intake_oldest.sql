@@ -1,0 +1,12 @@
+-- Purpose: returns how long the first due rows of a source table have been waiting at most.
+-- Needs: append_only_table
+-- Locks: none.
+-- Index: that of intake_read.sql.
+SELECT MAX(waiting.age_micros) AS age_micros
+FROM (
+    SELECT @micros_between(COALESCE(@available_at, @created_at), @now) AS age_micros
+    FROM @searched_table
+    WHERE @is_next
+    ORDER BY @sort_columns
+    LIMIT :limit
+) AS waiting;
