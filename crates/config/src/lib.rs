@@ -301,7 +301,7 @@ impl Config {
         let outboxes = outbox::outboxes(checker, raw.outbox, store.as_ref());
         let inbox = store::read_inbox(checker, raw.inbox);
         horizon::check_sent_retention(checker, &outboxes, &inbox);
-        outbox::append_only::check(checker, &outboxes, store.as_ref(), &raw.relay.mode);
+        outbox::source::check(checker, &outboxes, &raw.relay.mode);
         if raw.relay.mode == "competing" && outboxes.iter().all(|outbox| outbox.append_only.is_some()) {
             raw.relay.mode = "exclusive".into();
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consign::service::assembly::RelayOptions;
-use consign_store::AppendOnlyTable;
+use consign_store::SourceTable;
 use consign_store::ids::{IdSettings, UuidBytes};
 use consign_store::mapping::{Identifier, InvalidStatuses, Statuses};
 use consign_store::retention::OnSent;
@@ -15,7 +15,7 @@ use super::raw::{RawOutbox, Word};
 use super::server::{inherit_from_store, server_url};
 use super::store::{DAYS_MAX, StoreConfig, columns, days, sqlite_file};
 
-pub mod append_only;
+pub mod source;
 
 /// The standard column names of an outbox table, with the optional columns last.
 pub const OUTBOX_COLUMNS: [&str; 20] = [
@@ -62,11 +62,17 @@ pub struct OutboxConfig {
     pub payload_bytes_max: Option<u64>,
     /// How long sent rows are kept. `None` keeps them forever.
     pub retention: Option<Duration>,
-    /// A table without a status column. Its failed events move to `table`, which is then its retry table.
-    pub append_only: Option<AppendOnlyTable>,
+    /// The table of `[outbox.source]` or `[outbox.append_only]`. Its failed events go to `table`, which is then its
+    /// retry table.
+    pub append_only: Option<SourceTable>,
 }
 
 impl OutboxConfig {
+    /// Returns the source table if its sent rows are deleted, so that no command can see them.
+    pub fn deleting_source(&self) -> Option<&SourceTable> {
+        self.append_only.as_ref().filter(|table| !table.keeps_rows())
+    }
+
     /// Returns the outbox with the longest `id_prefix` that matches `event_id`, so users need not name the
     /// outbox.
     pub fn named_by<'a>(outboxes: &'a [Self], event_id: &str) -> Option<&'a Self> {
@@ -124,8 +130,7 @@ fn outbox(checker: &mut Checker<'_>, key: &str, raw: RawOutbox, store: Option<&S
     let payload_bytes_max = raw.payload_bytes_max.map(|bytes| {
         checker.within(&format!("{key}.payload_bytes_max"), bytes, RelayOptions::PAYLOAD_LIMIT_MIN..=1 << 30)
     });
-    let append_only =
-        raw.append_only.and_then(|raw| append_only::table(checker, &format!("{key}.append_only"), raw, &ids));
+    let append_only = source::read_table(checker, key, raw.source, raw.append_only, &ids);
     OutboxConfig {
         append_only,
         name: raw.name,

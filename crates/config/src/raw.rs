@@ -69,6 +69,7 @@ mod consumer;
 mod dashboard;
 mod fraction;
 mod reconcile;
+pub mod source;
 pub mod word;
 
 pub use consumer::{
@@ -77,6 +78,7 @@ pub use consumer::{
 pub use dashboard::{LISTEN, RawDashboard, RawProxy, RawToken};
 pub use fraction::Fraction;
 pub use reconcile::{RawCheck, RawDatabase, RawReconcile, RawSide};
+pub use source::RawSource;
 pub use word::Word;
 
 sections! {
@@ -189,7 +191,9 @@ sections! {
         /// The relay purges rows that were sent more than this many days ago, in the background. At least
         /// `replay_horizon_days`. Default: keep all rows.
         pub retention_days: Option<u64>,
-        /// A [table without a status column](#outboxappend_only) that the relay also publishes.
+        /// [Your application's own outbox table](#outboxsource), which the relay publishes as it is.
+        pub source: Option<RawSource>,
+        /// A source table [in Debezium's layout](#outboxappend_only).
         pub append_only: Option<RawAppendOnly>,
     }
 

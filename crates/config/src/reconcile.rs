@@ -177,7 +177,7 @@ fn check_purged_events(side: &Side, other: &Side, outboxes: &[OutboxConfig]) -> 
     if !matches!((&side.source, &side.database), (Source::Events(_), None)) {
         return None;
     }
-    if outboxes.iter().any(|outbox| outbox.append_only.is_some()) {
+    if outboxes.iter().any(|outbox| outbox.deleting_source().is_some()) {
         return Some(
             "cannot compare events, because the published rows of an append-only table are not kept: compare with \
              deduplication records, or use the trigger of `consign migrate --print --copy-trigger` instead",

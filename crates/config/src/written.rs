@@ -77,7 +77,10 @@ impl Written {
         let mut changed = Vec::new();
         let mut need_restart = Vec::new();
         let is_exclusive = self.0.get("relay.mode").is_some_and(|mode| mode == "\"exclusive\"")
-            || self.0.keys().any(|key| key.ends_with("].append_only.table"));
+            || self
+                .0
+                .keys()
+                .any(|key| key.ends_with("].append_only.table") || key.ends_with("].source.table"));
         for key in keys {
             let shown = |written: &Self| written.0.get(key).map_or("none", String::as_str).to_owned();
             let before = shown(self);

@@ -22,4 +22,6 @@ pub use consign_store::postgres::{Database as PostgresDatabase, Outbox as Postgr
 pub use consign_store::record::Audit;
 #[cfg(feature = "sqlite")]
 pub use consign_store::sqlite::{Database as SqliteDatabase, Outbox as SqliteOutbox};
-pub use consign_store::{AppendOnlyTable, ExistingRows, Intake};
+pub use consign_store::{
+    AppendOnlyTable, ColumnValue, ExistingRows, Intake, SourceTable, TypeSource, WhenSent,
+};

@@ -10,7 +10,7 @@ use consign_core::inbox::{HandlerError, Inbox};
 use consign_core::ports::StoreError;
 use consign_core::relay::{Order, RelaySettings};
 use consign_core::route::{DestinationName, RouteTable, Rule, Template};
-use consign_store::AppendOnlyTable;
+use consign_store::SourceTable;
 use consign_store::mapping::{Identifier, MarkerMapping, OutboxMapping};
 use serde::de::DeserializeOwned;
 use sqlx::{Pool, Transaction};
@@ -61,7 +61,7 @@ pub struct Consign<DB: Supported> {
     payload_bytes_max: Option<u64>,
     filter: SharedFilter,
     exclusive: bool,
-    append_only: Option<AppendOnlyTable>,
+    source: Option<SourceTable>,
     periods: RetentionPeriods,
     subscriptions: Subscriptions,
     /// The consumer of each subscription, in the same order.
@@ -161,7 +161,7 @@ impl<DB: Supported> Consign<DB> {
             payload_bytes_max: None,
             filter: SharedFilter::default(),
             exclusive: false,
-            append_only: None,
+            source: None,
             periods: RetentionPeriods::default(),
             subscriptions: Vec::new(),
             consumers: Vec::new(),
@@ -264,13 +264,20 @@ impl<DB: Supported> Consign<DB> {
         self
     }
 
-    /// Also publishes and deletes the rows of a table without a status column, such as Debezium's, and selects
-    /// [`exclusive`](Self::exclusive) mode. Events that fail move to the outbox table. If `table` has rows at the
-    /// first start, it is left alone until `consign adopt` or [`Intake::adopt`](crate::outbox::Intake::adopt)
-    /// decides about them.
-    pub fn append_only(mut self, table: AppendOnlyTable) -> Self {
-        self.append_only = Some(table);
-        self.exclusive()
+    /// Also publishes the application's own outbox `table`, without changing its definition. One instance of the
+    /// service does that while the others stand by. Events that fail go to the outbox table.
+    ///
+    /// If `table` has no sent marker and has rows at the first start, it is left alone until `consign adopt` or
+    /// [`Intake::adopt`](crate::outbox::Intake::adopt) decides about them.
+    pub fn source_table(mut self, table: SourceTable) -> Self {
+        self.source = Some(table);
+        self
+    }
+
+    /// Like [`source_table`](Self::source_table), for a table such as Debezium's, and selects
+    /// [`exclusive`](Self::exclusive) mode.
+    pub fn append_only(self, table: SourceTable) -> Self {
+        self.source_table(table).exclusive()
     }
 
     /// Sets how long sent events and publish attempts are kept.
@@ -399,7 +406,7 @@ impl<DB: Supported> Consign<DB> {
             }
             (None, _) => RelaySettings::default(),
         };
-        let mode = RelayMode::select(settings.order, self.exclusive, self.append_only.as_ref());
+        let mode = RelayMode::select(settings.order, self.exclusive, self.source.as_ref());
         let mut options = RelayOptions::new(&self.name, &self.name, mode, settings);
         options.retention = self.periods;
         options.payload_bytes_max = self.payload_bytes_max;

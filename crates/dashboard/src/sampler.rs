@@ -18,7 +18,7 @@ use consign_operations::dead::dead_letter_queues;
 use consign_operations::stuck::{self, Cause, Group};
 use consign_store::record::DeadFilter;
 use consign_store::status::{OpenDeliveries, UnsentRows};
-use consign_store::{AppendOnlyTable, Inbox, Intake, OrderedOutbox, Outbox};
+use consign_store::{Inbox, Intake, OrderedOutbox, Outbox, SourceTable};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -63,7 +63,7 @@ enum Query {
     /// The string is the outbox name.
     OldestPending(Outbox, String),
     /// Counts events by status, and then the rows of an append-only table by state.
-    Unsent(Outbox, Option<Box<(Intake, AppendOnlyTable)>>),
+    Unsent(Outbox, Option<Box<(Intake, SourceTable)>>),
     /// Counts the named outbox's unrouted events, then its failing events per destination.
     Stuck(Outbox, String, Arc<Dashboard>),
     /// The string is the provider name.
@@ -310,7 +310,8 @@ impl Query {
                 };
                 let rows = intake.status(100_000).await?;
                 let deleted = outbox.deleted_by_others(table).await?;
-                let not_adopted = if rows.adopted.is_none() { rows.waiting } else { 0 };
+                let not_adopted =
+                    if rows.adopted.is_none() && table.is_append_only() { rows.waiting } else { 0 };
                 [new + rows.waiting, sending, dead, rows.waiting, not_adopted, rows.passed_by, deleted]
                     .map(number)
                     .into()

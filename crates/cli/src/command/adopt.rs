@@ -41,12 +41,13 @@ pub struct Arguments {
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
     let tables = config.outboxes.iter().filter_map(|outbox| Some((outbox, outbox.append_only.as_ref()?)));
+    let tables = tables.filter(|(_, table)| table.is_append_only());
     let named =
         tables.clone().filter(|(it, _)| arguments.outbox.as_ref().is_none_or(|name| it.name == *name));
     let [(outbox, table)] = named.collect::<Vec<_>>()[..] else {
         let names: Vec<_> = tables.map(|(outbox, _)| &outbox.name).collect();
         output::print_error(if names.is_empty() {
-            "the config has no append-only table: add [outbox.append_only]".into()
+            "the config has no append-only table, and a table with a sent marker needs no adoption".into()
         } else {
             format!("give --outbox with one of the outboxes that have an append-only table: {names:?}")
         });

@@ -39,7 +39,8 @@ pub struct Arguments {
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = arguments.config.load()?;
-    if arguments.copy_trigger && config.outboxes.iter().all(|outbox| outbox.append_only.is_none()) {
+    let mut sources = config.outboxes.iter().filter_map(|outbox| outbox.append_only.as_ref());
+    if arguments.copy_trigger && !sources.any(consign_store::SourceTable::has_debezium_layout) {
         output::print_error(
             "--copy-trigger needs the table to copy from: add [outbox.append_only] to the config",
         );
@@ -96,7 +97,7 @@ fn print(elsewhere: Option<&str>, migration: &Migration) -> anyhow::Result<()> {
 async fn triggers(config: &Config, store: &parts::Store, wanted: bool) -> anyhow::Result<String> {
     let mut texts = Vec::new();
     for outbox in &config.outboxes {
-        let Some(table) = &outbox.append_only else { continue };
+        let Some(table) = outbox.append_only.as_ref().filter(|it| it.has_debezium_layout()) else { continue };
         let name = &outbox.name;
         let from = &table.table;
         let to = &outbox.table;

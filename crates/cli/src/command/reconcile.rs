@@ -66,7 +66,7 @@ pub struct Arguments {
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = Arc::new(arguments.config.load()?);
-    for table in config.outboxes.iter().filter_map(|outbox| Some(&outbox.append_only.as_ref()?.table)) {
+    for table in config.outboxes.iter().filter_map(|outbox| Some(&outbox.deleting_source()?.table)) {
         output::print_note(format_args!(
             "published rows of {table} are not kept, so only its events that moved to the retry table are compared"
         ));

@@ -117,7 +117,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         return Ok(Exit::Usage);
     }
     let outbox = outbox(&config, &arguments.selection)?;
-    if let Some(table) = &outbox.append_only {
+    if let Some(table) = outbox.deleting_source() {
         let table = &table.table;
         let retries = &outbox.table;
         eprintln!(
@@ -186,7 +186,11 @@ fn refusal(config: &Config, plan: &Plan) -> Option<String> {
     }
     let oldest = plan.first_written.as_ref().filter(|first| first.age > config.inbox.replay_horizon)?;
     let days = oldest.age.as_secs_f64() / Duration::from_hours(24).as_secs_f64();
-    let oldest = format!("the oldest selected event, {}, is {days:.1} days old", oldest.event_id);
+    let oldest = if oldest.age == Duration::MAX {
+        format!("the age of event {} is unknown, because its table has no timestamps", oldest.event_id)
+    } else {
+        format!("the oldest selected event, {}, is {days:.1} days old", oldest.event_id)
+    };
     Some(format!(
         "{}; select newer events (--since uses the last send time, but a marker's age counts from when the \
          event was first applied), raise replay_horizon_days together with retention_days, or give --force",

@@ -87,7 +87,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         notes.extend(leader_note(config.has_leader(outbox), name, owner.as_deref()));
         let append_only = waiting::append_only(store, outbox, &mut notes).await?;
         outboxes.push(json!({
-            "append_only": append_only,
+            "source": append_only, "append_only": append_only,
             "name": name, "new": status.new, "sending": status.sending, "sent": status.sent,
             "dead": status.dead, "discarded": status.discarded, "expired": status.expired,
             "oldest_pending_seconds": status.oldest_pending.map(|age| age.as_secs_f64()),

@@ -47,7 +47,16 @@ pub struct Store {
 /// Opens one outbox read-only, without connecting to any other database.
 pub async fn outbox_to_look(config: &Config, outbox: &OutboxConfig) -> anyhow::Result<Outbox> {
     let database = open_to_look(&config.store, Some(outbox)).await?;
-    Ok(Outbox::new(database, outbox_mapping(outbox)?, OPERATOR))
+    operator_outbox(database, outbox, Keeping::default())
+}
+
+/// Returns an outbox whose queries include the rows that its source table keeps.
+fn operator_outbox(database: Database, outbox: &OutboxConfig, keeping: Keeping) -> anyhow::Result<Outbox> {
+    let opened = Outbox::with_keeping(database, outbox_mapping(outbox)?, OPERATOR, keeping);
+    Ok(match &outbox.append_only {
+        Some(table) => opened.with_kept_rows(table),
+        None => opened,
+    })
 }
 
 /// Opens the inbox read-only.
@@ -78,7 +87,7 @@ impl Store {
     /// Returns an outbox for operator commands.
     pub fn outbox(&self, outbox: &OutboxConfig) -> anyhow::Result<Outbox> {
         let keeping = Keeping { on_sent: outbox.on_sent, ..Keeping::default() };
-        Ok(Outbox::with_keeping(self.holding(outbox), outbox_mapping(outbox)?, OPERATOR, keeping))
+        operator_outbox(self.holding(outbox), outbox, keeping)
     }
 
     /// Returns the inbox. To show conflicts, it looks up payloads in the first outbox of the same database,
@@ -242,7 +251,10 @@ impl Store {
         config: &Config,
         outbox: &OutboxConfig,
     ) -> anyhow::Result<Option<OrderStatus>> {
-        let Some(settings) = order_settings(config) else { return Ok(None) };
+        let Some(mut settings) = order_settings(config) else { return Ok(None) };
+        if config.has_leader(outbox) {
+            settings.partitions = 0;
+        }
         Ok(Some(self.outbox(outbox)?.ordered(settings).as_shared().await?.order_status().await?))
     }
 

@@ -45,7 +45,29 @@ fn an_append_only_table_is_validated_and_gives_only_its_own_outbox_a_leader() {
     }
     let config = read(&server(outboxes("append_only = {}", ""))).unwrap();
     assert!(config.has_leader(&config.outboxes[0]) && !config.has_leader(&config.outboxes[1]));
-    assert!(error_messages(&outboxes("append_only = {}", ""))[0].contains("requires a database server"));
+}
+
+#[test]
+fn a_source_table_is_rejected_if_its_settings_would_resend_rows_or_have_no_effect() {
+    let source = |keys: &str| outboxes(&format!("source = {{ table = 'jobs', {keys} }}"), "");
+    let marked = "pending.done = false, sent.done = true";
+    for (keys, problem) in [
+        ("pending.done = false", "source.sent: must be"),
+        ("sent.done = true", "source.sent: would leave a row pending"),
+        ("pending.at = 'NOW', sent.at = 'NULL'", "cannot look for the current time"),
+        ("pending.done = 0.5, sent = 'delete'", "source.pending.done: must be"),
+        ("sent = 'delete', columns.attempts = 'tries'", "has no effect"),
+        (&format!("{marked}, columns.headers = ['a']"), "must be the name of a column"),
+        (&format!("{marked}, columns.status = 'a'"), "source.columns.status"),
+        (&format!("{marked}, columns.event_type = 'a', event_type = 'b'"), "takes only one of"),
+        (&format!("{marked}, event_type_field = 'a..b'"), "is not a path"),
+    ] {
+        let found = error_messages(&source(keys));
+        assert!(found.len() == 1 && found[0].contains(problem), "{keys}: {found:?}");
+    }
+    let ordered = |keys: &str| format!("relay.mode = 'ordered'\n{}", source(keys));
+    assert!(error_messages(&ordered(marked))[0].contains("needs columns.sequence"));
+    read(&ordered(&format!("{marked}, columns = {{ sequence = 'id', aggregate_id = 'key' }}"))).unwrap();
 }
 
 #[test]

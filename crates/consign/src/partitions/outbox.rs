@@ -12,7 +12,7 @@ use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
 use consign_core::time::RandomSource;
 use consign_store::order::OrderSettings;
 use consign_store::{
-    AppendOnlyOutbox, AppendOnlyTable, Backend, Database, DeleteWatch, ExclusiveOutbox, OrderedOutbox, Outbox,
+    Backend, Database, DeleteWatch, ExclusiveOutbox, OrderedOutbox, Outbox, SourceOutbox, SourceTable,
 };
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -29,11 +29,11 @@ pub enum RelayOutbox<D = Database> {
     Competing(Outbox<D>),
     /// Events are published in order per aggregate. The string names this relay in the partition leases.
     Ordered(OrderedOutbox<D>, String),
-    /// One relay at a time publishes, in no particular order. This includes an append-only table.
+    /// One relay at a time publishes. Only the events of a source table can have an order in this mode.
     Exclusive(ExclusiveOutbox<D>),
 }
 
-/// Calls a method of the leader's store: the append-only outbox if there is one, or else the exclusive outbox.
+/// Calls a method of the leader's store: the source outbox if there is one, or else the exclusive outbox.
 macro_rules! of_leader {
     ($exclusive:ident . $($call:tt)*) => {
         match $exclusive.append_only() {
@@ -68,18 +68,17 @@ impl<D: Backend> RelayOutbox<D> {
         Self::Exclusive(outbox.exclusive(unique_name(relay), lease, settings.held_max()))
     }
 
-    /// Like [`exclusive`](Self::exclusive), but the leader also publishes and deletes the rows of the
-    /// append-only `table`. Events that fail move to `outbox`. `settings` must not require ordering.
+    /// Like [`exclusive`](Self::exclusive), but the leader also publishes the rows of the source
+    /// `table`. Events that fail go to `outbox`. If `settings` require ordering, the table must have an order.
     pub fn append_only(
         outbox: Outbox<D>,
-        table: AppendOnlyTable,
+        table: SourceTable,
         settings: &RelaySettings,
         lease: Duration,
         relay: &str,
     ) -> Self {
-        Self::Exclusive(
-            outbox.append_only(table, unique_name(relay), lease, settings.held_max()).into_exclusive(),
-        )
+        let source = outbox.source(table, settings.order, unique_name(relay), lease, settings.held_max());
+        Self::Exclusive(source.into_exclusive())
     }
 
     /// Inspects the tables now, so that an unreachable database or a wrong schema is reported at startup.
@@ -111,7 +110,7 @@ impl<D: Backend> RelayOutbox<D> {
     /// Returns the table problems that block or slow down publishing in this mode.
     pub async fn faults(&self) -> Result<Vec<Finding>, StoreError> {
         let mut faults = self.table().faults().await?;
-        if let Self::Ordered(ordered, _) = self {
+        if let Some(ordered) = self.ordered_claims() {
             let findings = ordered.ordered_findings().await?;
             faults.extend(findings.into_iter().filter(|finding| finding.severity == Severity::Error));
         }
@@ -184,7 +183,11 @@ impl<D: Backend> RelayOutbox<D> {
         tokio::join!(faults::report(outbox, || self.faults(), stop.clone()), deletes);
     }
 
-    fn with_intake(&self) -> Option<&AppendOnlyOutbox<D>> {
+    fn ordered_claims(&self) -> Option<&OrderedOutbox<D>> {
+        if let Self::Ordered(ordered, _) = self { Some(ordered) } else { self.with_intake()?.ordered() }
+    }
+
+    fn with_intake(&self) -> Option<&SourceOutbox<D>> {
         if let Self::Exclusive(exclusive) = self { exclusive.append_only() } else { None }
     }
 
@@ -262,10 +265,9 @@ impl<D: Backend> Partitioned for RelayOutbox<D> {
     }
 
     fn look_again(&self) {
-        match self {
-            Self::Competing(outbox) => outbox.look_again(),
-            Self::Ordered(ordered, _) => ordered.look_again(),
-            Self::Exclusive(exclusive) => exclusive.outbox().look_again(),
+        match self.ordered_claims() {
+            Some(ordered) => ordered.look_again(),
+            None => self.table().look_again(),
         }
     }
 }

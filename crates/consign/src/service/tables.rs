@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use consign_core::ports::{InboxStore, InboxTransaction, StoreError};
+use consign_core::relay::Order;
 use consign_store::mapping::{MarkerMapping, OutboxMapping};
 use consign_store::{Database, Inbox, PayloadColumn, Schema};
 use sqlx::Pool;
@@ -33,10 +34,13 @@ impl Tables {
         if self.creates {
             let schema = Schema::<Database>::new(store.clone().into());
             let schema = schema.with_outbox(self.outbox.clone(), PayloadColumn::default());
-            let schema = match relay.mode {
+            let schema = match &relay.mode {
                 RelayMode::Competing | RelayMode::Exclusive => schema,
                 RelayMode::Ordered => schema.with_order(),
-                RelayMode::AppendOnly(_) => schema.with_append_only(),
+                RelayMode::Source(table) if relay.settings.order == Order::Competing => {
+                    schema.with_source(table)
+                }
+                RelayMode::Source(table) => schema.with_source(table).with_order(),
             };
             let schema = if self.records_calls { schema.with_effects() } else { schema };
             let schema = if consumes { schema.with_markers(self.markers.clone()) } else { schema };

@@ -56,7 +56,7 @@ impl Window {
 pub fn events_kept(senders: &[(usize, &Sender)]) -> Option<Duration> {
     let kept = senders.iter().filter_map(|(_, sender)| match sender.outbox.on_sent {
         OnSent::Delete => Some(Duration::ZERO),
-        OnSent::Keep if sender.outbox.append_only.is_some() => Some(Duration::ZERO),
+        OnSent::Keep if sender.outbox.deleting_source().is_some() => Some(Duration::ZERO),
         OnSent::Keep => sender.outbox.retention,
     });
     kept.min()

@@ -112,10 +112,10 @@ async fn by_id(tracer: Tracer<'_>, report: &mut Report, text: &str) -> Answer<bo
     followed
 }
 
-/// Traces an event that is in an append-only table. Returns whether one has it.
+/// Traces an event that is in a source table whose sent rows are deleted. Returns whether one has it.
 async fn by_waiting_row(tracer: Tracer<'_>, report: &mut Report, id: &str) -> bool {
     for Sender { name, outbox, store, .. } in &tracer.places.senders {
-        let (Ok(store), Some(table)) = (store, &outbox.append_only) else { continue };
+        let (Ok(store), Some(table)) = (store, outbox.deleting_source()) else { continue };
         let intake = store.intake(table.clone());
         let table = &table.table;
         let mut lines = Lines::of(id, report);
@@ -295,9 +295,11 @@ fn not_found(report: &mut Report, text: &str, results: &[(&Receiver, Answer<Trac
 /// Describes when the outbox's sent rows are deleted.
 fn deletion(outbox: &OutboxConfig) -> String {
     match (outbox.on_sent, outbox.retention) {
+        _ if outbox.deleting_source().is_some() => {
+            "published rows of the source table are not kept, and waiting ones are found only by id".into()
+        }
         _ if outbox.append_only.is_some() => {
-            "published rows of an append-only table are not kept, and waiting ones are found only by id"
-                .into()
+            "the application may have deleted old rows of the source table".into()
         }
         (OnSent::Delete, _) => "sent rows are deleted immediately (on_sent = \"delete\")".into(),
         (OnSent::Keep, Some(kept)) => format!("sent rows are deleted after {} (retention_days)", days(kept)),

@@ -38,7 +38,7 @@ pub async fn events(
     Ok(documents)
 }
 
-/// Describes the outbox's append-only table, if it has one, and adds its problems to `notes`.
+/// Describes the outbox's source table, if it has one, and adds its problems to `notes`.
 pub async fn append_only(
     store: &Store,
     outbox: &OutboxConfig,
@@ -51,7 +51,7 @@ pub async fn append_only(
     let problems = retries.append_only_findings(table).await?.into_iter().filter(|it| !it.fix.is_empty());
     notes.extend(problems.map(|it| format!("{}: {}; {}", it.subject, it.text, it.fix)));
     Ok(json!({
-        "table": table.table.as_str(), "adopted": status.adopted.is_some(), "waiting": status.waiting,
+        "table": table.table.as_str(), "adopted": status.adopted.is_some() || !table.is_append_only(), "waiting": status.waiting,
         "passed_by": status.passed_by, "deleted_by_others": retries.deleted_by_others(table).await?,
     }))
 }

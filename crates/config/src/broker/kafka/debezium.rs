@@ -159,7 +159,7 @@ fn type_of(column: &Column) -> Option<ColumnType> {
 /// Checks that event ids will look like Debezium's.
 pub fn check_id_prefixes(at: At<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for outbox in at.config.outboxes.iter().filter(|outbox| outbox.append_only.is_some()) {
+    for outbox in at.config.outboxes.iter().filter(|outbox| outbox.deleting_source().is_some()) {
         if let Some(prefix) = outbox.ids.prefix.as_ref().filter(|prefix| !prefix.is_empty()) {
             findings.push(Finding::warning(
                 "debezium-id-prefix",

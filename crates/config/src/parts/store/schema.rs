@@ -62,7 +62,7 @@ impl Store {
                 let schema =
                     if payload.as_deref() == Some("text") { schema.with_text_payload() } else { schema };
                 let schema = if order_settings(config).is_some() { schema.with_order() } else { schema };
-                let schema = if outbox.append_only.is_some() { schema.with_append_only() } else { schema };
+                let schema = outbox.append_only.iter().fold(schema, Schema::with_source);
                 let schema = if config.has_effects() { schema.with_effects() } else { schema };
                 schemas.push((outbox.database.as_ref().map(|_| outbox.name.clone()), schema));
             }

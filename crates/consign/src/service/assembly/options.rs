@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use consign_core::relay::{Order, RelaySettings};
 use consign_store::mapping::OutboxMapping;
-use consign_store::{AppendOnlyTable, Backend, Outbox};
+use consign_store::{Backend, Outbox, SourceTable};
 
 use crate::partitions::{LEASE, PARTITIONS, RelayOutbox};
 use crate::retention::{AttemptLog, Keeping, OnSent, RetentionPeriods};
@@ -19,15 +19,15 @@ pub enum RelayMode {
     Ordered,
     /// One leader publishes while the other relays stand by.
     Exclusive,
-    /// The leader also publishes and deletes the rows of this table.
-    AppendOnly(Box<AppendOnlyTable>),
+    /// The leader also publishes the rows of this source table.
+    Source(Box<SourceTable>),
 }
 
 impl RelayMode {
-    /// Selects the mode. An append-only table needs a leader, even if `exclusive` is false.
-    pub fn select(order: Order, exclusive: bool, append_only: Option<&AppendOnlyTable>) -> Self {
-        match (append_only, order) {
-            (Some(table), _) => Self::AppendOnly(Box::new(table.clone())),
+    /// Selects the mode. A source table needs a leader, even if `exclusive` is false.
+    pub fn select(order: Order, exclusive: bool, source: Option<&SourceTable>) -> Self {
+        match (source, order) {
+            (Some(table), _) => Self::Source(Box::new(table.clone())),
             (None, Order::PerAggregate { .. }) => Self::Ordered,
             (None, Order::Competing) if exclusive => Self::Exclusive,
             (None, Order::Competing) => Self::Competing,
@@ -35,7 +35,7 @@ impl RelayMode {
     }
 
     pub const fn has_leader(&self) -> bool {
-        matches!(self, Self::Exclusive | Self::AppendOnly(_))
+        matches!(self, Self::Exclusive | Self::Source(_))
     }
 }
 
@@ -105,7 +105,7 @@ impl RelayOptions {
                 RelayOutbox::new(outbox, settings.order, *partitions, relay_name)
             }
             RelayMode::Exclusive => RelayOutbox::exclusive(outbox, settings, *partition_lease, relay_name),
-            RelayMode::AppendOnly(table) => {
+            RelayMode::Source(table) => {
                 RelayOutbox::append_only(outbox, *table.clone(), settings, *partition_lease, relay_name)
             }
         }

@@ -1,0 +1,233 @@
+//! `[outbox.source]` and `[outbox.append_only]`: the application's own table, whose failed events go to the outbox's
+//! table.
+
+use std::collections::BTreeMap;
+
+use consign_store::ids::IdSettings;
+use consign_store::mapping::Identifier;
+use consign_store::retention::OnSent;
+use consign_store::{ColumnValue, SourceTable, TypeSource, WhenSent};
+use toml::Value;
+
+use crate::OutboxConfig;
+use crate::checker::{Checker, Named};
+use crate::raw::{RawAppendOnly, RawSource};
+
+const APPEND_ONLY_COLUMNS: [&str; 7] =
+    ["event_id", "aggregate_type", "aggregate_id", "event_type", "payload", "created_at", "headers"];
+const HEADER_COLUMNS_MAX: usize = 32;
+const HEADER_NAME_BYTES_MAX: usize = 128;
+
+/// Reads whichever of the two sections the outbox at `key` has.
+pub fn read_table(
+    checker: &mut Checker<'_>,
+    key: &str,
+    source: Option<RawSource>,
+    append_only: Option<RawAppendOnly>,
+    ids: &IdSettings,
+) -> Option<SourceTable> {
+    let mut table = match (source, append_only) {
+        (Some(raw), None) => read_source(checker, &format!("{key}.source"), raw)?,
+        (None, Some(raw)) => read_append_only(checker, &format!("{key}.append_only"), raw)?,
+        (None, None) => return None,
+        (Some(_), Some(_)) => {
+            let text = "cannot be combined with append_only: give each table its own [[outbox]]";
+            checker.reject(&format!("{key}.source"), text);
+            return None;
+        }
+    };
+    table.ids = ids.clone();
+    Some(table)
+}
+
+fn read_append_only(checker: &mut Checker<'_>, key: &str, raw: RawAppendOnly) -> Option<SourceTable> {
+    checker.identifier(&format!("{key}.table"), &raw.table, Named::Table);
+    let mut table = SourceTable::new(Identifier::table(&raw.table).ok()?);
+    for (standard, name) in &raw.columns {
+        map_column(
+            checker,
+            &format!("{key}.columns.{standard}"),
+            &mut table,
+            &APPEND_ONLY_COLUMNS,
+            standard,
+            name,
+        );
+    }
+    table.header_columns = read_header_columns(checker, key, raw.header_columns);
+    Some(table)
+}
+
+fn read_source(checker: &mut Checker<'_>, key: &str, raw: RawSource) -> Option<SourceTable> {
+    let name = checker.required(&format!("{key}.table"), raw.table, "table = \"outbox\"")?;
+    checker.identifier(&format!("{key}.table"), &name, Named::Table);
+    let pending = read_conditions(checker, &format!("{key}.pending"), &raw.pending);
+    let sent = match raw.sent {
+        Some(Value::String(word)) if word == "delete" => WhenSent::Delete,
+        Some(Value::Table(values)) => {
+            WhenSent::Set(read_assignments(checker, &format!("{key}.sent"), &values))
+        }
+        _ => {
+            checker.reject(
+                &format!("{key}.sent"),
+                "must be \"delete\", or values such as { sent_at = \"NOW\" }",
+            );
+            return None;
+        }
+    };
+    let mut table = SourceTable::minimal(Identifier::table(&name).ok()?, pending, sent);
+    table.failed = read_assignments(checker, &format!("{key}.failed"), &raw.failed);
+    table.ignored = read_conditions(checker, &format!("{key}.ignored"), &raw.ignored);
+    table.header_columns = read_header_columns(checker, key, raw.header_columns);
+    for (standard, names) in &raw.columns {
+        read_column(checker, &format!("{key}.columns.{standard}"), &mut table, standard, names);
+    }
+    match (raw.columns.contains_key("event_type"), raw.event_type, raw.event_type_field) {
+        (_, None, None) => {}
+        (false, Some(name), None) => table.type_source = TypeSource::Constant(name),
+        (false, None, Some(path)) => table.type_source = TypeSource::PayloadField(path),
+        _ => checker.reject(key, "takes only one of columns.event_type, event_type and event_type_field"),
+    }
+    if let Err(invalid) = table.validate() {
+        checker.reject(&format!("{key}.{}", invalid.key), invalid.problem);
+    }
+    Some(table)
+}
+
+fn read_column(checker: &mut Checker<'_>, key: &str, table: &mut SourceTable, standard: &str, names: &Value) {
+    let list = names.as_array().and_then(|names| names.iter().map(Value::as_str).collect::<Option<Vec<_>>>());
+    match (names, list.as_deref(), standard) {
+        (Value::String(name), ..) => map_column(checker, key, table, &SourceTable::COLUMNS, standard, name),
+        (_, Some([first, others @ ..]), "event_id") => {
+            map_column(checker, key, table, &SourceTable::COLUMNS, standard, first);
+            table.more_id_columns = others.iter().filter_map(|name| column(checker, key, name)).collect();
+        }
+        (_, Some(names @ [_, ..]), "payload") => {
+            table.payload_columns = names.iter().filter_map(|name| column(checker, key, name)).collect();
+        }
+        _ => checker
+            .reject(key, "must be the name of a column; event_id and payload may also be lists of names"),
+    }
+}
+
+fn map_column(
+    checker: &mut Checker<'_>,
+    key: &str,
+    table: &mut SourceTable,
+    known: &[&str],
+    standard: &str,
+    name: &str,
+) {
+    let Some(name) = column(checker, key, name) else { return };
+    if !(known.contains(&standard) && table.set_column(standard, name)) {
+        checker.known(key, standard, known, &format!("use one of {}", known.join(", ")));
+    }
+}
+
+fn column(checker: &mut Checker<'_>, key: &str, name: &str) -> Option<Identifier> {
+    checker.identifier(key, name, Named::Column);
+    Identifier::column(name).ok()
+}
+
+fn read_value(checker: &mut Checker<'_>, key: &str, value: &Value) -> Option<ColumnValue> {
+    match value {
+        Value::Boolean(truth) => Some(ColumnValue::Boolean(*truth)),
+        Value::Integer(number) => Some(ColumnValue::Integer(*number)),
+        Value::String(text) => Some(match text.as_str() {
+            "NULL" => ColumnValue::Null,
+            "NOW" => ColumnValue::Now,
+            "NOW_UNIX_SECONDS" => ColumnValue::NowUnixSeconds,
+            "NOW_UNIX_MILLIS" => ColumnValue::NowUnixMillis,
+            _ => ColumnValue::Text(text.clone()),
+        }),
+        Value::Float(_) | Value::Datetime(_) | Value::Array(_) | Value::Table(_) => {
+            checker.reject(key, "must be a string, a whole number, true or false");
+            None
+        }
+    }
+}
+
+fn read_assignments<'v>(
+    checker: &mut Checker<'_>,
+    key: &str,
+    values: impl IntoIterator<Item = (&'v String, &'v Value)>,
+) -> Vec<(Identifier, ColumnValue)> {
+    let read = |(name, value): (&String, &Value)| {
+        let key = format!("{key}.{name}");
+        column(checker, &key, name).zip(read_value(checker, &key, value))
+    };
+    values.into_iter().filter_map(read).collect()
+}
+
+fn read_conditions(
+    checker: &mut Checker<'_>,
+    key: &str,
+    conditions: &BTreeMap<String, Value>,
+) -> Vec<(Identifier, Vec<ColumnValue>)> {
+    let read = |(name, values): (&String, &Value)| {
+        let key = format!("{key}.{name}");
+        let values = values.as_array().map_or(std::slice::from_ref(values), Vec::as_slice);
+        let values = values.iter().map(|value| read_value(checker, &key, value)).collect();
+        column(checker, &key, name).zip(values)
+    };
+    conditions.iter().filter_map(read).collect()
+}
+
+fn read_header_columns(
+    checker: &mut Checker<'_>,
+    key: &str,
+    headers: BTreeMap<String, String>,
+) -> Vec<(String, Identifier)> {
+    let key = format!("{key}.header_columns");
+    if headers.len() > HEADER_COLUMNS_MAX {
+        checker.reject(&key, format!("has too many entries: list at most {HEADER_COLUMNS_MAX} columns"));
+    }
+    let read = |(header, name): (String, String)| {
+        let is_plain = header.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte));
+        if !is_plain || !(1..=HEADER_NAME_BYTES_MAX).contains(&header.len()) {
+            let rule = format!("use 1 to {HEADER_NAME_BYTES_MAX} letters, digits, _, - and .");
+            checker.reject(&key, format!("{header:?} is not a valid header name: {rule}"));
+        }
+        column(checker, &format!("{key}.{header}"), &name).map(|name| (header, name))
+    };
+    headers.into_iter().filter_map(read).collect()
+}
+
+/// Rejects a source table without an order in ordered mode, or in another role as well.
+pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], mode: &str) {
+    for (index, outbox) in outboxes.iter().enumerate() {
+        let Some(source @ SourceTable { table, .. }) = &outbox.append_only else { continue };
+        let section = if checker.has(&format!("outbox[{index}].source")) { "source" } else { "append_only" };
+        let key = format!("outbox[{index}].{section}");
+        if mode == "ordered" && !source.has_order() {
+            let text = if section == "source" {
+                format!(
+                    "\"ordered\" needs columns.sequence and columns.aggregate_id in {key}: name these columns"
+                )
+            } else {
+                format!(
+                    "an append-only table keeps no order: remove this key. For order, describe the table in \
+                     [outbox.source] with columns.sequence. If it has no such column, install the trigger that \
+                     `consign migrate --print --copy-trigger` prints, remove {key}, and set this key again"
+                )
+            };
+            checker.reject("relay.mode", text);
+        }
+        if source.keeps_rows() && outbox.on_sent == OnSent::Delete {
+            let text =
+                "has no effect on a source table: remove it, and write sent = \"delete\" to delete its rows";
+            checker.reject(&format!("outbox[{index}].on_sent"), text);
+        }
+        let is_taken = |(at, other): (usize, &OutboxConfig)| {
+            other.database == outbox.database
+                && (Identifier::table(&other.table).as_ref() == Ok(table)
+                    || at < index && other.append_only.as_ref().is_some_and(|other| other.table == *table))
+        };
+        if outboxes.iter().enumerate().any(is_taken) {
+            let text = format!(
+                "table {table} is already used by an outbox: name it only here, and give [[outbox]] another \
+                 table for the events that fail, such as consign_retry"
+            );
+            checker.reject(&format!("{key}.table"), text);
+        }
+    }
+}

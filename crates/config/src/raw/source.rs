@@ -1,0 +1,34 @@
+//! The unvalidated `[outbox.source]` section.
+
+use std::collections::BTreeMap;
+
+use toml::Value;
+
+sections! {
+    pub struct RawSource {
+        /// Required. Your table, as `table` or `schema.table`.
+        pub table: Option<String>,
+        /// Your names for the [columns that the relay reads](source-tables.md#columns):
+        /// `{ event_id = "id", payload = "payload" }` unless you name others. Both may also be lists.
+        pub columns: BTreeMap<String, Value>,
+        /// The type of all events, for a table without a column for it. Default: the table's name.
+        pub event_type: Option<String>,
+        /// The field of the JSON payload that has the event's type, such as `"meta.type"`.
+        pub event_type_field: Option<String>,
+        /// Up to 32 headers, each with the column that is read as its text: `{ tenant = "tenant_id" }`. NULL
+        /// gives no header.
+        pub header_columns: BTreeMap<String, String>,
+        /// The rows to publish: each column with its [value](source-tables.md#markers), or a list of up to 32.
+        /// Examples are `{ published = false }` and `{ sent_at = "NULL" }`. Without it, every row is pending.
+        pub pending: BTreeMap<String, Value>,
+        /// Required. The values that the relay writes after the broker has confirmed an event, such as
+        /// `{ status = "done", sent_at = "NOW" }`, or `"delete"` to delete the row.
+        pub sent: Option<Value>,
+        /// The values that the relay writes when an event becomes a dead letter: `{ status = "failed" }`. Without
+        /// it, the row stays pending.
+        pub failed: BTreeMap<String, Value>,
+        /// Rows that are neither pending nor sent on purpose, and that `status` and `doctor` should not report:
+        /// `{ status = ["cancelled"] }`.
+        pub ignored: BTreeMap<String, Value>,
+    }
+}
