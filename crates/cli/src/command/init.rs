@@ -1,10 +1,13 @@
 //! `consign init`: inspects a database and a broker, and writes a config for them.
 //!
-//! `draft` collects the text and asks questions. `table` and `statuses` map an outbox. `broker` writes the
+//! `draft` collects the text and asks questions. `table` chooses the outbox. `source` describes an
+//! application's own table, and `columns` and `statuses` map one that consign may change. `broker` writes the
 //! destination.
 
 mod broker;
+mod columns;
 mod draft;
+mod source;
 mod statuses;
 mod table;
 
@@ -22,11 +25,14 @@ use crate::command::doctor;
 use draft::{Draft, Usage};
 
 #[derive(Debug, clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "command-line flags")]
 #[command(after_help = "Examples:\n  consign init\n  \
     consign init --database mysql://app@db/shop --broker amqp://app@mq/%2f --yes\n  \
     consign init --database postgres://app@db/shop --broker kafka://kafka-1:9092,kafka-2:9092 --yes\n  \
     consign init --database sqlite:shop.db --broker embedded:queues.db --yes\n  \
     consign init --table outbox --column payload=body --status NEW=pending --status SENT=done\n\n\
+    An existing outbox table is published as it is. The command shows what it has inferred about the table, and asks \
+    wherever a mistake would resend, skip or delete events.\n\n\
     Writes only the config file, and no password into it. Exits with 2 if it needs an answer, and with 3 if it \
     wrote the config but the outbox table needs a change.")]
 pub struct Arguments {
@@ -44,12 +50,26 @@ pub struct Arguments {
     /// The outbox table. If it does not exist, `consign migrate` creates it.
     #[arg(long)]
     table: Option<String>,
-    /// Your name for a standard column, such as payload=body. Can be repeated.
+    /// Your name for a standard column, such as payload=body, status=published or sent_at=processed_on. Can be
+    /// repeated. event_id and payload take several names with commas, and no name leaves a column unused.
     #[arg(long, value_name = "STANDARD=YOURS", value_parser = pair)]
     column: Vec<(String, String)>,
     /// The meaning of a status value: NEW, SENDING, SENT, DEAD, DISCARDED or ignore. Can be repeated.
     #[arg(long, value_name = "MEANING=VALUE", value_parser = pair)]
     status: Vec<(String, String)>,
+    /// The type of all events, for a table without a column for it [default: the table's name].
+    #[arg(long, value_name = "TYPE", conflicts_with = "event_type_field")]
+    event_type: Option<String>,
+    /// The field of the JSON payload that has the event's type, such as meta.type.
+    #[arg(long, value_name = "PATH")]
+    event_type_field: Option<String>,
+    /// Delete the rows of an existing table once they are sent, instead of marking them.
+    #[arg(long)]
+    delete_sent: bool,
+    /// Let `consign migrate` add consign's own columns to an existing table, so that several relays can publish it
+    /// at once.
+    #[arg(long, conflicts_with_all = ["delete_sent", "event_type", "event_type_field"])]
+    add_columns: bool,
     /// The prefix that makes numeric event ids unique among all services.
     #[arg(long, value_name = "PREFIX")]
     id_prefix: Option<String>,
@@ -138,7 +158,9 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     }
     let errors = outbox?;
     broker::section(&mut draft, arguments, name).await?;
-    let outbox = draft.config()?.outboxes.remove(0);
+    let mut config = draft.config()?;
+    let summary = draft.survey.as_ref().map(|survey| source::Summary::new(&config, survey));
+    let outbox = config.outboxes.remove(0);
     let table = outbox.append_only.map_or(outbox.table, |it| it.table.to_string());
     write(file, &draft.text, arguments.force).with_context(|| format!("cannot write {}", file.display()))?;
 
@@ -149,11 +171,12 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
             .map(|it| json!({ "code": it.code, "subject": it.subject, "text": it.text, "fix": it.fix }));
         output::print_json(&json!({
             "file": file.display().to_string(), "table": table, "variables": draft.unset, "notes": draft.notes,
-            "errors": errors.collect::<Vec<_>>(),
+            "errors": errors.collect::<Vec<_>>(), "source": summary.map(|summary| summary.document),
         }))?;
         return Ok(exit);
     }
     let mut lines = vec![format!("Wrote {} for the outbox table {table}.", file.display())];
+    lines.extend(summary.into_iter().flat_map(|summary| summary.lines));
     lines.extend(draft.notes.iter().map(|note| format!("Note: {note}")));
     lines.extend(
         draft.unset.iter().map(|(name, value)| {

@@ -1,6 +1,6 @@
 //! End-to-end tests that run the `consign` binary against real databases and brokers.
 //!
-//! - Relay: `rows`, `routing`, `ordered`, `exclusive`, `append_only`, `many_relays`, `shards`, `deployment`, `reloading`
+//! - Relay: `rows`, `routing`, `ordered`, `exclusive`, `append_only`, `source_table`, `many_relays`, `shards`, `deployment`, `reloading`
 //! - Consumer: `consumer`, `consumer_options`, `shared_queue`, `statement_checks`
 //! - Faults: `crash`, `consumer_kills`, `lost_confirms`, `recovery`, `row_locks`, `constraints`, `clock`,
 //!   `signals`
@@ -54,6 +54,7 @@ mod security;
 mod shards;
 mod shared_queue;
 mod signals;
+mod source_table;
 mod statement_checks;
 mod telemetry;
 mod upgrade;

@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::Arguments;
-use super::draft::{Draft, usage};
+use super::draft::{Draft, Usage, usage};
 use crate::command::doctor;
 
 pub const DUPLICATES: [&str; 2] = ["harmful", "harmless"];
@@ -32,6 +32,7 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
         draft.ask(arguments.name.as_deref(), &question, "--name NAME", Some(&default))
     };
     let quoted = |text: &str| toml::Value::from(text).to_string();
+    reject_unused_flags(draft, arguments, url.split(':').next().unwrap_or_default())?;
     let mut topic = None;
     draft.add("\n[destination.main]");
     match url.split_once(':').unwrap_or_default() {
@@ -93,6 +94,27 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
         draft.set("key", topic);
     }
     check(draft).await
+}
+
+/// Fails if a flag would have no effect on a broker with this URL scheme.
+fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> anyhow::Result<()> {
+    let is_http = scheme.starts_with("http");
+    let is_kafka = scheme.starts_with("kafka");
+    let imitates_debezium = is_kafka && draft.debezium.is_some() && arguments.name.is_none();
+    let debezium = "Debezium's table with Kafka, and without --name";
+    for (flag, value, applies, purpose) in [
+        ("--name", &arguments.name, !is_http, "a broker"),
+        ("--name-server", &arguments.name_server, scheme.starts_with("rocketmq"), "RocketMQ"),
+        ("--sasl-mechanism", &arguments.sasl_mechanism, is_kafka, "Kafka"),
+        ("--key-converter", &arguments.key_converter, imitates_debezium, debezium),
+        ("--value-converter", &arguments.value_converter, imitates_debezium, debezium),
+        ("--tls-ca-file", &arguments.tls_ca_file, scheme != "embedded", "a server"),
+        ("--allow-network", &arguments.allow_network, is_http, "an HTTP endpoint"),
+        ("--duplicates", &arguments.duplicates, is_http, "an HTTP endpoint"),
+    ] {
+        ensure!(value.is_none() || applies, Usage(format!("{flag} applies only to {purpose}: remove it")));
+    }
+    Ok(())
 }
 
 fn server(draft: &mut Draft, arguments: &Arguments, kind: &str, url: &str) -> anyhow::Result<()> {

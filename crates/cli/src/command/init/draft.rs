@@ -9,6 +9,7 @@ use anyhow::{bail, ensure};
 use consign_config::{Config, ConnectionUrl, Environment, Secret, writes_password};
 use consign_core::finding::Severity;
 use consign_operations::output::printable;
+use consign_store::SourceSurvey;
 use consign_store::introspection::Column;
 
 /// Maximum length of an answer, in bytes.
@@ -36,6 +37,8 @@ pub struct Draft {
     pub unset: BTreeMap<String, String>,
     /// Set for Debezium's table: its columns, whose types decide some settings of the Kafka preset.
     pub debezium: Option<Vec<Column>>,
+    /// Set for a source table.
+    pub survey: Option<SourceSurvey>,
     /// The process's variables, and those of `unset`.
     environment: Environment,
     file: PathBuf,
@@ -53,6 +56,7 @@ impl Draft {
             notes: Vec::new(),
             unset: BTreeMap::new(),
             debezium: None,
+            survey: None,
             environment,
             file: file.into(),
             yes,

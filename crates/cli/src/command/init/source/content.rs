@@ -1,0 +1,366 @@
+//! Finds the columns of a source table that make up a message.
+
+use std::collections::BTreeMap;
+
+use consign_core::json::Json;
+use consign_store::introspection::{Column, ColumnKind};
+use consign_store::{SourceTable, headers};
+
+use super::marker::Marker;
+use super::name::{Name, holds_time, is_among, is_usable};
+use super::{DEBEZIUM, Given, given, one_or_list, sample};
+use crate::command::init::Arguments;
+use crate::command::init::draft::{Draft, usage};
+use crate::command::init::table::Existing;
+
+/// The usual names of columns, in lower case and without separators, with the best first.
+const ID_NAMES: &str = "eventid messageid eventuuid uuid outboxid id";
+const PAYLOAD_NAMES: &str = "payload eventpayload messagepayload payloadjson jsonpayload body messagebody eventbody data \
+                             eventdata content message serializedevent envelope";
+const NAMES: [(&str, &str); 7] = [
+    ("event_type", "eventtype messagetype type eventname messagename typename name kind"),
+    ("aggregate_type", "aggregatetype entitytype aggregatename"),
+    (
+        "aggregate_id",
+        "partitionkey messagekey kafkakey eventkey orderingkey key aggregateid entityid streamid",
+    ),
+    ("aggregate_version", "aggregateversion"),
+    ("business_key", "businesskey"),
+    (
+        "route_key",
+        "routekey topic topicname kafkatopic routingkey subject destination queue queuename channel",
+    ),
+    ("headers", "headers messageheaders eventheaders metadata meta"),
+];
+/// What timestamps are about; see [`Name::time_subject`].
+const TIMES: [(&str, &str); 2] = [
+    ("created_at", "created creation create inserted enqueued added occurred publication event epoch"),
+    (
+        "available_at",
+        "available scheduled scheduledfor nextattempt nextretry nexttry retry retryafter notbefore due visible run \
+         sendafter publishafter processafter deliverafter",
+    ),
+];
+/// The columns that become headers of the same name.
+const HEADER_NAMES: &str = "traceparent tracestate traceid correlationid causationid tenantid aggregateid";
+const TYPE_FIELDS: [&str; 3] = ["eventType", "event_type", "type"];
+
+pub struct Content<'t> {
+    pub id: Vec<&'t Column>,
+    /// The payload column, or the columns that form a JSON object.
+    payload: Vec<&'t Column>,
+    is_payload_object: bool,
+    others: BTreeMap<&'static str, &'t Column>,
+    header_columns: Vec<&'t Column>,
+    /// The key and value that give the event type, if no column does.
+    event_type: Option<(&'static str, String)>,
+    /// The columns that no standard column has taken yet.
+    free: Vec<&'t Column>,
+}
+
+impl<'t> Content<'t> {
+    pub async fn find(
+        draft: &mut Draft,
+        arguments: &Arguments,
+        table: &'t Existing<'_>,
+        marker: &Marker<'t>,
+    ) -> anyhow::Result<Self> {
+        let columns = table.columns.iter().map(|(column, _)| column);
+        let named: Vec<&str> = arguments.column.iter().flat_map(|(_, names)| names.split(',')).collect();
+        let is_free = |column: &&Column| {
+            is_usable(column)
+                && !marker.used().contains(&column.name.as_str())
+                && !named.iter().any(|name| name.eq_ignore_ascii_case(&column.name))
+        };
+        let mut content = Self {
+            id: find_id(arguments, table).await?,
+            payload: Vec::new(),
+            is_payload_object: false,
+            others: BTreeMap::new(),
+            header_columns: Vec::new(),
+            event_type: None,
+            free: columns.filter(is_free).collect(),
+        };
+        // A part of a composite id may also be the aggregate or its version.
+        if let [id] = content.id[..] {
+            content.free.retain(|column| *column != id);
+        }
+        let has_other_type = arguments.event_type.is_some() || arguments.event_type_field.is_some();
+        for standard in SourceTable::COLUMNS.into_iter().filter(|it| !["event_id", "payload"].contains(it)) {
+            let column = match given(arguments, table, standard)? {
+                Given::Columns(columns) => Some(columns[0]),
+                Given::Unused => None,
+                Given::Nothing if standard == "event_type" && has_other_type => None,
+                Given::Nothing if ["attempts", "last_error"].contains(&standard) && !marker.keeps_rows() => {
+                    None
+                }
+                Given::Nothing => content.infer(arguments, table, standard).await?,
+            };
+            content.free.retain(|free| Some(*free) != column);
+            content.others.extend(column.map(|column| (standard, column)));
+        }
+        content.find_payload(draft, arguments, table)?;
+        let is_header = |column: &mut &Column| is_among(&Name::new(&column.name).joined(), HEADER_NAMES);
+        content.header_columns = content.free.extract_if(.., is_header).collect();
+        content.event_type = content.find_type(arguments, table).await?;
+        if content.others.contains_key("route_key") {
+            draft.notes.push(
+                "each row names its own topic or routing key, which replaces the route's. Make sure that it exists."
+                    .into(),
+            );
+        }
+        Ok(content)
+    }
+
+    /// Returns the free column with the best of these names.
+    fn named(&self, names: &str) -> Option<&'t Column> {
+        let with = |name| self.free.iter().find(|column| Name::new(&column.name).joined() == name).copied();
+        names.split_whitespace().find_map(with)
+    }
+
+    async fn infer(
+        &self,
+        arguments: &Arguments,
+        table: &'t Existing<'_>,
+        standard: &str,
+    ) -> anyhow::Result<Option<&'t Column>> {
+        let mut free = self.free.iter().copied();
+        let is_text = |column: &&Column| column.kind == ColumnKind::Text;
+        if let Some((_, subjects)) = TIMES.iter().find(|(name, _)| *name == standard) {
+            let rank = |column: &Column| {
+                let name = Name::new(&column.name);
+                let is_plain = standard == "created_at" && is_among(&name.joined(), "timestamp time");
+                name.time_subject(subjects).or(is_plain.then_some(usize::MAX))
+            };
+            let times = free.filter(|column| holds_time(column, table.is_file));
+            return Ok(times
+                .filter_map(|column| Some((rank(column)?, column)))
+                .min_by_key(|it| it.0)
+                .map(|it| it.1));
+        }
+        let names = NAMES.iter().find(|(name, _)| *name == standard).map_or("", |(_, names)| names);
+        let is_amqp = arguments.broker.as_ref().is_some_and(|url| url.starts_with("amqp"));
+        Ok(match standard {
+            "sequence" => {
+                let numbered = table.columns.iter().map(|(column, _)| column).find(|column| column.numbered);
+                let counter = self.named("sequence sequencenumber seq position");
+                let counter = counter.filter(|column| column.kind == ColumnKind::Integer && !column.nullable);
+                numbered.or(counter).or(self.others.get("created_at").copied())
+            }
+            "attempts" => free.find(|column| {
+                let name = Name::new(&column.name);
+                column.kind == ColumnKind::Integer
+                    && name.has("attempt attempts retry retries try tries retrycount")
+                    && !name.has("max limit next delay")
+            }),
+            "last_error" => free.filter(is_text).find(|column| {
+                let name = Name::new(&column.name);
+                name.has("error exception failure lasterror errormessage") && !name.has("code count type at")
+            }),
+            "aggregate_version" => self.named(names).filter(|column| column.kind == ColumnKind::Integer),
+            "route_key" => {
+                let column = self.named("routingkey").filter(|_| is_amqp).or_else(|| self.named(names));
+                // Some tables call an ordering key a topic, and fill it with a placeholder such as `*`.
+                let is_name =
+                    |text: &String| text.contains(|next: char| next.is_alphanumeric()) || text.is_empty();
+                match column.filter(is_text) {
+                    Some(column)
+                        if sample(table, column).await?.iter().chain(&column.default).all(is_name) =>
+                    {
+                        Some(column)
+                    }
+                    _ => None,
+                }
+            }
+            "headers" => {
+                // A long value was cut, and does not parse.
+                let is_object = |text: &String| {
+                    text.trim_start().starts_with('{') || headers::read(text.as_bytes()).is_ok()
+                };
+                match self
+                    .named(names)
+                    .filter(|column| matches!(column.kind, ColumnKind::Json | ColumnKind::Text))
+                {
+                    Some(column) if sample(table, column).await?.iter().all(is_object) => Some(column),
+                    _ => None,
+                }
+            }
+            _ => self.named(names),
+        })
+    }
+
+    /// A wrong payload would mark events as sent that consumers cannot use, so only a sure choice is made unasked.
+    fn find_payload(
+        &mut self,
+        draft: &Draft,
+        arguments: &Arguments,
+        table: &'t Existing<'_>,
+    ) -> anyhow::Result<()> {
+        const LONG_TEXT: u64 = 1000;
+        let can_hold =
+            |column: &Column| matches!(column.kind, ColumnKind::Json | ColumnKind::Text | ColumnKind::Bytes);
+        let is_large = |column: &&Column| {
+            let is_header = is_among(&Name::new(&column.name).joined(), HEADER_NAMES);
+            can_hold(column) && !is_header && column.length.is_none_or(|length| length >= LONG_TEXT)
+        };
+        let large: Vec<&Column> = self.free.iter().copied().filter(is_large).collect();
+        let json: Vec<&Column> =
+            large.iter().copied().filter(|column| column.kind == ColumnKind::Json).collect();
+        self.payload = match (
+            given(arguments, table, "payload")?,
+            self.named(PAYLOAD_NAMES),
+            &large[..],
+            &json[..],
+        ) {
+            (Given::Columns(columns), ..) => {
+                self.is_payload_object = columns.len() > 1 || !can_hold(columns[0]);
+                columns
+            }
+            (Given::Nothing, Some(column), ..)
+            | (Given::Nothing, None, &[column], _)
+            | (Given::Nothing, None, _, &[column]) => {
+                vec![column]
+            }
+            (Given::Unused, ..) | (Given::Nothing, None, [], _) => {
+                self.is_payload_object = true;
+                let is_content = |column: &&Column| {
+                    let is_state =
+                        ["attempts", "last_error", "available_at", "headers"].map(|it| self.others.get(it));
+                    self.id.contains(column)
+                        || self.free.contains(column)
+                        || self.others.values().any(|it| it == column) && !is_state.contains(&Some(column))
+                };
+                table.columns.iter().map(|(column, _)| column).filter(is_content).collect()
+            }
+            (Given::Nothing, None, ..) => {
+                let names: Vec<&str> = large.iter().map(|column| column.name.as_str()).collect();
+                let question = format!("Which column of {} is the payload: one of {names:?}?", table.name);
+                let flag =
+                    "--column payload=NAME, or several names with commas to publish them as a JSON object";
+                vec![draft.insist(&question, flag, |name| table.column(name))?]
+            }
+        };
+        self.free.retain(|column| !self.payload.contains(column));
+        Ok(())
+    }
+
+    async fn find_type(
+        &self,
+        arguments: &Arguments,
+        table: &Existing<'_>,
+    ) -> anyhow::Result<Option<(&'static str, String)>> {
+        let field = arguments.event_type_field.clone().map(|path| ("event_type_field", path));
+        if let Some(given) = field.or(arguments.event_type.clone().map(|name| ("event_type", name))) {
+            return Ok(Some(given));
+        }
+        if self.others.contains_key("event_type") {
+            return Ok(None);
+        }
+        if let Some(payload) = self.column("payload") {
+            let payloads = sample(table, payload).await?;
+            let payloads: Vec<Json> =
+                payloads.iter().filter_map(|text| Json::parse(text.as_bytes()).ok()).collect();
+            let is_in_all = |field: &&str| {
+                let has_it = |json: &Json| matches!(json.pointer(&format!("/{field}")), Some(Json::Text(_)));
+                !payloads.is_empty() && payloads.iter().all(has_it)
+            };
+            if let Some(field) = TYPE_FIELDS.into_iter().find(is_in_all) {
+                return Ok(Some(("event_type_field", field.into())));
+            }
+        }
+        Ok(Some(("event_type", table.name.local().into())))
+    }
+
+    /// Returns the single column that has the meaning of a standard column.
+    pub fn column(&self, standard: &str) -> Option<&'t Column> {
+        match (standard, &self.id[..], &self.payload[..]) {
+            ("event_id", &[column], _) => Some(column),
+            ("payload", _, &[column]) if !self.is_payload_object => Some(column),
+            _ => self.others.get(standard).copied(),
+        }
+    }
+
+    /// Returns whether the table has Debezium's five columns, under its names or because a flag is about Debezium.
+    pub fn is_debeziums(&self, arguments: &Arguments) -> bool {
+        let names_converter = arguments.key_converter.is_some() || arguments.value_converter.is_some();
+        let is_five = |(standard, _): &(String, String)| DEBEZIUM.iter().any(|(name, _)| name == standard);
+        let has = |(standard, name): &(&str, &str)| {
+            self.column(standard).is_some_and(|column| {
+                let joined = Name::new(&column.name).joined();
+                names_converter || joined == *name || *standard == "event_type" && joined == "eventtype"
+            })
+        };
+        let is_routed = self.others.contains_key("route_key") && !names_converter;
+        DEBEZIUM.iter().all(has) && arguments.column.iter().all(is_five) && !is_routed
+    }
+
+    pub fn used(&self) -> Vec<&'t str> {
+        let columns =
+            self.id.iter().chain(&self.payload).chain(self.others.values()).chain(&self.header_columns);
+        columns.map(|column| column.name.as_str()).collect()
+    }
+
+    pub fn write(&self, draft: &mut Draft) {
+        let names = |columns: &[&Column]| {
+            columns.iter().map(|column| column.name.as_str().into()).collect::<Vec<_>>()
+        };
+        draft.set("columns.event_id", one_or_list(names(&self.id)));
+        let payload = names(&self.payload);
+        draft.set(
+            "columns.payload",
+            if self.is_payload_object { payload.into() } else { one_or_list(payload) },
+        );
+        for (standard, column) in
+            SourceTable::COLUMNS.into_iter().filter_map(|it| Some((it, self.others.get(it)?)))
+        {
+            draft.set(&format!("columns.{standard}"), column.name.as_str());
+        }
+        if let Some((key, value)) = &self.event_type {
+            draft.set(key, value.as_str());
+        }
+        for column in &self.header_columns {
+            let joined = Name::new(&column.name).joined();
+            // W3C Trace Context fixes these two names.
+            let header = if is_among(&joined, "traceparent tracestate") { &joined } else { &column.name };
+            draft.set(&format!("header_columns.{header}"), column.name.as_str());
+        }
+    }
+}
+
+/// Returns the columns of the event id. Consumers would skip events that share an id, so it must be unique.
+async fn find_id<'t>(arguments: &Arguments, table: &'t Existing<'_>) -> anyhow::Result<Vec<&'t Column>> {
+    if let Given::Columns(columns) = given(arguments, table, "event_id")? {
+        return Ok(columns);
+    }
+    let is_required = |column: &Column| !column.nullable || table.is_file;
+    let unique = table.columns.iter().filter(|(column, is_unique)| *is_unique && is_required(column));
+    let unique: Vec<&Column> = unique.map(|(column, _)| column).collect();
+    let best_named = |columns: &[&'t Column]| {
+        let with = |name| columns.iter().find(|column| Name::new(&column.name).joined() == name).copied();
+        ID_NAMES.split_whitespace().find_map(with)
+    };
+    if let Some(column) = best_named(&unique).or(unique.first().copied()) {
+        return Ok(vec![column]);
+    }
+    let keys = table.database.unique_keys(&table.name).await?;
+    let key = keys.iter().find_map(|key| {
+        key.iter()
+            .map(|name| table.column(name).ok().filter(|it| is_required(it)))
+            .collect::<Option<Vec<_>>>()
+    });
+    let name = &table.name;
+    let key = key.ok_or_else(|| {
+        usage(format!(
+            "{name} has no primary key, so its rows cannot be told apart: add one, or pass --add-columns"
+        ))
+    })?;
+    // The key of a partitioned table must contain the partitioning columns, although its id is unique by itself.
+    let is_partitioning = |column: &Column| {
+        holds_time(column, table.is_file)
+            || column.declared == "date"
+            || Name::new(&column.name).has("status state")
+    };
+    let id = best_named(&key)
+        .filter(|id| id.declared == "uuid" || key.iter().all(|it| it == id || is_partitioning(it)));
+    Ok(id.map_or(key, |id| vec![id]))
+}

@@ -1,0 +1,119 @@
+//! Takes the name of a column apart, whether it is `is_sent`, `publishedAt` or `PROCESSED_ON_UTC`.
+
+use consign_store::introspection::{Column, ColumnKind};
+use consign_store::mapping::Identifier;
+
+/// Words that say that a column holds a time, but not which.
+const TIME_WORDS: &str = "at on utc date time timestamp datetime ts ms millis";
+
+/// The words of a name, in lower case.
+pub struct Name(Vec<String>);
+
+/// Returns whether `word` is one of `words`, which spaces separate.
+pub fn is_among(word: &str, words: &str) -> bool {
+    words.split_whitespace().any(|known| known == word)
+}
+
+impl Name {
+    pub fn new(name: &str) -> Self {
+        let mut spaced = String::new();
+        let mut follows_lower_case = false;
+        for letter in name.chars() {
+            if letter.is_uppercase() && follows_lower_case {
+                spaced.push('_');
+            }
+            follows_lower_case = letter.is_lowercase();
+            spaced.push(letter.to_ascii_lowercase());
+        }
+        Self(
+            spaced
+                .split(|next: char| !next.is_alphanumeric())
+                .filter(|it| !it.is_empty())
+                .map(Into::into)
+                .collect(),
+        )
+    }
+
+    /// Returns the name without separators.
+    pub fn joined(&self) -> String {
+        self.0.concat()
+    }
+
+    pub fn has(&self, words: &str) -> bool {
+        self.0.iter().any(|word| is_among(word, words))
+    }
+
+    pub fn has_only(&self, words: &str) -> bool {
+        self.0.iter().all(|word| is_among(word, words))
+    }
+
+    /// Like [`Self::has`], and also for words that were run together, as in `isprocessed` and `publishedat`.
+    pub fn has_stem(&self, stems: &str) -> bool {
+        self.0.iter().any(|word| {
+            let word = word.strip_prefix("is").unwrap_or(word);
+            let is_stem =
+                |stem| word.strip_prefix(stem).is_some_and(|it| it.is_empty() || is_time_suffix(it));
+            stems.split_whitespace().any(is_stem)
+        })
+    }
+
+    /// Returns the place in `subjects` of what a timestamp is about: `created` for `date_created` and `CreatedOnUtc`.
+    pub fn time_subject(&self, subjects: &str) -> Option<usize> {
+        let subject: String =
+            self.0.iter().filter(|word| !is_among(word, TIME_WORDS)).map(String::as_str).collect();
+        let is_it = |known| subject.strip_prefix(known).is_some_and(|it| it.is_empty() || is_time_suffix(it));
+        subjects.split_whitespace().position(is_it)
+    }
+
+    pub fn ends_with(&self, words: &str) -> bool {
+        self.0.last().is_some_and(|word| is_among(word, words))
+    }
+}
+
+fn is_time_suffix(text: &str) -> bool {
+    is_among(text, TIME_WORDS) || is_among(text, "atutc onutc")
+}
+
+/// Returns whether a column holds a time, possibly as a Unix time or, in a file, as text.
+pub fn holds_time(column: &Column, is_file: bool) -> bool {
+    let name = Name::new(&column.name);
+    let is_named_so = name.has(TIME_WORDS) || name.has("epoch");
+    match column.kind {
+        ColumnKind::DateTime => true,
+        ColumnKind::Integer => is_named_so && !is_boolean(column),
+        ColumnKind::Text | ColumnKind::Decimal | ColumnKind::Float => is_named_so && is_file,
+        ColumnKind::Bytes | ColumnKind::Json | ColumnKind::Other => false,
+    }
+}
+
+pub fn is_boolean(column: &Column) -> bool {
+    is_among(&column.declared.to_ascii_lowercase(), "boolean bool bit bit(1) tinyint(1)")
+}
+
+/// Returns whether a config can name the column.
+pub fn is_usable(column: &Column) -> bool {
+    Identifier::column(&column.name).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stem_is_found_in_every_spelling_but_not_inside_another_word() {
+        for name in ["is_sent", "isSent", "issent", "SENT_ON_UTC", "sentat", "sent_to_kafka"] {
+            assert!(Name::new(name).has_stem("sent"), "{name}");
+        }
+        for name in ["consent", "sentence", "unsent", "sentry_id"] {
+            assert!(!Name::new(name).has_stem("sent"), "{name}");
+        }
+    }
+
+    #[test]
+    fn the_subject_of_a_timestamp_is_found_before_and_after_its_time_words() {
+        for name in ["date_created", "CreatedOnUtc", "createdat", "created"] {
+            assert_eq!(Name::new(name).time_subject("occurred created"), Some(1), "{name}");
+        }
+        assert_eq!(Name::new("created_by").time_subject("created"), None);
+    }
+}

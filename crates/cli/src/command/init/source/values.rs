@@ -1,0 +1,271 @@
+//! Finds out what the values of a status column or a flag mean.
+
+use anyhow::ensure;
+use consign_store::introspection::{Column, ColumnKind};
+use toml::Value;
+
+use super::name::{Name, is_among, is_boolean};
+use crate::command::init::Arguments;
+use crate::command::init::draft::{Draft, Usage, usage};
+use crate::command::init::table::Existing;
+
+/// The words of columns that are set in a sent row, and of those that are set in a pending one.
+pub const SENT_STEMS: &str =
+    "sent published processed dispatched delivered relayed forwarded completed completion handled done";
+pub const NEGATED_STEMS: &str = "pending unsent unpublished unprocessed";
+
+/// The values that leave no doubt, provided that a column has exactly one of each kind. `failed` is not among them,
+/// because many pollers retry such rows.
+const PENDING_VALUES: &str =
+    "new pending waiting ready created queued unsent unpublished unprocessed notsent notpublished";
+const SENT_VALUES: &str = "sent published processed dispatched delivered completed done succeeded success";
+const FAILED_VALUES: &str = "failed dead deadletter deadlettered error";
+/// The spellings of false and true.
+const TRUTHS: [(&str, &str); 5] = [("false", "true"), ("0", "1"), ("f", "t"), ("n", "y"), ("no", "yes")];
+
+const MEANINGS: &str = "NEW, SENDING, SENT, DEAD, DISCARDED or ignore";
+const NULL: &str = "NULL";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Meaning {
+    Pending,
+    /// The earlier poller's own state. Such rows are reported.
+    InProgress,
+    Sent,
+    Failed,
+    Ignored,
+}
+
+impl Meaning {
+    fn parse(word: &str) -> anyhow::Result<Self> {
+        Ok(match word.to_ascii_uppercase().as_str() {
+            "NEW" => Self::Pending,
+            "SENDING" => Self::InProgress,
+            "SENT" => Self::Sent,
+            "DEAD" => Self::Failed,
+            "DISCARDED" | "IGNORE" => Self::Ignored,
+            _ => return Err(usage(format!("{word:?} is not one of {MEANINGS}"))),
+        })
+    }
+}
+
+pub fn is_false(value: &str) -> bool {
+    TRUTHS.iter().any(|(no, _)| no.eq_ignore_ascii_case(value))
+}
+
+/// The values of one column, in the order in which they got their meanings.
+pub struct Meanings {
+    known: Vec<(String, Meaning)>,
+    /// Whether the column holds booleans, which are spelled `false` and `true` here.
+    is_boolean: bool,
+    is_numeric: bool,
+}
+
+impl Meanings {
+    /// `stored` are the values that rows have, with `None` for NULL.
+    pub async fn find(
+        draft: &Draft,
+        arguments: &Arguments,
+        table: &Existing<'_>,
+        column: &Column,
+        stored: &[Option<String>],
+    ) -> anyhow::Result<Self> {
+        // In a file, a column that is declared as a boolean may hold text.
+        let truths = if table.is_file { "0 1" } else { "0 1 false true" };
+        let mut meanings = Self {
+            known: Vec::new(),
+            is_boolean: is_boolean(column) && stored.iter().flatten().all(|value| is_among(value, truths)),
+            is_numeric: column.kind == ColumnKind::Integer || column.kind == ColumnKind::Decimal,
+        };
+        let mut stored: Vec<String> = stored.iter().map(|value| meanings.spell(value.as_deref())).collect();
+        stored.sort();
+        stored.dedup();
+        let allowed = table.database.allowed_values(&table.name, column).await?;
+        let default = column.default.as_deref().map(|value| meanings.spell(Some(value)));
+        let mut values = stored.clone();
+        for value in default.iter().cloned().chain(allowed.iter().map(|value| meanings.spell(Some(value)))) {
+            if !values.contains(&value) {
+                values.push(value);
+            }
+        }
+
+        let subject = format!("{}.{}", table.name, column.name);
+        let check = |meanings: &Self, value: &str| {
+            let is_allowed = value == NULL || allowed.iter().any(|it| meanings.spell(Some(it)) == value);
+            ensure!(
+                allowed.is_empty() || is_allowed,
+                Usage(format!("{subject} does not allow {value:?}: use one of {allowed:?}"))
+            );
+            Ok(())
+        };
+        for (meaning, value) in &arguments.status {
+            let value = meanings.spell(Some(value));
+            check(&meanings, &value)?;
+            meanings.add(value, Meaning::parse(meaning)?)?;
+        }
+        meanings.infer_flag(column, &values, default.as_deref());
+        meanings.infer_words(&values, &stored);
+
+        // A value that no row has can wait: `doctor` reports its rows when there are any.
+        let open: Vec<&String> =
+            stored.iter().chain(&default).filter(|value| meanings.of(value).is_none()).collect();
+        let mut open: Vec<String> = open.into_iter().cloned().collect();
+        open.sort();
+        open.dedup();
+        for value in &open {
+            let question = format!("What does {value:?} in {subject} mean: {MEANINGS}?");
+            let flag = format!(
+                "--status MEANING=VALUE for each of {open:?}; only rows with a NEW value are published"
+            );
+            draft
+                .insist(&question, &flag, |meaning| meanings.add(value.clone(), Meaning::parse(meaning)?))?;
+        }
+        for (meaning, word, state) in
+            [(Meaning::Pending, "NEW", "pending"), (Meaning::Sent, "SENT", "published")]
+        {
+            let is_needed = meaning == Meaning::Pending || !arguments.delete_sent;
+            if is_needed && meanings.with(meaning).next().is_none() {
+                let question = format!("Which value of {subject} marks a {state} event?");
+                draft.insist(&question, &format!("--status {word}=VALUE"), |value| {
+                    let value = meanings.spell(Some(value));
+                    check(&meanings, &value)?;
+                    meanings.add(value, meaning)
+                })?;
+            }
+        }
+        Ok(meanings)
+    }
+
+    fn spell(&self, value: Option<&str>) -> String {
+        match value {
+            None => NULL.into(),
+            // MySQL prints the default of a BIT column as b'0'.
+            Some(value) if self.is_boolean && value != NULL => {
+                match value.trim_start_matches('b').trim_matches('\'') {
+                    "0" => "false".into(),
+                    "1" => "true".into(),
+                    _ => value.to_ascii_lowercase(),
+                }
+            }
+            Some(value) => value.into(),
+        }
+    }
+
+    fn of(&self, value: &str) -> Option<Meaning> {
+        self.known.iter().find(|(known, _)| known == value).map(|(_, meaning)| *meaning)
+    }
+
+    fn with(&self, meaning: Meaning) -> impl Iterator<Item = &str> {
+        self.known.iter().filter(move |(_, own)| *own == meaning).map(|(value, _)| value.as_str())
+    }
+
+    fn add(&mut self, value: String, meaning: Meaning) -> anyhow::Result<()> {
+        let other = self.of(&value);
+        ensure!(
+            other.is_none_or(|other| other == meaning),
+            Usage(format!("{value:?} cannot have two meanings"))
+        );
+        if other.is_none() {
+            self.known.push((value, meaning));
+        }
+        Ok(())
+    }
+
+    fn add_if_open(&mut self, value: &str, meaning: Meaning) {
+        if self.of(value).is_none() && self.with(meaning).next().is_none() {
+            self.known.push((value.into(), meaning));
+        }
+    }
+
+    /// Gives false and true their meanings, if the column's name, its default or a flag shows which is which.
+    fn infer_flag(&mut self, column: &Column, values: &[String], default: Option<&str>) {
+        let name = Name::new(&column.name);
+        let is_named = name.has_stem(SENT_STEMS) || name.has_stem(NEGATED_STEMS);
+        let constants = || values.iter().filter(|value| *value != NULL);
+        let spells_all = |(no, yes): &(&str, &str)| {
+            constants().all(|it| it.eq_ignore_ascii_case(no) || it.eq_ignore_ascii_case(yes))
+        };
+        let pair = match constants().next() {
+            _ if self.is_boolean => Some(TRUTHS[0]),
+            _ if !is_named => None,
+            None => self.is_numeric.then_some(TRUTHS[1]),
+            Some(_) => TRUTHS.into_iter().find(spells_all),
+        };
+        let Some((no, yes)) = pair else { return };
+        let is_upper_case = constants().any(|value| value.contains(char::is_uppercase));
+        let [no, yes] =
+            [no, yes].map(|word| if is_upper_case { word.to_uppercase() } else { word.to_owned() });
+        let false_is_pending = match (self.of(&no), self.of(&yes)) {
+            (Some(Meaning::Pending), _) | (_, Some(Meaning::Sent)) => true,
+            (Some(Meaning::Sent), _) | (_, Some(Meaning::Pending)) => false,
+            _ if is_named => !name.has_stem(NEGATED_STEMS) && !name.has("not"),
+            _ if default.is_some() => default == Some(&no),
+            _ => return,
+        };
+        let (pending, sent) = if false_is_pending { (no, yes) } else { (yes, no) };
+        self.add_if_open(&pending, Meaning::Pending);
+        self.add_if_open(&sent, Meaning::Sent);
+        // Without a default, a producer that leaves the flag out writes NULL. Existing NULLs may predate the column.
+        if false_is_pending
+            && column.nullable
+            && default.is_none()
+            && !values.iter().any(|value| value == NULL)
+        {
+            self.known.push((NULL.into(), Meaning::Pending));
+        }
+    }
+
+    fn infer_words(&mut self, values: &[String], stored: &[String]) {
+        let only = |meanings: &Self, words: &str| {
+            let is_word =
+                |value: &&String| meanings.of(value).is_none() && is_among(&Name::new(value).joined(), words);
+            match values.iter().filter(is_word).collect::<Vec<_>>()[..] {
+                [only] => Some(only),
+                _ => None,
+            }
+        };
+        if let Some(pending) = only(self, PENDING_VALUES) {
+            self.add_if_open(pending, Meaning::Pending);
+        }
+        // In Spring Modulith, PUBLISHED means pending. So such a word counts only beside a value for pending rows.
+        if let Some(sent) = only(self, SENT_VALUES).filter(|_| self.with(Meaning::Pending).next().is_some()) {
+            self.add_if_open(sent, Meaning::Sent);
+        }
+        // No row can be skipped for a value that no row has.
+        if let Some(failed) = only(self, FAILED_VALUES).filter(|value| !stored.contains(value)) {
+            self.add_if_open(failed, Meaning::Failed);
+        }
+    }
+
+    fn typed(&self, value: &str) -> Value {
+        match (value.parse::<bool>(), value.parse::<i64>()) {
+            (Ok(truth), _) if self.is_boolean => truth.into(),
+            (_, Ok(number)) if self.is_numeric => number.into(),
+            _ => value.into(),
+        }
+    }
+
+    pub fn is_pending(&self, stored: Option<&str>) -> bool {
+        self.of(&self.spell(stored)) == Some(Meaning::Pending)
+    }
+
+    pub fn pending(&self) -> Vec<Value> {
+        self.with(Meaning::Pending).map(|value| self.typed(value)).collect()
+    }
+
+    pub fn sent(&self) -> Option<Value> {
+        self.with(Meaning::Sent).next().map(|value| self.typed(value))
+    }
+
+    pub fn failed(&self) -> Option<Value> {
+        self.with(Meaning::Failed).next().map(|value| self.typed(value))
+    }
+
+    /// Returns the values that need no report, including further values for sent rows.
+    pub fn ignored(&self) -> Vec<Value> {
+        self.with(Meaning::Ignored)
+            .chain(self.with(Meaning::Sent).skip(1))
+            .map(|value| self.typed(value))
+            .collect()
+    }
+}
