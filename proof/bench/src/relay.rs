@@ -5,6 +5,7 @@ mod drain;
 mod measure;
 mod scratch;
 pub mod shards;
+mod source_table;
 
 use consign_config::Config;
 use consign_operations::output::Table;
@@ -26,7 +27,8 @@ use scratch::Scratch;
      whole relay engine without a broker, which a machine with few cores cannot reach with one. \
      attempt_log_cost is the fraction of that rate lost to attempt_log = \"all\". append_only drains \
      Debezium's table and counts until the last event is sent; postponed_deletes are the sent rows of a round \
-     that were still in the table then, and postponed_seconds is the time to delete them.\n\nCosts per event cover \
+     that were still in the table then, and postponed_seconds is the time to delete them. source_table \
+     drains a table that marks its rows with a timestamp, and has the index that `consign doctor` suggests.\n\nCosts per event cover \
      the whole database server, and CPU covers all brokers and all databases of the store's kind on this \
      machine, so measure on an otherwise idle machine. Costs that only MySQL reports are null on \
      PostgreSQL.\n\nNeeds a MySQL or PostgreSQL store and a RabbitMQ, RocketMQ or Kafka destination, and uses \
@@ -65,7 +67,7 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Repor
 }
 
 fn report(arguments: &Arguments, figures: &Figures) -> Report {
-    let [competing, exclusive, deleting, append_only] = figures
+    let [competing, exclusive, deleting, append_only, source_table] = figures
         .drains
         .each_ref()
         .map(|drains| drains.iter().map(|drain| drain.per_second).collect::<Vec<_>>());
@@ -85,6 +87,8 @@ fn report(arguments: &Arguments, figures: &Figures) -> Report {
         .rate("append_only_per_second", &append_only)
         .rate("append_only_postponed_deletes", &postponed_rows)
         .rate("append_only_postponed_seconds", &postponed_seconds)
+        .rate("source_table_per_second", &source_table)
+        .ratio("source_table_ratio_to_exclusive", &source_table, &exclusive)
         .rate("store_limit_per_second", &figures.store_limit_per_second)
         .rate("one_by_one_per_second", &figures.one_by_one_per_second)
         .ratio("ratio_to_store_limit", &competing, &figures.store_limit_per_second)

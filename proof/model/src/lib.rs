@@ -1,7 +1,7 @@
 //! Models of consign's protocols, checked exhaustively within stated bounds.
 //!
 //! - Models: `lease` (claims, settles, sweeps), `inbox` (the idempotent consumer), `chain` (ordered mode),
-//!   `checkback` (transaction messages), `owner` (exclusive mode), `append_only`. Each starts with a map to
+//!   `checkback` (transaction messages), `owner` (exclusive mode), `append_only`, `source_table`. Each starts with a map to
 //!   the production code.
 //! - [`plan`] lists the bounds and mutants, `check` and `search` explore the states, and [`report`] prints
 //!   results.
@@ -19,3 +19,4 @@ mod owner;
 pub mod plan;
 pub mod report;
 mod search;
+mod source_table;

@@ -10,6 +10,7 @@ use crate::inbox::{self, Inbox};
 use crate::lease::{self, Lease, Steps};
 use crate::owner::{self, Ownership};
 use crate::report::{ModelReport, MutantReport};
+use crate::source_table::{self, SourceTable};
 
 /// The size of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +55,7 @@ pub fn models(extent: Extent, mut done: impl FnMut(&ModelReport)) -> Vec<ModelRe
     add(check_back(CHECK_BACK));
     add(ownership(OWNER));
     add(append_only(if full { 12 } else { 6 }));
+    add(source_table(if full { 8 } else { 5 }));
     reports
 }
 
@@ -93,6 +95,9 @@ pub fn mutants(mut done: impl FnMut(&MutantReport)) -> Vec<MutantReport> {
     }
     for &guard in append_only::Guard::ALL {
         add(mutant("append-only", format!("{guard:?}"), &AppendOnly { faults: 2, removed: Some(guard) }));
+    }
+    for &guard in source_table::Guard::ALL {
+        add(mutant("source-table", format!("{guard:?}"), &SourceTable { faults: 2, removed: Some(guard) }));
     }
     reports
 }
@@ -286,6 +291,12 @@ fn append_only(faults: u8) -> ModelReport {
     with_trace(every_state("append-only", bounds, &model), &model)
 }
 
+fn source_table(faults: u8) -> ModelReport {
+    let bounds = json!({ "relays": 2, "rows": 1, "faults": faults });
+    let model = SourceTable { faults, removed: None };
+    with_trace(every_state("source-table", bounds, &model), &model)
+}
+
 /// If an invariant is violated, adds the shortest counterexample. `model` must not use symmetry reduction.
 fn with_trace<M>(report: ModelReport, model: &M) -> ModelReport
 where
@@ -321,7 +332,7 @@ mod tests {
 
     #[test]
     fn the_models_of_a_leader_hold_and_reach_every_situation() {
-        for report in [ownership(OWNER_TEST), append_only(3)] {
+        for report in [ownership(OWNER_TEST), append_only(3), source_table(3)] {
             assert!(report.passed(), "{report:?}");
         }
     }

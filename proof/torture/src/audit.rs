@@ -177,7 +177,7 @@ pub async fn query_findings(database: &Database, mode: Mode) -> Result<Findings>
         Mode::Competing | Mode::Ordered => "0",
         Mode::Exclusive => "1",
         // Only the second crash in a row makes a leader move all inherited rows to the retry table.
-        Mode::AppendOnly => "2",
+        Mode::AppendOnly | Mode::SourceTable => "2",
     };
     let unexplained = UNEXPLAINED.replace('?', unlogged);
     let number = async |query: &str| database.number(&mode.query(query)).await;

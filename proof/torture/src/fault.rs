@@ -97,7 +97,8 @@ pub struct Entry {
 
 /// Returns the faults of `--short`: every failpoint, and a kill of each process and server. Exclusive mode
 /// gets one crash, one shutdown and one freeze, because every takeover waits for a lease. On PostgreSQL it
-/// also gets a kill of the server and a failover. Append-only mode gets the crash after a receipt.
+/// also gets a kill of the server and a failover. Append-only mode gets the crash after a receipt, and a source
+/// table one between a confirm and its marker.
 /// On Kafka, every mode also loses a partition leader.
 pub fn short(mode: Mode) -> Vec<Entry> {
     let is_short = |entry: &Entry| match mode {
@@ -113,6 +114,7 @@ pub fn short(mode: Mode) -> Vec<Entry> {
                 | Fault::PromoteReplica
         ),
         Mode::AppendOnly => entry.fault == Fault::Point("receipt.after_commit"),
+        Mode::SourceTable => entry.fault == Fault::Point("publish.after_outcome"),
     };
     FAULTS
         .iter()

@@ -34,16 +34,22 @@ pub enum Mode {
     Ordered,
     /// Exclusive mode, with producers that write Debezium's table.
     AppendOnly,
+    /// The same with a column `sent_at`, so that the table keeps its rows.
+    SourceTable,
 }
 
 impl Mode {
     pub fn has_leader(self) -> bool {
-        matches!(self, Self::Exclusive | Self::AppendOnly)
+        self == Self::Exclusive || self.has_source_table()
     }
 
-    /// Adapts a query of `outbox_event`, so that it also finds the events of the append-only table.
+    pub fn has_source_table(self) -> bool {
+        matches!(self, Self::AppendOnly | Self::SourceTable)
+    }
+
+    /// Adapts a query of `outbox_event`, so that it also finds the events of the source table.
     pub fn query(self, sql: &str) -> String {
-        if self == Self::AppendOnly { sql.replace("outbox_event", "all_events") } else { sql.into() }
+        if self.has_source_table() { sql.replace("outbox_event", "all_events") } else { sql.into() }
     }
 }
 

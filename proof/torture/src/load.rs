@@ -4,7 +4,7 @@
 //! the outcome of COMMIT is unknown, so the producer looks it up in the ledger. Each producer has aggregates of its
 //! own, so the events of an aggregate commit in the order of their numbers.
 //!
-//! In append-only mode the producers write Debezium's table. Some of their transactions end late, and half of
+//! With a source table, the producers write Debezium's columns. Some of their transactions end late, and half of
 //! those use a two-phase commit (XA).
 
 use std::ops::Range;
@@ -26,7 +26,7 @@ const AGGREGATES_PER_WRITER: u64 = 25;
 /// Maximum number of events per transaction.
 const EVENTS_MAX: u64 = 20;
 const ROLLED_BACK_ONE_IN: u64 = 40;
-/// In append-only mode, one transaction in so many ends only after [`LATE`], and one in so many rolls back.
+/// With a source table, one transaction in so many ends only after [`LATE`], and one in so many rolls back.
 const LATE_ONE_IN: u64 = 10;
 const LATE: Duration = Duration::from_millis(300);
 const PAUSE: Duration = Duration::from_millis(50);
@@ -149,8 +149,8 @@ impl Shared {
                 permit.forget();
                 events += 1;
             }
-            let append_only = self.mode == Mode::AppendOnly;
-            if random.below(if append_only { LATE_ONE_IN } else { ROLLED_BACK_ONE_IN }) == 0 {
+            let has_source_table = self.mode.has_source_table();
+            if random.below(if has_source_table { LATE_ONE_IN } else { ROLLED_BACK_ONE_IN }) == 0 {
                 let numbers = self.numbers(events);
                 // An error also rolls the transaction back.
                 if self.insert(writer, numbers, false, &mut random).await.is_ok() {
@@ -193,12 +193,12 @@ impl Shared {
         commit: bool,
         random: &mut Random,
     ) -> sqlx::Result<()> {
-        let append_only = self.mode == Mode::AppendOnly;
+        let has_source_table = self.mode.has_source_table();
         // The multiplication spreads the keys as random UUIDs are spread.
         let uuid =
             |number: u64| format!("{:08x}-0000-4000-8000-{number:012}", number * 0x9e37_79b1 % (1 << 32));
-        let id = |number| if append_only { uuid(number) } else { format!("e-{number:09}") };
-        let (table, rest) = if append_only {
+        let id = |number| if has_source_table { uuid(number) } else { format!("e-{number:09}") };
+        let (table, rest) = if has_source_table {
             ("outboxevent (id, aggregateid, type, payload, aggregatetype)", "'Order'")
         } else {
             (
@@ -222,7 +222,7 @@ impl Shared {
              INSERT INTO ledger (number, event_id) VALUES ({ledger})"
         );
         // Every rollback is late, so that a leader has time to read its rows by mistake.
-        let late = append_only && (!commit || random.below(LATE_ONE_IN) == 0);
+        let late = has_source_table && (!commit || random.below(LATE_ONE_IN) == 0);
         if late && random.below(2) == 0 {
             return self.database.transact_prepared(&sql, LATE, commit).await;
         }

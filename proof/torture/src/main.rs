@@ -99,8 +99,10 @@ async fn run(arguments: &Arguments) -> Result<bool> {
     let faults = chosen(&arguments.only)?;
     let database = arguments.database.unwrap_or(Kind::Mysql);
     let modes: &[Mode] = match (arguments.mode.as_slice(), arguments.broker) {
-        ([], Broker::Rabbitmq) => &[Mode::Competing, Mode::Exclusive, Mode::AppendOnly],
-        ([], Broker::Kafka) => &[Mode::Competing, Mode::Exclusive, Mode::AppendOnly, Mode::Ordered],
+        ([], Broker::Rabbitmq) => &[Mode::Competing, Mode::Exclusive, Mode::AppendOnly, Mode::SourceTable],
+        ([], Broker::Kafka) => {
+            &[Mode::Competing, Mode::Exclusive, Mode::AppendOnly, Mode::SourceTable, Mode::Ordered]
+        }
         (chosen, _) => chosen,
     };
     let applies =

@@ -43,15 +43,20 @@ CREATE TABLE copy (id SERIAL, event_id VARCHAR(64) NOT NULL, body TEXT NOT NULL,
 CREATE INDEX idx_event ON copy (event_id);";
 
 /// Returns the SQL for Debezium's table, and for a view that gives each committed event the status and payload
-/// that it would have in an ordinary outbox. An event that is in neither table counts as SENT.
-pub fn append_only_tables(kind: Kind) -> String {
+/// that it would have in an ordinary outbox. An event that is pending in neither table counts as SENT.
+pub fn source_tables(kind: Kind, mode: Mode) -> String {
     let [uuid, json, object] =
         kind.either(["CHAR(36)", "JSON", "JSON_OBJECT"], ["uuid", "jsonb", "jsonb_build_object"]);
+    let index =
+        if mode == Mode::SourceTable { "CREATE INDEX idx_unsent ON outboxevent (sent_at, id);" } else { "" };
     format!(
         "CREATE TABLE outboxevent (id {uuid} PRIMARY KEY, aggregatetype VARCHAR(255) NOT NULL,
-            aggregateid VARCHAR(255) NOT NULL, type VARCHAR(255) NOT NULL, payload {json});
+            aggregateid VARCHAR(255) NOT NULL, type VARCHAR(255) NOT NULL, payload {json}, sent_at TIMESTAMP NULL);
+        {index}
         CREATE VIEW all_events AS
-        SELECT ledger.event_id, CASE WHEN outboxevent.id IS NULL THEN COALESCE(status, 'SENT') ELSE 'NEW' END AS status,
+        SELECT ledger.event_id,
+            CASE WHEN outboxevent.id IS NULL OR outboxevent.sent_at IS NOT NULL THEN COALESCE(status, 'SENT') ELSE 'NEW' END
+                AS status,
             {object}('number', number, 'userId', user_id, 'amount', amount) AS payload
         FROM ledger JOIN purchase_order USING (number) LEFT JOIN outbox_event USING (event_id)
         LEFT JOIN outboxevent ON outboxevent.id = {};",
@@ -169,8 +174,10 @@ impl Stage {
             folder: folder.path().into(),
         };
         run(program, &["migrate"], &paths.relay_config).await?;
+        if mode.has_source_table() {
+            database.run(&source_tables(kind, mode)).await?;
+        }
         if mode == Mode::AppendOnly {
-            database.run(&append_only_tables(kind)).await?;
             // The producers may write before the first relay could adopt the empty table.
             run(program, &["adopt", "--existing-rows", "publish"], &paths.relay_config).await?;
         }
@@ -270,6 +277,12 @@ fn config(name: &str, store: &str, broker: &str, plan: &Plan) -> String {
             "exclusive".into(),
             "batch_rows = 50\nheld_rows = 150",
             "[[outbox]]\n[outbox.append_only]\ntable = \"outboxevent\"",
+        ),
+        Mode::SourceTable => (
+            "exclusive".into(),
+            "batch_rows = 50\nheld_rows = 150",
+            "[[outbox]]\n[outbox.source]\ntable = \"outboxevent\"\npending.sent_at = \"NULL\"\nsent.sent_at = \"NOW\"\n\
+             columns = { aggregate_type = \"aggregatetype\", aggregate_id = \"aggregateid\", event_type = \"type\" }",
         ),
         mode => (format!("{mode:?}").to_lowercase(), "batch_rows = 200", ""),
     };

@@ -11,6 +11,7 @@ use sqlx::{MySqlPool, Row};
 use super::append_only::{self, Postponed};
 use super::measure::draining;
 use super::scratch::{APPEND_ONLY, OUTBOX, Scratch};
+use super::source_table;
 use crate::database::Database;
 use crate::relay_process::{RelayProcess, numbers, on_store, peak_mib};
 use crate::{median, rounded};
@@ -18,11 +19,12 @@ use crate::{median, rounded};
 /// The name in the report, and the values of `mode` and `on_sent`.
 pub type Mode = (&'static str, &'static str, &'static str);
 
-pub const MODES: [Mode; 4] = [
+pub const MODES: [Mode; 5] = [
     ("competing", "competing", "keep"),
     ("exclusive", "exclusive", "keep"),
     ("exclusive_delete", "exclusive", "delete"),
     ("append_only", "exclusive", "keep"),
+    ("source_table", "exclusive", "keep"),
 ];
 
 /// Linux reports CPU time in hundredths of a second.
@@ -54,17 +56,24 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
         scratch.database.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
         backlogs.push(scratch.fill(OUTBOX, rows).await?);
     }
-    let is_append_only = mode.0 == "append_only";
-    if is_append_only {
-        append_only::take_rows(first).await?;
+    match mode.0 {
+        "append_only" => append_only::take_rows(first).await?,
+        "source_table" => source_table::take_rows(first).await?,
+        _ => {}
     }
     let before = counters(first).await?;
     let each = shards.iter().flat_map(|scratch| (0..relays).map(move |_| start(scratch, mode)));
     let mut relays = each.collect::<anyhow::Result<Vec<_>>>()?;
     let watches = shards.iter().zip(&backlogs).map(|(scratch, backlog)| draining(scratch, backlog));
+    let watching = async {
+        match mode.0 {
+            "append_only" => append_only::draining(first).await.map(|(one, later)| (vec![one], later)),
+            "source_table" => Ok((vec![source_table::draining(first).await?], Postponed::default())),
+            _ => Ok((try_join_all(watches).await?, Postponed::default())),
+        }
+    };
     let (drained, postponed) = tokio::select! {
-        drained = try_join_all(watches), if !is_append_only => (drained?, Postponed::default()),
-        drained = append_only::draining(first), if is_append_only => drained.map(|(one, later)| (vec![one], later))?,
+        drained = watching => drained?,
         (error, ..) = select_all(relays.iter_mut().map(|relay| relay.ended().boxed())) => return Err(error),
     };
     let mut per_event = counters(first).await?;
@@ -98,10 +107,10 @@ pub async fn drain(shards: &[Scratch], relays: u32, mode: Mode, rows: u32) -> an
 }
 
 fn start(scratch: &Scratch, (name, mode, on_sent): Mode) -> anyhow::Result<RelayProcess> {
-    let intake = if name == "append_only" {
-        format!("append_only.table = \"{APPEND_ONLY}\"\n")
-    } else {
-        String::new()
+    let intake = match name {
+        "append_only" => format!("append_only.table = \"{APPEND_ONLY}\"\n"),
+        "source_table" => source_table::section(),
+        _ => String::new(),
     };
     let sections = format!(
         "[[outbox]]\ntable = \"{OUTBOX}\"\non_sent = \"{on_sent}\"\n{intake}[relay]\nmode = \"{mode}\"\n"

@@ -19,6 +19,8 @@ pub const HISTORY: &str = "consign_bench_history";
 pub const FRESH: &str = "consign_bench_fresh";
 /// The append-only table, whose retry table is [`OUTBOX`].
 pub const APPEND_ONLY: &str = "consign_bench_append_only";
+/// A table with a sent marker.
+pub const SOURCE_TABLE: &str = "consign_bench_source";
 
 /// The first and last events of a backlog, in claim order.
 pub struct Backlog {
@@ -53,7 +55,7 @@ impl Scratch {
     }
 
     pub async fn remove(&self) -> anyhow::Result<()> {
-        self.database.drop_tables(&[OUTBOX, HISTORY, FRESH, APPEND_ONLY]).await?;
+        self.database.drop_tables(&[OUTBOX, HISTORY, FRESH, APPEND_ONLY, SOURCE_TABLE]).await?;
         self.queue.delete().await
     }
 

@@ -3,7 +3,7 @@
 use consign_testkit::{mysql, postgres};
 
 use super::*;
-use crate::stage::{TABLES, append_only_tables};
+use crate::stage::{TABLES, source_tables};
 
 /// The parts of consign's tables that the audit reads.
 const PRODUCT: &str = "
@@ -40,7 +40,9 @@ async fn findings_in(mode: Mode, damage: &str) -> Findings {
     let audit = async |database: Database| {
         // The view of append-only mode joins UUIDs.
         let (more, id) = match mode {
-            Mode::AppendOnly => (append_only_tables(database.kind()), "'00000000-0000-4000-8000-00000000000"),
+            Mode::AppendOnly => {
+                (source_tables(database.kind(), mode), "'00000000-0000-4000-8000-00000000000")
+            }
             _ => (String::new(), "'e-"),
         };
         database

@@ -92,10 +92,10 @@ pub async fn read_only(Stage { server, .. }: &mut Stage) -> Result<()> {
 pub async fn locked_rows(stage: &mut Stage) -> Result<()> {
     let in_flight = if stage.mode == Mode::Exclusive { "NEW" } else { "SENDING" };
     let lock = format!("SELECT event_id FROM outbox_event WHERE status = '{in_flight}' LIMIT 200 FOR UPDATE");
-    let lock = if stage.mode == Mode::AppendOnly {
-        "SELECT id FROM outboxevent LIMIT 200 FOR UPDATE"
-    } else {
-        &lock
+    let lock = match stage.mode {
+        Mode::AppendOnly => "SELECT id FROM outboxevent LIMIT 200 FOR UPDATE",
+        Mode::SourceTable => "SELECT id FROM outboxevent WHERE sent_at IS NULL LIMIT 200 FOR UPDATE",
+        Mode::Competing | Mode::Exclusive | Mode::Ordered => &lock,
     };
     Ok(stage.database.transact(lock, FAULT_DURATION, false).await?)
 }
