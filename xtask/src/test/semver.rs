@@ -30,12 +30,14 @@ pub fn check() -> Result<Option<String>> {
     for old in list_folder(&baseline)? {
         let file_name = old.file_name().unwrap_or_default();
         let new = current.join(file_name);
+        let library = old.file_stem().unwrap_or_default().display().to_string();
+        eprintln!("{library}");
         reveal_hidden_items(&new)?;
         let mut tool = workspace::cargo();
         tool.args(["semver-checks", "--release-type", "minor"]);
         tool.arg("--baseline-rustdoc").arg(&old).arg("--current-rustdoc").arg(&new);
         if succeeds(&mut tool).is_err() {
-            broken.push(old.file_stem().unwrap_or_default().display().to_string());
+            broken.push(library);
         }
     }
     ensure!(broken.is_empty(), "cargo-semver-checks failed for {} (details above)", broken.join(", "));
