@@ -343,7 +343,7 @@ sections! {
         pub min_age_before_dead_seconds: Option<u64>,
         /// As in `[retry]`.
         pub max_age_seconds: Option<u64>,
-        /// As in `[retry]`.
+        /// As in `[retry]`: `"retry"` or `"dead"`.
         pub unroutable: Option<String>,
     }
 
