@@ -187,6 +187,11 @@ pub trait BrokerConfig: Send + Sync + 'static {
         self.queue_names()
     }
 
+    /// Returns the queue to which the broker itself moves the dead letters of `queue`, if the config shows one.
+    fn dead_letter_queue(&self, _queue: &str) -> Option<&str> {
+        None
+    }
+
     /// Returns OpenTelemetry's destination name for a route key, and the routing key if the broker has one.
     fn span_address<'a>(&self, key: &'a str) -> (String, Option<&'a str>) {
         (key.to_owned(), None)

@@ -205,6 +205,12 @@ impl<'a> Checker<'a> {
         false
     }
 
+    /// Requires `name` to be one of the destinations `known`, which the error lists.
+    pub fn known_destination(&mut self, key: &str, name: &str, known: &[&str]) -> bool {
+        let others = if known.is_empty() { String::new() } else { format!(", or use one of {known:?}") };
+        self.known(key, name, known, &format!("add [destination.{name}]{others}"))
+    }
+
     /// Rejects duplicate names. `key_of` maps a list index to its config key.
     pub fn unique(&mut self, names: &[&str], key_of: impl Fn(usize) -> String) {
         let mut seen = BTreeSet::new();

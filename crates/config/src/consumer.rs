@@ -249,6 +249,6 @@ fn dead_letter(
     let destination = checker.required(&destination_key, raw.destination, "destination = \"NAME\"");
     let route = checker.required(&route_key, raw.key, "key = \"points-award.dead\"");
     let destination = destination?;
-    checker.known(&destination_key, &destination, context.names, &format!("add [destination.{destination}]"));
+    checker.known_destination(&destination_key, &destination, context.names);
     Some(Route { destination: DestinationName::new(destination), key: route? })
 }

@@ -47,6 +47,7 @@ mod outbox;
 mod overlay;
 pub mod parts;
 mod problem;
+mod push;
 pub mod reconcile;
 mod reference;
 mod relay;
@@ -293,6 +294,7 @@ impl Config {
     /// Reports all errors to `checker`. Returns `None` if an invalid section has no stand-in value.
     fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Self> {
         relay::fit_window(checker, &mut raw);
+        push::select_order(checker, &mut raw);
         let written = Written::of(&raw);
         let store = store::read_store(checker, raw.store);
         if store.as_ref().is_some_and(|store| store.database.postgres_url().is_some()) {
@@ -318,10 +320,15 @@ impl Config {
                 "\"exclusive\" requires a database server: use \"competing\" with SQLite",
             );
         }
+        let push_retries = push::retry_policies(&raw.consumer, &raw.destination);
         let of_destinations = retry::take_destination_policies(checker, &mut raw.destination, retry);
+        let endpoints = push::endpoints(checker, &mut raw.consumer, &raw.destination, &relay.settings);
         let owned_names: Vec<String> = raw.destination.keys().cloned().collect();
-        let names: Vec<&str> = owned_names.iter().map(String::as_str).collect();
-        let destinations = destination::read_destinations(checker, raw.destination, &relay.settings);
+        let names =
+            owned_names.iter().map(String::as_str).chain(endpoints.keys().map(DestinationName::as_str));
+        let names: Vec<&str> = names.collect();
+        let mut destinations = destination::read_destinations(checker, raw.destination, &relay.settings);
+        destinations.extend(endpoints.clone());
         let transaction = transaction::read_transaction(checker, raw.transaction, &destinations, &names);
         let targets = targets(&raw.route, &raw.consumer);
         for (name, destination) in &destinations {
@@ -332,6 +339,8 @@ impl Config {
         let policies = route::Policies { relay: retry, destinations: of_destinations };
         let routes = route::read_routes(checker, raw.route, &names, &policies);
         let routes = broker::http::check_follow_ups(checker, &destinations, &routes);
+        let routes =
+            push_retries.iter().fold(routes, |routes, (name, retry)| routes.with_push_retry(name, *retry));
         let context = consumer::Context {
             destinations: &destinations,
             names: &names,

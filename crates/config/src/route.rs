@@ -35,7 +35,7 @@ pub fn read_routes(
         let destination_key = format!("{key}.destination");
         let destination = checker.required(&destination_key, raw.destination, "destination = \"NAME\"");
         if let Some(name) = &destination {
-            checker.known(&destination_key, name, names, &format!("add [destination.{name}]"));
+            checker.known_destination(&destination_key, name, names);
         }
         let template = Template::parse(&raw.key);
         if let Err(problem) = &template {

@@ -17,6 +17,7 @@ mod http;
 mod kafka;
 mod limits;
 mod postgres;
+mod push;
 mod rabbitmq;
 mod reload;
 mod renamed;

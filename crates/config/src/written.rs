@@ -59,6 +59,10 @@ impl Written {
         serde_json::from_str(self.0.get(key)?).ok()
     }
 
+    pub(crate) fn is_true(&self, key: &str) -> bool {
+        self.0.get(key).is_some_and(|value| value == "true")
+    }
+
     /// Returns the files with the credentials of HTTP providers, as they are written. These secrets belong to the
     /// loaded config. All other clients read their files themselves.
     pub fn provider_secret_files(&self) -> Vec<String> {
@@ -110,7 +114,9 @@ impl fmt::Debug for Written {
 
 /// Returns whether the key holds an HTTP provider's credentials, which can be reloaded but must not be shown.
 fn is_credential(key: &str) -> bool {
-    let Some(path) = key.strip_prefix("destination.") else { return false };
+    let Some(path) = key.strip_prefix("destination.").or_else(|| key.strip_prefix("consumer[")) else {
+        return false;
+    };
     // The destination's name is quoted if it contains a dot.
     let name_and_key = if path.starts_with('"') { path.split_once("\".") } else { path.split_once('.') };
     name_and_key.is_some_and(|(_, key)| {

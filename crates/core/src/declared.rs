@@ -34,7 +34,7 @@ pub use comparison::{
 };
 pub use format::MessageFormat;
 pub use guard::{DeclaredGuard, DeclaredRule, GuardRefusal, InvalidGuard, VersionSource};
-pub use handling::{Handling, PUSHED_HEADER};
+pub use handling::{Handling, PUSH_ROUTE_PREFIX, PUSHED_HEADER};
 pub use key::{InvalidKey, KeyRefusal, KeyTemplate};
 pub use tombstone::OnTombstone;
 
@@ -413,6 +413,13 @@ impl<Tx: InboxTransaction> Handler<Tx> for DeclaredChange {
 
     /// If all operations run the same single statement, the store may execute it once for the whole batch.
     async fn apply_each<'a>(tx: &'a mut Tx, work: &'a [Work<'a, Self>]) -> Result<(), EachFailed> {
+        let only_push = |work: &Work<'_, Self>| {
+            work.handler.pushed().filter(|_| work.handler.statements.is_empty()).cloned()
+        };
+        if let Some(events @ [_, _, ..]) = work.iter().map(only_push).collect::<Option<Vec<_>>>().as_deref() {
+            let pushed = tx.push_all(events).await;
+            return pushed.map_err(|error| EachFailed { at: None, error: error.into() });
+        }
         let statements = work.first().map(|work| Arc::clone(&work.handler.statements)).unwrap_or_default();
         let shared = work
             .iter()

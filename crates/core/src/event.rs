@@ -11,6 +11,9 @@ pub const NAME_BYTES_MAX: usize = 255;
 /// A header with the value `1` that marks an event that may have been published before.
 pub const REPEAT: &str = "consign-repeat";
 
+/// The header that marks the outbox event of a pushed message. Its value is the consumer's name.
+pub const PUSHED_HEADER: &str = "consign-pushed-by";
+
 /// W3C Trace Context asks for at least 512 characters, and many servers reject a header of 8 KiB.
 const TRACE_HEADER_BYTES_MAX: usize = 2048;
 
@@ -87,6 +90,11 @@ pub struct Event {
 }
 
 impl Event {
+    /// Returns the name of the consumer whose message this event pushes; `None` for any other event.
+    pub fn pushed_by(&self) -> Option<&str> {
+        self.headers.iter().find(|(name, _)| name == PUSHED_HEADER).map(|(_, consumer)| consumer.as_str())
+    }
+
     /// Adds the [`REPEAT`] header.
     pub fn mark_repeat(&mut self) {
         if self.headers.iter().all(|(name, _)| name != REPEAT) {

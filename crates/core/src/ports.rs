@@ -305,6 +305,17 @@ pub trait InboxTransaction: Send + Sized {
         async { Err(StoreError::Schema("this inbox has no outbox for pushed messages".into())) }
     }
 
+    /// Appends the events of several pushed messages, in order. It may fail with [`StoreError::Data`] for an event
+    /// that [`Self::push`] accepts, so retry the events in smaller groups.
+    fn push_all(&mut self, events: &[NewEvent]) -> impl Future<Output = Result<(), StoreError>> + Send {
+        async move {
+            for event in events {
+                self.push(event.clone()).await?;
+            }
+            Ok(())
+        }
+    }
+
     /// Commits the transaction.
     fn commit(self) -> impl Future<Output = Result<(), CommitError>> + Send;
 

@@ -77,6 +77,8 @@ pub struct RouteTable {
     names: Vec<DestinationName>,
     retry: BTreeMap<DestinationName, RetryPolicy>,
     limits: BTreeMap<DestinationName, Limits>,
+    /// The retry policies of pushed events, by consumer.
+    push_retry: BTreeMap<String, RetryPolicy>,
 }
 
 /// A destination's own window and publish deadline, in place of the relay's.
@@ -130,6 +132,13 @@ impl RouteTable {
         self
     }
 
+    /// Sets the retry policy of the events that push the messages of `consumer`.
+    #[must_use]
+    pub fn with_push_retry(mut self, consumer: &str, retry: RetryPolicy) -> Self {
+        self.push_retry.insert(consumer.into(), retry);
+        self
+    }
+
     /// Returns the rules in matching order.
     pub fn rules(&self) -> &[Rule] {
         &self.rules
@@ -150,18 +159,19 @@ impl RouteTable {
         self.rules.iter().any(|rule| rule.destination == *destination)
     }
 
-    /// Returns the retry policy of the event's rule, else of its destination; `None` for the relay's.
+    /// Returns the retry policy of the event's rule or consumer, else of its destination; `None` for the relay's.
     pub fn retry(&self, event: &Event, destination: &DestinationName) -> Option<&RetryPolicy> {
         // A row that names its own destination bypasses the rule.
         let rule = self.rules.iter().find(|rule| rule.takes(&event.event_type));
         let rule = rule.filter(|_| event.destination.is_none());
-        rule.and_then(|rule| rule.retry.as_ref()).or_else(|| self.retry.get(destination))
+        let of_consumer = || self.push_retry.get(event.pushed_by()?);
+        rule.and_then(|rule| rule.retry.as_ref()).or_else(of_consumer).or_else(|| self.retry.get(destination))
     }
 
     /// Returns the highest `attempts_max` and `min_age_before_dead` of all policies, including the `relay`'s.
     pub(crate) fn least_before_dead(&self, relay: &RetryPolicy) -> (u32, Duration) {
         let rules = self.rules.iter().filter_map(|rule| rule.retry.as_ref());
-        rules.chain(self.retry.values()).fold(
+        rules.chain(self.retry.values()).chain(self.push_retry.values()).fold(
             (relay.attempts_max, relay.min_age_before_dead),
             |(attempts, age), policy| {
                 (attempts.max(policy.attempts_max), age.max(policy.min_age_before_dead))

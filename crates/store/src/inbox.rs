@@ -80,6 +80,11 @@ impl<D: Backend> Inbox<D> {
         Self::build(self.backend, mapping, Some(outbox), self.shared.pushes.clone())
     }
 
+    /// Returns the outbox that stores pushed messages.
+    pub fn pushes(&self) -> Option<&Outbox> {
+        self.shared.pushes.as_ref()
+    }
+
     /// Names the outbox that stores pushed messages. It must be in the same database.
     #[must_use]
     pub fn with_pushes(self, outbox: Outbox) -> Self {

@@ -45,6 +45,7 @@ pub use crate::outbox::append_only::{
 pub use crate::outbox::exclusive::ExclusiveOutbox;
 pub use crate::outbox::ordered::OrderedOutbox;
 pub use crate::outbox::postponed::Scan;
+pub use crate::outbox::push::PushCounts;
 pub use crate::outbox::{Outbox, order, row, settling};
 pub use crate::schema::{Migration, PayloadColumn, Rebuilds, Schema, Step};
 pub use crate::table::{append, diagnostic, headers, ids, introspection, mapping};

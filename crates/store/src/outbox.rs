@@ -41,6 +41,7 @@ pub mod order;
 pub(crate) mod ordered;
 pub(crate) mod postponed;
 pub(crate) mod prepared;
+pub(crate) mod push;
 mod read_back;
 pub(crate) mod rejected_rows;
 mod replay;

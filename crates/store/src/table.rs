@@ -7,4 +7,5 @@ pub mod headers;
 pub mod ids;
 pub mod introspection;
 pub mod mapping;
+pub(crate) mod pushed_payload;
 mod survey;

@@ -11,6 +11,7 @@ use consign::effects::{
 };
 use consign_core::relay::RelaySettings;
 
+use crate::broker::DestinationConfig;
 use crate::checker::Checker;
 use crate::secret::Secret;
 use crate::tls::{TlsFiles, check_client, tls_files};
@@ -83,6 +84,27 @@ pub fn read(
     }
     options.tls = tls.options();
     Some(options)
+}
+
+/// Returns the destination for the URL in the `push_to` of the consumer at `section`.
+pub fn own_service(
+    checker: &mut Checker<'_>,
+    section: &str,
+    text: String,
+    signing_files: Vec<String>,
+    relay: &RelaySettings,
+) -> DestinationConfig {
+    /// Loopback and private networks, and the shared range that some clusters use for pods.
+    const INTERNAL: [&str; 7] =
+        ["127.0.0.0/8", "::1", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"];
+    let stand_in = || "https://unknown.invalid".parse().expect("the constant is a valid URL");
+    let url = read_url(checker, &format!("{section}.push_to"), Some(text)).unwrap_or_else(stand_in);
+    // The handler deduplicates, as every consumer does.
+    let mut options = Options::new(url, SecondCopy::Harmless);
+    options.limits.deadline = relay.publish.deadline;
+    options.allowed = INTERNAL.iter().filter_map(|network| network.parse().ok()).collect();
+    options.credentials = read_credentials(checker, section, &Keys { signing_files, ..Keys::default() });
+    DestinationConfig::Http(options.into())
 }
 
 fn read_url(checker: &mut Checker<'_>, key: &str, text: Option<String>) -> Option<Url> {

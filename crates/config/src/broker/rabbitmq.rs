@@ -16,6 +16,7 @@ use crate::url::ConnectionUrl;
 
 mod binding;
 mod connect;
+mod dead_letters;
 pub mod keys;
 mod open;
 mod order;
@@ -66,8 +67,16 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         all: &exchanges,
     };
     let mut queues = Vec::new();
-    for (index, queue) in raw.queue.into_iter().enumerate() {
-        queues.extend(read_queue(checker, &format!("{key}.queue[{index}]"), queue, &context));
+    let mut dead_queues = Vec::new();
+    for (index, mut queue) in raw.queue.into_iter().enumerate() {
+        let key = format!("{key}.queue[{index}]");
+        dead_queues.extend(dead_letters::expand(checker, &key, &mut queue));
+        queues.extend(read_queue(checker, &key, queue, &context));
+    }
+    for dead in dead_queues {
+        if queues.iter().all(|queue: &Queue| queue.name != dead.name) {
+            queues.push(dead);
+        }
     }
     let names: Vec<&str> = queues.iter().map(|queue| queue.name.as_str()).collect();
     checker.unique(&names, |index| format!("{key}.queue[{index}].name"));

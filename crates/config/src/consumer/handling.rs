@@ -52,7 +52,12 @@ pub fn handling(
 }
 
 fn check_push(checker: &mut Checker<'_>, key: &str, name: &str, context: &Context<'_>) {
-    checker.known(key, name, context.names, &format!("add [destination.{name}] with type = \"http\""));
+    checker.known(
+        key,
+        name,
+        context.names,
+        &format!("write a URL, or add [destination.{name}] with type = \"http\""),
+    );
     if context.destinations.get(&DestinationName::new(name)).is_some_and(|it| it.provider().is_none()) {
         checker.reject(key, format!("{name:?} is a broker: name a destination with type = \"http\""));
     }

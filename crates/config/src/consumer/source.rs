@@ -55,7 +55,7 @@ pub fn source(
         (queue_key, name)
     };
     let source = source?;
-    if !checker.known(&source_key, &source, context.names, &format!("add [destination.{source}]")) {
+    if !checker.known_destination(&source_key, &source, context.names) {
         return None;
     }
     let source = DestinationName::new(source);

@@ -106,7 +106,7 @@ impl Store {
             "push_to needs the columns {missing} in {}: run `consign migrate`",
             outbox.table
         );
-        Ok(())
+        config.check_push_order(&outbox.table, &shape)
     }
 
     /// Opens every outbox for the relay and queries each once, so that a wrong schema fails at startup.

@@ -39,10 +39,15 @@ sections! {
         /// and the `compare` keys, which serve `trace` and `reconcile`. The queue may be a stream, and cannot
         /// be shared with a consumer that consign runs.
         pub external: bool,
-        /// The name of an HTTP destination that receives each new message, through the first outbox in the
-        /// `[store]` database. It needs no route. `message_bytes_max` is then at most 1048576, which is also
-        /// its default.
+        /// The URL of your service's endpoint, or the name of an HTTP destination. It receives each new message
+        /// through the first outbox in the `[store]` database, and needs no route. `message_bytes_max` is then at
+        /// most 1048576, which is also its default.
         pub push_to: Option<String>,
+        /// With a URL in `push_to`: files with the keys that sign each request, as for an HTTP destination.
+        pub signing_files: Vec<String>,
+        /// With `push_to`: pushes a message only after the previous one of its aggregate has succeeded. `relay.mode`
+        /// then defaults to `"ordered"`, and can have no other value.
+        pub ordered: bool,
         /// Maximum unacknowledged messages.
         pub prefetch: u64 = Subscription::PREFETCH.get().into(),
         /// The consumer stops receiving when its unacknowledged payloads reach this size, which bounds its

@@ -448,7 +448,7 @@ fn inconsistent_consumer_settings_are_rejected() {
         ),
         (
             "dead_letter = { destination = \"x\", key = \"y\" }\ncompare = []",
-            "23: consumer[0].dead_letter.destination: unknown name \"x\": add [destination.x]",
+            "23: consumer[0].dead_letter.destination: unknown name \"x\": add [destination.x], or use one of [\"points\"]",
         ),
     ] {
         assert_eq!(error_messages(&changed(compare, to)), [format!("consign.toml:{expected}")]);

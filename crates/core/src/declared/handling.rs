@@ -10,8 +10,10 @@ use crate::event::{Aggregate, EventId, NewEvent};
 use crate::operation::Operation;
 use crate::route::DestinationName;
 
-/// The header that marks the outbox event of a pushed message. Its value is the consumer's name.
-pub const PUSHED_HEADER: &str = "consign-pushed-by";
+pub use crate::event::PUSHED_HEADER;
+
+/// The route key of a pushed event is this text and the consumer's name. Tables and SQL statements contain it.
+pub const PUSH_ROUTE_PREFIX: &str = "consign-push.";
 
 /// The headers of a pushed event, each with the message headers that it is copied from.
 const COPIED: [(&str, &[&str]); 3] = [
@@ -58,7 +60,7 @@ pub(super) fn pushed(destination: &DestinationName, operation: &Operation, messa
         // With its own aggregate type, a failing push does not block the original aggregate in ordered mode.
         aggregate: Aggregate {
             kind: Some(consumer.clone()),
-            id: header(message, "consign-aggregate-id").map(str::to_owned),
+            id: header(message, "consign-aggregate-id").or_else(|| message.key()).map(str::to_owned),
             version: None,
         },
         event_type: message.message_type.clone().unwrap_or_default(),
@@ -68,7 +70,7 @@ pub(super) fn pushed(destination: &DestinationName, operation: &Operation, messa
         // A row that names its destination bypasses all routes. The key keeps the event away from the
         // original's queues even in a relay that has a broker of the same name.
         destination: Some(destination.to_string()),
-        route_key: Some(format!("consign-push.{consumer}")),
+        route_key: Some(format!("{PUSH_ROUTE_PREFIX}{consumer}")),
         delay: Duration::ZERO,
     }
 }

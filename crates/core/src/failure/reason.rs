@@ -6,6 +6,7 @@ use std::fmt;
 // Tables and SQL statements contain these texts, so do not change them.
 const PAUSED: &str = "paused by an operator: ";
 const ANSWERED: &str = "the provider answered ";
+const HANDLER_FAILED: &str = "the handler failed with status ";
 const PARTITION_UNAVAILABLE: &str = "a partition is unavailable: ";
 const UNROUTABLE: &str = "unroutable: ";
 const UNKNOWN: &str = "unknown: ";
@@ -44,6 +45,8 @@ pub enum FailureReason<'a> {
     LeaseTooShort,
     /// The request has reached an HTTP provider. The detail starts with the status.
     Answered(&'a str),
+    /// The service that a consumer pushes to has not accepted the message. The detail starts with the status.
+    HandlerFailed(&'a str),
     /// One partition, topic or routing key has failed, and the rest of the destination works.
     PartitionUnavailable(&'a str),
     /// The destination has no queue or topic for the event.
@@ -82,6 +85,7 @@ impl<'a> FailureReason<'a> {
         after(PAUSED)
             .map(Self::Paused)
             .or_else(|| after(ANSWERED).map(Self::Answered))
+            .or_else(|| after(HANDLER_FAILED).map(Self::HandlerFailed))
             .or_else(|| after(PARTITION_UNAVAILABLE).map(Self::PartitionUnavailable))
             .or_else(|| after(UNROUTABLE).map(Self::Unroutable))
             .or_else(|| after(UNKNOWN).map(Self::Unknown))
@@ -103,6 +107,13 @@ impl<'a> FailureReason<'a> {
         self
     }
 
+    /// Returns the reason as it applies to a push, where an error status means that the handler has failed.
+    #[must_use]
+    pub fn of_push(self) -> Self {
+        let cause = if let Self::Unknown(cause) = self { Self::parse(cause) } else { self };
+        if let Self::Answered(answer) = cause { Self::HandlerFailed(answer) } else { self }
+    }
+
     /// Returns whether the relay has postponed the event although nothing failed.
     pub fn is_postponement(self) -> bool {
         matches!(self, Self::Paused(_)) || FIXED.iter().any(|(reason, ..)| *reason == self)
@@ -110,7 +121,7 @@ impl<'a> FailureReason<'a> {
 
     /// Returns the status with which an HTTP provider has answered.
     pub fn http_status(self) -> Option<u16> {
-        let Self::Answered(answer) = self else { return None };
+        let (Self::Answered(answer) | Self::HandlerFailed(answer)) = self else { return None };
         answer.split(|next: char| !next.is_ascii_digit()).next()?.parse().ok()
     }
 
@@ -131,6 +142,7 @@ impl fmt::Display for FailureReason<'_> {
         match *self {
             Self::Paused(object) => write!(formatter, "{PAUSED}{object}"),
             Self::Answered(answer) => write!(formatter, "{ANSWERED}{answer}"),
+            Self::HandlerFailed(answer) => write!(formatter, "{HANDLER_FAILED}{answer}"),
             Self::PartitionUnavailable(cause) => write!(formatter, "{PARTITION_UNAVAILABLE}{cause}"),
             Self::Unroutable(cause) => write!(formatter, "{UNROUTABLE}{cause}"),
             Self::Unknown(cause) => write!(formatter, "{UNKNOWN}{cause}"),
@@ -166,6 +178,7 @@ mod tests {
         let with_detail = [
             Paused,
             Answered,
+            HandlerFailed,
             PartitionUnavailable,
             Unroutable,
             Unknown,

@@ -71,6 +71,8 @@ pub(crate) struct Definition {
 
     // Consumers.
     pub(crate) typing: Typing,
+    /// The column type that does not keep the text of a JSON value.
+    pub(crate) rewritten_json: Option<&'static str>,
     /// Rejects a value that a column would alter, because the stored value must compare equal later.
     pub(crate) check_value: fn(&Value, &Column) -> Result<(), String>,
     /// Converts the text of a comparison column to the form that `Value::same_as_stored` expects.

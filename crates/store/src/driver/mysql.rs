@@ -47,6 +47,7 @@ static DEFINITION: Definition = Definition {
 
     // Consumers.
     typing: Typing::Declared,
+    rewritten_json: Some("json"),
     check_value: value::check_value,
     read_value: |text, _| text,
     stores_exactly: |_, _| false,

@@ -53,6 +53,7 @@ static DEFINITION: Definition = Definition {
 
     // Consumers.
     typing: Typing::Declared,
+    rewritten_json: Some("jsonb"),
     check_value: value::check_value,
     read_value: value::read_value,
     stores_exactly: value::stores_exactly,

@@ -489,11 +489,16 @@ impl<D: Backend> InboxTransaction for Transaction<D> {
     }
 
     async fn push(&mut self, event: NewEvent) -> Result<(), StoreError> {
+        self.push_all(&[event]).await
+    }
+
+    async fn push_all(&mut self, events: &[NewEvent]) -> Result<(), StoreError> {
+        let events = events.to_vec();
         let missing = || StoreError::Schema("this inbox has no outbox for pushed messages".into());
         let outbox = self.open.shared.pushes.clone().ok_or_else(missing)?;
         match self
             .open
-            .step(move |session| async move { Ok(outbox.push_in(session, event).await?) }.boxed())
+            .step(move |session| async move { Ok(outbox.push_in(session, events).await?) }.boxed())
             .await
         {
             Ok(()) => Ok(()),

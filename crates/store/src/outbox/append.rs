@@ -60,47 +60,6 @@ impl<D: Backend> Outbox<D> {
         }
         result
     }
-
-    /// Appends the event of a pushed message, unless the table already has it.
-    pub(crate) async fn push_in(
-        &self,
-        session: &mut Session<'_>,
-        mut event: NewEvent,
-    ) -> Result<(), StoreError> {
-        let prepared = self.prepared().await?;
-        event.id = event.id.and_then(|uuid| prepared.ids.of_uuid(&uuid));
-        let mut result = self.append_in(session, vec![event.clone()]).await;
-        if let Err(
-            AppendError::Unfit { field: "aggregate_id", .. }
-            | AppendError::TooLong { field: "aggregate_id", .. },
-        ) = result
-        {
-            // The id comes from another service's table, and the request does not need it.
-            event.aggregate.id = None;
-            result = self.append_in(session, vec![event]).await;
-        }
-        let failed =
-            |error| format!("cannot store the pushed message in {}: {error}", self.mapping().table());
-        match result {
-            Ok(_) => Ok(()),
-            Err(AppendError::Duplicate(event_id)) => {
-                tracing::warn!(%event_id, "the message had no marker, but was pushed before; not pushing it again");
-                Ok(())
-            }
-            Err(AppendError::Store(error)) => Err(error),
-            Err(error @ AppendError::NoColumn { .. }) => Err(StoreError::Schema(failed(error))),
-            Err(
-                error @ (AppendError::Invalid(_) | AppendError::TooLong { .. } | AppendError::Unfit { .. }),
-            ) => {
-                // The operator may change the column before the next attempt.
-                self.shared.prepared.clear();
-                let is_payload = matches!(error, AppendError::Unfit { field: "payload", .. });
-                let fix =
-                    if is_payload { "; to push any payload, give the column a binary type" } else { "" };
-                Err(StoreError::Data(failed(error) + fix))
-            }
-        }
-    }
 }
 
 pub(crate) struct Appending<'a> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use consign_core::declared::PUSH_ROUTE_PREFIX;
 use consign_core::event::EventId;
 use consign_core::ports::StoreError;
 
@@ -19,6 +20,23 @@ use crate::statement::text::Text;
 impl<D: Backend> Outbox<D> {
     /// Returns the matching DEAD events, oldest first, with payloads truncated to [`LIST_PAYLOAD_BYTES`].
     pub async fn dead(&self, filter: &DeadFilter) -> Result<Vec<DeadEvent>, StoreError> {
+        self.list_dead(filter, None).await
+    }
+
+    /// Like [`Outbox::dead`], but returns only the pushed messages of `consumer`.
+    pub async fn dead_pushes(
+        &self,
+        consumer: &str,
+        filter: &DeadFilter,
+    ) -> Result<Vec<DeadEvent>, StoreError> {
+        self.list_dead(filter, Some(format!("{PUSH_ROUTE_PREFIX}{consumer}"))).await
+    }
+
+    async fn list_dead(
+        &self,
+        filter: &DeadFilter,
+        push_key: Option<String>,
+    ) -> Result<Vec<DeadEvent>, StoreError> {
         let prepared = self.prepared().await?;
         // Without `last_error`, no row can match a reason.
         if filter.reason_contains.is_some() && !prepared.shape.has("last_error") {
@@ -27,6 +45,7 @@ impl<D: Backend> Outbox<D> {
         let words = [
             ("by_event_type", filter.event_type.is_some()),
             ("by_destination", filter.destination.is_some()),
+            ("by_push", push_key.is_some()),
             ("by_reason", filter.reason_contains.is_some()),
             ("by_age", filter.older_than.is_some()),
         ];
@@ -34,6 +53,7 @@ impl<D: Backend> Outbox<D> {
             .search_query(DEAD_EVENT_SELECT, &prepared, words)
             .set("payload_bytes", LIST_PAYLOAD_BYTES as u64)
             .set("event_type", &filter.event_type)
+            .set("push_key", &push_key)
             .set("reason", &filter.reason_contains)
             .set("age", filter.older_than.map(micros))
             .set("limit", filter.limit);

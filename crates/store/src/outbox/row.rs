@@ -7,7 +7,7 @@ use consign_core::event::{Aggregate, Event, EventId, REPEAT};
 use consign_core::lease::{Claim, ClaimRequest};
 use consign_core::settle::Settlement;
 
-use crate::table::headers;
+use crate::table::{headers, pushed_payload};
 
 /// A claimed row as read from the database, with text still undecoded.
 #[derive(Clone, Debug, Default)]
@@ -103,6 +103,7 @@ impl StoredRow {
         if self.repeated {
             event.mark_repeat();
         }
+        pushed_payload::decode(&mut event)?;
         event.check().map_err(|invalid| invalid.to_string())?;
         Ok(event)
     }

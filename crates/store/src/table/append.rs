@@ -115,7 +115,7 @@ impl Appended {
         }
         let [texts @ .., _aggregate_id] = self.texts();
         texts.into_iter().try_for_each(|(field, text)| check_length(shape, field, text))?;
-        self.check_aggregate_id(shape)?;
+        Self::check_aggregate_id(self.aggregate_id.as_deref(), shape)?;
         self.check_payload(shape)
     }
 
@@ -149,9 +149,9 @@ impl Appended {
         ]
     }
 
-    fn check_aggregate_id(&self, shape: &TableShape) -> Result<(), AppendError> {
+    pub(crate) fn check_aggregate_id(id: Option<&str>, shape: &TableShape) -> Result<(), AppendError> {
         let integer = shape.column("aggregate_id").is_some_and(|column| column.kind == ColumnKind::Integer);
-        match &self.aggregate_id {
+        match id {
             Some(id) if integer && id.parse::<i64>().is_err() && id.parse::<u64>().is_err() => {
                 Err(AppendError::Unfit {
                     field: "aggregate_id",

@@ -64,6 +64,9 @@ sections! {
         pub durable: bool = true,
         /// Binding keys for the destination's exchange, or [tables](#bindings).
         pub bindings: Vec<RawQueueBinding>,
+        /// Quorum queues: the queue that receives, without a loss, each message that is rejected or redelivered more
+        /// than `delivery_limit` times, by default 20. consign declares it. Replaces the three keys below.
+        pub dead_letter_queue: Option<String>,
         /// The exchange that receives messages that RabbitMQ itself dead-letters.
         pub dead_letter_exchange: Option<String>,
         /// The routing key for those messages. Default: the message's own key.

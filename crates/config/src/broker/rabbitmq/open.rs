@@ -5,7 +5,9 @@ use consign_broker::admin::{BrokerAdmin, Inspector};
 use consign_broker::rabbitmq::{Administration, ConnectOptions, DestinationOptions, QueueKind, Topology};
 use consign_core::finding::Finding;
 
-use super::{RabbitMqConfig, connect_options, errors, order, reach, timeout_in_milliseconds, topology};
+use super::{
+    RabbitMqConfig, connect_options, dead_letters, errors, order, reach, timeout_in_milliseconds, topology,
+};
 use crate::broker::{At, BrokerConfig, Reach, Reader, Work};
 use crate::checker::Checker;
 use crate::scratch::description::Scratch;
@@ -55,6 +57,10 @@ impl BrokerConfig for RabbitMqConfig {
 
     fn queues_for<'a>(&'a self, key: &'a str) -> Vec<&'a str> {
         if self.exchange().is_some() { self.queue_names() } else { vec![key] }
+    }
+
+    fn dead_letter_queue(&self, queue: &str) -> Option<&str> {
+        dead_letters::queue_of(self, queue)
     }
 
     /// The semantic conventions name a destination `{exchange}:{routing key}` and leave out empty parts.

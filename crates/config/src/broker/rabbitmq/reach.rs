@@ -9,19 +9,8 @@ pub fn find_reach(broker: &RabbitMqConfig, key: &str, queue: &str) -> Reach {
     let Some(exchange) = broker.exchange() else { return Reach::gets(queue == key) };
     let declared = broker.topology.queues.iter().find(|declared| declared.name == queue);
     let Some(declared) = declared else { return Reach::Unknown };
-    let matches = |Binding { exchange: bound, key: binding }: &Binding| {
-        *bound == exchange.name
-            && match exchange.kind {
-                ExchangeKind::Direct => binding == key,
-                ExchangeKind::Topic => {
-                    let pattern: Vec<&str> = binding.split('.').collect();
-                    let words: Vec<&str> = key.split('.').collect();
-                    is_topic_match(&pattern, &words)
-                }
-                ExchangeKind::Fanout | ExchangeKind::ConsistentHash => true,
-                ExchangeKind::Headers | ExchangeKind::Other(_) => false,
-            }
-    };
+    let matches =
+        |binding: &Binding| binding.exchange == exchange.name && is_match(&exchange.kind, &binding.key, key);
     match exchange.kind {
         ExchangeKind::Headers | ExchangeKind::Other(_) => Reach::Unknown,
         ExchangeKind::ConsistentHash if declared.bindings.iter().any(matches) => Reach::Shares,
@@ -29,6 +18,20 @@ pub fn find_reach(broker: &RabbitMqConfig, key: &str, queue: &str) -> Reach {
         // Another service manages the queue and may have added bindings.
         _ if declared.external => Reach::Unknown,
         _ => Reach::Misses,
+    }
+}
+
+/// Returns whether an exchange of this kind routes `key` over a binding with the key `binding`.
+pub fn is_match(kind: &ExchangeKind, binding: &str, key: &str) -> bool {
+    match kind {
+        ExchangeKind::Direct => binding == key,
+        ExchangeKind::Topic => {
+            let pattern: Vec<&str> = binding.split('.').collect();
+            let words: Vec<&str> = key.split('.').collect();
+            is_topic_match(&pattern, &words)
+        }
+        ExchangeKind::Fanout | ExchangeKind::ConsistentHash => true,
+        ExchangeKind::Headers | ExchangeKind::Other(_) => false,
     }
 }
 

@@ -10,6 +10,8 @@ FROM "outbox_event" AS listed
 WHERE "status" = 'DEAD'
 -- ? by_event_type: AND "event_type" = :event_type
 -- ? by_destination: AND @has_destination
+-- ? by_push route_key: AND @exact(@text("route_key")) = :push_key
+-- ? by_push !route_key: AND FALSE
 -- ? by_reason: AND @contains("last_error", :reason)
 -- ? by_age: AND "created_at" <= @before(@now, :age)
 ORDER BY listed."available_at", listed."event_id"

@@ -25,6 +25,11 @@ CASE WHEN
 -- @end
 END
 
+-- Whether the row carries a consumer's message, in a table with `route_key`; see `PUSH_ROUTE_PREFIX`.
+
+-- @define is_push
+(COALESCE(@text("route_key"), '') LIKE 'consign-push.%')
+
 -- Whether a relay, and not the producer, has set the due time of a row. A retry leaves out the rows that wait for a resume.
 
 -- @define is_postponed

@@ -2,7 +2,8 @@
 -- Locks: none.
 -- Index: primary key, in order, or the unique key on `sequence`.
 -- Guards: the scan reads every row once, so each page has the same cost and no row is replayed twice. `age` does not use
---   `sent_at`, which each replay renews while the consumers' markers keep their original timestamp.
+--   `sent_at`, which each replay renews while the consumers' markers keep their original timestamp. A pushed message
+--   repeats the type of its original, so only its id or its destination selects it.
 SELECT
     "event_id" AS position, -- ? !sequence
 -- ? sequence: @text("sequence") AS position,
@@ -12,6 +13,7 @@ SELECT
     COALESCE(@usable_id("event_id") AND "status" = 'SENT'
 -- ? by_event_type: AND "event_type" = :event_type
 -- ? by_destination: AND @has_destination
+-- ? route_key !by_id !by_destination: AND NOT @is_push
 -- ? by_aggregate: AND "aggregate_id" = :aggregate
 -- ? by_from: AND @sent_or("created_at") >= @timestamp(:from)
 -- ? by_until: AND @sent_or("created_at") <= @timestamp(:until)

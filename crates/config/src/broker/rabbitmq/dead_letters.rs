@@ -1,0 +1,62 @@
+//! The queues to which RabbitMQ itself moves dead letters.
+
+use consign_broker::rabbitmq::{Binding, ExchangeKind, Queue, QueueKind};
+
+use super::keys::RawQueue;
+use super::{RabbitMqConfig, reach};
+use crate::broker::Reach;
+use crate::checker::Checker;
+use crate::envelope::check_short_string;
+
+/// RabbitMQ 4's own default.
+const DELIVERY_LIMIT: i64 = 20;
+
+/// Replaces `dead_letter_queue` with the keys that it stands for, and returns the queue to declare for it.
+pub fn expand(checker: &mut Checker<'_>, section: &str, raw: &mut RawQueue) -> Option<Queue> {
+    let key = format!("{section}.dead_letter_queue");
+    let name = raw.dead_letter_queue.take()?;
+    let name = checker.required(&key, Some(name), "dead_letter_queue = \"billing-dead\"")?;
+    check_short_string(checker, &key, &name);
+    let replaced = ["dead_letter_exchange", "dead_letter_key", "dead_letter_strategy"];
+    checker.forbid(section, &replaced, "dead_letter_queue sets this key: remove one of the two");
+    if raw.kind != "quorum" {
+        checker.reject(&key, "applies only to a quorum queue: set dead_letter_exchange instead");
+        return None;
+    }
+    if raw.name.as_ref() == Some(&name) {
+        checker.reject(&key, "names the queue itself: choose another name");
+    }
+    raw.dead_letter_exchange = Some(String::new());
+    raw.dead_letter_key = Some(name.clone());
+    raw.dead_letter_strategy = Some("at-least-once".into());
+    raw.overflow.get_or_insert_with(|| "reject-publish".into());
+    raw.delivery_limit.get_or_insert(DELIVERY_LIMIT);
+    Some(Queue {
+        delivery_limit: Some(-1),
+        external: raw.declared_elsewhere,
+        ..Queue::durable(name, QueueKind::Quorum)
+    })
+}
+
+/// Follows the dead-letter exchange of `queue` to a queue that holds only dead letters.
+pub fn queue_of<'c>(broker: &'c RabbitMqConfig, queue: &str) -> Option<&'c str> {
+    let queues = &broker.topology.queues;
+    let declared = queues.iter().find(|declared| declared.name == queue)?;
+    let exchange = declared.dead_letter_exchange.as_deref()?;
+    let key = declared.dead_letter_key.as_deref();
+    if exchange.is_empty() {
+        return key.filter(|key| *key != queue);
+    }
+    // Under their own keys, dead letters would reach the queues of ordinary messages.
+    if key.is_none() && broker.exchange().is_some_and(|published| published.name == exchange) {
+        return None;
+    }
+    let known = broker.topology.exchanges.iter().find(|known| known.name == exchange);
+    let kind = known.map_or(&ExchangeKind::Topic, |known| &known.kind);
+    let matches = |binding: &Binding| {
+        binding.exchange == exchange && key.is_none_or(|key| reach::is_match(kind, &binding.key, key))
+    };
+    let gets_every_event = |other: &Queue| reach::of(broker, "\0", &other.name) == Reach::Gets;
+    let mut bound = queues.iter().filter(|other| other.name != queue && other.bindings.iter().any(matches));
+    bound.find(|other| !gets_every_event(other)).map(|other| other.name.as_str())
+}

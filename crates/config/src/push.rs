@@ -1,0 +1,125 @@
+//! What a consumer with `push_to` adds to the relay: a destination for its URL, a retry policy, and ordered mode.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use consign_core::relay::RelaySettings;
+use consign_core::retry::RetryPolicy;
+use consign_core::route::DestinationName;
+use consign_store::introspection::{ColumnKind, TableShape};
+
+use crate::broker::{Destinations, http};
+use crate::checker::Checker;
+use crate::raw::{Raw, RawConsumer, RawDestination};
+use crate::{Config, ConsumerConfig};
+
+type RawDestinations = BTreeMap<String, RawDestination>;
+
+/// Makes ordered mode the default if a consumer has `ordered = true`.
+pub fn select_order(checker: &mut Checker<'_>, raw: &mut Raw) {
+    for (index, consumer) in raw.consumer.iter().enumerate().filter(|(_, consumer)| consumer.ordered) {
+        let key = format!("consumer[{index}].ordered");
+        if consumer.push_to.is_none() {
+            checker.reject(&key, "applies only with push_to: remove it, or use a guard");
+        } else if raw.outbox.iter().any(|outbox| outbox.append_only.is_some()) {
+            checker.reject(&key, "an append-only table keeps no order: remove this key, or move the consumer to its own config");
+        } else if checker.has("relay.mode") && raw.relay.mode != "ordered" {
+            checker
+                .reject(&key, "needs the relay's ordered mode: remove relay.mode, or set it to \"ordered\"");
+        } else {
+            raw.relay.mode = "ordered".into();
+        }
+    }
+}
+
+/// Returns the retry policy of each consumer's pushes, unless its destination has a `retry` section.
+pub fn retry_policies(
+    consumers: &[RawConsumer],
+    destinations: &RawDestinations,
+) -> Vec<(String, RetryPolicy)> {
+    let policy = |consumer: &RawConsumer| {
+        let destination = destinations.get(consumer.push_to.as_ref()?);
+        // The delays are those of the consumer's own retries.
+        let cap = Duration::from_mins(1);
+        let policy = RetryPolicy {
+            base: Duration::from_secs(consumer.retry_delay_seconds).min(cap),
+            cap,
+            jitter: 0.5,
+            attempts_max: consumer.attempts_max.try_into().ok()?,
+            min_age_before_dead: Duration::ZERO,
+            ..RetryPolicy::default()
+        };
+        consumer.name.clone().zip(destination.is_none_or(|it| it.retry.is_none()).then_some(policy))
+    };
+    consumers.iter().filter_map(policy).collect()
+}
+
+/// Returns a destination for each URL in `push_to`, and replaces the URL with its name, which is the consumer's.
+pub fn endpoints(
+    checker: &mut Checker<'_>,
+    consumers: &mut [RawConsumer],
+    destinations: &RawDestinations,
+    relay: &RelaySettings,
+) -> Destinations {
+    let mut endpoints = Destinations::new();
+    for (index, consumer) in consumers.iter_mut().enumerate() {
+        let section = format!("consumer[{index}]");
+        // No name has these characters. A malformed URL must not be taken for a name, which errors would quote.
+        let Some(url) = consumer.push_to.take_if(|to| to.contains([':', '/', '?', '$'])) else {
+            checker.forbid(
+                &section,
+                &["signing_files"],
+                "applies only to a URL in push_to: remove it, or set it on the destination",
+            );
+            continue;
+        };
+        let name = consumer.name.clone().unwrap_or_default();
+        if destinations.contains_key(&name) {
+            let text = format!(
+                "a URL creates a destination with the consumer's name, but [destination.{name}] exists: rename that \
+                 destination, or put the URL into a destination with type = \"http\" and name it here"
+            );
+            checker.reject(&format!("{section}.push_to"), text);
+        }
+        let endpoint = http::own_service(checker, &section, url, consumer.signing_files.clone(), relay);
+        endpoints.insert(DestinationName::new(name.as_str()), endpoint);
+        consumer.push_to = Some(name);
+    }
+    endpoints
+}
+
+impl Config {
+    /// Returns the consumers that have `push_to`.
+    pub fn push_consumers(&self) -> impl Iterator<Item = &ConsumerConfig> {
+        self.consumers.iter().filter(|consumer| consumer.push_to().is_some())
+    }
+
+    /// Returns the consumers that push to a destination, or none if a route leads there too.
+    pub fn sole_pushers(&self, destination: &str) -> Vec<&ConsumerConfig> {
+        let destination = DestinationName::new(destination);
+        let is_routed = self.routes.leads_to(&destination);
+        self.consumers
+            .iter()
+            .filter(|consumer| !is_routed && consumer.push_to() == Some(&destination))
+            .collect()
+    }
+
+    /// Returns the destination that receives the pushes of this consumer and nothing else.
+    pub fn own_destination(&self, consumer: &str) -> Option<&DestinationName> {
+        let destination = self.consumers.iter().find(|it| it.consumer.name() == consumer)?.push_to()?;
+        (self.sole_pushers(destination.as_str()).len() == 1).then_some(destination)
+    }
+
+    /// Fails if a consumer has `ordered = true`, and the outbox with this shape would not keep the order.
+    pub(crate) fn check_push_order(&self, table: &str, shape: &TableShape) -> anyhow::Result<()> {
+        let is_ordered = (0..self.consumers.len())
+            .any(|index| self.written.is_true(&format!("consumer[{index}].ordered")));
+        let takes_any_id = shape.column("aggregate_id").is_some_and(|column| column.kind == ColumnKind::Text);
+        anyhow::ensure!(
+            !is_ordered || shape.has("sequence") && takes_any_id,
+            "a consumer with ordered = true needs the column sequence, and an aggregate_id of a text type, in {table}: \
+             list a new table as the first [[outbox]], and run `consign migrate`"
+        );
+        Ok(())
+    }
+}

@@ -1,0 +1,93 @@
+//! Appends and counts the events that carry the messages of consumers with `push_to`.
+
+use std::collections::BTreeMap;
+
+use consign_core::declared::PUSH_ROUTE_PREFIX;
+use consign_core::event::NewEvent;
+use consign_core::ports::StoreError;
+
+use crate::driver::Backend;
+use crate::driver::session::Session;
+use crate::outbox::Outbox;
+use crate::outbox::prepared::Prepared;
+use crate::outbox::settling::count;
+use crate::sql::PUSH_COUNT;
+use crate::table::append::{AppendError, Appended};
+use crate::table::pushed_payload;
+
+/// The rows of one status, divided into pushed messages and the service's own events.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PushCounts {
+    /// Number of rows that are not pushed messages.
+    pub events: u64,
+    /// Number of pushed messages, by consumer.
+    pub pushes: BTreeMap<String, u64>,
+}
+
+impl<D: Backend> Outbox<D> {
+    /// Counts the rows with this standard status. Unlike [`Outbox::status`], it reads each of them.
+    pub async fn count_pushes(&self, status: &'static str) -> Result<PushCounts, StoreError> {
+        let prepared = self.reset_if_stale(self.prepared().await)?;
+        let select = self.search_query(PUSH_COUNT, &prepared, [(status, true)]);
+        let rows = self.store().list(select, |row| Ok((row.get::<String>("push_key")?, row.get("total")?)));
+        let mut counts = PushCounts::default();
+        for (key, total) in self.reset_if_stale(rows.await)? {
+            match key.strip_prefix(PUSH_ROUTE_PREFIX) {
+                Some(consumer) => _ = counts.pushes.insert(consumer.into(), count(total)),
+                None => counts.events += count(total),
+            }
+        }
+        Ok(counts)
+    }
+
+    /// Appends the events of pushed messages in order. A single event that the table already has is skipped.
+    pub(crate) async fn push_in(
+        &self,
+        session: &mut Session<'_>,
+        events: Vec<NewEvent>,
+    ) -> Result<(), StoreError> {
+        let prepared = self.prepared().await?;
+        let events: Vec<NewEvent> = events.into_iter().map(|event| self.fit(event, &prepared)).collect();
+        // Without `sequence`, ordered mode sorts by `created_at`, which is equal for the rows of one INSERT.
+        let rows = if prepared.shape.has("sequence") { events.len().max(1) } else { 1 };
+        for events in events.chunks(rows) {
+            match self.append_in(session, events.to_vec()).await {
+                Ok(_) => {}
+                Err(AppendError::Duplicate(event_id)) if events.len() == 1 => {
+                    tracing::warn!(%event_id, "the message had no marker, but was pushed before; not pushing it again");
+                }
+                Err(error) => return Err(self.explain_failed_push(error)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Adapts an event to the table's columns.
+    fn fit(&self, mut event: NewEvent, prepared: &Prepared) -> NewEvent {
+        event.id = event.id.and_then(|uuid| prepared.ids.of_uuid(&uuid));
+        // The id comes from another service's table, and the request does not need it.
+        event.aggregate.id.take_if(|id| {
+            id.contains('\0') || Appended::check_aggregate_id(Some(id), &prepared.shape).is_err()
+        });
+        pushed_payload::encode(&mut event, &prepared.shape, self.dialect());
+        event
+    }
+
+    fn explain_failed_push(&self, error: AppendError) -> StoreError {
+        let failed =
+            |error| format!("cannot store the pushed message in {}: {error}", self.mapping().table());
+        match error {
+            AppendError::Store(error) => error,
+            AppendError::NoColumn { .. } => StoreError::Schema(failed(error)),
+            AppendError::Duplicate(_)
+            | AppendError::Invalid(_)
+            | AppendError::TooLong { .. }
+            | AppendError::Unfit { .. } => {
+                // The operator may change the column before the next attempt.
+                self.shared.prepared.clear();
+                StoreError::Data(failed(error))
+            }
+        }
+    }
+}
