@@ -1,7 +1,7 @@
 //! `consign bench`: measures throughput and latency on the configured servers. Ratios compare measurements
 //! from the same run.
 //!
-//! - `relay`, `latency`, `consume`, `order`, `transaction`, `scale`, `operations`, `effects`: the benchmarks
+//! - `relay`, `latency`, `consume`, `order`, `transaction`, `scale`, `operations`, `effects`, `push`: the benchmarks
 //! - `database`, `queue`, `topic`, `relay_process`: the tables, queues, topics and processes that they create
 //! - `runner`, `durations`: Ctrl-C handling, the report and quantiles
 
@@ -16,6 +16,7 @@ mod effects;
 mod latency;
 mod operations;
 mod order;
+mod push;
 mod queue;
 mod relay;
 mod relay_process;
@@ -60,6 +61,8 @@ enum Benchmark {
     Operations(operations::Arguments),
     /// Measure HTTP calls and idempotent requests, and check that killed relays never charge twice.
     Effects(effects::Arguments),
+    /// Measure a consumer with `push_to`, compared with a plain HTTP destination.
+    Push(push::Arguments),
 }
 
 /// Runs a benchmark and prints its report.
@@ -91,6 +94,7 @@ async fn measure(arguments: &Arguments) -> anyhow::Result<runner::Report> {
         Benchmark::Transaction(arguments) => Box::pin(transaction::run(&config, arguments)).await,
         Benchmark::Operations(arguments) => Box::pin(operations::run(&config, arguments)).await,
         Benchmark::Effects(arguments) => Box::pin(effects::run(Some(&config), arguments)).await,
+        Benchmark::Push(arguments) => Box::pin(push::run(&config, arguments)).await,
         Benchmark::Scale(arguments) => Box::pin(scale::run(&config, arguments)).await,
     }
 }
