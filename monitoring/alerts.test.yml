@@ -273,6 +273,7 @@ tests:
       - { series: 'consign_inbox_open{job="shop",instance="a",consumer="points",kind="dead"}', values: "0 1x20 0x10" }
       - { series: 'consign_inbox_open{job="shop",instance="a",consumer="points",kind="conflict"}', values: "0 3x20 0x10" }
       - { series: 'consign_inbox_open{job="shop",instance="a",consumer="points",kind="parked"}', values: "7x31" }
+      - { series: 'consign_dead_queue_messages{job="shop",instance="a",consumer="billing"}', values: "0 4x20 0x10" }
     alert_rule_test:
       - { alertname: OperatorActionNeeded, eval_time: 5m, exp_alerts: [] }
       - alertname: OperatorActionNeeded
@@ -289,6 +290,10 @@ tests:
           - exp_labels: { severity: ticket, job: shop, consumer: points, kind: conflict }
             exp_annotations:
               summary: "shop: unresolved conflicts of consumer points (3)"
+              runbook: docs/operations/runbooks.md#operatoractionneeded
+          - exp_labels: { severity: ticket, job: shop, consumer: billing, kind: dead }
+            exp_annotations:
+              summary: "shop: dead letters of consumer billing (4)"
               runbook: docs/operations/runbooks.md#operatoractionneeded
       - { alertname: OperatorActionNeeded, eval_time: 25m, exp_alerts: [] }
 

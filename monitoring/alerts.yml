@@ -141,6 +141,7 @@ groups:
         expr: |
           max by (job, outbox) (consign_outbox_events{status="dead"}) > 0
           or max by (job, consumer, kind) (consign_inbox_open{kind=~"dead|conflict"}) > 0
+          or label_replace(max by (job, consumer) (consign_dead_queue_messages) > 0, "kind", "dead", "", "")
         for: 5m
         labels: { severity: ticket }
         annotations:

@@ -38,6 +38,20 @@ pub trait BrokerAdmin: Send + Sync {
     fn probe_connection<'a>(&'a self, _name: &'a DestinationName) -> Request<'a, Option<String>> {
         Box::pin(async { Ok(None) })
     }
+
+    /// Moves up to `limit` messages from `dead_queue` back to `queue`, and adds their number to `moved`, also if it
+    /// fails. A message leaves `dead_queue` only after the broker has confirmed its copy.
+    fn requeue_dead_letters<'a>(
+        &'a self,
+        dead_queue: &'a str,
+        _queue: &'a str,
+        _limit: u64,
+        _moved: &'a mut u64,
+    ) -> Request<'a, ()> {
+        Box::pin(async move {
+            anyhow::bail!("cannot move messages out of {dead_queue:?}: use the broker's tools")
+        })
+    }
 }
 
 /// Reads the state of a broker's queues, without consuming a message.

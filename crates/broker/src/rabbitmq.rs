@@ -22,6 +22,7 @@ mod fuzz;
 mod mapping;
 mod outcome;
 mod publisher;
+mod requeue;
 mod server;
 mod topology;
 

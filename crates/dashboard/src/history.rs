@@ -11,6 +11,7 @@ use consign::metrics::catalog::{
     DELIVERIES, DELIVERY_DELAY, EVENT_DELAY, EVENTS, PUBLISHES, QUEUE_MESSAGES, SETTLES,
 };
 use consign::metrics::{Snapshot, Value};
+use consign_config::{Config, ConsumerConfig};
 use consign_core::ports::StoreError;
 use consign_store::history::{Numbers, Slot};
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
@@ -101,7 +102,10 @@ async fn read(dashboard: &Dashboard) {
 impl Samples {
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the gauges hold counts")]
     fn take_sample(&mut self, dashboard: &Dashboard) {
-        let before = std::mem::replace(&mut self.totals, sum_by_column(&dashboard.registry.snapshot()));
+        let before = std::mem::replace(
+            &mut self.totals,
+            sum_by_column(&dashboard.config, &dashboard.registry.snapshot()),
+        );
         let since = |column, total: u64| total.saturating_sub(before.get(column).copied().unwrap_or(0));
         let counts = self.totals.iter().map(|(column, total)| (*column, since(*column, *total)));
         let mut sample: Numbers = counts.filter(|(_, count)| *count > 0).collect();
@@ -136,12 +140,23 @@ impl Samples {
     }
 }
 
-/// Adds up the process's counters and histograms, by column of the table.
-fn sum_by_column(snapshot: &Snapshot) -> Numbers {
+/// Adds up the process's counters and histograms, by column of the table. A push is not a published event, and
+/// its message is applied when the handler accepts it.
+fn sum_by_column(config: &Config, snapshot: &Snapshot) -> Numbers {
     let mut totals = Numbers::new();
     let mut add = |column, number| *totals.entry(column).or_insert(0_u64) += number;
     for ((metric, labels), value) in &snapshot.0 {
+        let label = |name| labels.iter().find(|(label, _)| *label == name).map(|(_, value)| value.as_str());
+        let only_pushes_to = |destination: &str| !config.sole_pushers(destination).is_empty();
+        let consumer = config.push_consumers().find(|it| Some(it.consumer.name()) == label("consumer"));
+        let is_push = label("destination").is_some_and(only_pushes_to);
+        let is_stored =
+            consumer.and_then(ConsumerConfig::push_to).is_some_and(|to| only_pushes_to(to.as_str()));
         match (value, labels.last().map_or("", |(_, last)| last.as_str())) {
+            (Value::Counter(count), "confirmed") if *metric == PUBLISHES && is_push => add("applied", *count),
+            (Value::Counter(count), _) if *metric == PUBLISHES && is_push => add("apply_failed", *count),
+            (Value::Counter(_), "applied") if is_stored => {}
+            (Value::Histogram(..), _) if is_push => {}
             (Value::Counter(count), "confirmed") if *metric == PUBLISHES => add("published", *count),
             (Value::Counter(count), _) if *metric == PUBLISHES => add("publish_failed", *count),
             (Value::Counter(count), "dead") if *metric == SETTLES => add("dead", *count),
@@ -160,4 +175,31 @@ fn sum_by_column(snapshot: &Snapshot) -> Numbers {
         }
     }
     totals
+}
+
+#[cfg(test)]
+mod tests {
+    use consign::metrics::Registry;
+    use consign_config::Environment;
+
+    use super::*;
+
+    #[test]
+    fn a_push_counts_as_applied_when_its_handler_accepts_it_and_never_as_published() {
+        let text = "store.url = 'sqlite:a.db'\n\
+            destination.main = { type = 'embedded', path = 'q.db', queue = [{ name = 'q' }] }\n\
+            consumer = [{ name = 'billing', source = 'main', queue = 'q', push_to = 'http://localhost/' }]";
+        let config = Config::read("test", text, "".as_ref(), &Environment::default()).unwrap();
+        let registry = Registry::default();
+        for (destination, outcome, count) in
+            [("main", "confirmed", 5), ("billing", "confirmed", 3), ("billing", "unknown", 2)]
+        {
+            registry.counter(PUBLISHES, &[("destination", destination), ("outcome", outcome)]).add(count);
+        }
+        registry.counter(DELIVERIES, &[("consumer", "billing"), ("result", "applied")]).add(5);
+
+        let totals = totals(&config, &registry.snapshot());
+
+        assert_eq!(totals, Numbers::from([("published", 5), ("applied", 3), ("apply_failed", 2)]));
+    }
 }

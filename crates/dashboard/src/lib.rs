@@ -63,6 +63,7 @@ pub struct Dashboard {
     config: Arc<Config>,
     /// The most recently loaded config, whose routes determine which events are unrouted.
     latest: Mutex<Arc<Config>>,
+    watches_inbox: bool,
     /// A unique id for this run of the process.
     id: String,
     /// The availability gauge of each database that this process uses.
@@ -94,6 +95,7 @@ impl Dashboard {
             health: Health::new(shutdown),
             config: Arc::clone(config),
             latest: Mutex::new(Arc::clone(config)),
+            watches_inbox: part.watches_inbox,
             id: uuid::Uuid::new_v4().to_string(),
             outages: Mutex::default(),
             stuck: Mutex::default(),

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign::metrics::catalog::{
-    APPEND_ONLY_ROWS, BLOCKED_AGGREGATES, EFFECTS_OPEN, EVENTS, FAILING_EVENTS, FREE_PARTITIONS, INBOX_OPEN,
-    OLDEST_PENDING, OTHER_QUEUE_MESSAGES, QUEUE_CONSUMERS, QUEUE_MESSAGES, QUEUE_PARTITIONS, UNROUTED_EVENTS,
+    APPEND_ONLY_ROWS, BLOCKED_AGGREGATES, DEAD_QUEUE_MESSAGES, EFFECTS_OPEN, EVENTS, FAILING_EVENTS,
+    FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING, OTHER_QUEUE_MESSAGES, QUEUE_CONSUMERS, QUEUE_MESSAGES,
+    QUEUE_PARTITIONS, UNROUTED_EVENTS,
 };
 use consign::metrics::{Gauge, Metric};
 use consign::partitions::RelayOutbox;
@@ -15,6 +16,8 @@ use consign_config::{Config, unhandled_name};
 use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
 use consign_operations::dead::dead_letter_queues;
+use consign_operations::external::{DeadQueue, dead_queues};
+use consign_operations::push;
 use consign_operations::stuck::{self, Cause, Group};
 use consign_store::record::DeadFilter;
 use consign_store::status::{OpenDeliveries, UnsentRows};
@@ -62,15 +65,16 @@ impl Pace {
 enum Query {
     /// The string is the outbox name.
     OldestPending(Outbox, String),
-    /// Counts events by status, and then the rows of an append-only table by state.
-    Unsent(Outbox, Option<Box<(Intake, AppendOnlyTable)>>),
+    /// Counts events by status, and then the rows of an append-only table by state. The config is set if the outbox
+    /// holds pushes, whose dead letters belong to their consumers.
+    Unsent(Outbox, Option<Box<(Intake, AppendOnlyTable)>>, Option<Arc<Config>>),
     /// Counts the named outbox's unrouted events, then its failing events per destination.
     Stuck(Outbox, String, Arc<Dashboard>),
     /// The string is the provider name.
-    Effects(Outbox, String),
+    Effects(Outbox, String, Arc<Config>),
     Order(OrderedOutbox),
     /// The strings are consumer names.
-    Open(Inbox, Vec<String>),
+    Open(Inbox, Vec<String>, Arc<Config>),
     /// The pairs are consumer and queue names.
     Queues(Box<dyn Counter>, Vec<(String, String)>),
 }
@@ -114,7 +118,9 @@ pub fn poll_stores(
             ["waiting", "not_adopted", "passed_by", "deleted_by_others"].iter().filter(|_| intake.is_some());
         let rows = states.map(|state| gauge(APPEND_ONLY_ROWS, &[own, ("state", state)]));
         let gauges = events.into_iter().chain(rows).collect();
-        of_store.push(Poll::new(Query::Unsent(opened.table().clone(), intake), gauges));
+        let pushes =
+            config.push_outbox().filter(|it| it.name == *name).map(|_| Arc::clone(&dashboard.config));
+        of_store.push(Poll::new(Query::Unsent(opened.table().clone(), intake, pushes), gauges));
         let failing =
             config.destinations.keys().map(|to| gauge(FAILING_EVENTS, &[("destination", to.as_str()), own]));
         let stuck = std::iter::once(gauge(UNROUTED_EVENTS, &[own])).chain(failing).collect();
@@ -125,8 +131,9 @@ pub fn poll_stores(
         for (provider, _) in config.providers() {
             let open = ["doubtful", "doubled"]
                 .map(|kind| gauge(EFFECTS_OPEN, &[("destination", provider.as_str()), ("kind", kind), own]));
-            of_store
-                .push(Poll::new(Query::Effects(opened.table().clone(), provider.to_string()), open.into()));
+            let query =
+                Query::Effects(opened.table().clone(), provider.to_string(), Arc::clone(&dashboard.config));
+            of_store.push(Poll::new(query, open.into()));
         }
         if let RelayOutbox::Ordered(ordered, _) = opened {
             let order = [FREE_PARTITIONS, BLOCKED_AGGREGATES].map(|metric| gauge(metric, &[own]));
@@ -139,7 +146,7 @@ pub fn poll_stores(
             KINDS.map(|kind| gauge(INBOX_OPEN, &[("consumer", consumer), ("kind", kind)]))
         });
         let open = open.collect();
-        let query = Query::Open(inbox.clone(), consumers);
+        let query = Query::Open(inbox.clone(), consumers, Arc::clone(&dashboard.config));
         polls.entry(HOME.into()).or_default().push(Poll::new(query, open));
     }
     for (store, polls) in polls {
@@ -186,7 +193,33 @@ pub(crate) fn list_other_queues(config: &Config, destination: &DestinationName) 
     let senders =
         config.consumers.iter().filter(|it| it.dead_letter.iter().any(|to| to.destination == *destination));
     let unread = declared.into_iter().filter(|queue| !is_read(queue)).map(str::to_owned);
-    unread.chain(senders.flat_map(|consumer| dead_letter_queues(config, consumer))).collect()
+    let of_external =
+        dead_queues(config).filter(|it| it.consumer.source == *destination).map(|it| it.name.into());
+    unread
+        .chain(senders.flat_map(|consumer| dead_letter_queues(config, consumer)))
+        .chain(of_external)
+        .collect()
+}
+
+/// Returns the queues of one broker that [`poll_other_queues`] polls, each with the gauges of its depth.
+fn other_gauges(dashboard: &Dashboard, destination: &DestinationName) -> BTreeMap<String, Vec<Arc<Gauge>>> {
+    let Dashboard { config, registry, .. } = dashboard;
+    let mut gauges: BTreeMap<String, Vec<_>> = BTreeMap::new();
+    for queue in list_other_queues(config, destination) {
+        let gauge =
+            registry.gauge(OTHER_QUEUE_MESSAGES, &[("destination", destination.as_str()), ("queue", &queue)]);
+        gauges.entry(queue).or_default().push(gauge);
+    }
+    for consumer in config.consumers.iter().filter(|it| it.is_external() && it.source == *destination) {
+        let dead = DeadQueue::of(config, consumer).map(|queue| (DEAD_QUEUE_MESSAGES, queue.name));
+        // A relay does not run `poll_brokers`, and may be the only process.
+        let backlog = (!dashboard.watches_inbox).then_some((QUEUE_MESSAGES, consumer.queue.as_str()));
+        for (metric, queue) in dead.into_iter().chain(backlog) {
+            let gauge = registry.gauge(metric, &[("consumer", consumer.consumer.name())]);
+            gauges.entry(queue.into()).or_default().push(gauge);
+        }
+    }
+    gauges
 }
 
 /// Polls the depth of dead-letter queues and of queues that other services read. It never affects readiness.
@@ -196,10 +229,8 @@ pub fn poll_other_queues(
     tasks: &mut JoinSet<()>,
 ) -> anyhow::Result<()> {
     for name in dashboard.config.destinations.keys() {
-        let queues = list_other_queues(&dashboard.config, name).into_iter().map(|queue| {
-            let labels = [("destination", name.as_str()), ("queue", &queue)];
-            (dashboard.registry.gauge(OTHER_QUEUE_MESSAGES, &labels), queue, Instant::now())
-        });
+        let queues =
+            other_gauges(dashboard, name).into_iter().map(|(queue, gauges)| (gauges, queue, Instant::now()));
         let mut queues: Vec<_> = queues.collect();
         if !queues.is_empty()
             && let Some(mut counter) = broker.counter(&dashboard.config, name)?
@@ -209,14 +240,17 @@ pub fn poll_other_queues(
                 loop {
                     let started = Instant::now();
                     let mut answers = true;
-                    for (gauge, queue, due) in queues.iter_mut().filter(|(.., due)| *due <= started) {
+                    for (gauges, queue, due) in queues.iter_mut().filter(|(.., due)| *due <= started) {
                         let counted = counter.count(queue).await;
                         // A broker logs each request for a queue that is missing or forbidden.
                         if matches!(counted, Ok(None)) {
                             *due = started + Duration::from_mins(1);
                         }
                         answers &= counted.is_ok();
-                        gauge.set(counted.ok().flatten().map(|depth| real(depth.messages)));
+                        let depth = counted.ok().flatten().map(|depth| real(depth.messages));
+                        for gauge in gauges {
+                            gauge.set(depth);
+                        }
                     }
                     // Timeouts must not delay the first poll after an outage.
                     sleep(if answers { pace.next_poll_delay(started.elapsed(), DELAY) } else { DELAY.0 })
@@ -299,8 +333,11 @@ impl Query {
             Self::OldestPending(outbox, _) => {
                 vec![Some(outbox.oldest_pending().await?.unwrap_or_default().as_secs_f64())]
             }
-            Self::Unsent(outbox, append_only) => {
-                let UnsentRows { new, sending, dead } = outbox.unsent().await?;
+            Self::Unsent(outbox, append_only, pushes) => {
+                let UnsentRows { new, sending, mut dead } = outbox.unsent().await?;
+                if let (Some(config), 1..) = (pushes, dead) {
+                    dead = push::count(config, outbox, "DEAD").await?.events;
+                }
                 if needs_cause(&gauges[2], dead) {
                     let oldest = outbox.dead(&oldest_dead(None)).await.unwrap_or_default().pop();
                     gauges[2].explain(oldest.and_then(|event| event.last_error));
@@ -333,33 +370,15 @@ impl Query {
                 });
                 counts.collect()
             }
-            Self::Effects(outbox, provider) => {
-                let open = outbox.open_effects(provider, Duration::ZERO, 0).await?;
+            Self::Effects(outbox, provider, config) => {
+                let open = push::open_calls(config, outbox, provider, Duration::ZERO, 0).await?;
                 [open.doubtful, open.doubled].map(number).into()
             }
             Self::Order(ordered) => {
                 let status = ordered.order_status().await?;
                 vec![number(status.free), number(status.blocked.len() as u64)]
             }
-            Self::Open(inbox, consumers) => {
-                let open = inbox.open_deliveries().await?;
-                let of = |consumer: &str, kind: &str| {
-                    let is_it = |open: &&OpenDeliveries| open.consumer == consumer && open.kind == kind;
-                    open.iter().find(is_it).map_or(0, |open| open.deliveries)
-                };
-                for (consumer, [dead, _, parked]) in consumers.iter().zip(gauges.as_chunks::<3>().0) {
-                    if needs_cause(dead, of(consumer, "dead")) {
-                        let oldest = inbox.dead_deliveries(&oldest_dead(Some(consumer.clone()))).await;
-                        dead.explain(oldest.unwrap_or_default().pop().map(|delivery| delivery.reason));
-                    }
-                    if needs_cause(parked, of(consumer, "parked")) {
-                        let mut each = inbox.parked_messages(1).await.unwrap_or_default().into_iter();
-                        parked
-                            .explain(each.find(|it| it.consumer == *consumer).map(|message| message.detail));
-                    }
-                }
-                consumers.iter().flat_map(|consumer| KINDS.map(|kind| number(of(consumer, kind)))).collect()
-            }
+            Self::Open(inbox, consumers, config) => count_open(config, inbox, consumers, gauges).await?,
             Self::Queues(counter, consumers) => {
                 let mut numbers = Vec::new();
                 for (_, queue) in consumers {
@@ -403,6 +422,42 @@ impl Query {
             Self::Unsent(..) | Self::Stuck(..) | Self::Effects(..) | Self::Order(_) | Self::Open(..) => true,
         }
     }
+}
+
+/// Counts the [`KINDS`] of each consumer, and gives their gauges the error texts.
+async fn count_open(
+    config: &Config,
+    inbox: &Inbox,
+    consumers: &[String],
+    gauges: &[Arc<Gauge>],
+) -> Result<Vec<Option<f64>>, StoreError> {
+    let open = inbox.open_deliveries().await?;
+    let dead_pushes = match inbox.pushes() {
+        Some(outbox) => push::count(config, outbox, "DEAD").await?.pushes,
+        None => BTreeMap::new(),
+    };
+    let of = |consumer: &str, kind: &str| {
+        let is_it = |open: &&OpenDeliveries| open.consumer == consumer && open.kind == kind;
+        let pushes = dead_pushes.get(consumer).filter(|_| kind == "dead");
+        open.iter().find(is_it).map_or(0, |open| open.deliveries) + pushes.unwrap_or(&0)
+    };
+    for (consumer, [dead, _, parked]) in consumers.iter().zip(gauges.as_chunks::<3>().0) {
+        if needs_cause(dead, of(consumer, "dead")) {
+            let filter = oldest_dead(Some(consumer.clone()));
+            let mut cause =
+                inbox.dead_deliveries(&filter).await.unwrap_or_default().pop().map(|it| it.reason);
+            if let (None, Some(outbox)) = (&cause, inbox.pushes()) {
+                let oldest = outbox.dead_pushes(consumer, &filter).await.unwrap_or_default().pop();
+                cause = oldest.and_then(|event| event.last_error);
+            }
+            dead.explain(cause);
+        }
+        if needs_cause(parked, of(consumer, "parked")) {
+            let mut each = inbox.parked_messages(1).await.unwrap_or_default().into_iter();
+            parked.explain(each.find(|it| it.consumer == *consumer).map(|message| message.detail));
+        }
+    }
+    Ok(consumers.iter().flat_map(|consumer| KINDS.map(|kind| number(of(consumer, kind)))).collect())
 }
 
 /// A cause costs a query, so it is read only when its count has changed.

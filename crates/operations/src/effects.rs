@@ -15,6 +15,8 @@ use consign_store::effect::{InDoubtRecord, OpenEffects, ResultRecord};
 use consign_store::record::Audit;
 use serde::Serialize;
 
+use crate::push;
+
 /// An HTTP call that is in doubt or was executed twice.
 #[derive(Clone, Debug, Serialize)]
 pub struct Open {
@@ -99,7 +101,10 @@ fn operator_action(config: &Config, record: &InDoubtRecord) -> Option<String> {
 pub async fn open(config: &Config, outbox: &Outbox, limit: u32) -> anyhow::Result<Vec<Open>> {
     let mut all = Vec::new();
     for (name, _) in config.providers() {
-        all.extend(Open::all(config, &outbox.open_effects(name.as_str(), Duration::ZERO, limit).await?));
+        all.extend(Open::all(
+            config,
+            &push::open_calls(config, outbox, name.as_str(), Duration::ZERO, limit).await?,
+        ));
     }
     Ok(all)
 }

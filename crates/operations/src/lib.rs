@@ -4,6 +4,7 @@
 //!   [`dry_run`] tries one message, and [`stuck`] groups waiting events by error.
 //! - Repair: [`dead`] handles dead letters, [`effects`] in-doubt HTTP calls, and [`horizon`] limits replays
 //!   by age. [`pause`] stops destinations and consumers, and [`retry`] ends a backoff.
+//! - Consumers in the user's service: [`push`] counts pushed messages, and [`external`] reads the queues of the others.
 //! - Support: [`places`] opens databases, `reach` resolves routes, [`age`] parses ages, and [`output`]
 //!   prints.
 
@@ -12,10 +13,12 @@ pub mod dead;
 pub mod doctor;
 pub mod dry_run;
 pub mod effects;
+pub mod external;
 pub mod horizon;
 pub mod output;
 pub mod pause;
 pub mod places;
+pub mod push;
 pub mod reach;
 pub mod reconcile;
 pub mod retry;

@@ -1,8 +1,8 @@
 //! Pauses and resumes destinations and consumers.
 
 use anyhow::{Context, bail};
-use consign_config::Config;
 use consign_config::parts::Store;
+use consign_config::{Config, ConsumerConfig};
 use consign_core::ports::StoreError;
 use consign_core::route::DestinationName;
 pub use consign_store::pause::{Pausable, Pause};
@@ -67,23 +67,30 @@ pub async fn set(
     }
     let mut changed = false;
     let mut failure = Ok(());
-    let places = store.pause_places(config, kind);
-    for &(outbox, database) in &places {
-        match database.set_paused(kind, name, paused, audit).await {
-            Ok(now) => changed |= now,
-            Err(error) if places.len() == 1 => return Err(error.into()),
-            Err(error) => {
-                let place = outbox.unwrap_or_default();
-                failure = Err(error).context(format!(
-                    "the database of outbox {place:?} was not changed, so repeat this later"
-                ));
+    // A consumer stores messages much faster than its handler takes them, so the stored ones must wait too.
+    let pushes = config.own_destination(name).filter(|_| kind == Pausable::Consumer);
+    for (kind, name) in
+        std::iter::once((kind, name)).chain(pushes.map(|to| (Pausable::Destination, to.as_str())))
+    {
+        let places = store.pause_places(config, kind);
+        for &(outbox, database) in &places {
+            match database.set_paused(kind, name, paused, audit).await {
+                Ok(now) => changed |= now,
+                Err(error) if places.len() == 1 => return Err(error.into()),
+                Err(error) => {
+                    let place = outbox.unwrap_or_default();
+                    failure = Err(error).context(format!(
+                        "the database of outbox {place:?} was not changed, so repeat this later"
+                    ));
+                }
             }
         }
     }
     failure?;
     let others: Vec<&str> = together(config, kind, name).into_iter().filter(|other| *other != name).collect();
-    let is_external =
-        kind == Pausable::Consumer && config.own_consumers().all(|it| it.consumer.name() != name);
+    let consumer =
+        config.consumers.iter().find(|it| kind == Pausable::Consumer && it.consumer.name() == name);
+    let is_external = consumer.is_some_and(ConsumerConfig::is_external);
     let text = match others.iter().find(|other| is_paused(other)) {
         _ if !changed => {
             format!("nothing changed, because it {} paused", if paused { "was already" } else { "is not" })
@@ -98,5 +105,8 @@ pub async fn set(
         _ if others.is_empty() => "all processes stop within seconds, until `consign resume`".into(),
         _ => format!("it stops within seconds, and so does {}, which shares its queue", others.join(", ")),
     };
-    Ok((changed, text))
+    let shared = consumer.and_then(ConsumerConfig::push_to).filter(|_| paused && pushes.is_none());
+    let stored =
+        shared.map(|to| format!("; stored pushes continue unless you also pause the destination {to}"));
+    Ok((changed, text + &stored.unwrap_or_default()))
 }

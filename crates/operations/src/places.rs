@@ -100,6 +100,15 @@ impl Places {
         self.senders.iter().filter_map(|sender| Some((sender.name.as_str(), sender.store.as_ref().ok()?)))
     }
 
+    /// Returns the outbox that stores a consumer's pushes, with its index. `None` unless it has `push_to`.
+    pub(crate) fn push_sender(&self, receiver: &Receiver) -> Option<(usize, &Sender)> {
+        let outbox = receiver.consumer.push_to().and(receiver.config.push_outbox())?;
+        let is_it = |sender: &Sender| {
+            Arc::ptr_eq(&sender.config, &receiver.config) && sender.outbox.name == outbox.name
+        };
+        self.senders.iter().enumerate().find(|(_, sender)| is_it(sender))
+    }
+
     /// Returns whether everything was opened. Failed connections are not retried.
     pub fn are_open(&self) -> bool {
         self.senders.iter().all(|sender| sender.store.is_ok())

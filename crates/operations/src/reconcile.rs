@@ -32,6 +32,7 @@ mod folder;
 mod key;
 mod outcome;
 mod provider;
+mod push;
 pub mod repair;
 mod sorted;
 mod walk;
@@ -84,7 +85,7 @@ impl Options {
     }
 }
 
-/// Returns the names of all checks. Consumers have a check only if there is an outbox to compare them with.
+/// Returns the names of all checks. Consumers have a check only if they push, or if there is an outbox to compare them with.
 pub fn checks(config: &Config) -> Vec<String> {
     let neighbours = places::load_other_services(config);
     let mut names: Vec<String> = config.reconcile.checks.iter().map(|check| check.name.clone()).collect();
@@ -96,12 +97,10 @@ pub fn checks(config: &Config) -> Vec<String> {
             Err(_) => names.push(places::name(Some(name), "*")),
         }
     }
-    if services.iter().any(|(_, config)| config.publishes()) {
-        for (neighbour, config) in services {
-            names.extend(
-                config.consumers.iter().map(|consumer| places::name(neighbour, consumer.consumer.name())),
-            );
-        }
+    let has_events = services.iter().any(|(_, config)| config.publishes());
+    for (neighbour, config) in services {
+        let checked = config.consumers.iter().filter(|consumer| has_events || consumer.push_to().is_some());
+        names.extend(checked.map(|consumer| places::name(neighbour, consumer.consumer.name())));
     }
     names
 }
@@ -166,6 +165,9 @@ impl<'r> Reconciler<'r> {
 
     async fn compare(&self, name: &str, folder: &Folder) -> anyhow::Result<Outcome> {
         match self.check(name)? {
+            Check::Effects(receiver) if receiver.consumer.push_to().is_some() => {
+                push::check(self, receiver, folder).await
+            }
             Check::Effects(receiver) => effects::check(self, receiver, folder).await,
             Check::Declared(check) => declared::check(self, check, folder).await,
             Check::Provider(destination) => provider::check(self, destination).await,

@@ -5,7 +5,7 @@
 //! id, key or aggregate ─► rows of the outboxes ─► attempts ─► for each consumer: its key and content ─► its database ─► its queue
 //! ```
 //!
-//! `search` finds the events, `judge` and `provider` interpret the query results, and [`report`] formats
+//! `search` finds the events, `judge`, `provider` and `push` interpret the query results, and [`report`] formats
 //! them.
 
 use std::time::{Duration, SystemTime};
@@ -23,10 +23,11 @@ use crate::reach::{self, Reach};
 
 pub(crate) mod judge;
 mod provider;
+mod push;
 pub mod report;
 mod search;
 
-use judge::{Addressee, ConsumerState, Copies, Journey};
+use judge::{Addressee, Copies, Journey};
 use report::{Evidence, Handoff, Lines, Reason, Report};
 
 /// Maximum number of recent attempts reported per event.
@@ -129,7 +130,7 @@ impl Tracer<'_> {
             let journey = Journey { event_id, copies, is_old, contents: self.contents };
             match reach::reaches_consumer(config, event, receiver) {
                 Reach::Misses => {}
-                reach => asked.push(effect(receiver, reach, event, journey, position)),
+                reach => asked.push(effect(self.places, receiver, reach, event, journey, position)),
             }
         }
         let effects = join_all(asked).await;
@@ -204,6 +205,7 @@ async fn locate(
 
 /// Traces an event at one consumer. Also returns the id of the event that pushes it, if there is one.
 async fn effect(
+    places: &Places,
     receiver: &Receiver,
     reach: Reach,
     event: &Event,
@@ -221,6 +223,11 @@ async fn effect(
     let answer = receiver.delivery(&message, operation.as_ref().ok()).await;
     let mut report = Report::default();
     let mut lines = Lines::of(journey.event_id, &mut report);
+    if let (Ok(found), Ok(operation), Some(id)) = (&answer, &operation, receiver.pushed_id(&message))
+        && push::report(&mut lines, places, receiver, journey, (found, operation), &id).await
+    {
+        return (report, Some(id));
+    }
     judge::effect(&mut lines, journey, to, &answer);
     if judge::should_query_queue(journey, to, &answer) {
         let look = match position {
@@ -229,15 +236,7 @@ async fn effect(
         };
         judge::whereabouts(&mut lines, to, &look);
     }
-    let state =
-        answer.as_ref().map(|found| judge::state_of(found, operation.as_ref().ok(), journey.event_id));
-    let is_applied = matches!(state, Ok(ConsumerState::Applied | ConsumerState::Duplicate(_)));
-    let pushed = receiver.pushed_id(&message).filter(|_| is_applied);
-    if let (Some(id), Some(destination)) = (&pushed, receiver.consumer.push_to()) {
-        let text = format!("stored as event {id}, which a relay pushes to {destination}");
-        lines.fact((Handoff::Effect, &receiver.name), Evidence::Recorded, None, text);
-    }
-    (report, pushed)
+    (report, None)
 }
 
 /// Returns the age from which markers may have been purged.

@@ -6,7 +6,7 @@ use consign_amqp::{ConnectOptions, Connection};
 use consign_core::finding::{Finding, Severity, counted};
 use consign_core::route::DestinationName;
 
-use super::{Queue, QueueCounter, QueueKind, Topology};
+use super::{Queue, QueueCounter, QueueKind, Topology, requeue};
 use crate::admin::{BrokerAdmin, Depth, DepthCounter, Inspector, Lookup, Request};
 
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -91,6 +91,21 @@ impl BrokerAdmin for Administration {
         Box::pin(async {
             let findings = Topology::default().check(&self.connect).await;
             Ok(findings.into_iter().find(|it| it.severity == Severity::Error).map(|finding| finding.text))
+        })
+    }
+
+    fn requeue_dead_letters<'a>(
+        &'a self,
+        dead_queue: &'a str,
+        queue: &'a str,
+        limit: u64,
+        moved: &'a mut u64,
+    ) -> Request<'a, ()> {
+        Box::pin(async move {
+            let connection = Connection::open(&self.connect).await?;
+            let result = requeue::move_messages(&connection, dead_queue, queue, limit, moved).await;
+            connection.close(CLOSE_TIMEOUT).await;
+            result
         })
     }
 }

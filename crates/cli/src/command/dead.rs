@@ -7,6 +7,7 @@ use consign_core::event::EventId;
 use consign_operations::dead::{
     Decider, Filters, Letter, LetterId, Listing, Verb, find, letter, missing, too_old,
 };
+use consign_operations::external::DeadQueue;
 use consign_operations::output::{self, Exit, Form, Table};
 use serde_json::{Map, Value, json};
 
@@ -14,6 +15,7 @@ use crate::actor::ActorArguments;
 use crate::pace::{Pace, Rate, parse_rate};
 
 mod decision;
+mod queue;
 mod resolve;
 
 /// Maximum number of characters of a failure reason in a list.
@@ -60,6 +62,9 @@ enum Action {
         json: bool,
     },
     /// Retry dead letters: publish events again with the same event id, and process deliveries again.
+    ///
+    /// With --consumer and the name of an external consumer, moves the messages in its dead-letter queue back to
+    /// its queue.
     Requeue {
         #[command(flatten)]
         selection: Selection,
@@ -134,14 +139,19 @@ async fn list(config: &Config, filters: &Filters, limit: u32, form: Form) -> any
         return Ok(Exit::Usage);
     }
     let store = parts::open_store(config).await?;
-    let Listing { letters, notes, more } = filters.letters(&store, config, limit).await?;
+    let Listing { letters, mut notes, more } = filters.letters(&store, config, limit).await?;
+    let queues = queue::list(filters.queues(config), &mut notes).await;
     if form == Form::Json {
-        let dead: Vec<Value> = letters.iter().map(|letter| letter.facts().into()).collect();
-        output::print_json(&json!({ "dead": dead, "notes": notes, "more": more }))?;
-    } else if letters.is_empty() {
-        eprintln!("no unresolved dead letters");
+        let dead: Vec<Value> = letters.iter().map(|letter| letter.facts_in(config).into()).collect();
+        output::print_json(&json!({ "dead": dead, "queues": queues, "notes": notes, "more": more }))?;
     } else {
-        output::print(table(&letters))?;
+        let letters = (!letters.is_empty()).then(|| table(config, &letters));
+        let tables: Vec<String> =
+            letters.into_iter().chain(queue::table(&queues)).map(|it| it.to_string()).collect();
+        if tables.is_empty() {
+            eprintln!("no unresolved dead letters");
+        }
+        output::print(tables.join("\n"))?;
     }
     decision::print_notes(&notes);
     if more {
@@ -150,7 +160,7 @@ async fn list(config: &Config, filters: &Filters, limit: u32, form: Form) -> any
     Ok(Exit::Fine)
 }
 
-fn table(letters: &[Letter]) -> Table {
+fn table(config: &Config, letters: &[Letter]) -> Table {
     let mut table = Table::new(["ID", "TYPE", "TARGET", "KEY", "ATTEMPTS", "TIME", "REASON"]);
     for letter in letters {
         let attempts = letter.attempts().map_or_else(|| "-".into(), |attempts| attempts.to_string());
@@ -159,7 +169,7 @@ fn table(letters: &[Letter]) -> Table {
         table.row([
             &letter.id().to_string(),
             letter.letter_type().unwrap_or("-"),
-            letter.addressee().unwrap_or("-"),
+            letter.consumer(config).or(letter.addressee()).unwrap_or("-"),
             letter.key().unwrap_or("-"),
             &attempts,
             letter.at(),
@@ -174,7 +184,7 @@ async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
     let id = LetterId::parse_for(config, id)?;
     let store = parts::open_store(config).await?;
     let letter = find(&store, config, &id).await?.with_context(|| missing(&id))?;
-    let mut facts = letter.facts();
+    let mut facts = letter.facts_in(config);
     if let Letter::Event { outbox, event, .. } = &letter {
         let outbox = store.outbox(letter::outbox(config, Some(outbox))?)?;
         let id = EventId::stored(event.event_id.as_str());
@@ -254,6 +264,11 @@ async fn decide(config: &Config, verb: Verb, selection: Selection) -> anyhow::Re
     let store = parts::open_store(config).await?;
     let decider = Decider { store: &store, config, audit: selection.actor.audit() };
     let limit = selection.limit.unwrap_or(u64::MAX);
+    if let Some(consumer) = selection.filters.external(config).filter(|_| verb == Verb::Requeue)
+        && let Some(queue) = DeadQueue::of(config, consumer)
+    {
+        return queue::requeue(&decider, queue, &selection).await;
+    }
     let refusal = match verb {
         Verb::Requeue | Verb::Renew if !selection.force => {
             too_old(&store, config, &ids, &selection.filters).await?

@@ -4,18 +4,20 @@ use consign_core::transaction::marker::MarkerStore;
 use std::time::Duration;
 
 use consign_config::parts::{self, Store};
-use consign_config::{At, Config, ConfigArguments, ConsumerConfig, OutboxConfig};
+use consign_config::{At, Config, ConfigArguments, OutboxConfig};
 use consign_core::ports::StoreError;
 use consign_core::problem::Problem;
 use consign_operations::effects::Open;
 use consign_operations::output::{self, Exit, Style, Table};
 use consign_operations::pause::{self, Pause};
+use consign_operations::push;
 use consign_store::diagnostic::counted;
 use consign_store::order::OrderStatus;
 use consign_store::status::{HeldDeliveries, Stuck, UntakenRows};
 use serde_json::{Value, json};
 use tokio::time::MissedTickBehavior;
 
+mod consumers;
 mod waiting;
 
 #[derive(Debug, clap::Args)]
@@ -144,10 +146,9 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     }
     let pauses = pause::list(config, store).await?.unwrap_or_default();
     let problems = store.problems(config).await;
-    Ok(json!({
+    let document = json!({
         "problems": problems.iter().map(problem_document).collect::<Vec<_>>(),
         "pauses": pauses.iter().map(|pause| pause_document(config, pause, &mut notes)).collect::<Vec<_>>(),
-        "consumers": config.consumers.iter().map(consumer_document).collect::<Vec<_>>(),
         "outbox": outboxes,
         "order": orders,
         "waiting_events": waiting_events,
@@ -162,8 +163,8 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         "transactions": transactions,
         "queues": queues,
         "groups": groups,
-        "notes": notes,
-    }))
+    });
+    consumers::complete(document, notes, config, store).await
 }
 
 async fn transaction_documents(config: &Config, store: &Store) -> anyhow::Result<Vec<Value>> {
@@ -197,10 +198,6 @@ fn pause_document(
     })
 }
 
-fn consumer_document(ConsumerConfig { consumer, queue, .. }: &ConsumerConfig) -> Value {
-    json!({ "consumer": consumer.name(), "queue": queue, "handling": consumer.handling().to_string() })
-}
-
 fn route_document(outbox: &str, stuck: &Stuck) -> Value {
     let (destination, rest) = stuck.way.split_once(' ').unwrap_or_default();
     let (event_type, route_key) = rest.rsplit_once(' ').unwrap_or_default();
@@ -222,7 +219,8 @@ async fn effect_documents(
     const NAMED: u32 = 5;
     let mut documents = Vec::new();
     for (name, _) in config.providers() {
-        let open = store.outbox(outbox)?.open_effects(name.as_str(), Duration::ZERO, NAMED).await?;
+        let open =
+            push::open_calls(config, &store.outbox(outbox)?, name.as_str(), Duration::ZERO, NAMED).await?;
         notes.extend(
             open.doubles
                 .iter()
@@ -342,6 +340,7 @@ fn print(document: &Value) -> anyhow::Result<()> {
     print_rows(&["outbox", "destination", "in_doubt", "doubled"], &document["effects"])?;
     let inbox = ["markers", "conflicts", "dead_deliveries", "parked_deliveries"];
     print_rows(&inbox, &json!([document["inbox"]]))?;
+    consumers::print(document)?;
     print_rows(&["consumer", "count", "oldest_seconds", "example", "error"], &document["waiting_messages"])?;
     print_rows(&["store", "unconfirmed", "oldest_unconfirmed_seconds"], &document["transactions"])?;
     print_rows(&["consumer", "queue", "handling"], &document["consumers"])?;

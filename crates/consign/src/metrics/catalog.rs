@@ -24,10 +24,11 @@ catalog! {
     BLOCKED_AGGREGATES = "consign_order_blocked_aggregates" "Aggregates that are blocked by a DEAD event, counted up to 100.";
     DESTINATION_PAUSED = "consign_destination_paused_seconds" "Time since an operator paused the destination; 0 if it is not paused.";
     CONSUMER_PAUSED = "consign_consumer_paused_seconds" "Time since an operator paused the consumer or one that shares its queue; 0 if it is not paused.";
-    INBOX_OPEN = "consign_inbox_open" "Dead letters, conflicts and messages parked for retry in the consumer's database.";
+    INBOX_OPEN = "consign_inbox_open" "Dead letters, conflicts and messages parked for retry in the consumer's database. Dead letters include pushes.";
     EFFECTS_OPEN = "consign_effects_open" "HTTP calls whose outcome is unknown, or that the provider executed twice.";
     QUEUE_MESSAGES = "consign_queue_messages" "Messages waiting in the consumer's queue at the broker.";
     OTHER_QUEUE_MESSAGES = "consign_other_queue_messages" "Messages waiting in a dead-letter queue, or in a queue that no consumer of the config reads.";
+    DEAD_QUEUE_MESSAGES = "consign_dead_queue_messages" "Messages in the dead-letter queue of an external consumer.";
     QUEUE_CONSUMERS = "consign_queue_consumers" "Consumers connected to the queue, across all processes.";
     QUEUE_PARTITIONS = "consign_queue_partitions" "Partitions in which the consumer's group is late, or has lost records.";
     DISCREPANCIES = "consign_reconcile_discrepancies" "Discrepancies found by the last complete run of a reconciliation check.";

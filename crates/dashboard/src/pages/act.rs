@@ -57,6 +57,9 @@ fn pause_table(visit: &Visit<'_>, pauses: &[Pause]) -> Markup {
             let word = visit.say(kind.word(), if kind == Pausable::Consumer { "消费者" } else { "目的地" });
             let subject = html! {
                 span.quiet { (word) " " } (text(name))
+                @if let Some(warning) = super::alerts::external_pause(visit, name).filter(|_| kind == Pausable::Consumer) {
+                    p { (Level::Warning.mark(warning)) }
+                }
                 @if !sharing.is_empty() { p.quiet { (visit.say("shares its queue with ", "共用队列：")) (text(&*sharing.join(", "))) } }
             };
             let form = html! {

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use consign::metrics::Metric;
 use consign::metrics::catalog::{
-    ACCEPTING, APPEND_ONLY_ROWS, BLOCKED_AGGREGATES, CONSUMER_PAUSED, DESTINATION_PAUSED, DISCREPANCIES,
-    EFFECTS_OPEN, EVENTS, FAILING_EVENTS, FREE_PARTITIONS, INBOX_OPEN, OLDEST_PENDING, OTHER_QUEUE_MESSAGES,
-    PUBLISHES, QUEUE_CONSUMERS, QUEUE_PARTITIONS, UNROUTED_EVENTS,
+    ACCEPTING, APPEND_ONLY_ROWS, BLOCKED_AGGREGATES, CONSUMER_PAUSED, DEAD_QUEUE_MESSAGES,
+    DESTINATION_PAUSED, DISCREPANCIES, EFFECTS_OPEN, EVENTS, FAILING_EVENTS, FREE_PARTITIONS, INBOX_OPEN,
+    OLDEST_PENDING, OTHER_QUEUE_MESSAGES, PUBLISHES, QUEUE_CONSUMERS, QUEUE_MESSAGES, QUEUE_PARTITIONS,
+    UNROUTED_EVENTS,
 };
 use consign_operations::dead::dead_letter_queues;
 use consign_operations::output::printable;
@@ -20,6 +21,9 @@ use crate::board::Figures;
 /// Age in seconds from which an event is late, as in the alert `EventsLate`.
 const LATE: f64 = 60.0;
 
+/// The backlog from which an external consumer raises an alert. consign sees no other sign of its progress.
+const BACKLOG: f64 = 100.0;
+
 /// The series that raise an alert, and a function that returns the number to show if a value is a problem.
 type Test = (Metric, &'static [&'static str], fn(f64) -> Option<String>);
 /// The alert's page, and the query parameter that takes the series' first label.
@@ -31,7 +35,7 @@ const WAITING: Link = ("events", Some("outbox"));
 const FAILING: Link = ("events", Some("destination"));
 
 #[rustfmt::skip]
-const RULES: [Rule; 22] = [
+const RULES: [Rule; 24] = [
     (Bad, (OLDEST_PENDING, &[], late), WAITING, ["the oldest event has waited for ", "No relay is running, or the relays cannot keep up."], ["最早的事件已等待 ", "没有 relay 在运行，或 relay 处理不过来。"]),
     (Bad, (ACCEPTING, &[], none), FAILING, ["the destination is not accepting messages", "A relay is not connected to it, or has opened its circuit breaker."], ["目的地不接收消息", "relay 未连接，或熔断器已打开。"]),
     (Bad, (FAILING_EVENTS, &[], any), FAILING, ["failing events: ", "Their last publish attempt failed."], ["发送失败的事件：", "最近一次发送失败。"]),
@@ -54,6 +58,8 @@ const RULES: [Rule; 22] = [
     (Warning, (QUEUE_PARTITIONS, &["*", "late"], any), ("flow", None), ["partitions that are stuck or lagging: ", "The consumer is not running, or cannot keep up."], ["停滞或严重滞后的分区：", "消费者未运行，或处理不过来。"]),
     (Warning, (DESTINATION_PAUSED, &[], paused), ("flow", None), ["paused for ", "An operator has paused this destination."], ["已暂停 ", "操作员暂停了此目的地。"]),
     (Warning, (CONSUMER_PAUSED, &[], paused), ("flow", None), ["paused for ", "An operator has paused this consumer."], ["已暂停 ", "操作员暂停了此消费者。"]),
+    (Warning, (DEAD_QUEUE_MESSAGES, &[], any), ("dead", None), ["dead letters in its dead-letter queue: ", "Your service rejected them, or failed on them too often."], ["死信队列中的消息：", "你的服务拒绝了这些消息，或多次处理失败。"]),
+    (Warning, (QUEUE_MESSAGES, &[], backlog), ("flow", None), ["messages waiting in its queue: ", "Your service is not running, cannot keep up, or keeps failing on one message."], ["队列中等待的消息：", "你的服务未运行、处理不过来，或在同一条消息上反复失败。"]),
 ];
 
 fn paused(age: f64) -> Option<String> {
@@ -64,12 +70,30 @@ fn late(age: f64) -> Option<String> {
     (age > LATE).then(|| format_duration(age))
 }
 
+fn backlog(messages: f64) -> Option<String> {
+    (messages >= BACKLOG).then(|| grouped(messages))
+}
+
 fn none(number: f64) -> Option<String> {
     (number < 1.0).then(String::new)
 }
 
 fn any(number: f64) -> Option<String> {
     (number > 0.0).then(|| format_number(number.ceil()))
+}
+
+fn is_external(visit: &Visit<'_>, consumer: &str) -> bool {
+    visit.config.consumers.iter().any(|it| it.is_external() && it.consumer.name() == consumer)
+}
+
+/// Returns a warning if a pause may have no effect on this consumer.
+pub fn external_pause(visit: &Visit<'_>, consumer: &str) -> Option<&'static str> {
+    is_external(visit, consumer).then(|| {
+        visit.say(
+            "It has external = true, so a pause stops it only if your service uses consign's Rust library.",
+            "它设置了 external = true，因此只有当你的服务使用 consign 的 Rust 库时，暂停才会生效。",
+        )
+    })
 }
 
 /// Returns the current problems, most severe first.
@@ -93,8 +117,10 @@ pub fn render_alerts(visit: &Visit<'_>, figures: &Figures) -> Vec<Markup> {
         sums.retain(|name, _| {
             metric != QUEUE_CONSUMERS || figures.sum(CONSUMER_PAUSED, &[name]) <= Some(0.0)
         });
+        sums.retain(|name, _| metric != QUEUE_MESSAGES || is_external(visit, name));
         for (name, number) in sums.into_iter().filter_map(|(name, sum)| Some((name, judge(sum)?))) {
             let [headline, usual] = visit.say(english, chinese);
+            let usual = external_pause(visit, name).filter(|_| metric == CONSUMER_PAUSED).unwrap_or(usual);
             let own: Vec<&str> = std::iter::once(name).chain(labels.iter().skip(1).copied()).collect();
             // An open circuit has no error of its own; the failures that opened it have.
             let failure = || figures.find_error_text(FAILING_EVENTS, &own).filter(|_| metric == ACCEPTING);

@@ -2,18 +2,21 @@
 
 use std::collections::BTreeMap;
 
+use consign::metrics::catalog::DEAD_QUEUE_MESSAGES;
+use consign_config::Config;
 use consign_config::parts::{missing_schema, of_half};
 use consign_core::ports::StoreError;
 use consign_operations::dead::{Letter, LetterId, Verb, find, notes_on_queues};
 use consign_operations::dry_run::{Outcome, try_message};
+use consign_operations::external::dead_queues;
 use consign_store::criteria::{Count, FoundEvent};
 use hyper::StatusCode;
 use maud::{Markup, html};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
 use super::parts::{
-    LONG, Level, actions_with_note, date, equivalent_command, event_link, letter_link, prose_with_links,
-    search_link, table, text,
+    LONG, Level, actions_with_note, date, equivalent_command, event_link, format_number, letter_link,
+    prose_with_links, search_link, table, text,
 };
 use super::visit::{Answer, Failure, Visit};
 use super::{filter, frame, payload, task};
@@ -76,7 +79,7 @@ async fn render_list(visit: &Visit<'_>, news: &Markup) -> Answer {
     for dated @ (letter, _) in &letters {
         groups
             .entry((
-                owner_name(letter),
+                owner_name(config, letter),
                 letter.letter_type(),
                 reason_pattern(letter.reason().unwrap_or_default()),
             ))
@@ -88,17 +91,22 @@ async fn render_list(visit: &Visit<'_>, news: &Markup) -> Answer {
     let (largest, others) = groups.split_at(groups.len().min(LONG));
     let count = Count { matched: letters.len() as u64, is_capped: !further.is_empty() };
     let withheld = super::effects::find_withheld(visit, &letters).await?;
+    let queued = render_queue_notices(visit);
+    let is_unfiltered = fields.is_empty() && position.is_none() && after.is_none();
     let content = html! {
         (news)
         (task::render_running_tasks(visit))
-        (filter::render_form(visit, "dead", &[], letters.iter().filter_map(|(letter, _)| letter.letter_type())))
+        @for notice in &queued { (notice) }
+        @if count.matched > 0 || count.is_capped || !is_unfiltered {
+            (filter::render_form(visit, "dead", &[], letters.iter().filter_map(|(letter, _)| letter.letter_type())))
+        }
         @if count.matched > 0 {
             p.quiet {
                 (filter::label_with_count(visit.say("Dead letters, grouped by cause:", "按原因分组的死信："), count))
                 @if count.is_capped { (visit.say(" (more may follow on the next page)", "（下一页可能还有更多）")) }
             }
-        } @else if fields.is_empty() && position.is_none() && after.is_none() {
-            (Level::Good.notice(visit.say("No dead letters in the database.", "表中没有待处理的死信。")))
+        } @else if is_unfiltered {
+            @if queued.is_empty() { (Level::Good.notice(visit.say("No dead letters in the database.", "表中没有待处理的死信。"))) }
         } @else if !count.is_capped {
             p.notice { (visit.say("No dead letters match the filter.", "没有符合条件的死信。")) }
         }
@@ -116,6 +124,22 @@ async fn render_list(visit: &Visit<'_>, news: &Markup) -> Answer {
     Ok(frame::page(visit, visit.say("Dead letters", "死信"), &content))
 }
 
+/// Returns a notice for each external consumer whose dead-letter queue has messages.
+fn render_queue_notices(visit: &Visit<'_>) -> Vec<Markup> {
+    let figures = visit.site.dashboard.board.figures();
+    let notices = dead_queues(visit.config).filter_map(|queue| {
+        let consumer = queue.consumer.consumer.name();
+        let count =
+            format_number(figures.sum(DEAD_QUEUE_MESSAGES, &[consumer]).filter(|count| *count > 0.0)?);
+        let line = visit.say(
+            format!("{consumer} · dead letters in queue {}: {count}", queue.name),
+            format!("{consumer} · 队列 {} 中的死信：{count}", queue.name),
+        );
+        Some(Level::Bad.notice(text(line.as_str())))
+    });
+    notices.collect()
+}
+
 /// Turns a missing table into a note, so that the other tables are still listed.
 fn note_missing_table<T: Default>(
     is_used: bool,
@@ -130,9 +154,9 @@ fn note_missing_table<T: Default>(
 }
 
 /// Returns the name of the dead letter's consumer or outbox.
-fn owner_name(letter: &Letter) -> &str {
+fn owner_name<'a>(config: &'a Config, letter: &'a Letter) -> &'a str {
     match letter {
-        Letter::Event { outbox, .. } => outbox,
+        Letter::Event { outbox, .. } => letter.consumer(config).unwrap_or(outbox),
         Letter::Delivery(delivery) => &delivery.consumer,
     }
 }
@@ -162,7 +186,7 @@ fn render_group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withhe
     let (oldest, others) = letters.split_at(if letters.len() > LONG { PREVIEWED } else { letters.len() });
     html! {
         form.card.letters method="post" action=(visit.link("dead", &filter::active_fields(visit))) {
-            h2 { span.step { (letters.len()) } (text(owner_name(first))) " · " (text(first.letter_type())) }
+            h2 { span.step { (letters.len()) } (text(owner_name(visit.config, first))) " · " (text(first.letter_type())) }
             p { (prose_with_links(visit, first.reason().unwrap_or("–"))) }
             (list(oldest))
             @if !others.is_empty() {
@@ -259,7 +283,8 @@ async fn dry_run(visit: &Visit<'_>, id: &LetterId) -> Result<Markup, Failure> {
     let store = visit.store(None).await?;
     let config = visit.config;
     let letter = find(store, config, id).await?.ok_or_else(|| visit.not_found())?;
-    let consumer = config.consumers.iter().find(|consumer| consumer.consumer.name() == owner_name(&letter));
+    let consumer =
+        config.consumers.iter().find(|consumer| consumer.consumer.name() == owner_name(config, &letter));
     let (consumer, message) = consumer.zip(letter.message()).ok_or_else(|| {
         let english = "A dry run needs a delivery whose consumer is in this config.";
         visit.failure(StatusCode::UNPROCESSABLE_ENTITY, english, "只能试运行本配置中消费者的投递。")

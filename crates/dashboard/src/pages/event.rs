@@ -112,16 +112,19 @@ fn render_fact(visit: &Visit<'_>, fact: &Fact) -> [Markup; 5] {
         Handoff::Effect => visit.say("processing", "处理"),
     };
     let (level, evidence) = match fact.evidence {
-        Evidence::Proved => (Level::Good, "已证实"),
-        Evidence::Recorded => (Level::Good, "有记录"),
-        Evidence::Inferred => (Level::Warning, "推断"),
-        Evidence::Missing => (Level::Bad, "缺失"),
-        Evidence::Unknown => (Level::Warning, "未知"),
+        Evidence::Proved => (Some(Level::Good), "已证实"),
+        // A record may be that of a failure, such as a DEAD row or a rejected call.
+        Evidence::Recorded => (None, "有记录"),
+        Evidence::Inferred => (Some(Level::Warning), "推断"),
+        Evidence::Missing => (Some(Level::Bad), "缺失"),
+        Evidence::Unknown => (Some(Level::Warning), "未知"),
     };
+    let evidence = visit.say(fact.evidence.word(), evidence);
     [
-        text(handoff),
+        // `consign trace` prints the second word.
+        html! { (handoff) " " span.quiet { "(" (fact.handoff.word()) ")" } },
         text(fact.place.as_str()),
-        level.mark(visit.say(fact.evidence.word(), evidence)),
+        level.map_or_else(|| text(evidence), |level| level.mark(evidence)),
         date(fact.at.as_deref()),
         render_details(visit, &fact.text),
     ]

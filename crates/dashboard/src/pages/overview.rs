@@ -85,7 +85,14 @@ fn render_destinations(visit: &Visit<'_>, figures: &Figures) -> Markup {
 fn render_consumers(visit: &Visit<'_>, figures: &Figures) -> Markup {
     let consumers = visit.config.consumers.iter().map(|consumer| {
         let name = consumer.consumer.name();
-        let applied = figures.sum(DELIVERIES, &[name, "applied"]);
+        let applied = match consumer.push_to() {
+            // The consumer only stores the message. A shared destination does not count answers by consumer.
+            Some(_) => visit
+                .config
+                .own_destination(name)
+                .and_then(|to| figures.sum(PUBLISHES, &["*", to.as_str(), "confirmed"])),
+            None => figures.sum(DELIVERIES, &[name, "applied"]),
+        };
         let latency = applied.map(|_| format_mean(figures.sum(DELIVERY_DELAY, &[name])));
         (name, [applied.map(format_rate), figures.sum(QUEUE_MESSAGES, &[name]).map(format_number), latency])
     });

@@ -1,20 +1,32 @@
-//! Notes about consumers with a `dead_letter` route, whose dead letters go to a broker instead of a table.
+//! Notes about consumers whose dead letters go to a broker: external ones, and those with a `dead_letter` route.
 
 use consign_config::{Config, ConsumerConfig, DestinationConfig, Reads};
 use consign_core::route::Route;
 
+use crate::external::DeadQueue;
 use crate::reach;
 
 /// Returns a note for each such consumer, or only for `consumer` if it is given.
 pub fn notes(config: &Config, consumer: Option<&str>) -> Vec<String> {
     let mut notes = Vec::new();
-    for declared in &config.consumers {
+    for declared in
+        config.consumers.iter().filter(|it| consumer.is_none_or(|wanted| wanted == it.consumer.name()))
+    {
         let name = declared.consumer.name();
-        let Some(route) =
-            declared.dead_letter.as_ref().filter(|_| consumer.is_none_or(|wanted| wanted == name))
-        else {
-            continue;
-        };
+        if let Some(queue) = DeadQueue::of(config, declared) {
+            notes.push(format!(
+                "dead letters of consumer {name:?} are in queue {:?}, and only `{}` moves them back",
+                queue.name,
+                queue.requeue_command()
+            ));
+        } else if declared.is_external() {
+            notes.push(format!(
+                "dead letters of consumer {name:?} are not in this list: it has external = true, and the config shows \
+                 no dead-letter queue for {:?}",
+                declared.queue
+            ));
+        }
+        let Some(route) = &declared.dead_letter else { continue };
         notes.push(format!(
             "dead letters of consumer {name:?} are not in this list: they go to destination {:?} under the key {:?}, {}",
             route.destination.as_str(),

@@ -12,7 +12,7 @@ use consign_core::event::Headers;
 use consign_store::record::{DeadDeliveryRecord, DeadEvent};
 use serde_json::{Map, Value, json};
 
-use crate::reach;
+use crate::{push, reach};
 
 /// The id of a dead letter on the command line.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -159,6 +159,21 @@ impl Letter {
             Self::Event { event, .. } => event.destination.as_deref(),
             Self::Delivery(delivery) => Some(&delivery.consumer),
         }
+    }
+
+    /// Returns the consumer of a delivery, or of an event that pushes a message.
+    pub fn consumer<'a>(&'a self, config: &'a Config) -> Option<&'a str> {
+        match self {
+            Self::Event { event, .. } => push::consumer_of(config, event),
+            Self::Delivery(delivery) => Some(&delivery.consumer),
+        }
+    }
+
+    /// Like [`Self::facts`], and names the consumer of a pushed message.
+    pub fn facts_in(&self, config: &Config) -> Map<String, Value> {
+        let mut facts = self.facts();
+        facts.extend(self.consumer(config).map(|consumer| ("consumer".into(), consumer.into())));
+        facts
     }
 
     pub fn attempts(&self) -> Option<u32> {

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use consign_config::Config;
 use consign_config::parts::{Store, missing_schema, of_half};
+use consign_config::{Config, ConsumerConfig};
 use consign_store::destination::DestinationFilter;
 use consign_store::record::DeadFilter;
 
 use super::elsewhere;
 use super::letter::{Letter, LetterId};
 use crate::age;
+use crate::external::{DeadQueue, dead_queues};
 
 /// Maximum number of dead letters that a dry run counts.
 pub const COUNTED_MAX: u32 = 100_000;
@@ -26,7 +27,7 @@ pub struct Filters {
     /// Only events for this destination, whether their row names it or a route selects it.
     #[arg(long, value_name = "NAME")]
     destination: Option<String>,
-    /// Only deliveries of this consumer.
+    /// Only dead letters of this consumer, including its pushes and its dead-letter queue.
     #[arg(long, value_name = "NAME")]
     consumer: Option<String>,
     /// Only dead letters whose failure reason contains this text.
@@ -159,7 +160,41 @@ impl Filters {
             unresolved_only: true,
             ..self.to_store_filter(limit)
         };
-        Ok(store.inbox(config)?.dead_deliveries(&filter).await?.into_iter().map(Letter::Delivery).collect())
+        let deliveries = store.inbox(config)?.dead_deliveries(&filter).await?;
+        let mut letters: Vec<Letter> = deliveries.into_iter().map(Letter::Delivery).collect();
+        // A list of both sides has the pushes already.
+        if let Some(outbox) = config.push_outbox().filter(|_| self.only_side().is_some()) {
+            for consumer in
+                config.push_consumers().map(|it| it.consumer.name()).filter(|it| self.includes(it))
+            {
+                for event in store.outbox(outbox)?.dead_pushes(consumer, &filter).await? {
+                    let id = LetterId::of_event(config, outbox, &event.event_id);
+                    letters.push(Letter::of_event(config, id, outbox, event));
+                }
+            }
+        }
+        Ok(letters)
+    }
+
+    /// Returns the dead-letter queues of the selected external consumers. No other filter applies to a queue.
+    pub fn queues<'c>(&self, config: &'c Config) -> Vec<DeadQueue<'c>> {
+        dead_queues(config).filter(|queue| self.includes(queue.consumer.consumer.name())).collect()
+    }
+
+    /// Returns the external consumer that `--consumer` names.
+    pub fn external<'c>(&self, config: &'c Config) -> Option<&'c ConsumerConfig> {
+        let name = self.consumer.as_deref()?;
+        config.consumers.iter().find(|it| it.is_external() && it.consumer.name() == name)
+    }
+
+    /// Returns whether a filter needs the content or the age of each dead letter.
+    pub const fn reads_letters(&self) -> bool {
+        self.letter_type.is_some() || self.reason.is_some() || self.older_than.is_some()
+    }
+
+    fn includes(&self, consumer: &str) -> bool {
+        self.only_side() != Some(Side::Outbox)
+            && self.consumer.as_ref().is_none_or(|wanted| wanted == consumer)
     }
 
     fn to_store_filter(&self, limit: u32) -> DeadFilter {

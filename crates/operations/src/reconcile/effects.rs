@@ -19,6 +19,7 @@ use super::outcome::{Discrepancy, Kind, Origin, Outcome, Place};
 use super::sorted::{Entry, Sorted, Weight};
 use super::walk::{Segment, Window, events_kept};
 use super::{Reconciler, TIMEOUT, key};
+use crate::external::DeadQueue;
 use crate::places::{QueueInfo, Receiver, Sender};
 use crate::reach::{self, Reach};
 use crate::trace::judge::{ConsumerState, state_of};
@@ -376,6 +377,14 @@ fn verdict(
         ConsumerState::Nowhere => match (operation, &receiver.consumer.dead_letter) {
             (Err(refusal), _) => {
                 (Kind::Missing, None, format!("the consumer cannot parse the message: {refusal}"))
+            }
+            (Ok(_), None) if let Some(queue) = DeadQueue::of(&receiver.config, &receiver.consumer) => {
+                let detail = format!(
+                    "the message is in neither the consumer's database nor its queue; if it is in {}, run `{}`",
+                    queue.name,
+                    queue.requeue_command()
+                );
+                (Kind::Missing, Some(Place::Nowhere), detail)
             }
             (Ok(_), None) => (
                 Kind::Missing,

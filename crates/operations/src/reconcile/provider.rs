@@ -8,6 +8,7 @@ use consign_store::reconcile::NAMED_MAX;
 use super::Reconciler;
 use super::outcome::{Discrepancy, Kind, Origin, Outcome};
 use crate::effects::Open;
+use crate::push;
 
 /// Returns the check's name. The colon cannot occur in the name of a consumer or a declared check.
 pub fn name(destination: &DestinationName) -> String {
@@ -19,7 +20,9 @@ pub async fn check(run: &Reconciler<'_>, destination: &str) -> anyhow::Result<Ou
     for (number, sender) in
         run.places.senders.iter().enumerate().filter(|(_, sender)| sender.neighbour.is_none())
     {
-        let open = sender.store.clone()?.open_effects(destination, run.options.grace, NAMED_MAX).await?;
+        let open =
+            push::open_calls(run.config, &sender.store.clone()?, destination, run.options.grace, NAMED_MAX)
+                .await?;
         outcome.counts.missing += open.doubtful;
         outcome.counts.extra += open.doubled;
         outcome.named.extend(Open::all(run.config, &open).into_iter().map(|one| Discrepancy {

@@ -11,6 +11,7 @@ use super::Contents;
 use super::report::{Evidence, Handoff, Lines, Reason};
 use crate::effects::Open;
 use crate::places::Answer;
+use crate::push;
 
 /// Maximum number of characters shown of a response body.
 const BODY_SHOWN: usize = 200;
@@ -60,13 +61,19 @@ pub fn report(
             lines.fact(here, evidence, None, format!("the call {}", Open::doubled(result).text));
         }
     }
-    match records.doubt(id).and_then(|_| Open::doubtful(config, &records.doubts[id], status)) {
+    let is_push = push::retries_safely(config, destination);
+    match records
+        .doubt(id)
+        .filter(|_| !is_push)
+        .and_then(|_| Open::doubtful(config, &records.doubts[id], status))
+    {
         Some(open) => {
             let text =
                 if lines.mention(&open.text) { "may have been executed: see above" } else { &open.text };
             lines.unknown(here, Reason::InDoubt, &format!("the call with the key {} {text}", open.key));
         }
         None if records.results.contains_key(id) => {}
+        None if is_push => lines.fact(here, Evidence::Missing, None, "the handler has not accepted the push"),
         None => lines.fact(
             here,
             Evidence::Missing,

@@ -11,7 +11,7 @@ use consign_store::trace::{Searched, Sought, TracedKey};
 use futures_util::future::join_all;
 
 use super::report::{Evidence, Handoff, Lines, Reason, Report};
-use super::{ATTEMPTS_MAX, Found, Tracer, judge, markers_kept};
+use super::{ATTEMPTS_MAX, Found, Tracer, judge, markers_kept, push};
 use crate::places::{Answer, QueryError, Receiver, Sender, query};
 
 /// Maximum number of events traced per aggregate or key, newest first.
@@ -40,9 +40,7 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
         tracer.places.receivers.iter().map(|receiver| async move { (receiver, receiver.key(text).await) });
     let results = join_all(queries).await;
     let (found, about) = searched(tracer, Sought::Key(text)).await;
-    let keys = || {
-        results.iter().filter_map(|(receiver, answer)| Some((receiver.name.as_str(), answer.as_ref().ok()?)))
-    };
+    let keys = || results.iter().filter_map(|(receiver, answer)| Some((*receiver, answer.as_ref().ok()?)));
     let mut events: Vec<&String> = Vec::new();
     for event_id in keys().flat_map(|(_, key)| key.event_id.iter().chain(&key.conflicting)).chain(&found) {
         if !events.contains(&event_id) {
@@ -56,10 +54,11 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
         }
     }
     let nameless = keys().filter(|(_, key)| key.applied && key.event_id.is_none());
-    for (consumer, key) in nameless {
-        let what = "the key was applied, but the marker does not store the event id";
-        let here = (Handoff::Effect, consumer);
-        Lines::of(text, report).fact(here, Evidence::Proved, key.applied_at.as_ref(), what);
+    for (receiver, key) in nameless {
+        let (evidence, verb) = push::meaning_of_marker(receiver);
+        let what = format!("the key was {verb}, but the marker does not store the event id");
+        let here = (Handoff::Effect, receiver.name.as_str());
+        Lines::of(text, report).fact(here, evidence, key.applied_at.as_ref(), what);
     }
     if report.facts.is_empty() {
         report.add(about);
@@ -202,7 +201,7 @@ fn rowless<'k>(
     event_id: &str,
     followed: Answer<bool>,
     key: &str,
-    results: impl Iterator<Item = (&'k str, &'k TracedKey)>,
+    results: impl Iterator<Item = (&'k Receiver, &'k TracedKey)>,
 ) {
     let mut lines = Lines::of(event_id, report);
     let (reason, why) = match followed {
@@ -214,11 +213,12 @@ fn rowless<'k>(
         Err(failure) => (failure.reason, failure.text),
     };
     lines.unknown((Handoff::Intent, "outbox"), reason, &why);
-    for (consumer, found) in results {
-        let here = (Handoff::Effect, consumer);
+    for (receiver, found) in results {
+        let here = (Handoff::Effect, receiver.name.as_str());
         if found.event_id.as_deref() == Some(event_id) {
-            let text = format!("{key} was applied by this event");
-            lines.fact(here, Evidence::Proved, found.applied_at.as_ref(), text);
+            let (evidence, verb) = push::meaning_of_marker(receiver);
+            let text = format!("{key} was {verb} by this event");
+            lines.fact(here, evidence, found.applied_at.as_ref(), text);
         } else if found.conflicting.iter().any(|id| id == event_id) {
             let text =
                 format!("a conflict: {key} was applied with different content; see `consign conflicts list`");

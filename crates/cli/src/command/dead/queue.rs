@@ -1,0 +1,83 @@
+//! The part of `consign dead` for the dead-letter queues of external consumers.
+//!
+//! A queue is counted, not listed: reading a message counts as a delivery, and may make the broker drop it.
+
+use consign_operations::dead::Decider;
+use consign_operations::external::DeadQueue;
+use consign_operations::output::{self, Exit, Table};
+use consign_store::diagnostic::counted;
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+
+use super::Selection;
+use crate::pace::Pace;
+
+/// Describes the queues that are not known to be empty.
+pub async fn list(queues: Vec<DeadQueue<'_>>, notes: &mut Vec<String>) -> Vec<Value> {
+    let depths = join_all(queues.iter().map(DeadQueue::depth)).await;
+    let rows = queues.iter().zip(depths).map(|(queue, depth)| {
+        let messages = depth.map_err(|error| notes.push(format!("{error:#}"))).ok();
+        json!({ "consumer": queue.consumer.consumer.name(), "queue": queue.name, "messages": messages })
+    });
+    rows.filter(|row| row["messages"] != 0).collect()
+}
+
+pub fn table(rows: &[Value]) -> Option<Table> {
+    let mut table = Table::new(["CONSUMER", "DEAD-LETTER QUEUE", "MESSAGES"]);
+    for row in rows {
+        let [consumer, queue] = ["consumer", "queue"].map(|key| row[key].as_str().unwrap_or_default());
+        let messages = row["messages"].as_u64().map_or_else(|| "unknown".into(), |count| count.to_string());
+        table.row([consumer, queue, &messages]);
+    }
+    (!table.is_empty()).then_some(table)
+}
+
+pub async fn requeue(
+    decider: &Decider<'_>,
+    queue: DeadQueue<'_>,
+    selection: &Selection,
+) -> anyhow::Result<Exit> {
+    let name = queue.name;
+    if selection.filters.reads_letters() {
+        output::print_error(format_args!(
+            "the messages in queue {name:?} cannot be filtered: remove --type, --reason and --older-than, and use --limit"
+        ));
+        return Ok(Exit::Usage);
+    }
+    // Counting first leaves the messages that fail again during the run in the dead-letter queue.
+    let planned = queue.depth().await?.min(selection.limit.unwrap_or(u64::MAX));
+    let mut moved = 0;
+    let mut result = Ok(true);
+    if selection.only_counts() {
+        let count = counted(planned, "dead letter");
+        eprintln!("{count} would be requeued: nothing was changed; remove --dry-run, or add --yes to --all");
+    } else {
+        if planned > 0 {
+            decider.store.home.note(&decider.audit, "dead_queue_requeue", name).await?;
+        }
+        result = move_in_batches(queue, planned, Pace::new(selection.rate)?, &mut moved).await;
+        eprintln!("requeued {} from queue {name:?}", counted(moved, "dead letter"));
+    }
+    let finished = matches!(result, Ok(true));
+    if selection.json {
+        let row = json!({ "consumer": queue.consumer.consumer.name(), "queue": name, "planned": planned, "requeued": moved });
+        output::print_json(&json!({ "requeued": [], "failed": [], "finished": finished, "queues": [row] }))?;
+    }
+    Ok(if result? { Exit::Fine } else { Exit::Failed })
+}
+
+/// Returns false if a signal stopped the run.
+async fn move_in_batches(
+    queue: DeadQueue<'_>,
+    planned: u64,
+    mut pace: Pace,
+    moved: &mut u64,
+) -> anyhow::Result<bool> {
+    for start in (0..planned).step_by(pace.batch()) {
+        if !pace.next(pace.batch()).await {
+            return Ok(false);
+        }
+        queue.requeue((planned - start).min(pace.batch() as u64), moved).await?;
+    }
+    Ok(true)
+}

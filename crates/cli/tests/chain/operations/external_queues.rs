@@ -1,0 +1,82 @@
+//! The backlog and the dead-letter queue of a consumer with `external = true`.
+
+use consign_testkit::waiting::wait_until;
+use serde_json::json;
+
+use crate::harness::command::{run_command, run_json, set_up};
+use crate::harness::config::base_config;
+use crate::harness::rabbitmq::{RabbitMqClient, connect};
+use crate::harness::{Broker, Child, Database, Deployment, assert_contains};
+use crate::web::Client;
+
+/// Rejects the next message of a queue, as the user's service does.
+async fn reject_next(deployment: &Deployment, queue: &str) {
+    let connection = connect(deployment.broker).await;
+    let channel = connection.open_channel().await.unwrap();
+    channel.get(queue).await.unwrap().unwrap().handle.reject(false).unwrap();
+    // A request on the same channel returns only after the broker has read the rejection.
+    channel.queue_declare_passive(queue).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn the_backlog_and_the_dead_letters_are_shown_and_requeued() {
+    let deployment = Deployment::new(Database::Sqlite, Broker::RabbitMq4).await;
+    let [queue, other, dead] = ["points", "sms", "dead"].map(|suffix| deployment.queue_name(suffix));
+    deployment.write_config(&format!(
+        "{}[destination.main]\ntype = 'rabbitmq'\nurl = '{}'\n\
+         queue = [{{ name = '{queue}', dead_letter_queue = '{dead}' }}, {{ name = '{other}', dead_letter_queue = '{dead}' }}]\n\
+         [[route]]\nevent_type = '*'\ndestination = 'main'\nkey = '{queue}'\n\
+         [[consumer]]\nname = 'points'\nsource = 'main'\nqueue = '{queue}'\nexternal = true\n",
+        base_config(&deployment.store_url()),
+        deployment.broker.url()
+    ));
+    let config = &deployment.config;
+    set_up(config);
+    run_command(&["doctor"], config).assert_stdout(0, &["0 errors, 0 warnings"]);
+    let rabbitmq = RabbitMqClient::open(deployment.broker).await;
+    let until_ready = async |queue: &str, count| {
+        wait_until("the queue has its messages", async || rabbitmq.count_ready(queue).await == count).await;
+    };
+    rabbitmq.send_all(&queue, "A", (1..=102).map(|id| (format!("e-{id}"), format!("body {id}")))).await;
+    reject_next(&deployment, &queue).await;
+    reject_next(&deployment, &queue).await;
+    until_ready(&dead, 2).await;
+    until_ready(&queue, 100).await;
+
+    let depths =
+        json!({ "consumer": "points", "queue": queue, "waiting": 100, "dead_letter_queue": dead, "dead": 2 });
+    assert_eq!(run_json(&["status"], config, 0)["external"], json!([depths]));
+    let listed = run_command(&["dead", "list"], config);
+    listed.assert_stdout(0, &[&dead]);
+    listed.assert_stderr(0, &["consign dead requeue --consumer points"]);
+    assert!(!listed.mentions("no unresolved"));
+    run_command(&["pause", "--consumer", "points"], config).assert_success();
+    let relay = Child::monitored("relay", config, &[]);
+    relay.until_metric("consign_dead_queue_messages", "consumer=\"points\"", |depth| depth == 2).await;
+    let client = Client::of(&relay).await;
+    client.until("/", "points · dead letters in its dead-letter queue: 2").await;
+    client.until("/", "points · messages waiting in its queue: 100").await;
+    assert!(!client.until("/dead", &format!("in queue {dead}: 2")).await.contains("No dead letters"));
+    client.until("/flow", "a pause stops it only if").await;
+
+    rabbitmq.send(&other, "foreign", "A", "").await;
+    reject_next(&deployment, &other).await;
+    until_ready(&dead, 3).await;
+    let requeue =
+        |flags: &[&str]| run_command(&[&["dead", "requeue", "--consumer", "points"], flags].concat(), config);
+    requeue(&["--dry-run"]).assert_stderr(0, &["3 dead letters would be requeued"]);
+    requeue(&["--type", "A"]).assert_stderr(2, &["cannot be filtered"]);
+    requeue(&["--limit", "1"]).assert_stderr(0, &["requeued 1 dead letter "]);
+    requeue(&[]).assert_stderr(1, &["requeued 1 dead letter ", &format!("came from queue {other:?}")]);
+
+    until_ready(&dead, 1).await;
+    let messages = rabbitmq.take_all(&queue).await;
+    let again: Vec<_> = messages[100..].iter().map(|it| (&*it.id, it.kind.as_deref(), &*it.body)).collect();
+    assert_eq!(again, [("e-1", Some("A"), &b"body 1"[..]), ("e-2", Some("A"), b"body 2")]);
+    assert!(messages[100].headers.get("x-death").is_none());
+    assert_contains(
+        &deployment.lines("SELECT action FROM consign_audit").await.concat(),
+        &["dead_queue_requeue"],
+    );
+}

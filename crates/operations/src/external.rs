@@ -1,0 +1,65 @@
+//! The queues of consumers with `external = true`. Their backlog and dead letters are at the broker, not in a table.
+
+use std::time::Duration;
+
+use anyhow::Context;
+use consign_config::{At, Config, ConsumerConfig};
+
+use crate::places::query_within;
+
+/// The time limit for connecting to a broker and reading the depth of a queue.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The queue to which the broker moves the messages that an external consumer rejects.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct DeadQueue<'c> {
+    pub consumer: &'c ConsumerConfig,
+    pub name: &'c str,
+    config: &'c Config,
+}
+
+/// Returns the dead-letter queue of each external consumer for which the config shows one.
+pub fn dead_queues(config: &Config) -> impl Iterator<Item = DeadQueue<'_>> {
+    config.consumers.iter().filter_map(|consumer| DeadQueue::of(config, consumer))
+}
+
+/// Returns the number of messages that wait in a queue on the consumer's source.
+pub async fn depth(config: &Config, consumer: &ConsumerConfig, queue: &str) -> anyhow::Result<u64> {
+    let reading = async {
+        let inspector = config.destinations[&consumer.source].create_inspector()?;
+        let mut counter =
+            inspector.and_then(|it| it.create_counter()).context("this broker does not report it")?;
+        counter.read_depth(queue).await?.context("the queue does not exist: run `consign topology apply`")
+    };
+    let depth = query_within(TIMEOUT, reading).await;
+    Ok(depth.with_context(|| format!("cannot read the depth of queue {queue:?}"))?.messages)
+}
+
+impl<'c> DeadQueue<'c> {
+    /// Returns `None` unless the consumer is external and the config shows its dead-letter queue.
+    pub fn of(config: &'c Config, consumer: &'c ConsumerConfig) -> Option<Self> {
+        let source = config.destinations.get(&consumer.source).filter(|_| consumer.is_external())?;
+        Some(Self { consumer, name: source.dead_letter_queue(&consumer.queue)?, config })
+    }
+
+    pub async fn depth(&self) -> anyhow::Result<u64> {
+        depth(self.config, self.consumer, self.name).await
+    }
+
+    /// Returns the command that moves the messages back.
+    pub fn requeue_command(&self) -> String {
+        format!("consign dead requeue --consumer {}", self.consumer.consumer.name())
+    }
+
+    /// Moves up to `limit` messages back to the consumer's queue, and adds their number to `moved`, also if it fails.
+    pub async fn requeue(&self, limit: u64, moved: &mut u64) -> anyhow::Result<()> {
+        let ConsumerConfig { source, queue, .. } = self.consumer;
+        let admin =
+            self.config.destinations[source].create_admin(At { config: self.config, name: source })?;
+        admin
+            .context("this broker cannot move messages")?
+            .requeue_dead_letters(self.name, queue, limit, moved)
+            .await
+    }
+}

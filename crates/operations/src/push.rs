@@ -1,0 +1,61 @@
+//! A pushed message is a row of the outbox, but it belongs to its consumer. This module attributes such rows.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use consign::effects::SecondCopy;
+use consign_config::Config;
+use consign_core::ports::StoreError;
+use consign_store::Outbox;
+use consign_store::effect::OpenEffects;
+use consign_store::record::DeadEvent;
+
+/// The rows of one status.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Counts {
+    /// The rows that belong to no consumer of the config.
+    pub events: u64,
+    /// The pushes of each consumer that has `push_to`.
+    pub pushes: BTreeMap<String, u64>,
+}
+
+/// Counts the rows of one status in [`Config::push_outbox`].
+pub async fn count(config: &Config, outbox: &Outbox, status: &'static str) -> Result<Counts, StoreError> {
+    let mut found = outbox.count_pushes(status).await?;
+    let names = config.push_consumers().map(|consumer| consumer.consumer.name());
+    let pushes = names.map(|name| (name.to_owned(), found.pushes.remove(name).unwrap_or_default())).collect();
+    // The pushes of a consumer that has left the config must still be counted somewhere.
+    Ok(Counts { events: found.events + found.pushes.values().sum::<u64>(), pushes })
+}
+
+/// Returns the consumer whose message a row pushes.
+pub fn consumer_of<'c>(config: &'c Config, event: &DeadEvent) -> Option<&'c str> {
+    let consumer =
+        config.push_consumers().find(|it| Some(it.consumer.name()) == event.aggregate_type.as_deref())?;
+    (event.destination.as_deref() == Some(consumer.push_to()?.as_str())).then(|| consumer.consumer.name())
+}
+
+/// Returns whether a call with an unknown outcome is only a failed attempt of a handler that deduplicates.
+pub(crate) fn retries_safely(config: &Config, destination: &str) -> bool {
+    let is_safe = config
+        .providers()
+        .any(|(name, it)| name.as_str() == destination && it.second_copy != SecondCopy::Harmful);
+    is_safe && !config.sole_pushers(destination).is_empty()
+}
+
+/// Like [`Outbox::open_effects`], without the failed pushes that need no operator.
+pub async fn open_calls(
+    config: &Config,
+    outbox: &Outbox,
+    destination: &str,
+    grace: Duration,
+    limit: u32,
+) -> Result<OpenEffects, StoreError> {
+    let open = outbox.open_effects(destination, grace, limit).await?;
+    Ok(if retries_safely(config, destination) {
+        OpenEffects { doubtful: 0, doubts: Vec::new(), ..open }
+    } else {
+        open
+    })
+}

@@ -1,0 +1,68 @@
+//! The built-in check of a consumer with `push_to`: the check of its markers, and then of its pushes. A message whose
+//! push the handler has not accepted is missing, although it has a marker.
+
+use std::sync::Arc;
+
+use anyhow::Context;
+use consign_core::event::EventId;
+use consign_store::walk::{Cell, OutboxRow};
+use tokio::time::Instant;
+
+use super::folder::Folder;
+use super::outcome::{Discrepancy, Kind, Origin, Outcome, Place};
+use super::sorted::{Entry, Weight};
+use super::walk::{Segment, Window};
+use super::{Reconciler, effects, key};
+use crate::dead::LetterId;
+use crate::places::Receiver;
+
+pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -> anyhow::Result<Outcome> {
+    let has_events = run.places.senders.iter().any(|sender| sender.config.publishes());
+    let mut outcome =
+        if has_events { effects::check(run, receiver, folder).await? } else { Outcome::default() };
+    let (number, sender) =
+        run.places.push_sender(receiver).context("the consumer has no outbox for its pushes")?;
+    let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
+    let consumer = receiver.consumer.consumer.name().to_owned();
+    let window = Window { grace: run.options.grace, kept: None };
+    let entry = move |OutboxRow { walked, .. }| {
+        let event = walked.event;
+        (event.pushed_by() == Some(&consumer)).then(|| Entry {
+            key: key::plain(event.business_key.unwrap_or_default()),
+            parts: Vec::new(),
+            value: Ok(Cell::Null),
+            weight: if walked.is_sent { Weight::Excused } else { window.weigh(walked.age) },
+            origin: Origin::Event(number, event.id.to_string()),
+        })
+    };
+    let segment = [Segment::Events(outbox.clone(), Arc::new(entry))];
+    let mut pushes =
+        run.walk(&format!("{}, pushes", receiver.name), &segment, folder.inner("pushes")?).await?;
+    while let Some(key) = pushes.next_key(&pushes) {
+        while let Some(Entry { key, weight, origin, .. }) = pushes.next_of(&key).await? {
+            outcome.counts.left += u64::from(!has_events);
+            outcome.counts.right += u64::from(!has_events && weight == Weight::Excused);
+            outcome.counts.unjudged += u64::from(weight == Weight::Undecided);
+            let (Weight::Due, Origin::Event(_, id)) = (weight, &origin) else { continue };
+            // The push may have succeeded since the scan.
+            let asked = Instant::now();
+            let row = outbox.dead_event(&EventId::stored(id.as_str())).await?;
+            run.throttle(asked, 1).await;
+            let Some(row) = row.filter(|row| !matches!(row.status.as_str(), "SENT" | "DISCARDED")) else {
+                continue;
+            };
+            let (place, detail) = if row.status == "DEAD" {
+                let letter = LetterId::of_event(&sender.config, &sender.outbox, id);
+                (Place::Dead, format!("the push was dead-lettered; see `consign dead show {letter}`"))
+            } else {
+                let error = row.last_error.filter(|error| !error.is_empty());
+                (
+                    Place::Parked,
+                    format!("the push is waiting: {}", error.as_deref().unwrap_or("no attempt has ended")),
+                )
+            };
+            outcome.add(Discrepancy { kind: Kind::Missing, key, place: Some(place), detail, origin });
+        }
+    }
+    Ok(outcome)
+}
