@@ -71,6 +71,14 @@ macro_rules! drivers {
 
         pub(crate) const DIALECTS: &[Dialect] = &[$(#[cfg(feature = $feature)] $module::DIALECT,)*];
 
+        /// Returns the dialect of the driver with this name, if the driver is compiled in.
+        pub(crate) fn dialect_named(name: &str) -> Option<Dialect> {
+            match name {
+                $(#[cfg(feature = $feature)] $feature => Some($module::DIALECT),)*
+                _ => None,
+            }
+        }
+
         impl Database {
             pub(crate) fn driver(&self) -> &dyn Driver {
                 match *self {

@@ -47,6 +47,7 @@ pub use crate::outbox::ordered::OrderedOutbox;
 pub use crate::outbox::postponed::Scan;
 pub use crate::outbox::push::PushCounts;
 pub use crate::outbox::{Outbox, order, row, settling};
+pub use crate::schema::script::{SCHEMA_VERSION, Script};
 pub use crate::schema::{Migration, PayloadColumn, Rebuilds, Schema, Step};
 pub use crate::table::{append, diagnostic, headers, ids, introspection, mapping};
 pub use crate::transaction::markers::TransactionMarkers;

@@ -33,6 +33,7 @@ use crate::table::mapping::{
 };
 
 mod notes;
+pub(crate) mod script;
 pub(crate) mod steps;
 
 use steps::Features;

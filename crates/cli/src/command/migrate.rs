@@ -11,11 +11,13 @@ use consign_store::{Migration, Rebuilds};
 
 use super::doctor;
 
+mod script;
+
 #[derive(Debug, clap::Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag")]
 #[command(
     after_help = "Examples:\n  consign migrate --config consign.toml --print\n  consign migrate --config \
-         consign.toml\n\nMigrations never delete rows and are safe to repeat. Your own tables only gain \
+         consign.toml\n  consign migrate --print --dialect postgres --schema consign\n\nMigrations never delete rows and are safe to repeat. Your own tables only gain \
          nullable columns and indexes. consign's tables may also have columns widened or, on SQLite, be \
          copied into a new table.\n\nOn a terminal, the command asks before it rebuilds a table or blocks \
          writes. Without a terminal it prints a warning and continues, unless --online is given."
@@ -29,6 +31,8 @@ pub struct Arguments {
     /// With --print: add a trigger that copies each new row of the append-only table into the outbox table.
     #[arg(long, requires = "print")]
     copy_trigger: bool,
+    #[command(flatten)]
+    script: script::Arguments,
     /// Do not ask before rebuilding a table or blocking writes.
     #[arg(long, conflicts_with = "online")]
     yes: bool,
@@ -38,6 +42,9 @@ pub struct Arguments {
 }
 
 pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
+    if let Some(dialect) = &arguments.script.dialect {
+        return script::print(dialect, &arguments.script);
+    }
     let config = arguments.config.load()?;
     if arguments.copy_trigger && config.outboxes.iter().all(|outbox| outbox.append_only.is_none()) {
         output::print_error(

@@ -38,6 +38,7 @@ mod manual;
 mod many_relays;
 mod metrics;
 mod migrate;
+mod migration_tools;
 mod operations;
 mod ordered;
 mod postgres;

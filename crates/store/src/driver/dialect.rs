@@ -93,6 +93,8 @@ pub(crate) struct Definition {
     pub(crate) scanning: Scanning,
 
     // Tables and migrations.
+    /// The version of the tables in the first release with this driver.
+    pub(crate) first_schema_version: u32,
     /// Whether the names of tables and columns are case-sensitive.
     pub(crate) exact_names: bool,
     /// The length above which the database rejects or truncates a name.

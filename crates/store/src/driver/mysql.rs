@@ -61,6 +61,7 @@ static DEFINITION: Definition = Definition {
     scanning: walk::SCANNING,
 
     // Tables and migrations.
+    first_schema_version: 1,
     exact_names: false,
     name_bytes_max: 64,
     indexes_end_with_primary_key: true,

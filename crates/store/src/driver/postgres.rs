@@ -67,6 +67,7 @@ static DEFINITION: Definition = Definition {
     scanning: walk::SCANNING,
 
     // Tables and migrations.
+    first_schema_version: 3,
     exact_names: true,
     name_bytes_max: 63,
     indexes_end_with_primary_key: false,

@@ -1,0 +1,73 @@
+//! `consign migrate --print --dialect`: the DDL for a migration tool, without a config or a connection.
+
+use anyhow::Context;
+use consign_core::ports::StoreError;
+use consign_operations::output::{self, Exit};
+use consign_store::mapping::Identifier;
+use consign_store::{SCHEMA_VERSION, Script};
+
+#[derive(Debug, clap::Args)]
+#[group(id = "script")]
+pub struct Arguments {
+    /// With --print: print all tables for this database, without a config, a connection or transaction statements.
+    #[arg(long, requires = "print", conflicts_with = "copy_trigger", value_parser = ["postgres", "mysql", "mariadb", "sqlite"])]
+    pub dialect: Option<String>,
+    /// With --dialect: print the upgrade from this schema version, which the first line of an earlier output names.
+    #[arg(long, requires = "dialect", value_name = "VERSION")]
+    from: Option<u32>,
+    /// With --dialect postgres: create this schema, and put the tables into it.
+    #[arg(long, requires = "dialect", value_name = "NAME", value_parser = Identifier::column)]
+    schema: Option<Identifier>,
+    /// With --dialect: give the new outbox table the index for ordered mode.
+    #[arg(long, requires = "dialect", conflicts_with = "from")]
+    ordered: bool,
+}
+
+pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
+    let driver = if dialect == "mariadb" { "mysql" } else { dialect };
+    let mut script =
+        Script::for_driver(driver).with_context(|| format!("this build does not support {dialect}"))?;
+    if let Some(schema) = &arguments.schema {
+        if dialect != "postgres" {
+            output::print_error("--schema applies only to --dialect postgres: remove it");
+            return Ok(Exit::Usage);
+        }
+        script = script.in_schema(schema.clone());
+    }
+    let script = if arguments.ordered { script.with_order() } else { script };
+    let from = arguments.from.unwrap_or_default();
+    let statements = match script.statements(from) {
+        Err(StoreError::Data(why)) => {
+            output::print_error(format_args!("--from: {why}"));
+            return Ok(Exit::Usage);
+        }
+        statements => statements?,
+    };
+    if statements.is_empty() {
+        eprintln!(
+            "migrate: schema version {SCHEMA_VERSION} is the current one, so there is nothing to upgrade"
+        );
+        return Ok(Exit::Fine);
+    }
+    let upgrade = if from == 0 { String::new() } else { format!(", from version {from}") };
+    output::print(format!("-- consign schema version {SCHEMA_VERSION} for {dialect}{upgrade}\n"))?;
+    output::print(select_variants(&(statements.join(";\n\n") + ";\n"), dialect == "mariadb"))?;
+    Ok(Exit::Fine)
+}
+
+/// Resolves the executable comments that tell MySQL from MariaDB, because some tools remove all comments.
+fn select_variants(script: &str, is_mariadb: bool) -> String {
+    let mut pieces = script.split("/*");
+    let mut resolved = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let (comment, rest) = piece.split_once("*/").unwrap_or((piece, ""));
+        match (comment.split_once(' '), is_mariadb) {
+            (Some(("M!", sql)), true) | (Some(("!80000", sql)), false) => resolved.push_str(sql.trim_end()),
+            (Some(("M!", _)), false) | (_, true) => resolved.truncate(resolved.trim_end().len()),
+            // The script must also run on servers that are older than this comment's version.
+            (_, false) => resolved.extend(["/*", comment, "*/"]),
+        }
+        resolved.push_str(rest);
+    }
+    resolved
+}

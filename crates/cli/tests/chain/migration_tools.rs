@@ -1,0 +1,138 @@
+//! `consign migrate --print --dialect`, and the recipes of `docs/guides/migrations.md`.
+
+use std::process::Command;
+
+use crate::harness::command::{run_command, run_without_config};
+use crate::harness::{Broker, Database, Deployment};
+
+const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/migrations");
+
+/// Needs every table that does not depend on the relay's mode.
+const EVERYTHING: &str = "api = {}\ntransaction = { destination = 'mq', topics = ['t'], store = 'shop' }\n\
+    consumer = [{ name = 'billing', source = 'main', queue = 'q', push_to = 'http://localhost/' }]\n\
+    destination.main = { type = 'embedded', path = 'queue.db', queue = [{ name = 'q' }] }\n\
+    destination.mq = { type = 'rocketmq', url = 'rocketmq://localhost:8081', topic = [{ name = 't', type = 'transaction' }] }\n";
+const ORDERED: &str = "relay.mode = 'ordered'\n";
+const APPEND_ONLY: &str = "outbox = [{ append_only = {} }]\n";
+
+fn print_script(flags: &[&str]) -> String {
+    let printed = run_without_config(&[&["migrate", "--print", "--dialect"], flags].concat());
+    printed.assert_success();
+    let controls = ["BEGIN", "COMMIT", "START ", "SET "];
+    assert!(
+        !printed.stdout.lines().any(|line| controls.iter().any(|word| line.starts_with(word))),
+        "{}",
+        printed.stdout
+    );
+    printed.stdout
+}
+
+/// Asserts that a connected `migrate` has no statement left for a config that needs every table.
+fn assert_complete(deployment: &Deployment, keys: &str) {
+    let config = deployment
+        .write_file("all.toml", &format!("store.url = '{}'\n{keys}{EVERYTHING}", deployment.store_url()));
+    let plan = run_command(&["migrate", "--print"], &config);
+    plan.assert_success();
+    assert!(plan.stdout.lines().all(|line| line.starts_with("-- ")), "{}", plan.stdout);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_script_and_its_upgrades_are_complete_on_sqlite() {
+    let new = Deployment::on_sqlite(Broker::Embedded);
+    new.sql().run(&print_script(&["sqlite", "--ordered"])).await;
+    assert_complete(&new, ORDERED);
+
+    for (version, dump) in
+        [("1", include_str!("upgrade/format1/sqlite.sql")), ("2", include_str!("upgrade/format2/sqlite.sql"))]
+    {
+        let old = Deployment::on_sqlite(Broker::Embedded);
+        old.sql().run(dump).await;
+        old.sql().run(&print_script(&["sqlite", "--from", version])).await;
+        assert_complete(&old, "");
+        if version == "2" {
+            assert_eq!(
+                old.number("SELECT COUNT(*) FROM consign_effect_doubt").await,
+                2,
+                "the calls are kept"
+            );
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL, MariaDB and PostgreSQL"]
+async fn the_script_and_its_upgrades_are_complete_on_servers() {
+    for (database, flags, schema) in [
+        (Database::MySql, &["mysql", "--ordered"][..], ""),
+        (Database::MariaDb, &["mariadb", "--ordered"], ""),
+        (Database::Postgres, &["postgres", "--ordered", "--schema", "own"], "store.schema = 'own'\n"),
+    ] {
+        let new = Deployment::new(database, Broker::Embedded).await;
+        new.sql().run(&print_script(flags)).await;
+        for mode in [ORDERED, APPEND_ONLY] {
+            assert_complete(&new, &format!("{schema}{mode}"));
+        }
+    }
+    for (version, dump) in
+        [("1", include_str!("upgrade/format1/mysql.sql")), ("2", include_str!("upgrade/format2/mysql.sql"))]
+    {
+        let old = Deployment::from_mysql_dump(dump, "SELECT 1").await;
+        old.sql().run(&print_script(&["mysql", "--from", version])).await;
+        assert_complete(&old, APPEND_ONLY);
+    }
+}
+
+#[test]
+fn the_script_names_its_version_and_rejects_an_unknown_one() {
+    assert!(print_script(&["postgres"]).starts_with("-- consign schema version 3 for postgres\n"));
+    assert_eq!(print_script(&["postgres", "--from", "3"]), "");
+    for (flags, text) in [
+        (["postgres", "--from", "2"], "use 0 for a new database, or 3"),
+        (["mysql", "--from", "4"], "no schema version 4"),
+        (["mysql", "--schema", "own"], "applies only to --dialect postgres"),
+    ] {
+        run_without_config(&[&["migrate", "--print", "--dialect"], &flags[..]].concat())
+            .assert_rejected(2, &[text]);
+    }
+}
+
+#[test]
+fn the_guide_quotes_the_tested_recipes() {
+    let quotes = include_str!("../../../../docs/guides/migrations.md")
+        .split("<!-- excerpt: examples/migrations/")
+        .skip(1);
+    let quotes: Vec<_> = quotes.map(|quote| quote.split_once(" -->").unwrap()).collect();
+    assert!(quotes.len() >= 4);
+    for (file, rest) in quotes {
+        let code = rest.split("```").nth(1).unwrap().split_once('\n').unwrap().1;
+        assert!(
+            std::fs::read_to_string(format!("{EXAMPLES}/{file}")).unwrap().contains(code),
+            "{file} lacks\n{code}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL, MySQL, Python with pip, and Maven (--full)"]
+async fn after_each_recipe_neither_the_tool_nor_consign_wants_a_change() {
+    const SCHEMA: &str = "store.schema = 'consign, public'\n";
+    for (tool, database, keys) in [
+        ("alembic", Database::Postgres, SCHEMA),
+        ("alembic", Database::MySql, ""),
+        ("django", Database::Postgres, SCHEMA),
+        ("flyway", Database::Postgres, SCHEMA),
+    ] {
+        let deployment = Deployment::new(database, Broker::Embedded).await;
+        let mut recipe = Command::new(format!("{EXAMPLES}/run"));
+        recipe
+            .arg(tool)
+            .env("CONSIGN", env!("CARGO_BIN_EXE_consign"))
+            .env("DATABASE_URL", deployment.store_url());
+
+        let output = recipe.output().unwrap();
+
+        let log = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert!(output.status.success(), "{tool} on {database:?}: {log}");
+        assert_complete(&deployment, keys);
+    }
+}

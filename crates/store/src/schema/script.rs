@@ -1,0 +1,140 @@
+//! The DDL of all of consign's tables, for a migration tool. It needs no connection, so versions replace the catalog.
+//!
+//! To change the schema, raise [`SCHEMA_VERSION`], and add the table to [`TABLES`] or its change to [`Script::upgrades`].
+
+use std::collections::BTreeSet;
+
+use consign_core::ports::StoreError;
+
+use super::render;
+use crate::driver::dialect::Dialect;
+use crate::driver::dialect_named;
+use crate::outbox::attempts::INLINE_COLUMNS;
+use crate::outbox::prepared::PADDING_COLUMN;
+use crate::sql::{self, File};
+use crate::statement::text::enabled_flags;
+use crate::table::mapping::{Identifier, Names, OUTBOX_OPTIONAL, OUTBOX_REQUIRED};
+
+/// The version of the tables that this release creates. Version 0 is a database without them.
+pub const SCHEMA_VERSION: u32 = 3;
+
+/// Each table, with the version that added it. A driver that does not need a table has no file for it.
+const TABLES: [(u32, &str, File); 24] = [
+    (1, "outbox_event", sql::CREATE_OUTBOX_EVENT),
+    (1, "consumed_operation", sql::CREATE_CONSUMED_OPERATION),
+    (1, "consign_attempt", sql::CREATE_CONSIGN_ATTEMPT),
+    (1, "consign_audit", sql::CREATE_CONSIGN_AUDIT),
+    (1, "consign_conflict", sql::CREATE_CONSIGN_CONFLICT),
+    (1, "consign_dead_delivery", sql::CREATE_CONSIGN_DEAD_DELIVERY),
+    (1, "consign_parked_delivery", sql::CREATE_CONSIGN_PARKED_DELIVERY),
+    (1, "consign_partition", sql::CREATE_CONSIGN_PARTITION),
+    (1, "consign_progress", sql::CREATE_CONSIGN_PROGRESS),
+    (1, "consign_relay", sql::CREATE_CONSIGN_RELAY),
+    (2, "consign_discrepancy", sql::CREATE_CONSIGN_DISCREPANCY),
+    (2, "consign_effect_doubt", sql::CREATE_CONSIGN_EFFECT_DOUBT),
+    (2, "consign_effect_result", sql::CREATE_CONSIGN_EFFECT_RESULT),
+    (2, "consign_process", sql::CREATE_CONSIGN_PROCESS),
+    (2, "consign_reconcile", sql::CREATE_CONSIGN_RECONCILE),
+    (2, "consign_trouble", sql::CREATE_CONSIGN_TROUBLE),
+    (3, "consign_foreign_delete", sql::CREATE_CONSIGN_FOREIGN_DELETE),
+    (3, "consign_history", sql::CREATE_CONSIGN_HISTORY),
+    (3, "consign_idempotency", sql::CREATE_CONSIGN_IDEMPOTENCY),
+    (3, "consign_intake", sql::CREATE_CONSIGN_INTAKE),
+    (3, "consign_passed_by", sql::CREATE_CONSIGN_PASSED_BY),
+    (3, "consign_pause", sql::CREATE_CONSIGN_PAUSE),
+    (3, "consign_receipt", sql::CREATE_CONSIGN_RECEIPT),
+    (3, "consign_transaction", sql::CREATE_CONSIGN_TRANSACTION),
+];
+
+/// The statements that bring the tables, under their default names, to [`SCHEMA_VERSION`].
+#[derive(Clone, Debug)]
+pub struct Script {
+    dialect: Dialect,
+    schema: Option<Identifier>,
+    ordered: bool,
+}
+
+impl Script {
+    /// Selects the driver `"mysql"`, `"postgres"` or `"sqlite"`. Returns `None` if it is not compiled in.
+    pub fn for_driver(name: &str) -> Option<Self> {
+        Some(Self { dialect: dialect_named(name)?, schema: None, ordered: false })
+    }
+
+    /// Creates this schema, and names it before each table.
+    #[must_use]
+    pub fn in_schema(self, schema: Identifier) -> Self {
+        Self { schema: Some(schema), ..self }
+    }
+
+    /// Gives a new outbox the index for ordered claims.
+    #[must_use]
+    pub fn with_order(self) -> Self {
+        Self { ordered: true, ..self }
+    }
+
+    /// Returns the statements for a database of version `from`. None of them begins or ends a transaction, or
+    /// changes a setting. Fails if the driver never had that version.
+    pub fn statements(&self, from: u32) -> Result<Vec<String>, StoreError> {
+        let first = self.dialect.first_schema_version;
+        if from != 0 && !(first..=SCHEMA_VERSION).contains(&from) {
+            let known: Vec<String> = (first..=SCHEMA_VERSION).map(|version| version.to_string()).collect();
+            return Err(StoreError::Data(format!(
+                "this database has no schema version {from}: use 0 for a new database, or {}",
+                known.join(", ")
+            )));
+        }
+        let schema = self.schema.iter().filter(|_| from == 0);
+        let schema =
+            schema.map(|name| format!("CREATE SCHEMA IF NOT EXISTS {}", name.quoted(self.dialect.quote)));
+        let created = TABLES
+            .iter()
+            .filter(|(added, ..)| *added > from)
+            .map(|(_, table, file)| self.create(table, *file));
+        let scripts: Vec<String> = schema.chain(self.upgrades(from)).chain(created).collect();
+        let statements = scripts.iter().flat_map(|script| script.split(";\n")).map(str::trim);
+        // An ALTER that ends with its algorithm has no changes.
+        let has_effect =
+            |statement: &&str| !statement.is_empty() && !statement.ends_with("ALGORITHM = DEFAULT");
+        Ok(statements.filter(has_effect).map(str::to_owned).collect())
+    }
+
+    fn create(&self, table: &'static str, file: File) -> String {
+        // As in a config from `consign init`, the payload column must not rewrite payloads.
+        let text_payload = self.dialect.rewritten_json == Some("json");
+        let flags = enabled_flags([("ordered", self.ordered), ("text_payload", text_payload)]).collect();
+        render(self.dialect, file, &self.names(table, table), &flags)
+    }
+
+    /// Returns the changes to the tables that exist in version `from`.
+    fn upgrades(&self, from: u32) -> Vec<String> {
+        let mut scripts = Vec::new();
+        if matches!(from, 1 | 2) {
+            let inline = INLINE_COLUMNS.iter().chain([&PADDING_COLUMN]).filter(|_| from == 2);
+            let present =
+                OUTBOX_REQUIRED.iter().chain(&OUTBOX_OPTIONAL).chain(inline).chain(&["idx_pending"]);
+            let present = present.map(|name| (*name).to_owned()).collect();
+            let names = self.names("outbox_event", "outbox_event");
+            scripts.push(render(self.dialect, sql::EXTEND_OUTBOX_EVENT, &names, &present));
+        }
+        if from == 2 {
+            for (_, table, create) in
+                TABLES.iter().filter(|(_, table, _)| table.starts_with("consign_effect_"))
+            {
+                let names = self.names("consign_effect_result", table);
+                let [extend, restore] = [sql::EXTEND_CONSIGN_EFFECT, sql::RESTORE_CONSIGN_EFFECT]
+                    .map(|file| render(self.dialect, file, &names, &BTreeSet::new()));
+                scripts.push(extend);
+                // Only a database that cannot alter the table in place has a statement to restore its rows.
+                if !restore.is_empty() {
+                    scripts.extend([self.create(table, *create), restore]);
+                }
+            }
+        }
+        scripts
+    }
+
+    /// Replaces the name `written` in a file with `table` in the script's schema.
+    fn names(&self, written: &'static str, table: &str) -> Names {
+        Names::from([(written, Identifier::joined(self.schema.as_ref().map(Identifier::as_str), table))])
+    }
+}
