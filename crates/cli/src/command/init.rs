@@ -1,10 +1,11 @@
 //! `consign init`: inspects a database and a broker, and writes a config for them.
 //!
-//! `draft` collects the text and asks questions. `table` and `statuses` map an outbox. `broker` writes the
-//! destination.
+//! `draft` collects the text and asks questions. `table` and `statuses` map an outbox. `schema` offers a
+//! separate schema, and `broker` writes the destination.
 
 mod broker;
 mod draft;
+mod schema;
 mod statuses;
 mod table;
 
@@ -44,6 +45,10 @@ pub struct Arguments {
     /// The outbox table. If it does not exist, `consign migrate` creates it.
     #[arg(long)]
     table: Option<String>,
+    /// PostgreSQL: a separate schema for consign's tables, or "none" [default: consign if the outbox is new and a
+    /// migration tool manages the database].
+    #[arg(long, value_name = "NAME")]
+    schema: Option<String>,
     /// Your name for a standard column, such as payload=body. Can be repeated.
     #[arg(long, value_name = "STANDARD=YOURS", value_parser = pair)]
     column: Vec<(String, String)>,
@@ -132,7 +137,11 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     let name: String =
         name.chars().filter(|it| it.is_ascii_alphanumeric() || "_-".contains(*it)).take(48).collect();
     let name = if name.is_empty() { "app" } else { &name };
-    let outbox = table::section(&mut draft, arguments, &store.database, database.as_ref(), name).await;
+    let outbox = async {
+        schema::offer(&mut draft, arguments, database.as_ref()).await?;
+        table::section(&mut draft, arguments, &store.database, database.as_ref(), name).await
+    };
+    let outbox = outbox.await;
     if let Some(database) = database {
         database.close().await;
     }

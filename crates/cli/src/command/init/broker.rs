@@ -43,10 +43,8 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
                 "exchange = {{ name = {name}, type = \"topic\" }}\n\n\
                  # Keeps every event until a consumer takes it. Give each consuming service a queue like this one.\n\
                  [[destination.main.queue]]\nname = {name}\nbindings = [\"#\"]    # or event types, such as \"OrderPaid\"\n\
-                 # After 20 redeliveries, RabbitMQ moves a message to the queue below, without losing it.\n\
-                 delivery_limit = 20\ndead_letter_exchange = \"\"\ndead_letter_key = {dead}\n\
-                 dead_letter_strategy = \"at-least-once\"\noverflow = \"reject-publish\"\n\n\
-                 [[destination.main.queue]]\nname = {dead}\ndelivery_limit = -1"
+                 # RabbitMQ moves a message here if it is rejected, or after 20 redeliveries.\n\
+                 dead_letter_queue = {dead}"
             ));
         }
         ("rocketmq" | "rocketmqs", _) => {

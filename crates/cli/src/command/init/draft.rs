@@ -85,6 +85,10 @@ impl Draft {
         }
     }
 
+    pub fn has_terminal() -> bool {
+        stdin().is_terminal() && stderr().is_terminal()
+    }
+
     /// Returns the value of a flag if it was `given`. Otherwise asks, or takes the default with `--yes`.
     pub fn ask(
         &self,
@@ -96,7 +100,7 @@ impl Draft {
         if let Some(answer) = given.or(default.filter(|_| self.yes)) {
             return Ok(answer.into());
         }
-        if self.yes || !stdin().is_terminal() || !stderr().is_terminal() {
+        if self.yes || !Self::has_terminal() {
             let or = default.map(|default| format!(", or --yes to accept {default:?}")).unwrap_or_default();
             bail!(Usage(format!(
                 "an answer is needed, and nothing was written. {question}\nPass {flag}{or}."
