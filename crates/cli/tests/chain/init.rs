@@ -26,7 +26,7 @@ fn shell(script: &str, folder: &Path, database: &str) -> (i64, String) {
 }
 
 /// Returns the codes of `doctor`'s errors and warnings after the setup, except those about the test servers.
-fn complaints(config: &Path) -> Vec<String> {
+pub fn complaints(config: &Path) -> Vec<String> {
     set_up(config);
     let findings = run_json(&["doctor"], config, 0)["findings"].as_array().unwrap().clone();
     let loud = findings.iter().filter(|it| it["severity"] != "fine").map(|it| it["code"].as_str().unwrap());

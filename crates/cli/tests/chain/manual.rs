@@ -6,7 +6,7 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
-use crate::harness::{Broker, Child, Deployment, WAIT_LIMIT};
+use crate::harness::{Broker, Child, Database, Deployment, WAIT_LIMIT};
 
 const README: &str = include_str!("../../../../README.md");
 const TUTORIAL: &str = include_str!("../../../../docs/tutorial.md");
@@ -94,6 +94,38 @@ async fn the_readme_publishes_an_event_from_an_empty_database() {
     follow(&page, &deployment, &[("DATABASE_URL", &database), ("AMQP_URL", &broker)]).await;
 
     assert_eq!(deployment.count_status("SENT").await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and RabbitMQ"]
+async fn doctor_has_no_warning_for_the_first_config_of_a_guide() {
+    for (guide, page) in [
+        ("rabbitmq", include_str!("../../../../docs/guides/rabbitmq.md")),
+        ("ordering", include_str!("../../../../docs/guides/ordering.md")),
+        ("postgres", include_str!("../../../../docs/guides/postgres.md")),
+        ("sql-consumers", include_str!("../../../../docs/guides/sql-consumers.md")),
+    ] {
+        let deployment = Deployment::new(Database::Postgres, Broker::RabbitMq4).await;
+        deployment.run("CREATE TABLE accounts (user_id BIGINT PRIMARY KEY, points BIGINT NOT NULL)").await;
+        let config = blocks(page)[0].1;
+        assert!(
+            config.contains("[destination.main]"),
+            "{guide} must use the name that `consign init` writes"
+        );
+        let replacements = [
+            ("${DATABASE_URL}", deployment.store_url()),
+            ("sqlite:shop.db", deployment.store_url()),
+            ("${AMQP_URL}", deployment.broker.url()),
+            ("shop-events", deployment.name.clone()),
+            ("billing-dead", deployment.queue_name("dead")),
+            ("billing", deployment.queue_name("points")),
+        ];
+        deployment.write_config(
+            &replacements.iter().fold(config.to_owned(), |text, (old, new)| text.replace(old, new)),
+        );
+
+        assert_eq!(crate::init::complaints(&deployment.config), [""; 0], "{guide}");
+    }
 }
 
 #[test]
