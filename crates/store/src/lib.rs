@@ -42,6 +42,7 @@ pub use crate::operators::{
 pub use crate::outbox::exclusive::ExclusiveOutbox;
 pub use crate::outbox::ordered::OrderedOutbox;
 pub use crate::outbox::postponed::Scan;
+pub use crate::outbox::push::PushCounts;
 pub use crate::outbox::source::{
     ColumnValue, ExistingRows, Intake, IntakeStatus, InvalidSource, PassedBy, SourceOutbox, SourceSurvey,
     SourceTable, StrandedRows, TypeSource, ValueCounts, WhenSent,
@@ -49,6 +50,7 @@ pub use crate::outbox::source::{
 /// The earlier names of [`SourceOutbox`] and [`SourceTable`].
 pub use crate::outbox::source::{SourceOutbox as AppendOnlyOutbox, SourceTable as AppendOnlyTable};
 pub use crate::outbox::{Outbox, order, row, settling};
+pub use crate::schema::script::{SCHEMA_VERSION, Script};
 pub use crate::schema::{Migration, PayloadColumn, Rebuilds, Schema, Step};
 pub use crate::table::{append, diagnostic, headers, ids, introspection, mapping};
 pub use crate::transaction::markers::TransactionMarkers;

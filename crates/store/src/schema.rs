@@ -34,6 +34,7 @@ use crate::table::mapping::{
 };
 
 mod notes;
+pub(crate) mod script;
 pub(crate) mod steps;
 
 use steps::Features;

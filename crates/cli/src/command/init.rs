@@ -1,12 +1,13 @@
 //! `consign init`: inspects a database and a broker, and writes a config for them.
 //!
 //! `draft` collects the text and asks questions. `table` chooses the outbox. `source` describes an
-//! application's own table, and `columns` and `statuses` map one that consign may change. `broker` writes the
-//! destination.
+//! application's own table, and `columns` and `statuses` map one that consign may change. `schema` offers a
+//! separate schema, and `broker` writes the destination.
 
 mod broker;
 mod columns;
 mod draft;
+mod schema;
 mod source;
 mod statuses;
 mod table;
@@ -50,6 +51,10 @@ pub struct Arguments {
     /// The outbox table. If it does not exist, `consign migrate` creates it.
     #[arg(long)]
     table: Option<String>,
+    /// PostgreSQL: a separate schema for consign's tables, or "none" [default: consign if the outbox is new and a
+    /// migration tool manages the database].
+    #[arg(long, value_name = "NAME")]
+    schema: Option<String>,
     /// Your name for a standard column, such as payload=body, status=published or sent_at=processed_on. Can be
     /// repeated. event_id and payload take several names with commas, and no name leaves a column unused.
     #[arg(long, value_name = "STANDARD=YOURS", value_parser = pair)]
@@ -152,7 +157,11 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     let name: String =
         name.chars().filter(|it| it.is_ascii_alphanumeric() || "_-".contains(*it)).take(48).collect();
     let name = if name.is_empty() { "app" } else { &name };
-    let outbox = table::section(&mut draft, arguments, &store.database, database.as_ref(), name).await;
+    let outbox = async {
+        schema::offer(&mut draft, arguments, database.as_ref()).await?;
+        table::section(&mut draft, arguments, &store.database, database.as_ref(), name).await
+    };
+    let outbox = outbox.await;
     if let Some(database) = database {
         database.close().await;
     }

@@ -71,6 +71,8 @@ pub(crate) struct Definition {
 
     // Consumers.
     pub(crate) typing: Typing,
+    /// The column type that does not keep the text of a JSON value.
+    pub(crate) rewritten_json: Option<&'static str>,
     /// Rejects a value that a column would alter, because the stored value must compare equal later.
     pub(crate) check_value: fn(&Value, &Column) -> Result<(), String>,
     /// Converts the text of a comparison column to the form that `Value::same_as_stored` expects.
@@ -91,6 +93,8 @@ pub(crate) struct Definition {
     pub(crate) scanning: Scanning,
 
     // Tables and migrations.
+    /// The version of the tables in the first release with this driver.
+    pub(crate) first_schema_version: u32,
     /// Whether the names of tables and columns are case-sensitive.
     pub(crate) exact_names: bool,
     /// The length above which the database rejects or truncates a name.

@@ -47,6 +47,7 @@ static DEFINITION: Definition = Definition {
 
     // Consumers.
     typing: Typing::Declared,
+    rewritten_json: Some("json"),
     check_value: value::check_value,
     read_value: |text, _| text,
     stores_exactly: |_, _| false,
@@ -60,6 +61,7 @@ static DEFINITION: Definition = Definition {
     scanning: walk::SCANNING,
 
     // Tables and migrations.
+    first_schema_version: 1,
     exact_names: false,
     name_bytes_max: 64,
     indexes_end_with_primary_key: true,
