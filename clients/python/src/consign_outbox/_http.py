@@ -1,0 +1,133 @@
+"""Receives the requests that consign pushes, which are signed as Standard Webhooks specifies."""
+
+import base64
+import hashlib
+import hmac
+import re
+import time
+from collections.abc import Awaitable, Callable, Iterable, Mapping, MutableMapping
+from http import HTTPStatus
+from typing import Any
+from urllib.parse import unquote
+from wsgiref.types import StartResponse, WSGIEnvironment
+
+from ._event import PAYLOAD_BYTES_MAX
+from ._result import Result
+
+SECRET_BYTES_MIN = 24
+CLOCK_SKEW_SECONDS_MAX = 300
+CONTENT_TYPE = "text/plain; charset=utf-8"
+
+Reply = tuple[HTTPStatus, bytes]
+AsgiMessage = MutableMapping[str, Any]
+
+
+class Endpoint:
+    def __init__(self, secret: str) -> None:
+        secret = secret.strip()
+        try:
+            self._key = base64.b64decode(secret.removeprefix("whsec_"), validate=True)
+        except ValueError:
+            self._key = b""
+        if not secret.startswith("whsec_") or len(self._key) < SECRET_BYTES_MIN:
+            raise ValueError(f"the secret must be whsec_ and at least {SECRET_BYTES_MIN} bytes in base64")
+
+    def refuse(self, method: str | None, headers: Mapping[str, str], body: bytes) -> Reply | None:
+        """Returns the reply to a request that must not reach a handler."""
+        if method != "POST":
+            return HTTPStatus.METHOD_NOT_ALLOWED, b"use POST"
+        if len(body) > PAYLOAD_BYTES_MAX:
+            return HTTPStatus.REQUEST_ENTITY_TOO_LARGE, b"the body is larger than 1 MiB"
+        message_id, timestamp = headers.get("webhook-id", ""), headers.get("webhook-timestamp", "")
+        digest = hmac.digest(self._key, f"{message_id}.{timestamp}.".encode() + body, hashlib.sha256)
+        expected = b"v1," + base64.b64encode(digest)
+        signatures = headers.get("webhook-signature", "").encode().split()
+        if not message_id or not any(hmac.compare_digest(expected, each) for each in signatures):
+            return HTTPStatus.UNAUTHORIZED, b"the signature is missing or wrong"
+        if (
+            not re.fullmatch("[0-9]{1,12}", timestamp)
+            or abs(time.time() - int(timestamp)) > CLOCK_SKEW_SECONDS_MAX
+        ):
+            return HTTPStatus.UNAUTHORIZED, b"the timestamp is more than five minutes off"
+        return None
+
+    def respond(
+        self,
+        handle: Callable[[str, str, bytes], Result],
+        method: str | None,
+        headers: Mapping[str, str],
+        body: bytes,
+    ) -> Reply:
+        return self.refuse(method, headers, body) or _reply(handle(*_identify(headers), body))
+
+
+def _identify(headers: Mapping[str, str]) -> tuple[str, str]:
+    # Idempotency-Key has the same value as webhook-id, but the signature does not cover it.
+    return headers["webhook-id"], unquote(headers.get("consign-event-type", ""))
+
+
+def _reply(result: Result) -> Reply:
+    statuses = {
+        "ack": HTTPStatus.NO_CONTENT,
+        "reject": HTTPStatus.UNPROCESSABLE_ENTITY,
+        "retry": HTTPStatus.INTERNAL_SERVER_ERROR,
+    }
+    return statuses[result.action], result.reason.encode(errors="replace")
+
+
+def read_body(read: Callable[[int], bytes], length: int = PAYLOAD_BYTES_MAX + 1) -> bytes:
+    """Reads one byte more than the limit at most."""
+    body = bytearray()
+    while (missing := min(length, PAYLOAD_BYTES_MAX + 1) - len(body)) > 0 and (chunk := read(missing)):
+        body += chunk
+    return bytes(body)
+
+
+class WsgiApp:
+    def __init__(self, secret: str, handle: Callable[[str, str, bytes], Result]) -> None:
+        self._endpoint = Endpoint(secret)
+        self._handle = handle
+
+    def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
+        headers = {k[5:].lower().replace("_", "-"): v for k, v in environ.items() if k.startswith("HTTP_")}
+        length = environ.get("CONTENT_LENGTH") or ""
+        if environ.get("wsgi.input_terminated"):
+            body = read_body(environ["wsgi.input"].read)
+        else:  # reading beyond the length would block
+            body = read_body(
+                environ["wsgi.input"].read, int(length) if re.fullmatch("[0-9]{1,18}", length) else 0
+            )
+        status, text = self._endpoint.respond(self._handle, environ["REQUEST_METHOD"], headers, body)
+        start_response(f"{status.value} {status.phrase}", [("Content-Type", CONTENT_TYPE)])
+        return [text]
+
+
+class AsgiApp:
+    def __init__(self, secret: str, handle: Callable[[str, str, bytes], Awaitable[Result]]) -> None:
+        self._endpoint = Endpoint(secret)
+        self._handle = handle
+
+    async def __call__(
+        self,
+        scope: AsgiMessage,
+        receive: Callable[[], Awaitable[AsgiMessage]],
+        send: Callable[[AsgiMessage], Awaitable[None]],
+    ) -> None:
+        if scope["type"] != "http":  # the specification's way to decline the lifespan protocol
+            raise ValueError(f"the ASGI scope {scope['type']!r} is not supported")
+        headers = {
+            name.decode("latin-1").lower(): value.decode("latin-1") for name, value in scope["headers"]
+        }
+        chunks, has_more = bytearray(), True
+        while has_more and len(chunks) <= PAYLOAD_BYTES_MAX:
+            message = await receive()
+            if message["type"] == "http.disconnect":
+                return
+            chunks += message.get("body", b"")
+            has_more = message.get("more_body", False)
+        body = bytes(chunks)
+        refusal = self._endpoint.refuse(scope["method"], headers, body)
+        status, text = refusal or _reply(await self._handle(*_identify(headers), body))
+        content_type = (b"content-type", CONTENT_TYPE.encode())
+        await send({"type": "http.response.start", "status": status.value, "headers": [content_type]})
+        await send({"type": "http.response.body", "body": text})

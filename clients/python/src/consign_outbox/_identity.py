@@ -1,0 +1,117 @@
+"""Business keys and fingerprints, as consign computes them. clients/conformance/vectors.json has examples."""
+
+import hashlib
+import json
+import re
+from collections.abc import Mapping, Sequence
+
+from ._result import Reject
+
+KEY_CHARACTERS_MAX = 128
+DEPTH_MAX = 128
+DIGITS_MAX = 1000
+
+_NAME = r"[A-Za-z_][A-Za-z0-9_]*"
+_TEMPLATE = re.compile(rf"[^{{}}]*\{{{_NAME}\}}([^{{}}]+\{{{_NAME}\}})*[^{{}}]*")
+_POINTER = re.compile(r"(/([^/~]|~[01])*)*")
+
+
+class _Number(str):
+    """A JSON number in its shortest exact form, without an exponent."""
+
+
+class Identity:
+    """The rule that gives a message its business key and its fingerprint."""
+
+    def __init__(self, key: str, fingerprint: Sequence[str] | None, bind: Mapping[str, str]) -> None:
+        if not _TEMPLATE.fullmatch(key):
+            raise ValueError(f"invalid key {key!r}: use at least one {{name}}, and text between any two")
+        if isinstance(fingerprint, str) or "event_id" in (fingerprint or ()):
+            raise ValueError("invalid fingerprint: pass a list of payload fields, without event_id")
+        for name, pointer in bind.items():
+            if not _POINTER.fullmatch(pointer):
+                raise ValueError(f"invalid binding {name!r}: write a JSON pointer, such as /order/id")
+        self._parts = re.split(r"[{}]", key)  # text and names alternate
+        self._fingerprint = fingerprint
+        self._bind = bind
+
+    def of(self, message_id: str | None, event_type: str, body: bytes) -> tuple[str, str | None]:
+        """Returns the business key and the fingerprint, or raises `Reject`."""
+        try:
+            payload = json.loads(
+                body.decode(), parse_int=_number, parse_float=_number, parse_constant=_number
+            )
+            content = _canonical(payload).encode()
+        except (ValueError, RecursionError) as error:
+            raise Reject("the payload is not valid JSON in UTF-8") from error
+
+        def value(name: str) -> object:
+            built_in = {"event_id": message_id, "event_type": event_type}
+            return built_in[name] if name in built_in else _find(payload, self._bind.get(name, f"/{name}"))
+
+        key = self._render([value(name) for name in self._parts[1::2]])
+        if self._fingerprint is not None:
+            if not self._fingerprint:
+                return key, None
+            content = _canonical({name: value(name) for name in self._fingerprint}, depth=-1).encode()
+        return key, hashlib.sha256(content).hexdigest()
+
+    def _render(self, values: list[object]) -> str:
+        key = self._parts[0]
+        for index, value in enumerate(values):
+            name, suffix = self._parts[2 * index + 1 : 2 * index + 3]
+            text = _canonical(value) if isinstance(value, bool) else value
+            if not isinstance(text, str) or not text or "\0" in text:
+                raise Reject(f"the key needs {name} as a number, a boolean or a non-empty string without NUL")
+            if index + 1 < len(values) and (text + suffix).find(suffix) != len(text):
+                raise Reject(
+                    f"{name} contains {suffix!r}, which follows it in the key: use another separator"
+                )
+            key += text + suffix
+        if len(key) > KEY_CHARACTERS_MAX:
+            raise Reject(f"the key has {len(key)} characters, but the limit is {KEY_CHARACTERS_MAX}")
+        return key
+
+
+def _find(value: object, pointer: str) -> object:
+    for token in pointer.split("/")[1:]:
+        if isinstance(value, list):
+            value = {str(index): item for index, item in enumerate(value)}
+        value = value.get(token.replace("~1", "/").replace("~0", "~")) if isinstance(value, dict) else None
+    return value
+
+
+def _number(token: str) -> _Number:
+    if not token[-1].isdigit():
+        raise ValueError("NaN and Infinity are not JSON")
+    mantissa, _, exponent = token.lower().partition("e")
+    whole, _, fraction = mantissa.lstrip("-").partition(".")
+    digits = (whole + fraction).strip("0")
+    if not digits:
+        return _Number("0")
+    shift = int(exponent or 0) + len(whole) - len((whole + fraction).rstrip("0"))
+    if abs(shift) + len(digits) > DIGITS_MAX:
+        raise Reject(f"the payload has a number with more than {DIGITS_MAX} digits")
+    sign = "-" if token.startswith("-") else ""
+    if shift >= 0:
+        return _Number(sign + digits + "0" * shift)
+    padded = digits.rjust(1 - shift, "0")
+    return _Number(f"{sign}{padded[:shift]}.{padded[shift:]}")
+
+
+def _canonical(value: object, depth: int = 0) -> str:
+    if depth > DEPTH_MAX:
+        raise Reject(f"the payload is nested deeper than {DEPTH_MAX}")
+    match value:
+        case _Number():
+            return value
+        case str():
+            escaped = re.sub(r'["\\]', r"\\\g<0>", value)
+            return '"' + re.sub(r"[\x00-\x1f]", lambda found: f"\\u{ord(found[0]):04x}", escaped) + '"'
+        case list():
+            return "[" + ",".join(_canonical(item, depth + 1) for item in value) + "]"
+        case dict():
+            entries = (f"{_canonical(name)}:{_canonical(value[name], depth + 1)}" for name in sorted(value))
+            return "{" + ",".join(entries) + "}"
+        case _:
+            return json.dumps(value)
