@@ -1,0 +1,56 @@
+package consign.outbox;
+
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Objects;
+import java.util.UUID;
+
+/**
+ * A row of the outbox. Start with {@link #of}.
+ *
+ * @param payload written with Jackson, up to 1 MiB
+ * @param aggregateId the entity that the event is about; ordered mode keeps the order of its events
+ * @param headers message headers; the current OpenTelemetry span is added, unless they have a traceparent
+ */
+public record Event(String id, String type, Object payload, String aggregateType, String aggregateId,
+        Long aggregateVersion, Map<String, String> headers) {
+    public Event {
+        checkLength("id", Objects.requireNonNull(id, "id"), 64);
+        checkLength("type", Objects.requireNonNull(type, "type"), 64);
+        checkLength("aggregateType", aggregateType, 64);
+        checkLength("aggregateId", aggregateId, 128);
+        headers = Map.copyOf(headers);
+    }
+
+    /** Returns an event whose id is a random UUID. */
+    public static Event of(String type, Object payload) {
+        return new Event(UUID.randomUUID().toString(), type, payload, null, null, null, Map.of());
+    }
+
+    public Event withId(String id) {
+        return new Event(id, type, payload, aggregateType, aggregateId, aggregateVersion, headers);
+    }
+
+    public Event withAggregate(String aggregateType, Object aggregateId) {
+        return new Event(id, type, payload, aggregateType, aggregateId.toString(), aggregateVersion, headers);
+    }
+
+    public Event withAggregateVersion(long aggregateVersion) {
+        return new Event(id, type, payload, aggregateType, aggregateId, aggregateVersion, headers);
+    }
+
+    public Event withHeader(String name, String value) {
+        var extended = new HashMap<>(headers);
+        extended.put(name, value);
+        return new Event(id, type, payload, aggregateType, aggregateId, aggregateVersion, extended);
+    }
+
+    // MySQL without strict mode would truncate a longer value.
+    static void checkLength(String name, String text, int limit) {
+        int characters = text == null ? 1 : text.codePointCount(0, text.length());
+        if (characters < 1 || characters > limit) {
+            throw new IllegalArgumentException(
+                "%s has %d characters, but must have 1 to %d".formatted(name, characters, limit));
+        }
+    }
+}
