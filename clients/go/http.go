@@ -1,0 +1,76 @@
+package consign
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	minSecretBytes = 24
+	maxClockSkew   = 5 * time.Minute
+)
+
+// HTTPHandler returns the endpoint for the messages that consign pushes. It verifies their Standard Webhooks
+// signature with secret, which starts with "whsec_".
+func (in *Inbox[Tx]) HTTPHandler(secret string) (http.Handler, error) {
+	encoded, ok := strings.CutPrefix(strings.TrimSpace(secret), "whsec_")
+	key, err := base64.StdEncoding.DecodeString(encoded)
+	if !ok || err != nil || len(key) < minSecretBytes {
+		return nil, fmt.Errorf("consign: the secret must be whsec_ and at least %d bytes in base64", minSecretBytes)
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPost {
+			http.Error(w, "use POST", http.StatusMethodNotAllowed)
+			return
+		}
+		body, err := io.ReadAll(io.LimitReader(r.Body, maxPayloadBytes+1))
+		if len(body) > maxPayloadBytes {
+			http.Error(w, "the body is larger than 1 MiB", http.StatusRequestEntityTooLarge)
+			return
+		} else if err != nil { // status 400 would make the message a dead letter
+			http.Error(w, "cannot read the body", http.StatusRequestTimeout)
+			return
+		} else if err := verify(key, r.Header, body); err != nil {
+			http.Error(w, err.Error(), http.StatusUnauthorized)
+			return
+		}
+		eventType, _ := url.PathUnescape(r.Header.Get("Consign-Event-Type")) // no handler has the empty type
+		// Idempotency-Key has the same value as webhook-id, but the signature does not cover it.
+		result := in.receive(r.Context(), Message{r.Header.Get("webhook-id"), eventType, body}, true)
+		switch result.Action() {
+		case Ack:
+			w.WriteHeader(http.StatusNoContent)
+		case Reject:
+			http.Error(w, result.Reason, http.StatusUnprocessableEntity)
+		case Retry:
+			http.Error(w, result.Reason, http.StatusInternalServerError)
+		}
+	}), nil
+}
+
+func verify(key []byte, header http.Header, body []byte) error {
+	id, timestamp := header.Get("webhook-id"), header.Get("webhook-timestamp")
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(id + "." + timestamp + "."))
+	mac.Write(body)
+	expected := []byte("v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+	matches := func(signature string) bool { return hmac.Equal([]byte(signature), expected) }
+	if id == "" || !slices.ContainsFunc(strings.Fields(header.Get("webhook-signature")), matches) {
+		return errors.New("the signature is missing or wrong")
+	}
+	seconds, err := strconv.ParseInt(timestamp, 10, 64)
+	if err != nil || time.Since(time.Unix(seconds, 0)).Abs() > maxClockSkew {
+		return errors.New("the timestamp is more than five minutes off")
+	}
+	return nil
+}

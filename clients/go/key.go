@@ -1,0 +1,214 @@
+package consign
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+const (
+	maxKeyCharacters = 128
+	maxDepth         = 128
+	maxDigits        = 1000
+)
+
+// Key gives each message a business key and a fingerprint, as consign's own consumers compute them. A name is
+// a top-level field of the payload, a name in Bind, event_id or event_type.
+type Key struct {
+	// Template is the business key, such as "order:{orderId}:paid". The default is "{event_id}".
+	Template string
+	// Fingerprint has the names whose values a duplicate must share. Nil compares the whole payload, and an
+	// empty slice compares nothing.
+	Fingerprint []string
+	// Bind has JSON pointers for other names, such as "user_id": "/user/id".
+	Bind map[string]string
+}
+
+var (
+	keyTemplate = regexp.MustCompile(`^[^{}]*\{[A-Za-z_]\w*\}([^{}]+\{[A-Za-z_]\w*\})*[^{}]*$`)
+	jsonPointer = regexp.MustCompile(`^(/([^/~]|~[01])*)*$`)
+	// An escape in a JSON string. The group is a lone surrogate, which encoding/json would silently replace.
+	jsonEscape = regexp.MustCompile(`(?i)\\ud[89ab]..\\ud[c-f]..|(\\ud[89a-f])|\\.`)
+)
+
+func (k Key) validate() error {
+	if k.Template != "" && !keyTemplate.MatchString(k.Template) {
+		return fmt.Errorf("invalid key %q: use at least one {name}, and text between any two", k.Template)
+	}
+	if slices.Contains(k.Fingerprint, "event_id") {
+		return errors.New("invalid fingerprint: pass a list of payload fields, without event_id")
+	}
+	for name, pointer := range k.Bind {
+		if !jsonPointer.MatchString(pointer) {
+			return fmt.Errorf("invalid binding %q: write a JSON pointer, such as /order/id", name)
+		}
+	}
+	return nil
+}
+
+// identify returns the business key and the fingerprint, which is empty if nothing is compared.
+func (k Key) identify(message Message) (key, fingerprint string, err error) {
+	var payload any
+	decoder := json.NewDecoder(bytes.NewReader(message.Body))
+	decoder.UseNumber()
+	isLone := func(match [][]byte) bool { return match[1] != nil }
+	if !utf8.Valid(message.Body) || !json.Valid(message.Body) || decoder.Decode(&payload) != nil ||
+		slices.ContainsFunc(jsonEscape.FindAllSubmatch(message.Body, -1), isLone) {
+		return "", "", Rejectf("the payload is not valid JSON in UTF-8")
+	}
+	content, err := appendCanonical(nil, payload, 0)
+	if err != nil {
+		return "", "", err
+	}
+	value := func(name string) any {
+		if text, ok := map[string]string{"event_id": message.ID, "event_type": message.Type}[name]; ok {
+			return text
+		}
+		if pointer, ok := k.Bind[name]; ok {
+			return find(payload, pointer)
+		}
+		return find(payload, "/"+name)
+	}
+	if key, err = renderKey(cmp.Or(k.Template, "{event_id}"), value); err != nil {
+		return "", "", err
+	}
+	if k.Fingerprint != nil {
+		if len(k.Fingerprint) == 0 {
+			return key, "", nil
+		}
+		fields := map[string]any{}
+		for _, name := range k.Fingerprint {
+			fields[name] = value(name)
+		}
+		content, err = appendCanonical(nil, fields, -1)
+	}
+	return key, fmt.Sprintf("%x", sha256.Sum256(content)), err
+}
+
+func renderKey(template string, value func(name string) any) (string, error) {
+	parts := strings.Split(template, "{")
+	key := parts[0]
+	for i, part := range parts[1:] {
+		name, suffix, _ := strings.Cut(part, "}")
+		var text string
+		switch value := value(name).(type) {
+		case string:
+			text = value
+		case bool:
+			text = strconv.FormatBool(value)
+		case json.Number:
+			text = plainNumber(value)
+		}
+		if text == "" || strings.Contains(text, "\x00") {
+			return "", Rejectf("the key needs %s as a number, a boolean or a non-empty string without NUL", name)
+		}
+		if i+2 < len(parts) && strings.Index(text+suffix, suffix) != len(text) {
+			return "", Rejectf("%s contains %q, which follows it in the key: use another separator", name, suffix)
+		}
+		key += text + suffix
+	}
+	if n := utf8.RuneCountInString(key); n > maxKeyCharacters {
+		return "", Rejectf("the key has %d characters, but the limit is %d", n, maxKeyCharacters)
+	}
+	return key, nil
+}
+
+func find(value any, pointer string) any {
+	for _, token := range strings.Split(pointer, "/")[1:] {
+		switch parent := value.(type) {
+		case map[string]any:
+			value = parent[strings.NewReplacer("~1", "/", "~0", "~").Replace(token)]
+		case []any:
+			i, _ := strconv.Atoi(token)
+			if strconv.Itoa(i) != token || i < 0 || i >= len(parent) {
+				return nil
+			}
+			value = parent[i]
+		default:
+			return nil
+		}
+	}
+	return value
+}
+
+// plainNumber returns the shortest exact form without an exponent, or "" if that has too many digits.
+func plainNumber(number json.Number) string {
+	mantissa, exponent, _ := strings.Cut(strings.ToLower(string(number)), "e")
+	whole, fraction, _ := strings.Cut(strings.TrimPrefix(mantissa, "-"), ".")
+	digits := strings.Trim(whole+fraction, "0")
+	if digits == "" {
+		return "0"
+	}
+	power, err := strconv.ParseInt(cmp.Or(exponent, "0"), 10, 30)
+	shift := int(power) + len(whole) - len(strings.TrimRight(whole+fraction, "0"))
+	if err != nil || max(shift, -shift)+len(digits) > maxDigits {
+		return ""
+	}
+	sign := mantissa[:strings.Count(mantissa, "-")]
+	if shift >= 0 {
+		return sign + digits + strings.Repeat("0", shift)
+	}
+	padded := strings.Repeat("0", max(0, 1-shift-len(digits))) + digits
+	return sign + padded[:len(padded)+shift] + "." + padded[len(padded)+shift:]
+}
+
+func appendCanonical(out []byte, value any, depth int) (_ []byte, err error) {
+	if depth > maxDepth {
+		return nil, Rejectf("the payload is nested deeper than %d", maxDepth)
+	}
+	switch value := value.(type) {
+	case json.Number:
+		if text := plainNumber(value); text != "" {
+			return append(out, text...), nil
+		}
+		return nil, Rejectf("the payload has a number with more than %d digits", maxDigits)
+	case string:
+		return appendQuoted(out, value), nil
+	case bool:
+		return strconv.AppendBool(out, value), nil
+	case []any:
+		out = append(out, '[')
+		for _, item := range value {
+			if out, err = appendCanonical(out, item, depth+1); err != nil {
+				return nil, err
+			}
+			out = append(out, ',')
+		}
+		return append(bytes.TrimSuffix(out, []byte(",")), ']'), nil
+	case map[string]any:
+		out = append(out, '{')
+		for _, name := range slices.Sorted(maps.Keys(value)) {
+			if out, err = appendCanonical(append(appendQuoted(out, name), ':'), value[name], depth+1); err != nil {
+				return nil, err
+			}
+			out = append(out, ',')
+		}
+		return append(bytes.TrimSuffix(out, []byte(",")), '}'), nil
+	default:
+		return append(out, "null"...), nil
+	}
+}
+
+func appendQuoted(out []byte, text string) []byte {
+	out = append(out, '"')
+	for _, b := range []byte(text) {
+		switch {
+		case b == '"' || b == '\\':
+			out = append(out, '\\', b)
+		case b < ' ':
+			out = fmt.Appendf(out, `\u%04x`, b)
+		default:
+			out = append(out, b)
+		}
+	}
+	return append(out, '"')
+}

@@ -1,0 +1,125 @@
+package consign
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// Dialect is a kind of database.
+type Dialect int
+
+// The supported databases. MySQL includes MariaDB.
+const (
+	Postgres Dialect = iota + 1
+	MySQL
+)
+
+// Driver is what a [Store] needs from a database library, whose transactions have the type Tx.
+type Driver[Tx any] interface {
+	// Transact returns nil only after a successful COMMIT. It rolls back if work fails or panics.
+	Transact(ctx context.Context, work func(Tx) error) error
+	// Exec runs a statement that returns no rows.
+	Exec(ctx context.Context, tx Tx, query string, args ...any) error
+	// Strings runs a query that returns one column of text without NULL.
+	Strings(ctx context.Context, tx Tx, query string, args ...any) ([]string, error)
+}
+
+// Store gives access to consign's tables in your database. It is safe for concurrent use.
+type Store[Tx any] struct {
+	driver  Driver[Tx]
+	dialect Dialect
+	options
+}
+
+type options struct {
+	prefix string
+	inject func(ctx context.Context, headers map[string]string)
+}
+
+// Option configures a [Store].
+type Option func(*options)
+
+var schemaName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,62}$`)
+
+// WithSchema names the schema of consign's tables, if it is not the connection's default. It panics unless
+// the name has 1 to 63 lower-case letters, digits and underscores.
+func WithSchema(name string) Option {
+	if !schemaName.MatchString(name) {
+		panic(fmt.Sprintf("consign: invalid schema %q: use up to 63 lower-case letters, digits and _", name))
+	}
+	return func(o *options) { o.prefix = name + "." }
+}
+
+// WithTraceContext makes [Store.Emit] call inject for each event that has no traceparent header. With
+// OpenTelemetry, inject is:
+//
+//	func(ctx context.Context, headers map[string]string) {
+//		propagation.TraceContext{}.Inject(ctx, propagation.MapCarrier(headers))
+//	}
+func WithTraceContext(inject func(ctx context.Context, headers map[string]string)) Option {
+	return func(o *options) { o.inject = inject }
+}
+
+// NewStore returns a store on database/sql.
+func NewStore(db *sql.DB, dialect Dialect, opts ...Option) *Store[*sql.Tx] {
+	return NewDriverStore(sqlDriver{db}, dialect, opts...)
+}
+
+// NewDriverStore returns a store on another database library.
+func NewDriverStore[Tx any](driver Driver[Tx], dialect Dialect, opts ...Option) *Store[Tx] {
+	store := &Store[Tx]{driver: driver, dialect: dialect}
+	for _, opt := range opts {
+		opt(&store.options)
+	}
+	return store
+}
+
+// Transact runs work in a transaction, and commits if work returns nil.
+func (s *Store[Tx]) Transact(ctx context.Context, work func(Tx) error) error {
+	return s.driver.Transact(ctx, work)
+}
+
+// render replaces the @ before the table with the schema, and each ? with the dialect's placeholder.
+func (s *Store[Tx]) render(query string) string {
+	for n := 1; s.dialect == Postgres && strings.Contains(query, "?"); n++ {
+		query = strings.Replace(query, "?", "$"+strconv.Itoa(n), 1)
+	}
+	return strings.Replace(query, "@", s.prefix, 1)
+}
+
+type sqlDriver struct{ db *sql.DB }
+
+func (d sqlDriver) Transact(ctx context.Context, work func(*sql.Tx) error) error {
+	tx, err := d.db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Rollback() }()
+	if err := work(tx); err != nil {
+		return err
+	}
+	return tx.Commit()
+}
+
+func (sqlDriver) Exec(ctx context.Context, tx *sql.Tx, query string, args ...any) error {
+	_, err := tx.ExecContext(ctx, query, args...)
+	return err
+}
+
+func (sqlDriver) Strings(ctx context.Context, tx *sql.Tx, query string, args ...any) ([]string, error) {
+	rows, err := tx.QueryContext(ctx, query, args...)
+	if err != nil {
+		return nil, err
+	}
+	var texts []string
+	for err == nil && rows.Next() {
+		texts = append(texts, "")
+		err = rows.Scan(&texts[len(texts)-1])
+	}
+	return texts, errors.Join(err, rows.Err(), rows.Close())
+}
