@@ -1,5 +1,6 @@
 //! Tests of the core's public API: the relay engine, the inbox with an in-memory store, and the value types.
 
+mod client_vectors;
 mod draw;
 mod event;
 mod fuzz;
