@@ -2,28 +2,24 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
-	"database/sql"
 	"errors"
-	"fmt"
-	"log"
-	"strings"
+	"os"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	amqp "github.com/rabbitmq/amqp091-go"
+
+	consign "consign-outbox"
 )
 
-// consumerName is the name of the [[consumer]] in consign.toml.
-const consumerName = "points"
-
-// consume returns only with an error. Run it under a supervisor that restarts it.
-func consume(ctx context.Context, db DB, url, queue string) error {
-	if _, err := amqp.ParseURI(url); err != nil { // this error would quote the password
+// consume reads the queue itself. It returns when it loses the broker, so run it under a supervisor.
+func consume(ctx context.Context, inbox *consign.Inbox[pgx.Tx], queue string) error {
+	if _, err := amqp.ParseURI(os.Getenv("AMQP_URL")); err != nil { // this error would quote the password
 		return errors.New("set AMQP_URL to an amqp:// or amqps:// URL with a percent-encoded password")
 	}
-	connection, err := amqp.DialConfig(url, amqp.Config{Heartbeat: time.Minute})
+	connection, err := amqp.DialConfig(os.Getenv("AMQP_URL"), amqp.Config{Heartbeat: time.Minute})
 	if err != nil {
-		return fmt.Errorf("cannot connect to AMQP_URL: %w", err)
+		return err
 	}
 	defer connection.Close()
 	channel, err := connection.Channel()
@@ -38,65 +34,24 @@ func consume(ctx context.Context, db DB, url, queue string) error {
 		return err
 	}
 	for delivery := range deliveries {
-		if err := handle(ctx, db, delivery); err != nil {
+		if err := settle(ctx, inbox, delivery); err != nil {
 			return err
 		}
 	}
 	return errors.New("the broker closed the connection or cancelled the consumer")
 }
 
-// handle acknowledges a message after its commit, and rejects a message that can never be applied.
-func handle(ctx context.Context, db DB, delivery amqp.Delivery) error {
-	for {
-		err := awardPoints(ctx, db, delivery)
-		switch {
-		case err == nil:
+func settle(ctx context.Context, inbox *consign.Inbox[pgx.Tx], delivery amqp.Delivery) error {
+	message := consign.Message{ID: delivery.MessageId, Type: delivery.Type, Body: delivery.Body}
+	for ctx.Err() == nil {
+		switch inbox.Handle(ctx, message).Action() {
+		case consign.Ack:
 			return delivery.Ack(false)
-		case isBadMessage(err):
-			log.Printf("rejecting message %q: %v", delivery.MessageId, err)
+		case consign.Reject:
 			return delivery.Reject(false /* requeue */)
+		case consign.Retry:
+			time.Sleep(time.Second)
 		}
-		// Keep the message during an outage. Requeueing would use up the queue's delivery limit.
-		log.Printf("retrying message %q: %v", delivery.MessageId, err)
-		time.Sleep(time.Second)
 	}
-}
-
-// awardPoints applies each order once, however often it is delivered.
-func awardPoints(ctx context.Context, db DB, delivery amqp.Delivery) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	event, err := parseOrderPaid(delivery.Body)
-	if err != nil {
-		return err
-	}
-	key := fmt.Sprintf("order:%d:paid", event.OrderID)
-	fingerprint := fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%d:%d", event.UserID, event.Amount)))
-	id := strings.ToValidUTF8(delivery.MessageId, "?")
-	eventID := sql.NullString{String: id, Valid: id != ""}
-
-	err = db.transact(ctx, func(tx *sql.Tx) error {
-		_, err := tx.ExecContext(ctx,
-			db.rebind(`INSERT INTO consumed_operation (consumer_name, business_key, event_id, fingerprint)
-			           VALUES (?, ?, ?, ?)`),
-			consumerName, key, eventID, fingerprint)
-		if err != nil {
-			return err
-		}
-		return requireAccount(tx.ExecContext(ctx,
-			db.rebind(`UPDATE account SET points = points + ? WHERE user_id = ?`), event.Amount, event.UserID))
-	})
-	if !isDuplicateKey(err) {
-		return err
-	}
-
-	// Only an existing marker proves a duplicate, and its fingerprint must match.
-	var first sql.NullString
-	err = db.QueryRowContext(ctx,
-		db.rebind(`SELECT fingerprint FROM consumed_operation WHERE consumer_name = ? AND business_key = ?`),
-		consumerName, key).Scan(&first)
-	if err == nil && first.String != fingerprint {
-		return fmt.Errorf("%w: %s was already applied with another user or amount", errBadMessage, key)
-	}
-	return err
+	return ctx.Err()
 }

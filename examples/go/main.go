@@ -1,4 +1,4 @@
-// The shop in Go: a producer, a consumer and a receiver of pushed messages. See docs/guides/go.md.
+// The shop in Go. See docs/guides/go.md.
 package main
 
 import (
@@ -7,36 +7,51 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net/http"
 	"os"
-	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	consign "consign-outbox"
+	"consign-outbox/pgxstore"
 )
 
 func main() {
-	if err := run(context.Background(), os.Args[1:]); err != nil {
+	if err := run(context.Background(), strings.Join(os.Args[1:], " ")); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, args []string) error {
-	db, err := openDB(os.Getenv("DATABASE_URL"))
+func run(ctx context.Context, command string) error {
+	pool, err := pgxpool.New(ctx, os.Getenv("DATABASE_URL"))
 	if err != nil {
 		return err
 	}
-	defer db.Close()
+	defer pool.Close()
+	store := pgxstore.New(pool)
 
-	switch {
-	case len(args) == 4 && args[0] == "produce":
-		var numbers [3]int64
-		for i, arg := range args[1:] {
-			if numbers[i], err = strconv.ParseInt(arg, 10, 64); err != nil || numbers[i] <= 0 {
-				return fmt.Errorf("%q is not a positive integer", arg)
-			}
-		}
-		return produce(ctx, db, OrderPaid{OrderID: numbers[0], UserID: numbers[1], Amount: numbers[2]})
-	case len(args) == 1 && args[0] == "consume":
-		return consume(ctx, db, os.Getenv("AMQP_URL"), cmp.Or(os.Getenv("QUEUE"), "shop-points"))
-	case len(args) == 1 && args[0] == "receive":
-		return receive(db, "127.0.0.1:"+cmp.Or(os.Getenv("PORT"), "8080"), os.Getenv("WEBHOOK_SECRET"))
+	switch command {
+	case "serve":
+		return serve(newInbox(store), "127.0.0.1:"+cmp.Or(os.Getenv("PORT"), "8080"))
+	case "consume":
+		return consume(ctx, newInbox(store), cmp.Or(os.Getenv("QUEUE"), "shop-points"))
 	}
-	return errors.New("usage: shop produce ORDER USER AMOUNT | shop consume | shop receive")
+	var order OrderPaid
+	if _, err := fmt.Sscanf(command, "pay %d %d %d", &order.OrderID, &order.UserID, &order.Amount); err != nil {
+		return errors.New("usage: shop pay ORDER USER AMOUNT | shop serve | shop consume")
+	}
+	return store.Transact(ctx, func(tx pgx.Tx) error { return pay(ctx, store, tx, order) })
+}
+
+func serve(inbox *consign.Inbox[pgx.Tx], address string) error {
+	events, err := inbox.HTTPHandler(os.Getenv("WEBHOOK_SECRET"))
+	if err != nil {
+		return err
+	}
+	http.Handle("POST /events", events)
+	server := http.Server{Addr: address, ReadTimeout: time.Minute}
+	return server.ListenAndServe()
 }

@@ -1,17 +1,45 @@
-"""What the three programs share: the database and the event's payload."""
+"""The shop's producer and handler. As a program, it pays an order: `python shop.py ORDER USER AMOUNT`."""
 
 import os
-from typing import Annotated
+import sys
 
-from pydantic import BaseModel, Field
-from sqlalchemy import create_engine
+from consign_outbox import Reject
+from consign_outbox.sqlalchemy import Inbox, emit
+from pydantic import BaseModel, PositiveInt
+from pydantic.alias_generators import to_camel
+from sqlalchemy import create_engine, text
+from sqlalchemy.orm import Session
 
 engine = create_engine(os.environ["DATABASE_URL"], pool_pre_ping=True, hide_parameters=True)
 
-Positive = Annotated[int, Field(strict=True, gt=0, lt=2**63)]
+
+class OrderPaid(BaseModel, alias_generator=to_camel, validate_by_name=True):
+    order_id: PositiveInt
+    user_id: PositiveInt
+    amount: PositiveInt
 
 
-class OrderPaid(BaseModel, validate_by_name=True, serialize_by_alias=True):
-    order_id: Annotated[Positive, Field(alias="orderId")]
-    user_id: Annotated[Positive, Field(alias="userId")]
-    amount: Positive
+def pay(session: Session, order: OrderPaid) -> None:
+    session.execute(text("INSERT INTO purchase_order VALUES (:order_id, :user_id, :amount)"), dict(order))
+    emit(session, "OrderPaid", order.model_dump(by_alias=True), aggregate_id=order.order_id)
+
+
+inbox = Inbox("points", engine)
+
+
+@inbox.handler(
+    "OrderPaid",
+    key="order:{orderId}:paid",
+    fingerprint=["userId", "amount"],
+    parse=OrderPaid.model_validate_json,
+)
+def award_points(session: Session, order: OrderPaid) -> None:
+    add = text("UPDATE account SET points = points + :amount WHERE user_id = :user_id")
+    if session.connection().execute(add, dict(order)).rowcount != 1:
+        raise Reject("the user has no account")
+
+
+if __name__ == "__main__":
+    order_id, user_id, amount = map(int, sys.argv[1:])
+    with Session(engine) as session, session.begin():
+        pay(session, OrderPaid(order_id=order_id, user_id=user_id, amount=amount))

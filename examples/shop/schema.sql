@@ -1,4 +1,4 @@
--- The shop's own tables, for MySQL and PostgreSQL. consign creates outbox_event and consumed_operation.
+-- The shop's own tables. consign creates outbox_event and consumed_operation.
 
 CREATE TABLE IF NOT EXISTS purchase_order (
     id BIGINT PRIMARY KEY,
@@ -6,16 +6,10 @@ CREATE TABLE IF NOT EXISTS purchase_order (
     amount BIGINT NOT NULL
 );
 
--- The consumer adds each order's amount to points, and the receiver adds it to spent.
+-- The handler adds each order's amount to points.
 CREATE TABLE IF NOT EXISTS account (
     user_id BIGINT PRIMARY KEY,
-    points BIGINT NOT NULL DEFAULT 0,
-    spent BIGINT NOT NULL DEFAULT 0
+    points BIGINT NOT NULL DEFAULT 0 CHECK (points <= 1000000)
 );
 
--- The requests that the receiver has applied.
-CREATE TABLE IF NOT EXISTS received_request (
-    idempotency_key VARCHAR(255) PRIMARY KEY
-);
-
-INSERT INTO account (user_id) SELECT 7 FROM (SELECT COUNT(*) AS n FROM account) AS accounts WHERE n = 0;
+INSERT INTO account (user_id) VALUES (7) ON CONFLICT DO NOTHING;

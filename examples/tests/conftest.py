@@ -3,12 +3,13 @@ from uuid import uuid4
 
 import pytest
 
-from servers import DRIVERS, Broker, Database
+from servers import Broker, Database
 
 
-@pytest.fixture(params=DRIVERS)
+@pytest.fixture
 def database(request: pytest.FixtureRequest) -> Iterator[Database]:
-    database = Database(request.param, f"example_{uuid4().hex[:12]}")
+    """A PostgreSQL database, unless the test names another kind."""
+    database = Database(getattr(request, "param", "postgres"), f"example_{uuid4().hex[:12]}")
     yield database
     database.drop()
 

@@ -1,71 +1,66 @@
-"""Runs the files at the start of the Python guide, unchanged."""
+"""Follows the steps at the start of the Python guide."""
 
-import fcntl
+import re
+import subprocess
 import sys
-import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
-from languages import EXAMPLES, ROOT, plain_url, sqlalchemy_url
-from servers import DEADLINE_SECONDS, Broker, Database, Processes, variable
+from languages import EXAMPLES, PYTHON
+from projects import ROOT, sqlalchemy_url
+from servers import DRIVERS, Broker, Database, Processes, reserved_port, variable
+from service import new_secret
 
-FOLDER = EXAMPLES / "python/quickstart"
-QUEUES = ["billing", "billing-dead"]
+FILES = [file for file in (EXAMPLES / "python/quickstart").iterdir() if file.is_file()]
 
 
-def test_quickstart_has_at_most_50_lines_and_the_guide_shows_all_of_them() -> None:
-    files = [file for file in FOLDER.iterdir() if file.is_file()]
+def test_quickstart_has_at_most_six_steps_30_lines_of_python_and_15_of_toml() -> None:
     guide = (ROOT / "docs/guides/python.md").read_text()
-    lines = [line for file in files for line in file.read_text().splitlines()]
 
-    assert len(lines) <= 50
-    assert max(map(len, lines)) <= 110
-    for file in files:
+    def lines(suffix: str) -> list[str]:
+        return [line for file in FILES if file.suffix == suffix for line in file.read_text().splitlines()]
+
+    assert 0 < len(re.findall(r"^\*\*\d+\. ", guide, re.MULTILINE)) <= 6
+    assert len(lines(".py")) <= 30
+    assert len(lines(".toml")) <= 15
+    assert max(map(len, lines(".toml"))) <= 110
+    for file in FILES:
         assert f"<!-- file: {file.relative_to(ROOT)} -->" in guide
 
 
 @pytest.mark.servers
-def test_each_sale_gets_one_invoice(database: Database, broker: Broker) -> None:
-    processes = Processes()
-    variables = {"DATABASE_URL": sqlalchemy_url(database.url), "AMQP_URL": broker.url}
+@pytest.mark.parametrize("database", DRIVERS, indirect=True)
+def test_each_sale_gets_one_invoice(database: Database, broker: Broker, tmp_path: Path) -> None:
+    PYTHON.project.prepare()
+    name, processes, secret = str(database.url.database), Processes(), new_secret()
+    variables = {
+        "DATABASE_URL": sqlalchemy_url(database.url),
+        "AMQP_URL": broker.url,
+        "WEBHOOK_SECRET": secret,
+    }
+
+    def run(*command: str) -> str:
+        return subprocess.check_output(command, cwd=tmp_path, env=variables, text=True)
+
     with ExitStack() as cleanup:
-        # The files fix the names of the queues, so test runs that share a broker take turns.
-        turn = cleanup.enter_context(Path(tempfile.gettempdir(), "consign-quickstart.lock").open("a"))
-        fcntl.flock(turn, fcntl.LOCK_EX)
-        broker.delete("sales", QUEUES)  # left behind by an interrupted run
-        cleanup.callback(broker.delete, "sales", QUEUES)
+        port = cleanup.enter_context(reserved_port())
+        cleanup.callback(broker.delete, f"{name}-events", [name, f"{name}-dead"])
         cleanup.callback(processes.kill_all)
-        processes.start(
-            [variable("BINARY"), "run"], FOLDER, variables | {"DATABASE_URL": plain_url(database.url)}
-        )
-        processes.until("the queues", lambda: [broker.counts(queue) for queue in QUEUES], [(0, 0)] * 2)
-        consumer = processes.start([sys.executable, "consumer.py"], FOLDER, variables)
+        # Only the port and the names on the broker change, so that test runs can share a machine.
+        for file in FILES:
+            text = file.read_text().replace(":8000/", f":{port}/")
+            (tmp_path / file.name).write_text(re.sub(r'(?<=")(billing|sales)(?=[-"])', name, text))
+        (tmp_path / "webhook.key").touch(mode=0o600)
+        (tmp_path / "webhook.key").write_text(secret)
 
-        lock = "LOCK TABLES invoice READ" if database.is_mysql else "LOCK invoice IN SHARE MODE"
-        with database.holding(lock):
-            producer = processes.start([sys.executable, "producer.py"], FOLDER, variables, service=False)
-            assert producer.wait(DEADLINE_SECONDS) == 0
-            processes.until("the invoice's INSERT", lambda: database.is_waiting("INSERT INTO invoice%"))
-            processes.until("an uncommitted marker", lambda: database.has_uncommitted("consumed_operation"))
-            processes.kill(consumer)
-        consumer = processes.start([sys.executable, "consumer.py"], FOLDER, variables)
-        sales = database.rows("SELECT id, amount FROM sale")
-        assert len(sales) == 1
-        processes.until("the invoice", lambda: database.rows("SELECT * FROM invoice"), sales)
+        processes.start([variable("BINARY"), "run"], tmp_path, variables)
+        processes.until("consign to start", lambda: broker.counts(name), (1, 0))
+        assert "1 passed" in run(sys.executable, "-m", "pytest")
+        processes.start([sys.executable, "-m", "uvicorn", "sales:app", f"--port={port}"], tmp_path, variables)
+        run(sys.executable, "-c", "import sales; sales.sell(id=1, amount=100)")
 
-        [(event_id,)] = database.rows("SELECT event_id FROM outbox_event")
-        broker.publish("sales", "Sold", event_id, b'{"id": "a duplicate", "amount": 100}')
-        broker.publish("sales", "Sold", "bad", b"not JSON")
-        broker.publish("sales", "Sold", None, b'{"id": "no message id", "amount": 100}')
-        dead: list[bytes] = []
-
-        def collect() -> list[bytes]:
-            dead.extend(broker.take("billing-dead"))
-            return dead
-
-        processes.until("the dead letters", collect, [b"not JSON", b'{"id": "no message id", "amount": 100}'])
-        processes.kill(consumer)
-        processes.until("an empty queue", lambda: broker.counts("billing"), (0, 0))
-        assert database.rows("SELECT * FROM invoice") == sales
+        statuses = "SELECT status FROM outbox_event"
+        processes.until("the event and its push", lambda: database.rows(statuses), [("SENT",)] * 2)
+        assert database.rows("SELECT * FROM invoice") == [(1, 100)]

@@ -5,30 +5,27 @@ import textwrap
 
 import pytest
 
-from languages import LANGUAGES, ROOT, Language
+from languages import LANGUAGES, Language
+from projects import ROOT
 
 BLOCK = re.compile(
     r"^(?:<!-- (?P<quote>file|excerpt): (?P<path>\S+) -->\n+)?```(?P<syntax>\w*)\n(?P<code>.*?)^```$",
     re.MULTILINE | re.DOTALL,
 )
-UNQUOTED = ("sh", "console", "text")
+UNQUOTED = ("sh", "console", "sql", "text")
+GUIDES = [*(language.name for language in LANGUAGES), "own-consumers", "testing"]
 
-each_language = pytest.mark.parametrize("language", LANGUAGES, ids=lambda language: language.name)
 
-
-@each_language
+@pytest.mark.parametrize("language", LANGUAGES, ids=lambda language: language.name)
 def test_example_builds_and_passes_its_linters(language: Language) -> None:
-    language.prepare()
-    assert language.lint
-    for command in language.lint:
-        language.run(command)
+    language.project.check()
 
 
-@each_language
-def test_guide_quotes_the_example(language: Language) -> None:
-    blocks = list(BLOCK.finditer((ROOT / f"docs/guides/{language.name}.md").read_text()))
+@pytest.mark.parametrize("guide", GUIDES)
+def test_guide_quotes_the_examples(guide: str) -> None:
+    blocks = list(BLOCK.finditer((ROOT / f"docs/guides/{guide}.md").read_text()))
 
-    assert any(str(block["path"]).startswith(f"examples/{language.name}/") for block in blocks)
+    assert any(block["quote"] for block in blocks)
     for block in blocks:
         if not block["quote"]:
             assert block["syntax"] in UNQUOTED, f"name the file that this block quotes:\n{block['code']}"

@@ -9,6 +9,7 @@ mod features;
 mod ignored;
 mod languages;
 mod options;
+mod pytest;
 mod runner;
 mod scratch;
 mod semver;
@@ -34,7 +35,7 @@ use summary::{Summary, TestResults};
 
 /// Longer than the deadlines inside the tests, whose failures say what the test was waiting for.
 const TEST_TIMEOUT: Duration = Duration::from_mins(10);
-/// The timeout of all examples together, and that of the torture.
+/// The timeout of each pytest suite, and that of the torture.
 const SUITE_TIMEOUT: Duration = Duration::from_mins(20);
 /// The number of tests that use the shared servers at once. Most of them wait for leases, locks or servers.
 const PARALLEL_TESTS: usize = 6;
@@ -52,13 +53,14 @@ pub fn run(words: &[&str]) -> Result<ExitCode> {
         host::kafka_toolchain()?;
     }
     check_without_servers(&options, &mut summary);
-    if options.includes_any(&[Step::Test, Step::Examples, Step::Torture]) {
+    let has_suites = pytest::selected(&options).next().is_some();
+    if has_suites || options.includes_any(&[Step::Test, Step::Torture]) {
         let mut site = Site::from_environment()?;
         site.flushes = false;
         if options.runs_selected_tests() {
             run_selected_tests(&options, &site, &mut summary)?;
         }
-        if options.runs_ignored_tests() || options.includes_any(&[Step::Examples, Step::Torture]) {
+        if has_suites || options.runs_ignored_tests() || options.includes(Step::Torture) {
             check_on_servers(&options, &site, &mut summary)?;
         }
     }
@@ -92,17 +94,19 @@ fn check_without_servers(options: &Options, summary: &mut Summary) {
     }
 }
 
-/// Runs the ignored tests and the examples, and then the torture.
+/// Runs the ignored tests, the clients and the examples, and then the torture.
 fn check_on_servers(options: &Options, site: &Site, summary: &mut Summary) -> Result<()> {
-    let Some(build) = summary.step("build", build::all_targets) else { return Ok(()) };
+    let needs_build = options.includes_any(&[Step::Test, Step::Torture]) || pytest::given_binary().is_none();
+    let build = if needs_build { summary.step("build", build::all_targets) } else { Some(Build::default()) };
+    let Some(build) = build else { return Ok(()) };
     if options.runs_ignored_tests() {
         let untested = summary.step("alerts", || alerts::test(site));
         summary.warnings.extend(untested.flatten());
     }
-    if options.includes(Step::Examples) {
-        summary.step("examples: build and lint", || succeeds(&mut examples("not servers")));
+    for suite in pytest::selected(options) {
+        summary.step(suite.build_step, || suite.build_and_lint());
     }
-    if options.runs_ignored_tests() || options.includes(Step::Examples) {
+    if options.runs_ignored_tests() || pytest::selected(options).next().is_some() {
         with_servers(options, site, summary, |servers, summary| {
             let mut results = TestResults::default();
             summary.step(Step::Test.name(), || {
@@ -178,11 +182,10 @@ fn run_tests(options: &Options, build: &Build, site: &Site, servers: &Servers) -
     let mut shared_jobs = Vec::new();
     let mut outage_jobs = Vec::new();
     let mut skipped = 0;
-    if options.includes(Step::Examples) {
-        let mut command = examples("servers");
-        command.env("CONSIGN_TEST_BINARY", build::programs_folder()?.join("consign"));
+    for suite in pytest::selected(options) {
+        let mut command = suite.on_servers()?;
         command.envs(&servers.variables);
-        shared_jobs.push(Job::new("examples", "pytest", command, SUITE_TIMEOUT));
+        shared_jobs.push(Job::new(suite.step.name(), "pytest", command, SUITE_TIMEOUT));
     }
     for binary in build.tests.iter().filter(|_| options.runs_ignored_tests()) {
         let (jobs, variables) = match binary.name.as_str() {
@@ -213,13 +216,6 @@ fn run_tests(options: &Options, build: &Build, site: &Site, servers: &Servers) -
         finished.extend(outages.join().expect("the runner returns failures instead of panicking"));
         Ok(TestResults { finished, skipped })
     })
-}
-
-/// Returns the command that checks the examples in Python, Node, Java and Go.
-fn examples(markers: &str) -> Command {
-    let mut pytest = Command::new(workspace::root().join("examples/tests/run"));
-    pytest.args(["-m", markers]);
-    pytest
 }
 
 fn install_chromium() -> Result<()> {

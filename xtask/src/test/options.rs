@@ -16,6 +16,7 @@ pub enum Step {
     Simulate,
     Fuzz,
     Test,
+    Clients,
     Examples,
     Browser,
     Torture,
@@ -32,17 +33,19 @@ impl Step {
         Self::Simulate,
         Self::Fuzz,
         Self::Test,
+        Self::Clients,
         Self::Examples,
         Self::Browser,
         Self::Torture,
     ];
     /// The steps that compile the Kafka adapter.
-    pub const COMPILING: [Self; 8] = [
+    pub const COMPILING: [Self; 9] = [
         Self::Clippy,
         Self::Features,
         Self::Semver,
         Self::Fuzz,
         Self::Test,
+        Self::Clients,
         Self::Examples,
         Self::Browser,
         Self::Torture,
@@ -59,6 +62,7 @@ impl Step {
             Self::Simulate => "sim",
             Self::Fuzz => "fuzz",
             Self::Test => "test",
+            Self::Clients => "clients",
             Self::Examples => "examples",
             Self::Browser => "browser",
             Self::Torture => "torture",
@@ -179,7 +183,7 @@ mod tests {
 
     #[test]
     fn feature_sets_and_the_long_simulation_run_only_on_request() {
-        assert_eq!(steps(&[]), "fmt tidy deny clippy test examples browser torture");
+        assert_eq!(steps(&[]), "fmt tidy deny clippy test clients examples browser torture");
         assert_eq!(steps(&["--full"]), Step::names());
         assert_eq!(steps(&["--only", "sim"]), "sim");
     }

@@ -23,7 +23,7 @@ const ONE_OF_EACH: [Service; 8] = [
     Service::Kafka,
 ];
 const FOR_FULL_RUN: [Service; 3] = [Service::Rabbitmq, Service::Rabbitmq43, Service::Rocketmqproxy];
-const FOR_EXAMPLES: [Service; 3] = [Service::Mysql, Service::Postgres, Service::Rabbitmq4];
+const FOR_PYTEST: [Service; 3] = [Service::Mysql, Service::Postgres, Service::Rabbitmq4];
 
 /// Makes the tests that loop over server versions use all of them. See `servers::is_full_run` in testkit.
 const FULL_RUN: &str = "CONSIGN_TEST_FULL";
@@ -97,7 +97,7 @@ impl Servers {
 
 fn needed_services(options: &Options) -> Vec<Service> {
     if !options.includes(Step::Test) {
-        FOR_EXAMPLES.to_vec()
+        FOR_PYTEST.to_vec()
     } else if options.full || options.runs_selected_tests() {
         [&ONE_OF_EACH[..], &FOR_FULL_RUN].concat()
     } else {

@@ -1,0 +1,39 @@
+package conformance;
+
+import consign.outbox.Event;
+import consign.outbox.Inbox;
+import consign.outbox.PushServlet;
+import consign.outbox.Store;
+import jakarta.servlet.Servlet;
+import java.sql.Connection;
+import java.sql.SQLException;
+import javax.sql.DataSource;
+
+record OnJdbc(DataSource dataSource, Store store) implements Library {
+    @Override
+    public Servlet servlet(Inbox inbox, String secret) {
+        return new PushServlet(inbox, secret);
+    }
+
+    @Override
+    public <T> T inTransaction(Work<T> work) throws Exception {
+        try (var connection = dataSource.getConnection()) { // the pool rolls back what is not committed
+            connection.setAutoCommit(false);
+            T value = work.run(connection);
+            connection.commit();
+            return value;
+        }
+    }
+
+    @Override
+    public void execute(Connection connection, String sql) throws SQLException {
+        try (var statement = connection.createStatement()) {
+            statement.execute(sql);
+        }
+    }
+
+    @Override
+    public String emit(Connection connection, Event event) throws SQLException {
+        return store.emit(connection, event);
+    }
+}

@@ -1,0 +1,78 @@
+"""The settings, the payload and the HTTP servers that the three variants share."""
+
+import json
+import os
+import socket
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+from wsgiref.types import WSGIApplication
+
+from consign_outbox import Reject
+
+NAME, SECRET, URL = os.environ["NAME"], os.environ["SECRET"], os.environ["DATABASE_URL"]
+SCHEMA = os.environ["SCHEMA"] or None
+IS_MYSQL = URL.startswith("mysql")
+WITHOUT_TLS: dict[str, Any] = {"ssl_disabled": True} if IS_MYSQL else {"sslmode": "disable"}
+TRACE_ID, SPAN_ID = 0x0AF7651916CD43DD8448EB211C80319C, 0xB7AD6B7169203331
+FOLLOW_UP = {"a": "é", "b": [2]}
+
+Order = dict[str, Any]
+
+
+def parse(body: bytes) -> Order:
+    order: Order = json.loads(body)
+    return order | {"sql": list(order.get("sql", []))}
+
+
+def finish_handler(order: Order) -> None:
+    if order.get("then") == "reject":
+        raise Reject("no account")
+    if order.get("then") == "fail":
+        raise KeyError("failed on request")
+
+
+def finish_producer(end: str) -> None:
+    if end == "rollback":
+        raise RuntimeError("rolled back on request")
+
+
+@contextmanager
+def recording_errors(results: list[str]) -> Iterator[None]:
+    try:
+        yield
+    except Exception as error:
+        results.append(f"error: {error}")
+
+
+def serve_wsgi(app: WSGIApplication) -> int:
+    from werkzeug.serving import make_server
+
+    server = make_server("127.0.0.1", 0, app, threaded=True)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return server.port
+
+
+def serve_flask(endpoint: WSGIApplication) -> int:
+    from flask import Flask
+
+    app = Flask(__name__)
+    app.post("/wsgi")(lambda: endpoint)
+    return serve_wsgi(app)
+
+
+def serve_asgi(endpoint: Any) -> tuple[int, Any]:
+    """Returns the port and the server's event loop."""
+    import asyncio
+
+    import uvicorn
+    from starlette.applications import Starlette
+
+    app = Starlette()
+    app.add_route("/asgi", endpoint, methods=["POST"])
+    listener = socket.create_server(("127.0.0.1", 0))
+    server = uvicorn.Server(uvicorn.Config(app, log_level="warning"))
+    loop = asyncio.new_event_loop()
+    threading.Thread(target=loop.run_until_complete, args=[server.serve([listener])], daemon=True).start()
+    return listener.getsockname()[1], loop

@@ -1,0 +1,69 @@
+import asyncio
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from typing import Any
+
+from consign_outbox.sqlalchemy_asyncio import Inbox, emit
+from consign_outbox.testing import assert_emitted, deliver_async
+from sqlalchemy import text
+from sqlalchemy.exc import DBAPIError
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+
+import fixture
+from fixture import SCHEMA
+
+url = fixture.URL.replace("+pymysql", "+aiomysql").replace("+psycopg", "+asyncpg")
+engine = create_async_engine(url, connect_args={} if fixture.IS_MYSQL else {"ssl": False})
+inbox = Inbox(fixture.NAME, engine, schema=SCHEMA)
+port, loop = fixture.serve_asgi(inbox.asgi(fixture.SECRET))
+ports = {"asgi": port}
+
+
+def blocking(function: Callable[..., Coroutine[Any, Any, object]]) -> Callable[..., object]:
+    return lambda *arguments: asyncio.run_coroutine_threadsafe(function(*arguments), loop).result()
+
+
+handle = blocking(inbox.handle)
+
+
+def create(name: str, schema: str, secret: str) -> None:
+    Inbox(name, engine, schema=schema).asgi(secret)
+
+
+async def handler(session: AsyncSession, order: fixture.Order) -> None:
+    for statement in order["sql"]:
+        await session.execute(text(statement))
+    if "ignore" in order:
+        with suppress(DBAPIError):
+            await session.execute(text(order["ignore"]))
+    if "emit" in order:
+        await emit(session, order["emit"], fixture.FOLLOW_UP, schema=SCHEMA)
+    if order.get("then") == "commit":
+        await session.commit()
+    fixture.finish_handler(order)
+
+
+@blocking
+async def produce(sql: str, end: str, event: dict[str, Any]) -> str:
+    bind = engine.execution_options(isolation_level="AUTOCOMMIT") if end == "autocommit" else engine
+    async with AsyncSession(bind) as session, session.begin():
+        await session.execute(text(sql))
+        event_id = await emit(session, schema=SCHEMA, **event)
+        fixture.finish_producer(end)
+    return event_id
+
+
+@blocking
+async def run_steps(steps: list[dict[str, Any]]) -> list[str]:
+    results: list[str] = []
+    async with AsyncSession(engine) as session:
+        for step in steps:
+            with fixture.recording_errors(results):
+                if "deliver" in step:
+                    results.append(await deliver_async(session, inbox, step["deliver"], step["payload"]))
+                else:
+                    await session.run_sync(
+                        assert_emitted, step["emitted"], step.get("payload", ...), schema=SCHEMA
+                    )
+                    results.append("passed")
+    return results

@@ -1,0 +1,82 @@
+from contextlib import nullcontext, suppress
+from typing import Any
+from urllib.parse import unquote, urlsplit
+
+import pymysql
+from consign_outbox.django import Inbox, emit
+from consign_outbox.testing import assert_emitted, deliver
+from django.conf import settings
+from django.core.wsgi import get_wsgi_application
+from django.db import DatabaseError, connection, transaction
+from django.urls import path
+
+import fixture
+from fixture import SCHEMA
+
+pymysql.install_as_MySQLdb()  # mysqlclient would have to be compiled
+url = urlsplit(fixture.URL)
+database = {
+    "ENGINE": f"django.db.backends.{'mysql' if fixture.IS_MYSQL else 'postgresql'}",
+    "HOST": url.hostname,
+    "PORT": url.port,
+    "USER": url.username,
+    "PASSWORD": unquote(url.password or ""),
+    "NAME": url.path[1:],
+    "OPTIONS": fixture.WITHOUT_TLS,
+    "ATOMIC_REQUESTS": True,
+}
+settings.configure(
+    DATABASES={"default": database},
+    ROOT_URLCONF=__name__,
+    ALLOWED_HOSTS=["127.0.0.1"],
+    MIDDLEWARE=["django.middleware.csrf.CsrfViewMiddleware"],
+)
+
+inbox = Inbox(fixture.NAME, schema=SCHEMA)
+urlpatterns = [path("view", inbox.as_view(fixture.SECRET))]
+handle = inbox.handle
+ports = {"view": fixture.serve_wsgi(get_wsgi_application())}
+
+
+def create(name: str, schema: str, secret: str) -> None:
+    Inbox(name, schema=schema).as_view(secret)
+
+
+def execute(statement: str) -> None:
+    with connection.cursor() as cursor:
+        cursor.execute(statement)
+
+
+def handler(order: fixture.Order) -> None:
+    for statement in order["sql"]:
+        execute(statement)
+    if "ignore" in order:
+        with suppress(DatabaseError):
+            execute(order["ignore"])
+    if "emit" in order:
+        emit(order["emit"], fixture.FOLLOW_UP, schema=SCHEMA)
+    if order.get("then") == "commit":
+        transaction.commit()
+    fixture.finish_handler(order)
+
+
+def produce(sql: str, end: str, event: dict[str, Any]) -> str:
+    with nullcontext() if end == "autocommit" else transaction.atomic():
+        execute(sql)
+        event_id = emit(schema=SCHEMA, **event)
+        fixture.finish_producer(end)
+    return event_id
+
+
+@transaction.atomic
+def run_steps(steps: list[dict[str, Any]]) -> list[str]:
+    results: list[str] = []
+    for step in steps:
+        with fixture.recording_errors(results):
+            if "deliver" in step:
+                results.append(deliver(connection, inbox, step["deliver"], step["payload"]))
+            else:
+                assert_emitted(connection, step["emitted"], step.get("payload", ...), schema=SCHEMA)
+                results.append("passed")
+    transaction.set_rollback(True)
+    return results

@@ -1,0 +1,262 @@
+"""The marker protocol, through `handle`."""
+
+import json
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Literal
+
+import pytest
+
+from service import TYPE, Order, Service, encode
+
+pytestmark = pytest.mark.servers
+
+VECTORS = json.loads(Path(__file__).with_name("vectors.json").read_text())
+FAILURES_MAX = 5
+LOCK_ACCOUNT = "SELECT 1 FROM account WHERE id = 1 FOR UPDATE"
+UPDATE_ACCOUNT = "UPDATE account SET points = 1 WHERE id = 1"
+NOTHING, ONCE = (0, 0), (1, 1)
+
+
+def test_duplicates_have_no_effect(service: Service) -> None:
+    order = Order()
+
+    assert service.handle(order, "first") == "ack applied"
+    assert service.handle(order, "first") == "ack duplicate"
+    assert service.handle(order | {"amount": 1e2, "note": "not compared"}, None) == "ack duplicate"
+    assert service.stored(order) == ONCE
+    assert service.markers(order.key)[0][:2] == (service.name, "first")
+
+
+def test_concurrent_duplicates_have_one_effect(service: Service) -> None:
+    order, db = Order(UPDATE_ACCOUNT), service.database
+
+    with ThreadPoolExecutor() as threads, db.holding(LOCK_ACCOUNT):
+        replies = [threads.submit(service.push, service.variant.adapters[0], order) for _ in range(3)]
+        waiting = ("UPDATE account%", "INSERT INTO %consumed_operation%")
+        service.until("all three to be in a transaction", lambda: list(map(db.waiting, waiting)), [1, 2])
+
+    assert [reply.result()[0] for reply in replies] == [204] * 3
+    assert service.stored(order) == ONCE
+
+
+def test_other_content_under_an_applied_key_is_a_conflict(service: Service) -> None:
+    order = Order()
+
+    assert service.handle(order) == "ack applied"
+    assert service.handle(order | {"amount": 101}) == "reject conflict"
+    assert service.stored(order) == ONCE
+
+
+def test_unique_violation_in_the_handlers_table_is_no_duplicate(service: Service) -> None:
+    order = Order("INSERT INTO account VALUES (1, 0)")
+
+    assert service.handle(order) == "reject rejected"
+    assert service.stored(order) == NOTHING
+
+
+def test_change_that_the_database_refuses_is_rejected_without_its_values(service: Service) -> None:
+    statements = [
+        "UPDATE account SET points = 77777",
+        "UPDATE account SET points = NULL",
+        "UPDATE account SET points = 777777777777",
+        "INSERT INTO card VALUES (77777)",
+        f"INSERT INTO effect VALUES ('{'7' * 33}')",
+    ]
+    if not service.database.is_mysql:
+        statements.append("INSERT INTO seat VALUES (77777), (77777)")  # fails at COMMIT
+    for statement in statements:
+        order = Order(statement)
+        result = service.result(order)
+
+        assert result["action"] == "reject", statement
+        assert "77777" not in result["reason"]
+        assert service.stored(order) == NOTHING
+
+
+def test_handler_can_reject_a_message(service: Service) -> None:
+    order = Order(then="reject")
+
+    assert service.result(order) == {"action": "reject", "outcome": "rejected", "reason": "no account"}
+    assert service.stored(order) == NOTHING
+    assert service.handle(order | {"then": None}) == "ack applied"
+
+
+def test_poison_message_is_rejected_after_five_failures(service: Service) -> None:
+    poison = Order(then="fail")
+
+    for _ in range(FAILURES_MAX - 1):
+        assert service.handle(poison) == "retry failed"
+        assert service.handle(Order()) == "ack applied"
+    assert service.handle(poison) == "reject rejected"
+    assert service.stored(poison) == NOTHING
+    assert service.handle(poison) == "retry failed", "a requeued message starts with no failures"
+
+
+def test_missing_table_is_retried_without_limit(service: Service) -> None:
+    order = Order("DELETE FROM not_migrated_yet")
+
+    assert {service.handle(order) for _ in range(FAILURES_MAX + 1)} == {"retry failed"}
+
+
+def test_transaction_that_ended_inside_the_handler_is_not_acknowledged(service: Service) -> None:
+    # PostgreSQL aborts a transaction at any error. ROLLBACK does what a deadlock does on MySQL.
+    order = Order(ignore="ROLLBACK" if service.database.is_mysql else "INSERT INTO account VALUES (1, 0)")
+    # Only the Python package can keep a handler from committing.
+    committing = [Order(then="commit")] if service.variant.language == "python" else []
+
+    for each in (order, *committing):
+        results = [service.handle(each) for _ in range(FAILURES_MAX)]
+
+        assert results == ["retry failed"] * (FAILURES_MAX - 1) + ["reject rejected"]
+        assert service.stored(each) == NOTHING
+
+
+def test_invalid_messages_are_rejected(service: Service) -> None:
+    order = Order()
+    payloads = [
+        encode(order).replace(b"100", b'"\xff"'),
+        encode(order).decode().encode("utf-16"),
+        order | {"sql": 5},  # does not have the handler's type
+        order | {"id": "a\0b"},
+        order | {"amount": json.loads("[" * 129 + "]" * 129)},
+        encode(order).replace(b"100", b"[" * 100_000),
+        encode(order).replace(b"100", b"1e1000"),
+        encode(order).replace(b"100", b"1e-999999999999999999999"),
+    ]
+    for payload in payloads:
+        assert service.handle(payload) == "reject rejected", payload
+    for message_id in ("é" * 128, "a\0b"):
+        assert service.handle(order, message_id) == "reject rejected"
+    for event_type in ("Unknown", None):
+        assert service.handle(order, event_type=event_type) == "reject rejected"
+    assert service.handle(order, "i" * 255) == "ack applied"
+
+
+def test_overlong_key_is_rejected_and_not_truncated(service: Service) -> None:
+    longest = Order()
+    longest["id"] += "😀" * (128 - len(longest.key))
+
+    result = service.result(longest | {"id": longest["id"] + "x"})
+
+    assert (result["action"], result["reason"]) == (
+        "reject",
+        "the key has 129 characters, but the limit is 128",
+    )
+    assert service.handle(longest) == "ack applied"
+
+
+def test_oversized_payload_is_rejected(service: Service) -> None:
+    order = Order()
+
+    assert service.handle(encode(order).ljust(2**20 + 1)) == "reject rejected"
+    assert service.handle(encode(order).ljust(2**20)) == "ack applied"
+
+
+def test_keys_and_fingerprints_are_those_of_consign(service: Service) -> None:
+    """crates/core/tests/it/client_vectors.rs checks the same vectors against consign's consumers."""
+    table = f"{service.prefix}consumed_operation"
+    ours = f"consumer_name = '{service.name}' AND event_id = '{VECTORS['event_id']}'"
+    for vector in VECTORS["messages"]:
+        options = {name: vector.get(name) for name in ("key", "fingerprint")}
+        assert service.ask("register", type=vector["name"], bind=vector.get("bind", {}), **options) == {}
+
+        result = service.handle(vector["payload"].encode(), VECTORS["event_id"], vector["name"])
+
+        markers = service.database.rows(f"SELECT business_key, fingerprint FROM {table} WHERE {ours}")
+        service.database.execute(f"DELETE FROM {table} WHERE {ours}")
+        expected = ("ack applied", [tuple(vector["marker"])]) if vector["marker"] else ("reject rejected", [])
+        assert (result, markers) == expected, vector["name"]
+
+
+def test_invalid_settings_are_refused(service: Service) -> None:
+    valid = {"name": "n" * 57, "schema": "s" * 63, "secret": f"whsec_{'A' * 32}\n"}
+    invalid = {
+        "name": ["", "n" * 58],
+        "schema": ["s" * 64, "a.b", "a b"],
+        "secret": ["", "A" * 32, f"whsec_{'A' * 31}=", f"whsec_{'A' * 32}!", f"whsk_{'A' * 32}"],
+    }
+    for setting, values in invalid.items():
+        for value in values:
+            assert setting in service.ask("create", **{**valid, setting: value})["error"], value
+    assert service.ask("create", **valid) == {}
+
+
+def test_invalid_handlers_are_refused(service: Service) -> None:
+    valid: dict[str, object] = {"type": "Refused", "key": "{id}", "fingerprint": None, "bind": {}}
+    changes = [{"key": key} for key in VECTORS["invalid_keys"]]
+    for change in (*changes, {"fingerprint": ["event_id"]}, {"bind": {"id": "id"}}, {"type": TYPE}):
+        assert "error" in service.ask("register", **{**valid, **change}), change
+    assert service.ask("register", **valid) == {}
+
+
+def test_read_only_database_is_retried_without_limit(service: Service) -> None:
+    order = Order()
+    code = "3989" if service.database.is_mysql else "25006"
+    refusals = []
+
+    def count_refusals() -> int:
+        result = service.result(order)
+        assert result["action"] == "retry"
+        if code in result["reason"]:
+            refusals.append(result)
+        return len(refusals)
+
+    with service.database.read_only():
+        service.reconnect()
+        service.until("errors about the read-only database", count_refusals, FAILURES_MAX + 1)
+        assert service.push(service.variant.adapters[0], order)[0] == 500
+    service.reconnect()
+    service.until_healthy()
+
+    assert service.handle(order) == "ack applied"
+    assert service.stored(order) == ONCE
+
+
+@pytest.mark.parametrize(
+    ("lost", "stored", "then"), [("request", NOTHING, "applied"), ("reply", ONCE, "duplicate")]
+)
+def test_lost_commit_is_retried(
+    service: Service, lost: Literal["request", "reply"], stored: tuple[int, int], then: str
+) -> None:
+    order, lost_before = Order(), service.link.lost_commits
+    for _ in range(FAILURES_MAX - 1):  # one more counted failure would reject the message
+        assert service.handle(order | {"then": "fail"}) == "retry failed"
+
+    service.link.lose_commit(lost)
+
+    assert service.handle(order) == "retry failed"
+    assert service.link.lost_commits == lost_before + 1
+    assert service.stored(order) == stored
+    service.until_healthy()
+    assert service.handle(order) == f"ack {then}"
+    assert service.stored(order) == ONCE
+
+
+def test_connection_lost_inside_the_handler_is_retried(service: Service) -> None:
+    order = Order(UPDATE_ACCOUNT)
+
+    with ThreadPoolExecutor() as threads, service.database.holding(LOCK_ACCOUNT):
+        result = threads.submit(service.handle, order)
+        service.until("the handler's UPDATE", lambda: service.database.waiting("UPDATE account%"), 1)
+        service.reconnect()
+        assert result.result() == "retry failed"
+
+    service.until_healthy()
+    assert service.handle(order) == "ack applied"
+    assert service.stored(order) == ONCE
+
+
+def test_kill_inside_the_handler_has_one_effect(service: Service) -> None:
+    order, adapter = Order(UPDATE_ACCOUNT), service.variant.adapters[0]
+
+    with ThreadPoolExecutor() as threads, service.database.holding(LOCK_ACCOUNT):
+        reply = threads.submit(service.push, adapter, order)
+        service.until("the handler's UPDATE", lambda: service.database.waiting("UPDATE account%"), 1)
+        service.processes.kill(service.process)
+    service.start()
+
+    assert isinstance(reply.exception(), ConnectionError)
+    assert service.stored(order) == NOTHING
+    assert service.push(adapter, order)[0] == 204
+    assert service.stored(order) == ONCE

@@ -1,0 +1,133 @@
+"""`emit`, and the test helpers."""
+
+import json
+from typing import Any
+from uuid import UUID, uuid4
+
+import pytest
+
+from service import TYPE, Order, Service
+
+pytestmark = pytest.mark.servers
+
+PAYLOAD = {"text": "é😀 \"quoted\" \\ '%s' :name ? @ $1 \n", "list": [1, 2.5, None, True]}
+TRACEPARENT = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+
+
+def emit(service: Service, order: Order, end: str = "commit", **event: object) -> Any:
+    return service.ask(
+        "emit", sql=order["sql"][0], end=end, **{"type": order["id"], "payload": PAYLOAD, **event}
+    )
+
+
+def events(service: Service, event_type: str) -> list[dict[str, Any]]:
+    names = [
+        "event_id",
+        "aggregate_type",
+        "aggregate_id",
+        "aggregate_version",
+        "status",
+        "payload",
+        "headers",
+    ]
+    table = f"{service.prefix}outbox_event"
+    rows = service.database.rows(f"SELECT {', '.join(names)} FROM {table} WHERE event_type = '{event_type}'")
+    if service.database.is_mysql:
+        rows = [(*row[:-2], *(text and json.loads(text) for text in row[-2:])) for row in rows]
+    return [dict(zip(names, row, strict=True)) for row in rows]
+
+
+def test_event_commits_with_the_change(service: Service) -> None:
+    order = Order()
+
+    event_id = emit(service, order)["id"]
+
+    assert UUID(event_id).version == 4
+    unset = dict.fromkeys(["aggregate_type", "aggregate_id", "aggregate_version", "headers"])
+    assert events(service, order["id"]) == [
+        {"event_id": event_id, "status": "NEW", "payload": PAYLOAD, **unset}
+    ]
+    assert service.stored(order)[0] == 1
+
+
+def test_event_rolls_back_with_the_change(service: Service) -> None:
+    order = Order()
+
+    assert "rolled back on request" in emit(service, order, "rollback")["error"]
+    assert (events(service, order["id"]), service.stored(order)[0]) == ([], 0)
+
+
+def test_event_has_the_given_columns_and_the_trace_context(service: Service) -> None:
+    order = Order()
+    columns = {"aggregate_type": "t" * 64, "aggregate_id": "😀" * 128, "aggregate_version": 2**40}
+
+    reply = emit(service, order, "commit", id=order["id"], headers={"tenant": "é"}, traced=True, **columns)
+
+    headers = {"tenant": "é", "traceparent": TRACEPARENT}
+    expected = {"event_id": order["id"], "status": "NEW", "payload": PAYLOAD, "headers": headers, **columns}
+    assert (reply, events(service, order["id"])) == ({"id": order["id"]}, [expected])
+
+
+def test_explicit_trace_context_is_kept(service: Service) -> None:
+    order, headers = Order(), {"Traceparent": TRACEPARENT.replace("0af7", "1111")}
+
+    emit(service, order, headers=headers, traced=True)
+
+    assert [event["headers"] for event in events(service, order["id"])] == [headers]
+
+
+def test_event_beyond_a_limit_is_refused_before_the_database_sees_it(service: Service) -> None:
+    excesses: list[tuple[dict[str, Any], str]] = [
+        ({"id": "i" * 65}, "65 characters"),
+        ({"type": "t" * 65}, "65 characters"),
+        ({"aggregate_type": "t" * 65, "aggregate_id": "1"}, "65 characters"),
+        ({"aggregate_id": "a" * 129}, "129 characters"),
+        ({"payload": "p" * (2**20 - 1)}, "1048577 bytes"),
+        ({"headers": {"h": "v" * 8185}}, "8193 bytes"),
+    ]
+    for event, reason in excesses:
+        assert reason in emit(service, Order(), **event)["error"]
+
+
+def test_event_outside_a_transaction_is_refused(service: Service) -> None:
+    order = Order()
+
+    error = emit(service, order, "autocommit")["error"]
+
+    assert "transaction" in error or "tx is closed" in error
+    assert events(service, order["id"]) == []
+
+
+def test_handlers_event_commits_with_its_marker(service: Service) -> None:
+    follow_up = uuid4().hex
+    order = Order(emit=follow_up)
+
+    assert service.handle(order | {"then": "reject"}) == "reject rejected"
+    assert events(service, follow_up) == []
+    assert [service.handle(order) for _ in range(2)] == ["ack applied", "ack duplicate"]
+    assert len(events(service, follow_up)) == 1
+
+
+def test_helpers_deliver_twice_find_events_and_commit_nothing(service: Service) -> None:
+    follow_up = uuid4().hex
+    order = Order(emit=follow_up)
+    steps = [
+        ({"emitted": follow_up}, "found 0"),
+        ({"deliver": TYPE, "payload": order | {"then": "reject"}}, "no account"),
+        ({"deliver": TYPE, "payload": order | {"then": "fail"}}, "failed on request"),
+        ({"deliver": TYPE, "payload": order}, "applied"),
+        ({"deliver": TYPE, "payload": order}, "duplicate"),
+        ({"deliver": TYPE, "payload": order | {"amount": 101}}, "other content"),
+        ({"emitted": follow_up}, "passed"),
+        ({"emitted": follow_up, "payload": {"b": [2], "a": "é"}}, "passed"),
+        ({"emitted": follow_up, "payload": {"a": "é"}}, "found 0"),
+        ({"deliver": TYPE, "payload": Order(emit=follow_up)}, "applied"),
+        ({"emitted": follow_up}, "found 2"),
+    ]
+
+    results = service.ask("test", steps=[step for step, _ in steps])
+
+    for (step, expected), result in zip(steps, results, strict=True):
+        is_result = expected in ("applied", "duplicate", "passed")
+        assert result == expected if is_result else result.startswith("error: ") and expected in result, step
+    assert (service.stored(order), events(service, follow_up)) == ((0, 0), [])

@@ -1,0 +1,61 @@
+//! The steps `clients` and `examples`, which test the code in Python, Node, Java and Go with pytest.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::Result;
+
+use super::build;
+use super::options::{Options, Step};
+use crate::services::host;
+use crate::workspace;
+
+/// Names the consign binary for the suites. If the user sets it, these steps compile no Rust.
+const BINARY: &str = "CONSIGN_TEST_BINARY";
+
+#[derive(Clone, Copy, Debug)]
+pub struct Suite {
+    pub step: Step,
+    /// The summary's name for the part that needs no server.
+    pub build_step: &'static str,
+    folder: &'static str,
+}
+
+const SUITES: [Suite; 2] = [
+    Suite { step: Step::Clients, build_step: "clients: build and lint", folder: "clients/conformance" },
+    Suite { step: Step::Examples, build_step: "examples: build and lint", folder: "examples/tests" },
+];
+
+pub fn selected(options: &Options) -> impl Iterator<Item = Suite> {
+    SUITES.into_iter().filter(|suite| options.includes(suite.step))
+}
+
+pub fn given_binary() -> Option<PathBuf> {
+    std::env::var_os(BINARY).filter(|path| !path.is_empty()).map(PathBuf::from)
+}
+
+impl Suite {
+    /// The suites share their builds, so this must finish before the tests on servers run in parallel.
+    pub fn build_and_lint(self) -> Result<()> {
+        // Debian's Node and Go are too old, so the suite only reports their absence.
+        host::program("javac", &["default-jdk-headless"])?;
+        host::program("mvn", &["maven"])?;
+        super::succeeds(&mut self.command("not servers"))
+    }
+
+    pub fn on_servers(self) -> Result<Command> {
+        let binary = match given_binary() {
+            Some(path) => std::path::absolute(path)?,
+            None => build::programs_folder()?.join("consign"),
+        };
+        let mut command = self.command("servers");
+        command.env(BINARY, binary);
+        Ok(command)
+    }
+
+    fn command(self, markers: &str) -> Command {
+        let mut pytest = Command::new(workspace::root().join("clients/conformance/run"));
+        pytest.args([self.folder, "-m", markers]);
+        pytest
+    }
+}
