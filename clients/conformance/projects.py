@@ -2,10 +2,12 @@
 
 import hashlib
 import os
+import shlex
 import shutil
 import subprocess
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -56,7 +58,9 @@ class Project:
     def run(self, command: Command, **variables: str) -> None:
         assert shutil.which(command[0]), f"{self.path} needs `{command[0]}`: install it"
         environment = {**os.environ, **ENVIRONMENT, **variables}
-        subprocess.run(command, cwd=self.folder, env=environment, check=True, timeout=1200)
+        done = subprocess.run(command, cwd=self.folder, env=environment, capture_output=True, timeout=1200)
+        output = (done.stdout + done.stderr).decode(errors="replace")
+        assert done.returncode == 0, f"`{shlex.join(command)}` failed in {self.folder}:\n{output}"
 
     def prepare(self) -> str:
         """Copies and builds the project, unless the last build had the same inputs. Returns their digest."""
@@ -76,7 +80,7 @@ class Project:
             (self.folder / name).write_bytes(content)
         for command in self.build:
             self.run(command)
-        stamp.parent.mkdir(exist_ok=True)
+        stamp.parent.mkdir(parents=True, exist_ok=True)
         stamp.write_text(digest)
         return digest
 
@@ -84,6 +88,17 @@ class Project:
         self.prepare()
         for command in self.lint:
             self.run(command)
+
+
+def check_in_parallel(chains: Iterable[Sequence[Project]]) -> dict[str, Future[None]]:
+    """Checks each language's projects in order, and the languages side by side. The key is the last path."""
+
+    def check(chain: Sequence[Project]) -> None:
+        for project in chain:
+            project.check()
+
+    with ThreadPoolExecutor(os.cpu_count()) as threads:
+        return {chain[-1].path: threads.submit(check, chain) for chain in chains}
 
 
 def lint_python(*paths: str) -> list[Command]:

@@ -2,11 +2,12 @@
 
 import re
 import textwrap
+from concurrent.futures import Future
 
 import pytest
 
 from languages import LANGUAGES, Language
-from projects import ROOT
+from projects import ROOT, check_in_parallel
 
 BLOCK = re.compile(
     r"^(?:<!-- (?P<quote>file|excerpt): (?P<path>\S+) -->\n+)?```(?P<syntax>\w*)\n(?P<code>.*?)^```$",
@@ -16,9 +17,14 @@ UNQUOTED = ("sh", "console", "sql", "text")
 GUIDES = [*(language.name for language in LANGUAGES), "own-consumers", "testing"]
 
 
+@pytest.fixture(scope="module")
+def checks() -> dict[str, Future[None]]:
+    return check_in_parallel([language.project] for language in LANGUAGES)
+
+
 @pytest.mark.parametrize("language", LANGUAGES, ids=lambda language: language.name)
-def test_example_builds_and_passes_its_linters(language: Language) -> None:
-    language.project.check()
+def test_example_builds_and_passes_its_linters(language: Language, checks: dict[str, Future[None]]) -> None:
+    checks[language.project.path].result()
 
 
 @pytest.mark.parametrize("guide", GUIDES)
