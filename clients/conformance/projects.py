@@ -67,6 +67,8 @@ class Project:
         source = ROOT / self.path
         listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
         names = subprocess.check_output(listing, cwd=source, text=True).split("\0")
+        # The copy would hide that pip refuses a link out of the package, and that npm and Go leave it out.
+        assert not any((source / name).is_symlink() for name in names), f"{self.path} has a symbolic link"
         files = {name: (source / name).read_bytes() for name in sorted(names) if (source / name).is_file()}
         inputs = (files, self.build, self.package and self.package.prepare())
         digest = hashlib.sha256(repr(inputs).encode()).hexdigest()
