@@ -14,6 +14,7 @@ const EVERYTHING: &str = "api = {}\ntransaction = { destination = 'mq', topics =
     destination.mq = { type = 'rocketmq', url = 'rocketmq://localhost:8081', topic = [{ name = 't', type = 'transaction' }] }\n";
 const ORDERED: &str = "relay.mode = 'ordered'\n";
 const APPEND_ONLY: &str = "outbox = [{ append_only = {} }]\n";
+const SOURCE_TABLE: &str = "outbox = [{ source = { table = 'jobs', pending.at = 'NULL', sent.at = 'NOW' } }]\n";
 
 fn print_script(flags: &[&str]) -> String {
     let printed = run_without_config(&[&["migrate", "--print", "--dialect"], flags].concat());
@@ -41,6 +42,7 @@ async fn the_script_and_its_upgrades_are_complete_on_sqlite() {
     let new = Deployment::on_sqlite(Broker::Embedded);
     new.sql().run(&print_script(&["sqlite", "--ordered"])).await;
     assert_complete(&new, ORDERED);
+    assert_complete(&new, SOURCE_TABLE);
 
     for (version, dump) in
         [("1", include_str!("upgrade/format1/sqlite.sql")), ("2", include_str!("upgrade/format2/sqlite.sql"))]
@@ -48,7 +50,7 @@ async fn the_script_and_its_upgrades_are_complete_on_sqlite() {
         let old = Deployment::on_sqlite(Broker::Embedded);
         old.sql().run(dump).await;
         old.sql().run(&print_script(&["sqlite", "--from", version])).await;
-        assert_complete(&old, "");
+        assert_complete(&old, SOURCE_TABLE);
         if version == "2" {
             assert_eq!(
                 old.number("SELECT COUNT(*) FROM consign_effect_doubt").await,
@@ -69,7 +71,7 @@ async fn the_script_and_its_upgrades_are_complete_on_servers() {
     ] {
         let new = Deployment::new(database, Broker::Embedded).await;
         new.sql().run(&print_script(flags)).await;
-        for mode in [ORDERED, APPEND_ONLY] {
+        for mode in [ORDERED, APPEND_ONLY, SOURCE_TABLE] {
             assert_complete(&new, &format!("{schema}{mode}"));
         }
     }
@@ -84,11 +86,12 @@ async fn the_script_and_its_upgrades_are_complete_on_servers() {
 
 #[test]
 fn the_script_names_its_version_and_rejects_an_unknown_one() {
-    assert!(print_script(&["postgres"]).starts_with("-- consign schema version 3 for postgres\n"));
-    assert_eq!(print_script(&["postgres", "--from", "3"]), "");
+    assert!(print_script(&["postgres"]).starts_with("-- consign schema version 4 for postgres\n"));
+    assert!(print_script(&["postgres", "--from", "3"]).contains("consign_copy"));
+    assert_eq!(print_script(&["postgres", "--from", "4"]), "");
     for (flags, text) in [
         (["postgres", "--from", "2"], "use 0 for a new database, or 3"),
-        (["mysql", "--from", "4"], "no schema version 4"),
+        (["mysql", "--from", "5"], "no schema version 5"),
         (["mysql", "--schema", "own"], "applies only to --dialect postgres"),
     ] {
         run_without_config(&[&["migrate", "--print", "--dialect"], &flags[..]].concat())
