@@ -86,7 +86,7 @@ groups:
           summary: "{{ $labels.job }}: no route matches some events of outbox {{ $labels.outbox }} ({{ $value }})"
           runbook: docs/operations/runbooks.md#eventswithoutroute
 
-      # Rows of an append-only table have no age, so EventsLate does not see them.
+      # Rows of a source table may have no age, so that EventsLate does not see them.
       - alert: AppendOnlyRows
         expr: |
           max by (job, outbox, state) (

@@ -80,6 +80,19 @@ async fn the_tutorial_prints_what_it_shows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs the sqlite3 program"]
+async fn the_guide_on_replacing_a_poller_prints_what_it_shows() {
+    let page = include_str!("../../../../docs/guides/replace-your-poller.md");
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+
+    assert_eq!(follow(page, &deployment, &[]).await, 2);
+
+    let config = deployment.read_config();
+    let (_, excerpt) = blocks(page).into_iter().find(|(language, _)| *language == "text").unwrap();
+    assert!(excerpt.lines().all(|line| config.contains(line)), "{config}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
 async fn the_readme_publishes_an_event_from_an_empty_database() {
     let deployment = Deployment::unmigrated().await;
