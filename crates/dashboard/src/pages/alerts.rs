@@ -71,7 +71,7 @@ fn late(age: f64) -> Option<String> {
 }
 
 fn backlog(messages: f64) -> Option<String> {
-    (messages >= BACKLOG).then(|| grouped(messages))
+    (messages >= BACKLOG).then(|| format_number(messages))
 }
 
 fn none(number: f64) -> Option<String> {

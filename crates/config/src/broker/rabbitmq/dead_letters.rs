@@ -56,7 +56,7 @@ pub fn queue_of<'c>(broker: &'c RabbitMqConfig, queue: &str) -> Option<&'c str> 
     let matches = |binding: &Binding| {
         binding.exchange == exchange && key.is_none_or(|key| reach::is_match(kind, &binding.key, key))
     };
-    let gets_every_event = |other: &Queue| reach::of(broker, "\0", &other.name) == Reach::Gets;
+    let gets_every_event = |other: &Queue| reach::find_reach(broker, "\0", &other.name) == Reach::Gets;
     let mut bound = queues.iter().filter(|other| other.name != queue && other.bindings.iter().any(matches));
     bound.find(|other| !gets_every_event(other)).map(|other| other.name.as_str())
 }
