@@ -320,8 +320,9 @@ impl Config {
                 "\"exclusive\" requires a database server: use \"competing\" with SQLite",
             );
         }
-        let push_retries = push::retry_policies(&raw.consumer, &raw.destination);
+        let with_retry = push::destinations_with_retry(&raw.destination);
         let of_destinations = retry::take_destination_policies(checker, &mut raw.destination, retry);
+        let push_retries = push::retry_policies(checker, &raw.consumer, &of_destinations, &with_retry);
         let endpoints = push::endpoints(checker, &mut raw.consumer, &raw.destination, &relay.settings);
         let owned_names: Vec<String> = raw.destination.keys().cloned().collect();
         let names =

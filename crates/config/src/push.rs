@@ -32,26 +32,43 @@ pub fn select_order(checker: &mut Checker<'_>, raw: &mut Raw) {
     }
 }
 
+/// Returns the names of the destinations that have a `retry` section.
+pub fn destinations_with_retry(destinations: &RawDestinations) -> Vec<String> {
+    destinations.iter().filter(|(_, it)| it.retry.is_some()).map(|(name, _)| name.clone()).collect()
+}
+
 /// Returns the retry policy of each consumer's pushes, unless its destination has a `retry` section.
+///
+/// A named destination has a policy in `of_destinations`, and the consumer replaces only the keys that it writes.
 pub fn retry_policies(
+    checker: &Checker<'_>,
     consumers: &[RawConsumer],
-    destinations: &RawDestinations,
+    of_destinations: &BTreeMap<DestinationName, RetryPolicy>,
+    with_retry: &[String],
 ) -> Vec<(String, RetryPolicy)> {
-    let policy = |consumer: &RawConsumer| {
-        let destination = destinations.get(consumer.push_to.as_ref()?);
-        // The delays are those of the consumer's own retries.
-        let cap = Duration::from_mins(1);
-        let policy = RetryPolicy {
-            base: Duration::from_secs(consumer.retry_delay_seconds).min(cap),
-            cap,
-            jitter: 0.5,
-            attempts_max: consumer.attempts_max.try_into().ok()?,
-            min_age_before_dead: Duration::ZERO,
-            ..RetryPolicy::default()
-        };
-        consumer.name.clone().zip(destination.is_none_or(|it| it.retry.is_none()).then_some(policy))
+    let policy = |(index, consumer): (usize, &RawConsumer)| {
+        let to = consumer.push_to.as_deref()?;
+        if with_retry.iter().any(|name| name == to) {
+            return None;
+        }
+        let named = of_destinations.get(&DestinationName::new(to));
+        let applies = |key: &str| named.is_none() || checker.has(&format!("consumer[{index}].{key}"));
+        let mut policy = named.copied().unwrap_or_default();
+        if applies("retry_delay_seconds") {
+            // The delays are those of the consumer's own retries.
+            policy.cap = Duration::from_mins(1);
+            policy.base = Duration::from_secs(consumer.retry_delay_seconds).min(policy.cap);
+            policy.jitter = 0.5;
+        }
+        if applies("attempts_max") {
+            policy.attempts_max = consumer.attempts_max.try_into().ok()?;
+            if named.is_none() || !checker.has("retry.min_age_before_dead_seconds") {
+                policy.min_age_before_dead = Duration::ZERO;
+            }
+        }
+        Some((consumer.name.clone()?, policy))
     };
-    consumers.iter().filter_map(policy).collect()
+    consumers.iter().enumerate().filter_map(policy).collect()
 }
 
 /// Returns a destination for each URL in `push_to`, and replaces the URL with its name, which is the consumer's.

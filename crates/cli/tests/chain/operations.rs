@@ -10,6 +10,7 @@ mod overview;
 mod own_consumers;
 mod pause;
 mod purge;
+mod push_settings;
 mod pushes;
 mod readiness;
 pub mod reconcile;
