@@ -139,6 +139,7 @@ fn consumer(
 ) -> Option<ConsumerConfig> {
     let name = checker.required_name(&format!("{key}.name"), raw.name.take(), "points-award");
     let handling = handling::handling(checker, key, &mut raw, context);
+    let is_ordered = raw.ordered;
     let events = std::mem::take(&mut raw.events);
     let source = source::source(checker, key, &mut raw, context);
     let dead_letter = raw.dead_letter.take().and_then(|raw| dead_letter(checker, key, raw, context));
@@ -194,7 +195,7 @@ fn consumer(
         destination.check_dead_letter(checker, key, letter, (letter.destination == source).then_some(&queue));
     }
     Some(ConsumerConfig {
-        consumer: Arc::new(declared?.with_handling(handling)),
+        consumer: Arc::new(declared?.with_handling(handling).with_ordered_pushes(is_ordered)),
         schema,
         source,
         queue,

@@ -97,6 +97,7 @@ pub struct DeclaredConsumer {
     statements: Arc<[Statement]>,
     skipped: BTreeMap<String, Vec<String>>,
     handling: Handling,
+    orders_pushes: bool,
     format: MessageFormat,
     on_tombstone: Option<OnTombstone>,
 }
@@ -135,6 +136,7 @@ impl DeclaredConsumer {
                 statements: statements.into(),
                 skipped: BTreeMap::new(),
                 handling: Handling::Statements,
+                orders_pushes: false,
                 format: MessageFormat::default(),
                 on_tombstone: None,
             })
@@ -170,6 +172,12 @@ impl DeclaredConsumer {
     #[must_use]
     pub fn with_handling(self, handling: Handling) -> Self {
         Self { handling, ..self }
+    }
+
+    /// Sets whether a record's key is the aggregate of a pushed message that names none.
+    #[must_use]
+    pub fn with_ordered_pushes(self, orders_pushes: bool) -> Self {
+        Self { orders_pushes, ..self }
     }
 
     /// Sets how the producer writes its messages.
@@ -331,7 +339,9 @@ impl DeclaredConsumer {
         let statements = if skipped { Arc::default() } else { Arc::clone(&self.statements) };
         let values = statements.iter().map(|statement| statement.values(&fields)).collect();
         let pushed = match &self.handling {
-            Handling::Push(to) => (!skipped).then(|| Box::new(handling::pushed(to, &operation, message))),
+            Handling::Push(to) => {
+                (!skipped).then(|| Box::new(handling::pushed(to, &operation, message, self.orders_pushes)))
+            }
             Handling::Statements | Handling::External => None,
         };
         Ok((

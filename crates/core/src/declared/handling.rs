@@ -45,7 +45,12 @@ impl fmt::Display for Handling {
 }
 
 /// Builds the event that carries `message` to `destination`.
-pub(super) fn pushed(destination: &DestinationName, operation: &Operation, message: &Message) -> NewEvent {
+pub(super) fn pushed(
+    destination: &DestinationName,
+    operation: &Operation,
+    message: &Message,
+    is_ordered: bool,
+) -> NewEvent {
     let Operation { consumer, key, comparison, .. } = operation;
     // The id is the idempotency key, so this input must never change. It includes the compared values because
     // an operator may apply a conflicting message as a second operation under the same business key.
@@ -55,12 +60,14 @@ pub(super) fn pushed(destination: &DestinationName, operation: &Operation, messa
         let (_, value) = message.headers.iter().find(|(found, _)| is_source(found))?;
         Some(((*name).to_owned(), value.clone()))
     });
+    // A dead push blocks its aggregate, so the consumer has to ask for an order by key.
+    let key_as_aggregate = message.key().filter(|_| is_ordered);
     NewEvent {
         id: Some(EventId::stored(id)),
         // With its own aggregate type, a failing push does not block the original aggregate in ordered mode.
         aggregate: Aggregate {
             kind: Some(consumer.clone()),
-            id: header(message, "consign-aggregate-id").or_else(|| message.key()).map(str::to_owned),
+            id: header(message, "consign-aggregate-id").or(key_as_aggregate).map(str::to_owned),
             version: None,
         },
         event_type: message.message_type.clone().unwrap_or_default(),

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use consign_config::{Config, Environment};
+use consign_core::delivery::{Message, Position};
 use consign_core::event::{Aggregate, Event, EventId, PUSHED_HEADER};
 use consign_core::route::DestinationName;
 
@@ -45,4 +46,22 @@ fn a_named_destination_keeps_each_retry_setting_that_the_consumer_does_not_write
             "{keys}"
         );
     }
+}
+
+#[test]
+fn a_record_key_is_the_aggregate_only_for_an_ordered_consumer() {
+    let mut message = Message {
+        id: Some("e-1".into()),
+        message_type: Some("A".into()),
+        body: "{}".into(),
+        ..Message::default()
+    };
+    message.set_record(Some("order-7".into()), Position::new(0, 0));
+    let aggregate = |keys: &str| {
+        let (_, change) = pushing(keys).consumers[0].consumer.operation(&message).unwrap();
+        change.pushed().unwrap().aggregate.id.clone()
+    };
+
+    assert_eq!(aggregate("ordered = true").as_deref(), Some("order-7"));
+    assert_eq!(aggregate("[relay]\nmode = 'ordered'"), None);
 }
