@@ -127,6 +127,13 @@ impl Config {
         (self.sole_pushers(destination.as_str()).len() == 1).then_some(destination)
     }
 
+    /// Returns the destination that the URL in this consumer's `push_to` creates, unless something else uses it.
+    pub fn own_endpoint(&self, consumer: &str) -> Option<&DestinationName> {
+        let index = self.consumers.iter().position(|it| it.consumer.name() == consumer)?;
+        let written = self.written.text(&format!("consumer[{index}].push_to"))?;
+        self.own_destination(consumer).filter(|destination| destination.as_str() != written)
+    }
+
     /// Fails if a consumer has `ordered = true`, and the outbox with this shape would not keep the order.
     pub(crate) fn check_push_order(&self, table: &str, shape: &TableShape) -> anyhow::Result<()> {
         let is_ordered = (0..self.consumers.len())

@@ -68,7 +68,8 @@ pub async fn set(
     let mut changed = false;
     let mut failure = Ok(());
     // A consumer stores messages much faster than its handler takes them, so the stored ones must wait too.
-    let pushes = config.own_destination(name).filter(|_| kind == Pausable::Consumer);
+    // A named destination may have a pause of its own, which resuming the consumer must not end.
+    let pushes = config.own_endpoint(name).filter(|_| kind == Pausable::Consumer);
     for (kind, name) in
         std::iter::once((kind, name)).chain(pushes.map(|to| (Pausable::Destination, to.as_str())))
     {

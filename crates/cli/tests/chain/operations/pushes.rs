@@ -299,6 +299,25 @@ async fn with_order_a_message_waits_for_the_previous_one_of_its_aggregate() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn resuming_a_consumer_keeps_the_pause_of_its_named_destination() {
+    let handler = Handler::start().await;
+    let named = format!(
+        "[destination.billing]\ntype = 'http'\nurl = '{}'\nduplicates = 'harmless'\nallow_networks = ['127.0.0.0/8']",
+        handler.url
+    );
+    let deployment = Deployment::new(Database::Sqlite, Broker::Embedded).await;
+    let config = push_config(&deployment.store_url(), &handler, &named);
+    deployment.write_config(&config.replacen(&handler.url, "billing", 1));
+    set_up(&deployment.config);
+    run_command(&["pause", "--destination", "billing"], &deployment.config).assert_success();
+    run_command(&["pause", "--consumer", "billing"], &deployment.config).assert_success();
+
+    run_command(&["resume", "--consumer", "billing"], &deployment.config).assert_success();
+
+    assert_eq!(run_json(&["status"], &deployment.config, 0)["pauses"][0]["paused"], "destination");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn pausing_a_consumer_also_pauses_its_stored_pushes() {
     let handler = Handler::start().await;
     let deployment = pushing(Database::Sqlite, &handler, "").await;
