@@ -73,6 +73,8 @@ pub(crate) struct Definition {
     pub(crate) typing: Typing,
     /// The column type that does not keep the text of a JSON value.
     pub(crate) rewritten_json: Option<&'static str>,
+    /// The type and the collation that the server reports for a JSON column that it stores as checked text.
+    pub(crate) json_as_text: Option<(&'static str, &'static str)>,
     /// Rejects a value that a column would alter, because the stored value must compare equal later.
     pub(crate) check_value: fn(&Value, &Column) -> Result<(), String>,
     /// Converts the text of a comparison column to the form that `Value::same_as_stored` expects.

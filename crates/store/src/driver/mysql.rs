@@ -48,6 +48,8 @@ static DEFINITION: Definition = Definition {
     // Consumers.
     typing: Typing::Declared,
     rewritten_json: Some("json"),
+    // MariaDB's JSON is an alias for this, with a constraint.
+    json_as_text: Some(("longtext", "utf8mb4_bin")),
     check_value: value::check_value,
     read_value: |text, _| text,
     stores_exactly: |_, _| false,

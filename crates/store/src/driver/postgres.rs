@@ -54,6 +54,7 @@ static DEFINITION: Definition = Definition {
     // Consumers.
     typing: Typing::Declared,
     rewritten_json: Some("jsonb"),
+    json_as_text: None,
     check_value: value::check_value,
     read_value: value::read_value,
     stores_exactly: value::stores_exactly,

@@ -49,6 +49,7 @@ static DEFINITION: Definition = Definition {
     // Consumers.
     typing: Typing::Affinity,
     rewritten_json: None,
+    json_as_text: None,
     check_value: value::check_value,
     read_value: |text, _| text,
     stores_exactly: |_, _| false,

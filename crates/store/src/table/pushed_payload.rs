@@ -21,8 +21,15 @@ const ENCODING: &str = "consign-payload-encoding";
 /// Changes the event into the form that the table stores without a loss.
 pub(crate) fn encode(event: &mut NewEvent, shape: &TableShape, dialect: Dialect) {
     let (Some(payload), Some(column)) = (event.payload.clone(), shape.column("payload")) else { return };
-    // MariaDB reports a JSON column as text, and checks its values with a constraint.
     if !matches!(column.kind, ColumnKind::Json | ColumnKind::Text) {
+        return;
+    }
+    let is_plain_text = column.kind == ColumnKind::Text
+        && dialect.json_as_text.is_none_or(|(declared, collation)| {
+            column.declared != declared || column.collation.as_deref() != Some(collation)
+        });
+    // Base64 would need a third more room. PostgreSQL rejects NUL in text.
+    if is_plain_text && std::str::from_utf8(&payload).is_ok_and(|text| !text.contains('\0')) {
         return;
     }
     let is_json = Json::parse(&payload).is_ok() && unmarked(&payload).len() == payload.len();

@@ -168,12 +168,27 @@ async fn payloads_arrive_byte_for_byte(database: Database, change: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_text_column_holds_a_text_payload_unchanged() {
+    let handler = Handler::start().await;
+    let deployment = pushing(Database::Postgres, &handler, "").await;
+    deployment.run("ALTER TABLE outbox_event ALTER payload TYPE text").await;
+    deployment.insert_event("e-1", "A", "<xml/>").await;
+
+    let _program = Child::start("run", &deployment.config, &[]);
+
+    deployment.until(WAIT_LIMIT, SENT_PUSHES, 1).await;
+    assert_eq!(deployment.lines("SELECT payload FROM outbox_event").await, ["<xml/>"; 2]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL, MariaDB and PostgreSQL"]
 async fn a_payload_arrives_byte_for_byte_through_any_column() {
     tokio::join!(
         payloads_arrive_byte_for_byte(Database::MySql, "SELECT 1"),
         payloads_arrive_byte_for_byte(Database::MariaDb, "SELECT 1"),
         payloads_arrive_byte_for_byte(Database::Postgres, "SELECT 1"),
+        payloads_arrive_byte_for_byte(Database::Postgres, "ALTER TABLE outbox_event ALTER payload TYPE text"),
         payloads_arrive_byte_for_byte(
             Database::Postgres,
             "ALTER TABLE outbox_event ALTER payload TYPE jsonb"
