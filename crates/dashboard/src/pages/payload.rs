@@ -55,6 +55,10 @@ pub fn masked_fields<'p>(visit: &Visit<'_>, payload: &'p [u8]) -> Option<Members
 fn flatten<'p>(payload: &'p [u8], redact: &[String]) -> Option<Members<'p>> {
     BYTES_MAX.checked_sub(payload.len())?;
     let whole: &RawValue = serde_json::from_slice(unmarked(payload)).ok()?;
+    // A pushed payload that its column cannot hold is a base64 string, in which no name can be found.
+    if serde_json::from_str::<String>(whole.get()).is_ok_and(|text| is_base64(&text)) {
+        return None;
+    }
     let mut members = Members::new();
     let mut open = vec![(String::new(), whole.get(), 0)];
     // Limit the total size, because a long key above a long array is repeated in every item's pointer.
@@ -84,6 +88,11 @@ fn flatten<'p>(payload: &'p [u8], redact: &[String]) -> Option<Members<'p>> {
         }
     }
     Some(members)
+}
+
+fn is_base64(text: &str) -> bool {
+    text.len().is_multiple_of(4)
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte))
 }
 
 /// Masks a whole value that mentions a redacted name, because a string may contain JSON or a query.

@@ -193,6 +193,20 @@ async fn links_work_behind_a_proxy_and_reveal_no_masked_values() {
     assert_eq!(deployment.audit_log().await, []);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_payload_in_base64_is_hidden_if_fields_are_masked() {
+    /// `<card>4111</card>`, as a JSON column holds it for a push.
+    const STORED: &str = "PGNhcmQ+NDExMTwvY2FyZD4=";
+    let deployment = Deployment::on_sqlite_and_embedded().await;
+    deployment.append_config(&format!("{LISTEN}redact = ['card']"));
+    deployment.insert_event("e-1", "OrderPaid", &format!("{STORED:?}")).await;
+    let dashboard = Child::start("dashboard", &deployment.config, &[]);
+
+    let page = Client::of(&dashboard).await.get("/event/e-1").await.body;
+
+    assert!(page.contains("The payload is hidden") && !page.contains(STORED), "{page}");
+}
+
 /// Selects all dead letters and submits `action`. Returns the path of the task's page.
 async fn press(client: &Client, action: &str) -> String {
     let ids = quoted(&client.get("/dead").await.body, "name=\"id\" value=").join("&id=");
