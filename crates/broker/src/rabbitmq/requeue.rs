@@ -28,7 +28,14 @@ pub(super) async fn move_messages(
     for _ in 0..limit {
         let Some(delivery) = timeout(TIMEOUT, channel.get(dead_queue)).await.context(SILENT)?? else { break };
         let properties = delivery.properties?;
-        if let Some(other) = origin(&properties).filter(|origin| *origin != queue) {
+        // The consumer of `queue` might acknowledge and ignore a message that was meant for another one.
+        let Some(other) = origin(&properties) else {
+            bail!(
+                "the next message in {dead_queue:?} was published there directly, so its queue is unknown: move it \
+                 with RabbitMQ's tools, and give queue {queue:?} its own dead-letter queue"
+            );
+        };
+        if other != queue {
             bail!(
                 "the next message in {dead_queue:?} came from queue {other:?}: requeue the dead letters of that \
                  queue's consumer first, and give each queue its own dead-letter queue"

@@ -18,6 +18,53 @@ async fn reject_next(deployment: &Deployment, queue: &str) {
     channel.queue_declare_passive(queue).await.unwrap();
 }
 
+/// The consumer `points` with `external = true`, and its queues.
+struct External {
+    deployment: Deployment,
+    rabbitmq: RabbitMqClient,
+    queue: String,
+    dead: String,
+}
+
+impl External {
+    /// Declares the dead-letter queue with these keys.
+    async fn set_up(dead_keys: &str) -> Self {
+        let deployment = Deployment::new(Database::Sqlite, Broker::RabbitMq4).await;
+        let [queue, dead] = ["points", "dead"].map(|suffix| deployment.queue_name(suffix));
+        deployment.write_config(&format!(
+            "{}[destination.main]\ntype = 'rabbitmq'\nurl = '{}'\n\
+             queue = [{{ name = '{queue}', dead_letter_queue = '{dead}' }}, {{ name = '{dead}', {dead_keys} }}]\n\
+             [[consumer]]\nname = 'points'\nsource = 'main'\nqueue = '{queue}'\nexternal = true\n",
+            base_config(&deployment.store_url()),
+            deployment.broker.url()
+        ));
+        set_up(&deployment.config);
+        let rabbitmq = RabbitMqClient::open(deployment.broker).await;
+        Self { deployment, rabbitmq, queue, dead }
+    }
+
+    async fn until_dead(&self, count: u32) {
+        wait_until("the dead-letter queue has its messages", async || {
+            self.rabbitmq.count_ready(&self.dead).await == count
+        })
+        .await;
+    }
+}
+
+const REQUEUE: [&str; 4] = ["dead", "requeue", "--consumer", "points"];
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn a_message_that_the_broker_did_not_dead_letter_stays() {
+    let external = External::set_up("delivery_limit = -1").await;
+    external.rabbitmq.send(&external.dead, "direct", "A", "").await;
+
+    run_command(&REQUEUE, &external.deployment.config).assert_stderr(1, &["was published there directly"]);
+
+    external.until_dead(1).await;
+    assert_eq!(external.rabbitmq.count_ready(&external.queue).await, 0);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ"]
 async fn the_backlog_and_the_dead_letters_are_shown_and_requeued() {
