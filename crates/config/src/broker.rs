@@ -192,6 +192,11 @@ pub trait BrokerConfig: Send + Sync + 'static {
         None
     }
 
+    /// Returns whether the config shows that `queue` keeps a message however often it is read and returned.
+    fn keeps_returned_messages(&self, _queue: &str) -> bool {
+        false
+    }
+
     /// Returns OpenTelemetry's destination name for a route key, and the routing key if the broker has one.
     fn span_address<'a>(&self, key: &'a str) -> (String, Option<&'a str>) {
         (key.to_owned(), None)

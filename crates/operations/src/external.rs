@@ -47,6 +47,11 @@ impl<'c> DeadQueue<'c> {
         depth(self.config, self.consumer, self.name).await
     }
 
+    /// Returns whether the broker may drop a message that an interrupted or failed requeue returns to this queue.
+    pub fn may_drop_messages(&self) -> bool {
+        !self.config.destinations[&self.consumer.source].keeps_returned_messages(self.name)
+    }
+
     /// Returns the command that moves the messages back.
     pub fn requeue_command(&self) -> String {
         format!("consign dead requeue --consumer {}", self.consumer.consumer.name())

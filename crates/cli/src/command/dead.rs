@@ -110,7 +110,8 @@ struct Selection {
     #[arg(long, value_name = "N/s", value_parser = parse_rate)]
     rate: Option<Rate>,
     /// Also requeue dead letters that are older than replay_horizon_days or than a marker purge. Consumers
-    /// whose deduplication records are gone will apply them again.
+    /// whose deduplication records are gone will apply them again. Also requeue from a dead-letter queue that may
+    /// have a delivery limit.
     #[arg(long)]
     force: bool,
     #[command(flatten)]

@@ -46,6 +46,17 @@ pub async fn requeue(
     }
     // Counting first leaves the messages that fail again during the run in the dead-letter queue.
     let planned = queue.depth().await?.min(selection.limit.unwrap_or(u64::MAX));
+    if planned > 0 && queue.may_drop_messages() && !selection.force {
+        let refusal = format!(
+            "queue {name:?} may have a delivery limit, at which RabbitMQ drops a message that cannot be moved: declare \
+             it with delivery_limit = -1, or add --force"
+        );
+        if !selection.only_counts() {
+            output::print_error(refusal);
+            return Ok(Exit::Usage);
+        }
+        output::print_note(format_args!("this would be rejected without --force: {refusal}"));
+    }
     let mut moved = 0;
     let mut result = Ok(true);
     if selection.only_counts() {

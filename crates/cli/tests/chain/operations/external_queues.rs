@@ -43,6 +43,12 @@ impl External {
         Self { deployment, rabbitmq, queue, dead }
     }
 
+    async fn dead_letter_one(&self) {
+        self.rabbitmq.send(&self.queue, "e-1", "A", "").await;
+        reject_next(&self.deployment, &self.queue).await;
+        self.until_dead(1).await;
+    }
+
     async fn until_dead(&self, count: u32) {
         wait_until("the dead-letter queue has its messages", async || {
             self.rabbitmq.count_ready(&self.dead).await == count
@@ -126,4 +132,17 @@ async fn the_backlog_and_the_dead_letters_are_shown_and_requeued() {
         &deployment.lines("SELECT action FROM consign_audit").await.concat(),
         &["dead_queue_requeue"],
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn a_dead_letter_queue_with_a_delivery_limit_is_read_only_with_force() {
+    let external = External::set_up("type = 'quorum'").await;
+    external.dead_letter_one().await;
+    let config = &external.deployment.config;
+
+    run_command(&REQUEUE, config).assert_stderr(2, &["may have a delivery limit"]);
+
+    run_command(&[&REQUEUE[..], &["--force"]].concat(), config)
+        .assert_stderr(0, &["requeued 1 dead letter "]);
 }

@@ -63,6 +63,13 @@ impl BrokerConfig for RabbitMqConfig {
         dead_letters::queue_of(self, queue)
     }
 
+    fn keeps_returned_messages(&self, queue: &str) -> bool {
+        let declared = self.topology.queues.iter().find(|declared| declared.name == queue);
+        declared.is_some_and(|it| {
+            !it.external && (it.kind == QueueKind::Classic || it.delivery_limit == Some(-1))
+        })
+    }
+
     /// The semantic conventions name a destination `{exchange}:{routing key}` and leave out empty parts.
     fn span_address<'a>(&self, key: &'a str) -> (String, Option<&'a str>) {
         let key = Some(key).filter(|key| !key.is_empty());
