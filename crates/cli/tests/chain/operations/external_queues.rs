@@ -146,3 +146,15 @@ async fn a_dead_letter_queue_with_a_delivery_limit_is_read_only_with_force() {
     run_command(&[&REQUEUE[..], &["--force"]].concat(), config)
         .assert_stderr(0, &["requeued 1 dead letter "]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn a_retry_queue_is_not_a_dead_letter_queue() {
+    let keys = "type = 'classic', dead_letter_exchange = '', arguments = { x-message-ttl = 60000 }";
+    let external = External::set_up(keys).await;
+
+    let status = run_json(&["status"], &external.deployment.config, 0);
+
+    assert_eq!(status["external"][0]["consumer"], "points");
+    assert_eq!(status["external"][0]["dead_letter_queue"], json!(null));
+}

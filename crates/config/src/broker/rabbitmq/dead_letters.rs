@@ -45,7 +45,7 @@ pub fn queue_of<'c>(broker: &'c RabbitMqConfig, queue: &str) -> Option<&'c str> 
     let exchange = declared.dead_letter_exchange.as_deref()?;
     let key = declared.dead_letter_key.as_deref();
     if exchange.is_empty() {
-        return key.filter(|key| *key != queue);
+        return key.filter(|key| *key != queue && !queues.iter().any(|it| it.name == *key && is_delay(it)));
     }
     // Under their own keys, dead letters would reach the queues of ordinary messages.
     if key.is_none() && broker.exchange().is_some_and(|published| published.name == exchange) {
@@ -58,5 +58,10 @@ pub fn queue_of<'c>(broker: &'c RabbitMqConfig, queue: &str) -> Option<&'c str> 
     };
     let gets_every_event = |other: &Queue| reach::find_reach(broker, "\0", &other.name) == Reach::Gets;
     let mut bound = queues.iter().filter(|other| other.name != queue && other.bindings.iter().any(matches));
-    bound.find(|other| !gets_every_event(other)).map(|other| other.name.as_str())
+    bound.find(|other| !gets_every_event(other) && !is_delay(other)).map(|other| other.name.as_str())
+}
+
+/// Returns whether the queue passes its messages on after a delay, which is how services retry on RabbitMQ.
+fn is_delay(queue: &Queue) -> bool {
+    queue.dead_letter_exchange.is_some() && queue.arguments.get("x-message-ttl").is_some()
 }
