@@ -267,6 +267,7 @@ async fn decide(config: &Config, verb: Verb, selection: Selection) -> anyhow::Re
     let limit = selection.limit.unwrap_or(u64::MAX);
     if let Some(consumer) = selection.filters.external(config).filter(|_| verb == Verb::Requeue)
         && let Some(queue) = DeadQueue::of(config, consumer)
+        && queue::is_selected(&decider, queue, &selection).await?
     {
         return queue::requeue(&decider, queue, &selection).await;
     }

@@ -32,18 +32,30 @@ pub fn table(rows: &[Value]) -> Option<Table> {
     (!table.is_empty()).then_some(table)
 }
 
+/// Returns whether a requeue applies to the queue. A service that uses the library also has dead letters in the
+/// table, and those come first.
+pub async fn is_selected(
+    decider: &Decider<'_>,
+    queue: DeadQueue<'_>,
+    selection: &Selection,
+) -> anyhow::Result<bool> {
+    let why = if selection.filters.reads_letters() {
+        "they cannot be filtered: remove --type, --reason and --older-than, and use --limit"
+    } else if !selection.filters.letters(decider.store, decider.config, 1).await?.letters.is_empty() {
+        "the consumer's dead letters in the database come first: repeat the command when none is left"
+    } else {
+        return Ok(true);
+    };
+    output::print_note(format_args!("the messages in queue {:?} stay there, because {why}", queue.name));
+    Ok(false)
+}
+
 pub async fn requeue(
     decider: &Decider<'_>,
     queue: DeadQueue<'_>,
     selection: &Selection,
 ) -> anyhow::Result<Exit> {
     let name = queue.name;
-    if selection.filters.reads_letters() {
-        output::print_error(format_args!(
-            "the messages in queue {name:?} cannot be filtered: remove --type, --reason and --older-than, and use --limit"
-        ));
-        return Ok(Exit::Usage);
-    }
     // Counting first leaves the messages that fail again during the run in the dead-letter queue.
     let planned = queue.depth().await?.min(selection.limit.unwrap_or(u64::MAX));
     if planned > 0 && queue.may_drop_messages() && !selection.force {

@@ -119,7 +119,8 @@ async fn the_backlog_and_the_dead_letters_are_shown_and_requeued() {
     let requeue =
         |flags: &[&str]| run_command(&[&["dead", "requeue", "--consumer", "points"], flags].concat(), config);
     requeue(&["--dry-run"]).assert_stderr(0, &["3 dead letters would be requeued"]);
-    requeue(&["--type", "A"]).assert_stderr(2, &["cannot be filtered"]);
+    requeue(&["--type", "A"]).assert_stderr(0, &["cannot be filtered"]);
+    assert_eq!(rabbitmq.count_ready(&dead).await, 3);
     requeue(&["--limit", "1"]).assert_stderr(0, &["requeued 1 dead letter "]);
     requeue(&[]).assert_stderr(1, &["requeued 1 dead letter ", &format!("came from queue {other:?}")]);
 
@@ -157,4 +158,18 @@ async fn a_retry_queue_is_not_a_dead_letter_queue() {
 
     assert_eq!(status["external"][0]["consumer"], "points");
     assert_eq!(status["external"][0]["dead_letter_queue"], json!(null));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn dead_letters_in_the_database_are_selected_before_the_queue() {
+    let external = External::set_up("delivery_limit = -1").await;
+    external.deployment.run(
+            "INSERT INTO consign_dead_delivery (consumer_name, content_digest, source, reason, payload_bytes, count, \
+             first_seen_at, last_seen_at, payload) VALUES ('points', 'd', 'q', 'failed', 2, 1, datetime(), datetime(), x'7b7d')",
+).await;
+
+    let planned = run_command(&[&REQUEUE[..], &["--dry-run"]].concat(), &external.deployment.config);
+
+    planned.assert_stderr(0, &["1 dead letter would be requeued", "in the database come first"]);
 }
