@@ -110,7 +110,8 @@ struct Selection {
     #[arg(long, value_name = "N/s", value_parser = parse_rate)]
     rate: Option<Rate>,
     /// Also requeue dead letters that are older than replay_horizon_days or than a marker purge. Consumers
-    /// whose deduplication records are gone will apply them again.
+    /// whose deduplication records are gone will apply them again. Also requeue from a dead-letter queue that may
+    /// have a delivery limit.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -266,6 +267,7 @@ async fn decide(config: &Config, verb: Verb, selection: Selection) -> anyhow::Re
     let limit = selection.limit.unwrap_or(u64::MAX);
     if let Some(consumer) = selection.filters.external(config).filter(|_| verb == Verb::Requeue)
         && let Some(queue) = DeadQueue::of(config, consumer)
+        && queue::is_selected(&decider, queue, &selection).await?
     {
         return queue::requeue(&decider, queue, &selection).await;
     }

@@ -18,6 +18,59 @@ async fn reject_next(deployment: &Deployment, queue: &str) {
     channel.queue_declare_passive(queue).await.unwrap();
 }
 
+/// The consumer `points` with `external = true`, and its queues.
+struct External {
+    deployment: Deployment,
+    rabbitmq: RabbitMqClient,
+    queue: String,
+    dead: String,
+}
+
+impl External {
+    /// Declares the dead-letter queue with these keys.
+    async fn set_up(dead_keys: &str) -> Self {
+        let deployment = Deployment::new(Database::Sqlite, Broker::RabbitMq4).await;
+        let [queue, dead] = ["points", "dead"].map(|suffix| deployment.queue_name(suffix));
+        deployment.write_config(&format!(
+            "{}[destination.main]\ntype = 'rabbitmq'\nurl = '{}'\n\
+             queue = [{{ name = '{queue}', dead_letter_queue = '{dead}' }}, {{ name = '{dead}', {dead_keys} }}]\n\
+             [[consumer]]\nname = 'points'\nsource = 'main'\nqueue = '{queue}'\nexternal = true\n",
+            base_config(&deployment.store_url()),
+            deployment.broker.url()
+        ));
+        set_up(&deployment.config);
+        let rabbitmq = RabbitMqClient::open(deployment.broker).await;
+        Self { deployment, rabbitmq, queue, dead }
+    }
+
+    async fn dead_letter_one(&self) {
+        self.rabbitmq.send(&self.queue, "e-1", "A", "").await;
+        reject_next(&self.deployment, &self.queue).await;
+        self.until_dead(1).await;
+    }
+
+    async fn until_dead(&self, count: u32) {
+        wait_until("the dead-letter queue has its messages", async || {
+            self.rabbitmq.count_ready(&self.dead).await == count
+        })
+        .await;
+    }
+}
+
+const REQUEUE: [&str; 4] = ["dead", "requeue", "--consumer", "points"];
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn a_message_that_the_broker_did_not_dead_letter_stays() {
+    let external = External::set_up("delivery_limit = -1").await;
+    external.rabbitmq.send(&external.dead, "direct", "A", "").await;
+
+    run_command(&REQUEUE, &external.deployment.config).assert_stderr(1, &["was published there directly"]);
+
+    external.until_dead(1).await;
+    assert_eq!(external.rabbitmq.count_ready(&external.queue).await, 0);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs RabbitMQ"]
 async fn the_backlog_and_the_dead_letters_are_shown_and_requeued() {
@@ -66,7 +119,8 @@ async fn the_backlog_and_the_dead_letters_are_shown_and_requeued() {
     let requeue =
         |flags: &[&str]| run_command(&[&["dead", "requeue", "--consumer", "points"], flags].concat(), config);
     requeue(&["--dry-run"]).assert_stderr(0, &["3 dead letters would be requeued"]);
-    requeue(&["--type", "A"]).assert_stderr(2, &["cannot be filtered"]);
+    requeue(&["--type", "A"]).assert_stderr(0, &["cannot be filtered"]);
+    assert_eq!(rabbitmq.count_ready(&dead).await, 3);
     requeue(&["--limit", "1"]).assert_stderr(0, &["requeued 1 dead letter "]);
     requeue(&[]).assert_stderr(1, &["requeued 1 dead letter ", &format!("came from queue {other:?}")]);
 
@@ -79,4 +133,43 @@ async fn the_backlog_and_the_dead_letters_are_shown_and_requeued() {
         &deployment.lines("SELECT action FROM consign_audit").await.concat(),
         &["dead_queue_requeue"],
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn a_dead_letter_queue_with_a_delivery_limit_is_read_only_with_force() {
+    let external = External::set_up("type = 'quorum'").await;
+    external.dead_letter_one().await;
+    let config = &external.deployment.config;
+
+    run_command(&REQUEUE, config).assert_stderr(2, &["may have a delivery limit"]);
+
+    run_command(&[&REQUEUE[..], &["--force"]].concat(), config)
+        .assert_stderr(0, &["requeued 1 dead letter "]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn a_retry_queue_is_not_a_dead_letter_queue() {
+    let keys = "type = 'classic', dead_letter_exchange = '', arguments = { x-message-ttl = 60000 }";
+    let external = External::set_up(keys).await;
+
+    let status = run_json(&["status"], &external.deployment.config, 0);
+
+    assert_eq!(status["external"][0]["consumer"], "points");
+    assert_eq!(status["external"][0]["dead_letter_queue"], json!(null));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs RabbitMQ"]
+async fn dead_letters_in_the_database_are_selected_before_the_queue() {
+    let external = External::set_up("delivery_limit = -1").await;
+    external.deployment.run(
+            "INSERT INTO consign_dead_delivery (consumer_name, content_digest, source, reason, payload_bytes, count, \
+             first_seen_at, last_seen_at, payload) VALUES ('points', 'd', 'q', 'failed', 2, 1, datetime(), datetime(), x'7b7d')",
+).await;
+
+    let planned = run_command(&[&REQUEUE[..], &["--dry-run"]].concat(), &external.deployment.config);
+
+    planned.assert_stderr(0, &["1 dead letter would be requeued", "in the database come first"]);
 }

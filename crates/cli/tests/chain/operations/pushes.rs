@@ -168,12 +168,27 @@ async fn payloads_arrive_byte_for_byte(database: Database, change: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL"]
+async fn a_text_column_holds_a_text_payload_unchanged() {
+    let handler = Handler::start().await;
+    let deployment = pushing(Database::Postgres, &handler, "").await;
+    deployment.run("ALTER TABLE outbox_event ALTER payload TYPE text").await;
+    deployment.insert_event("e-1", "A", "<xml/>").await;
+
+    let _program = Child::start("run", &deployment.config, &[]);
+
+    deployment.until(WAIT_LIMIT, SENT_PUSHES, 1).await;
+    assert_eq!(deployment.lines("SELECT payload FROM outbox_event").await, ["<xml/>"; 2]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL, MariaDB and PostgreSQL"]
 async fn a_payload_arrives_byte_for_byte_through_any_column() {
     tokio::join!(
         payloads_arrive_byte_for_byte(Database::MySql, "SELECT 1"),
         payloads_arrive_byte_for_byte(Database::MariaDb, "SELECT 1"),
         payloads_arrive_byte_for_byte(Database::Postgres, "SELECT 1"),
+        payloads_arrive_byte_for_byte(Database::Postgres, "ALTER TABLE outbox_event ALTER payload TYPE text"),
         payloads_arrive_byte_for_byte(
             Database::Postgres,
             "ALTER TABLE outbox_event ALTER payload TYPE jsonb"
@@ -296,6 +311,25 @@ async fn with_order_a_message_waits_for_the_previous_one_of_its_aggregate() {
     let mut accepted = handler.bodies(200);
     accepted.dedup();
     assert_eq!(accepted, [&br#""other""#[..], br#""fail""#, br#""second""#]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn resuming_a_consumer_keeps_the_pause_of_its_named_destination() {
+    let handler = Handler::start().await;
+    let named = format!(
+        "[destination.billing]\ntype = 'http'\nurl = '{}'\nduplicates = 'harmless'\nallow_networks = ['127.0.0.0/8']",
+        handler.url
+    );
+    let deployment = Deployment::new(Database::Sqlite, Broker::Embedded).await;
+    let config = push_config(&deployment.store_url(), &handler, &named);
+    deployment.write_config(&config.replacen(&handler.url, "billing", 1));
+    set_up(&deployment.config);
+    run_command(&["pause", "--destination", "billing"], &deployment.config).assert_success();
+    run_command(&["pause", "--consumer", "billing"], &deployment.config).assert_success();
+
+    run_command(&["resume", "--consumer", "billing"], &deployment.config).assert_success();
+
+    assert_eq!(run_json(&["status"], &deployment.config, 0)["pauses"][0]["paused"], "destination");
 }
 
 #[tokio::test(flavor = "multi_thread")]
