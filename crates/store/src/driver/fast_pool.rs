@@ -50,10 +50,12 @@ impl<S: Server> FastPool<S> {
     }
 
     pub(super) async fn acquire(self: &Arc<Self>) -> Result<Borrowed<S>, sqlx::Error> {
-        timeout(self.connector.connect_timeout, self.find()).await.unwrap_or(Err(sqlx::Error::PoolTimedOut))
+        timeout(self.connector.connect_timeout, self.reuse_or_connect())
+            .await
+            .unwrap_or(Err(sqlx::Error::PoolTimedOut))
     }
 
-    async fn find(self: &Arc<Self>) -> Result<Borrowed<S>, sqlx::Error> {
+    async fn reuse_or_connect(self: &Arc<Self>) -> Result<Borrowed<S>, sqlx::Error> {
         let permit = Arc::clone(&self.permits).acquire_owned().await.map_err(|_| sqlx::Error::PoolClosed)?;
         while let Some(idle) = self.pop() {
             let opened = idle.opened;
@@ -66,6 +68,7 @@ impl<S: Server> FastPool<S> {
         Ok(Borrowed { connection, opened, pool: Arc::clone(self), _permit: permit })
     }
 
+    /// Waits until all borrowed connections are returned or dropped, then closes the pool.
     pub(super) async fn close(&self) {
         // An error means that the pool is already closed.
         let Ok(_all) = self.permits.acquire_many(CONNECTIONS).await else { return };

@@ -1,6 +1,11 @@
-//! The implementation of [`Statements`](super::Statements) for sqlx drivers with untyped `?` placeholders.
+//! Implements [`Statements`](super::Statements) for MySQL and SQLite, whose sqlx drivers both use untyped `?`
+//! placeholders. A macro shares the code between the two.
 
-/// Defines `Link`, a borrowed connection. The driver's module provides `DIALECT` and `value::add`.
+/// Defines `Link`, a borrowed connection that runs statements, and implements `Cells` for the row type.
+///
+/// The arguments are sqlx's connection type, its row type, the method of its query result that returns the
+/// last inserted id, and any further methods for `Cells`. The driver's module must provide `DIALECT` and
+/// `value::add`.
 macro_rules! statements {
     ($connection:ty, $row:ty, $inserted_id:ident $(, $cell:item)*) => {
         use futures_util::future::BoxFuture;

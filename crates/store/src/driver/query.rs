@@ -1,4 +1,8 @@
 //! Binds values to a statement by name, and runs it within the limits of the database.
+//!
+//! A statement can take a list of any length, but a database limits the size of a statement and the number of
+//! its parameters. So a [`Query`] splits its lists into [`Piece`]s and runs once for each. Pieces are padded
+//! to a few standard lengths, so that the server has to prepare only a few variants of the statement.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -19,8 +23,11 @@ pub(crate) struct Query {
     text: Text,
     positional: Vec<Bind<'static>>,
     named: Vec<(Cow<'static, str>, Parameter)>,
+    /// Whether the prepared statement is cached; see [`Self::once`].
     persistent: bool,
+    /// See [`Self::searching`].
     searching: bool,
+    /// See [`Self::with_columns`].
     has_columns: bool,
 }
 
@@ -41,13 +48,14 @@ pub(crate) enum Insertion {
     },
 }
 
-/// The items of the lists that one statement gets.
+/// The part of the lists that one run of the statement gets.
 struct Piece {
     items: Range<usize>,
     /// The number of placeholders. The last item is repeated to fill them.
     padded: usize,
 }
 
+/// Starts a query from a rendered statement.
 pub(crate) fn query(text: &Text) -> Query {
     Query {
         text: text.clone(),
@@ -128,14 +136,14 @@ impl Query {
     pub(crate) async fn execute(self, session: &mut Session<'_>) -> Result<u64, sqlx::Error> {
         let mut changed = 0;
         for piece in self.pieces() {
-            changed += session.execute(self.bound_value(&piece)?).await?.rows;
+            changed += session.execute(self.bind_piece(&piece)?).await?.rows;
         }
         Ok(changed)
     }
 
     /// Runs a single-row INSERT, and returns its auto-increment value, if the driver reports one.
     pub(crate) async fn insert(self, session: &mut Session<'_>) -> Result<i128, sqlx::Error> {
-        Ok(session.execute(self.bound_value(&Piece { items: 0..1, padded: 1 })?).await?.inserted_id)
+        Ok(session.execute(self.bind_piece(&Piece { items: 0..1, padded: 1 })?).await?.inserted_id)
     }
 
     /// Runs an INSERT that ends with `@unless_taken`. A taken key leaves the transaction usable.
@@ -143,7 +151,7 @@ impl Query {
         // Where errors abort the transaction, the statement skips taken keys, and an error concerns another key.
         let taken_is_error = !self.text.dialect().errors_abort;
         for piece in self.pieces() {
-            let error = match session.execute(self.bound_value(&piece)?).await {
+            let error = match session.execute(self.bind_piece(&piece)?).await {
                 Ok(done) if done.rows >= piece.items.len() as u64 => continue,
                 Ok(_) => StoreError::Data("a row with the same key already exists".into()),
                 Err(error) if taken_is_error && is_duplicate(&error) => store_error(&error),
@@ -157,7 +165,7 @@ impl Query {
     /// Streams the rows to `take`, so that large rows are not all in memory at once.
     pub(crate) async fn each(self, session: &mut Session<'_>, take: Take<'_>) -> Result<(), sqlx::Error> {
         for piece in self.pieces() {
-            match session.fetch(self.bound_value(&piece)?, take).await {
+            match session.fetch(self.bind_piece(&piece)?, take).await {
                 Err(sqlx::Error::Database(error))
                     if self.searching && (self.text.dialect().is_unfit_value)(&*error) => {}
                 fetched => fetched?,
@@ -189,7 +197,12 @@ impl Query {
     }
 
     /// Collects the lists that `draft` uses, each with whether it is used as a whole and not row by row.
-    fn lists<'q>(&'q self, draft: &Draft, in_row: bool, found: &mut Vec<(&'q [Bind<'static>], bool)>) {
+    fn collect_lists<'q>(
+        &'q self,
+        draft: &Draft,
+        in_row: bool,
+        found: &mut Vec<(&'q [Bind<'static>], bool)>,
+    ) {
         for part in &draft.0 {
             match part {
                 Part::Value(name) | Part::List(name) => {
@@ -197,7 +210,7 @@ impl Query {
                         found.push((values, !in_row || matches!(part, Part::List(_))));
                     }
                 }
-                Part::Row { section, .. } => self.lists(section, true, found),
+                Part::Row { section, .. } => self.collect_lists(section, true, found),
                 Part::Sql(_) => {}
             }
         }
@@ -206,10 +219,11 @@ impl Query {
     /// Splits the lists. Lengths are powers of two, because servers limit their prepared statements.
     fn pieces(&self) -> Vec<Piece> {
         let mut lists = Vec::new();
-        self.lists(self.text.draft(), !self.has_columns, &mut lists);
+        self.collect_lists(self.text.draft(), !self.has_columns, &mut lists);
         let length = lists.first().map_or(1, |(values, _)| values.len());
         assert!(lists.iter().all(|(values, _)| values.len() == length), "the lists differ in length");
         let arrays = self.text.dialect().arrays;
+        // A list that is bound as one array needs no splitting.
         if length > 0 && lists.iter().all(|&(_, is_whole)| is_whole && arrays) {
             return vec![Piece { items: 0..length, padded: length }];
         }
@@ -217,16 +231,18 @@ impl Query {
             packet::weight(lists.len(), lists.iter().map(|(values, _)| values[item].bytes()).sum())
         };
         let weights: Vec<usize> = (0..length).map(weigh).collect();
-        let next = if lists.iter().any(|&(_, is_whole)| is_whole) { packet::list } else { packet::rows };
+        let items_that_fit =
+            if lists.iter().any(|&(_, is_whole)| is_whole) { packet::list } else { packet::rows };
         let mut end = 0;
         let piece = |weights: &[usize]| {
             end += weights.len();
             Piece { items: end - weights.len()..end, padded: bucket(weights.len()) }
         };
-        packet::pieces(&weights, |rest| next(rest, usize::clone)).map(piece).collect()
+        packet::pieces(&weights, |rest| items_that_fit(rest, usize::clone)).map(piece).collect()
     }
 
-    fn bound_value(&self, piece: &Piece) -> Result<Bound<'_>, sqlx::Error> {
+    /// Builds the SQL text and the arguments for one piece.
+    fn bind_piece(&self, piece: &Piece) -> Result<Bound<'_>, sqlx::Error> {
         let arguments = self.positional.iter().map(Argument::Value).collect();
         let mut bound = Bound { sql: String::new(), arguments, persistent: self.persistent };
         self.fill(self.text.draft(), piece, (!self.has_columns).then_some(0), &mut bound)?;

@@ -1,7 +1,12 @@
-//! Connection pools and cancel-safe transactions for database servers.
+//! Connection pools and cancel-safe transactions, shared by the PostgreSQL and MySQL drivers.
 //!
-//! A connection must never return to a pool with its transaction open. So transactions run in tasks that are
-//! never aborted, and a transaction that times out loses its connection.
+//! - [`Server`] is what each driver implements: how to set up a connection, begin and commit.
+//! - [`Connector`] opens connections, and decides whether an existing one is still usable.
+//! - [`Pools`] runs a piece of [`Work`] on a pooled connection, with a time limit. Polls, claims and settles
+//!   each have a small [`FastPool`]. All other work uses the *general pool*, which is an ordinary sqlx pool.
+//!
+//! A connection must never return to a pool with its transaction open. So callers run transactions in tasks
+//! that are never aborted, and the connection of a transaction that times out is closed.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -27,7 +32,10 @@ pub(super) const CLEANUP_LIMIT: Duration = Duration::from_secs(5);
 /// A connection that has been idle for this long is pinged before use.
 const IDLE_CHECK_AFTER: Duration = Duration::from_secs(1);
 
+/// The sqlx connection type of a server, such as `PgConnection`.
 pub(super) type Link<S> = <<S as Server>::Sqlx as sqlx::Database>::Connection;
+
+/// The sqlx connect options of a server: host, port, credentials and TLS settings.
 pub(super) type Address<S> = <Link<S> as Connection>::Options;
 
 /// The differences between database servers that matter to the pools.
@@ -40,19 +48,22 @@ pub(super) trait Server: Send + Sync + 'static {
     /// Returns `address` with another password.
     fn with_password(address: Address<Self>, password: &str) -> Address<Self>;
 
-    /// `reading` is set for [`Pools::read`].
+    /// Wraps a connection for running statements. `reading` means that the work only reads ([`Pools::read`]).
     fn session<'c>(&'c self, connection: &'c mut Link<Self>, reading: bool) -> Session<'c>;
 
-    /// Configures a new connection. `fast` is set for the pools of claims and settles.
+    /// Configures a new connection. `fast` is set for the pools of claims and settles, where all work ends
+    /// with COMMIT or ROLLBACK, so that a driver may turn autocommit off and skip BEGIN.
     fn prepare<'c>(&'c self, connection: &'c mut Link<Self>, fast: bool) -> BoxFuture<'c, sqlx::Result<()>>;
 
-    /// Returns the script that begins a transaction, or a series of reads if there is no purpose.
+    /// Returns the script that begins a transaction, or `None` if no script is needed. `purpose` is `None`
+    /// for read-only work.
     fn begin(&self, purpose: Option<Purpose>) -> Option<&str>;
 
-    /// Returns the script that resets a connection before it returns to the general pool.
+    /// Returns the script that resets a connection before it returns to the general pool, if one is needed.
     fn reset(&self) -> Option<&'static str>;
 
-    /// Returns how long a connection may be idle in the general pool, if not for the default ten minutes.
+    /// Returns how long a connection may be idle in the general pool. `None` means the default of ten
+    /// minutes.
     fn idle_max(&self) -> Option<Duration> {
         None
     }
@@ -70,13 +81,14 @@ pub(super) trait Server: Send + Sync + 'static {
 /// Opens and checks the connections of one server.
 pub(super) struct Connector<S: Server> {
     pub(super) server: S,
-    /// To log in, use [`Self::current_address`].
+    /// The configured options. Their password may be outdated, so connect with [`Self::current_address`].
     pub(super) address: Address<S>,
-    /// Overrides the password in `address`.
+    /// Overrides the password in `address`. It may come from a file that changes while consign runs.
     password: Option<Arc<Password>>,
     pub(super) connect_timeout: Duration,
-    /// When the connections were last retired. After a failover, the old primary answers pings but rejects
-    /// every write (`brettwooldridge/HikariCP#1971`).
+    /// When an error last indicated a failover. Connections opened before then are *retired*: they are closed
+    /// instead of reused, because the old primary answers pings but rejects every write
+    /// (`brettwooldridge/HikariCP#1971`).
     retired_at: Arc<Mutex<Option<Instant>>>,
 }
 
@@ -100,7 +112,8 @@ impl<S: Server> Connector<S> {
         self.retired_at.lock().unwrap_or_else(PoisonError::into_inner).is_none_or(|at| age < at.elapsed())
     }
 
-    /// An idle connection may have been closed by the server or dropped silently by a firewall.
+    /// Pings the connection unless it was used very recently. An idle connection may have been closed by the
+    /// server or dropped silently by a firewall.
     pub(super) async fn is_alive(connection: &mut Link<S>, idle: Duration) -> bool {
         idle < IDLE_CHECK_AFTER || matches!(timeout(CLEANUP_LIMIT, connection.ping()).await, Ok(Ok(())))
     }
@@ -109,6 +122,7 @@ impl<S: Server> Connector<S> {
         self.server.session(connection, false).run(script).await
     }
 
+    /// Builds the sqlx pool. Its hooks configure new connections, and drop retired or broken ones.
     fn general_pool(self: &Arc<Self>, connections: u32) -> Pool<S::Sqlx> {
         let [on_connect, on_acquire, on_release] = [self; 3].map(Arc::clone);
         PoolOptions::<S::Sqlx>::new()
@@ -121,18 +135,20 @@ impl<S: Server> Connector<S> {
                 async move { connector.server.prepare(connection, false).await }.boxed()
             })
             .before_acquire(move |connection, metadata| {
-                let admitted = on_acquire.is_current(metadata.age);
-                async move { Ok(admitted && Self::is_alive(connection, metadata.idle_for).await) }.boxed()
+                let is_current = on_acquire.is_current(metadata.age);
+                async move { Ok(is_current && Self::is_alive(connection, metadata.idle_for).await) }.boxed()
             })
             .after_release(move |connection, metadata| {
                 let connector = Arc::clone(&on_release);
                 async move {
-                    let admitted = connector.is_current(metadata.age);
-                    let Some(reset) = connector.server.reset().filter(|_| admitted) else {
-                        return Ok(admitted && Self::is_alive(connection, Duration::MAX).await);
+                    let is_current = connector.is_current(metadata.age);
+                    let Some(reset) = connector.server.reset().filter(|_| is_current) else {
+                        // There is no reset to run. `Duration::MAX` forces a ping instead.
+                        return Ok(is_current && Self::is_alive(connection, Duration::MAX).await);
                     };
-                    let silent = |_| sqlx::Error::Protocol("the server did not respond to ROLLBACK".into());
-                    timeout(CLEANUP_LIMIT, connector.run(connection, reset)).await.map_err(silent)??;
+                    let no_response =
+                        |_| sqlx::Error::Protocol("the server did not respond to ROLLBACK".into());
+                    timeout(CLEANUP_LIMIT, connector.run(connection, reset)).await.map_err(no_response)??;
                     Ok(true)
                 }
                 .boxed()
@@ -148,6 +164,7 @@ pub(super) struct Pools<S: Server> {
     claims: Arc<FastPool<S>>,
     settles: Arc<FastPool<S>>,
     general: Pool<S::Sqlx>,
+    /// Time limit for the statements of one transaction, and separately for its COMMIT.
     pub(super) unit_timeout: Duration,
 }
 
@@ -163,8 +180,11 @@ impl<S: Server> Pools<S> {
         let password = password.map(Password::new).map(Arc::new);
         let connector =
             Arc::new(Connector { server, address, password, connect_timeout, retired_at: Arc::default() });
-        let [polls, claims, settles] =
-            [false, true, true].map(|transacts| Arc::new(FastPool::new(Arc::clone(&connector), transacts)));
+        let fast_pool = |transacts| Arc::new(FastPool::new(Arc::clone(&connector), transacts));
+        // A poll may run outside a transaction. Claims and settles never do.
+        let polls = fast_pool(false);
+        let claims = fast_pool(true);
+        let settles = fast_pool(true);
         Self { general: connector.general_pool(connections), connector, polls, claims, settles, unit_timeout }
     }
 
@@ -200,6 +220,7 @@ impl<S: Server> Pools<S> {
         self.general.close().await;
     }
 
+    /// Opens a connection that belongs to no pool, for example for a migration.
     pub(super) async fn open_dedicated(&self) -> Result<Link<S>, StoreError> {
         let limit = self.connector.connect_timeout;
         match timeout(limit, self.connector.connect(false)).await {
@@ -208,6 +229,7 @@ impl<S: Server> Pools<S> {
         }
     }
 
+    /// Retires all open connections if `error` indicates a failover.
     pub(super) fn note(&self, error: &sqlx::Error) {
         if S::retires_connections(error) {
             *self.connector.retired_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
@@ -223,6 +245,7 @@ impl<S: Server> Pools<S> {
         })
     }
 
+    /// Decides whether a failed COMMIT was certainly rolled back, or has an unknown result.
     pub(super) fn classify_commit(&self, error: &sqlx::Error) -> CommitError {
         self.note(error);
         if S::is_rolled_back(error) {
@@ -232,7 +255,7 @@ impl<S: Server> Pools<S> {
         }
     }
 
-    /// Begins a multi-step transaction with `script`.
+    /// Begins a transaction with `script` on the general pool. The caller must commit it or roll it back.
     pub(super) async fn begin(&self, script: &str) -> Result<Transaction<'static, S::Sqlx>, StoreError> {
         match timeout(self.unit_timeout, self.general().begin_with(AssertSqlSafe(script))).await {
             Ok(begun) => begun.map_err(|error| self.connect_error(&error)),
@@ -240,16 +263,19 @@ impl<S: Server> Pools<S> {
         }
     }
 
+    /// Runs read-only `work` on the general pool. If the driver began a transaction for it, rolls that back.
     pub(super) async fn read(&self, work: Work) -> Result<(), StoreError> {
-        let connection = self.attempt(None, work).await?;
+        let connection = self.begin_and_run(None, work).await?;
         if self.server().begin(None).is_some() {
             self.roll_back(connection).await;
         }
         Ok(())
     }
 
+    /// Runs `work` on the pool for `purpose`, and commits. A COMMIT that times out has an unknown result.
     pub(super) async fn transact(&self, purpose: Purpose, work: Work) -> Result<(), StoreError> {
-        let mut connection = self.attempt(Some(purpose), work).await?;
+        let mut connection = self.begin_and_run(Some(purpose), work).await?;
+        // A poll that ran outside a transaction has nothing to commit.
         if purpose == Purpose::Poll && self.server().begin(Some(purpose)).is_none() {
             connection.give_back();
             return Ok(());
@@ -274,15 +300,20 @@ impl<S: Server> Pools<S> {
         }
     }
 
-    /// Begins and runs `work`. Rolls back on error, and otherwise leaves the transaction open.
-    async fn attempt(&self, purpose: Option<Purpose>, work: Work) -> Result<Held<S>, StoreError> {
-        let held = match purpose {
-            Some(Purpose::Poll) => self.polls.acquire().await.map(Held::Borrowed),
-            Some(Purpose::Claim) => self.claims.acquire().await.map(Held::Borrowed),
-            Some(Purpose::Settle) => self.settles.acquire().await.map(Held::Borrowed),
-            Some(Purpose::General) | None => self.general().acquire().await.map(Held::Pooled),
+    /// Acquires a connection, begins a transaction and runs `work`. On success, returns the connection with
+    /// its transaction still open. Rolls back after an error, and closes the connection after a timeout.
+    async fn begin_and_run(
+        &self,
+        purpose: Option<Purpose>,
+        work: Work,
+    ) -> Result<PooledConnection<S>, StoreError> {
+        let acquired = match purpose {
+            Some(Purpose::Poll) => self.polls.acquire().await.map(PooledConnection::Fast),
+            Some(Purpose::Claim) => self.claims.acquire().await.map(PooledConnection::Fast),
+            Some(Purpose::Settle) => self.settles.acquire().await.map(PooledConnection::Fast),
+            Some(Purpose::General) | None => self.general().acquire().await.map(PooledConnection::General),
         };
-        let mut connection = held.map_err(|error| self.connect_error(&error))?;
+        let mut connection = acquired.map_err(|error| self.connect_error(&error))?;
         let body = async {
             if let Some(begin) = self.server().begin(purpose) {
                 let begun = self.connector.run(connection.link(), begin).await;
@@ -307,7 +338,7 @@ impl<S: Server> Pools<S> {
         }
     }
 
-    async fn roll_back(&self, mut connection: Held<S>) {
+    async fn roll_back(&self, mut connection: PooledConnection<S>) {
         match timeout(CLEANUP_LIMIT, self.connector.run(connection.link(), "ROLLBACK")).await {
             Ok(Ok(())) => connection.give_back(),
             _ => connection.discard(),
@@ -316,29 +347,31 @@ impl<S: Server> Pools<S> {
 }
 
 /// A connection borrowed from either kind of pool.
-enum Held<S: Server> {
-    Pooled(PoolConnection<S::Sqlx>),
-    Borrowed(Borrowed<S>),
+enum PooledConnection<S: Server> {
+    General(PoolConnection<S::Sqlx>),
+    Fast(Borrowed<S>),
 }
 
-impl<S: Server> Held<S> {
+impl<S: Server> PooledConnection<S> {
     fn link(&mut self) -> &mut Link<S> {
         match self {
-            Self::Pooled(connection) => connection,
-            Self::Borrowed(borrowed) => &mut borrowed.connection,
+            Self::General(connection) => connection,
+            Self::Fast(borrowed) => &mut borrowed.connection,
         }
     }
 
-    /// Returns the connection to its pool. Its transaction must have ended.
+    /// Returns the connection to its pool. Its transaction must have ended. A connection of the general pool
+    /// returns by being dropped.
     fn give_back(self) {
-        if let Self::Borrowed(connection) = self {
+        if let Self::Fast(connection) = self {
             connection.give_back();
         }
     }
 
-    /// Closes the socket abruptly. The server rolls back when it notices.
+    /// Closes the socket abruptly, and the server rolls back when it notices. A connection of a fast pool
+    /// closes by being dropped.
     fn discard(self) {
-        if let Self::Pooled(connection) = self {
+        if let Self::General(connection) = self {
             drop(connection.detach());
         }
     }
@@ -346,9 +379,9 @@ impl<S: Server> Held<S> {
 
 /// Checks a configured time zone, which becomes part of a SET statement.
 pub(super) fn check_time_zone(zone: Option<&str>) -> Result<(), StoreError> {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"_+-:/".contains(&byte);
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_+-:/".contains(&byte);
     match zone {
-        Some(zone) if zone.is_empty() || !zone.bytes().all(plain) => Err(StoreError::Data(format!(
+        Some(zone) if zone.is_empty() || !zone.bytes().all(is_allowed) => Err(StoreError::Data(format!(
             "time_zone {zone:?} is not a valid time zone: use a value such as '+09:00' or 'Europe/Paris'"
         ))),
         _ => Ok(()),

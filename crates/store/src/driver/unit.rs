@@ -1,4 +1,5 @@
-//! Runs database work to completion, even if the caller is cancelled.
+//! Runs database work to completion, even if the caller is cancelled. A *unit* of work is a closure that runs
+//! statements on one connection, usually as one transaction.
 //!
 //! An `async fn` is compiled again in every crate that awaits it, and a generic one for each of its types. All
 //! work is therefore boxed into one task type. For the same reason, the large functions behind the stores'

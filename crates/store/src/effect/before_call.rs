@@ -1,5 +1,10 @@
 //! The transaction before an HTTP call. It records the call as in doubt, and checks that earlier records with
 //! the same event id belong to the same request.
+//!
+//! Usually the id is new, or its records come from an earlier attempt at the same call. It may also have been
+//! reused, by another outbox or for a request with a different [`Fingerprint`]. The idempotency key derives
+//! from the id, so the provider would take such a call for a duplicate. It therefore gets a new key, or is
+//! refused with an [`IdConflict`].
 
 use consign_core::effect::{Departure, Fingerprint, IdConflict, Past};
 use consign_core::ports::StoreError;
@@ -18,6 +23,7 @@ use crate::table::mapping::{Identifier, OutboxMapping};
 /// A call about to start. Without a fingerprint, any record with its outbox and event id counts as a match.
 #[derive(Clone, Debug)]
 pub(super) struct Call {
+    /// The attempt: its event id, destination, token and time limit.
     pub copy: Departure,
     pub request: Option<Fingerprint>,
 }
@@ -52,19 +58,23 @@ pub(super) async fn depart(
 
 async fn insert(session: &mut Session<'_>, tables: Tables<'_>, calls: &[Call]) -> Result<(), sqlx::Error> {
     // An upsert cannot change a row twice, and only the first call with an id would be recorded anyway.
-    let firsts = || calls.chunk_by(|one, other| one.id() == other.id()).map(|same| &same[0]);
+    let distinct_calls = || calls.chunk_by(|one, other| one.id() == other.id()).map(|same| &same[0]);
     let insert = tables
         .query(session, IN_DOUBT_INSERT)
-        .list("id", firsts().map(Call::id))
-        .list("destination", firsts().map(|call| call.copy.destination.as_str()))
-        .list("token", firsts().map(|call| &call.copy.token))
-        .list("within", firsts().map(|call| micros(call.copy.within)))
-        .list("digest", firsts().map(|call| call.request.as_ref().map(|request| &request.digest)));
+        .list("id", distinct_calls().map(Call::id))
+        .list("destination", distinct_calls().map(|call| call.copy.destination.as_str()))
+        .list("token", distinct_calls().map(|call| &call.copy.token))
+        .list("within", distinct_calls().map(|call| micros(call.copy.within)))
+        .list("digest", distinct_calls().map(|call| call.request.as_ref().map(|request| &request.digest)));
     insert.execute(session).await.map(drop)
 }
 
 /// Inserts an in-doubt record for the call unless one exists, and reads all records with its event id.
-async fn record(session: &mut Session<'_>, tables: Tables<'_>, call: &Call) -> Result<Known, sqlx::Error> {
+async fn insert_and_read(
+    session: &mut Session<'_>,
+    tables: Tables<'_>,
+    call: &Call,
+) -> Result<Known, sqlx::Error> {
     insert(session, tables, std::slice::from_ref(call)).await?;
     tables.read(session, &[call.id()], false).await
 }
@@ -76,9 +86,9 @@ async fn depart_reused(
     call: &Call,
 ) -> Result<Departed, UnitError> {
     let id = call.id();
-    let mut known = record(session, tables, call).await?;
+    let mut known = insert_and_read(session, tables, call).await?;
     if call.is_first(&known) && adopt(session, tables, call, &known).await? {
-        known = record(session, tables, call).await?;
+        known = insert_and_read(session, tables, call).await?;
     }
     let other = known.others.get(id).and_then(|others| others.first()).map(|other| other.outbox.clone());
     let conflict = call.conflict(&known, tables);
@@ -101,7 +111,7 @@ async fn depart_reused(
     if needs_new_key {
         tables.renew(session, id).await?;
     }
-    Ok(Ok(read_call_history(&record(session, tables, call).await?.records, &call.copy)?))
+    Ok(Ok(read_call_history(&insert_and_read(session, tables, call).await?.records, &call.copy)?))
 }
 
 /// Takes over the records that this outbox wrote under a former name, so that they keep protecting their
@@ -132,23 +142,23 @@ async fn is_former_name(
     call: &Call,
     record: &Origin,
 ) -> Result<bool, UnitError> {
-    let Ok(named) = Identifier::table(&record.outbox) else { return Ok(false) };
+    let Ok(recorded_table) = Identifier::table(&record.outbox) else { return Ok(false) };
     let own = &tables.prepared.names[OutboxMapping::TABLE];
-    if named.local().eq_ignore_ascii_case(own.local()) {
+    if recorded_table.local().eq_ignore_ascii_case(own.local()) {
         let quote = session.dialect().quote;
         let select = query(&session.own(EFFECT_SAME_OUTBOX))
-            .set("schema", named.schema())
+            .set("schema", recorded_table.schema())
             .set("own_schema", own.schema())
-            .set("table", named.quoted(quote))
+            .set("table", recorded_table.quoted(quote))
             .set("own_table", own.quoted(quote));
         if select.fetch_one(session).await?.get("same")? {
             return Ok(true);
         }
     }
     // A table that this account cannot see also appears to be missing, so the record must match the call too.
-    let fits = record.destination == call.copy.destination.as_str()
+    let matches_call = record.destination == call.copy.destination.as_str()
         && !call.request.as_ref().is_some_and(|request| record.differs_from(request));
-    Ok(fits && !catalog::exists(session, &named).await?)
+    Ok(matches_call && !catalog::exists(session, &recorded_table).await?)
 }
 
 impl Call {
@@ -156,6 +166,7 @@ impl Call {
         self.copy.id.as_str()
     }
 
+    /// Returns whether the in-doubt record was inserted for this attempt, and not for an earlier one.
     fn owns_doubt(&self, known: &Known) -> bool {
         let doubt = known.records.doubts.get(self.id()).and_then(|record| record.doubt.as_ref());
         doubt.is_some_and(|doubt| doubt.token == self.copy.token)
@@ -168,6 +179,7 @@ impl Call {
             && doubt.is_none_or(|doubt| doubt.key.is_none() && self.owns_doubt(known))
     }
 
+    /// Returns the conflict if a result or an in-doubt record with this id belongs to a different request.
     fn conflict(&self, known: &Known, tables: Tables<'_>) -> Option<IdConflict> {
         let request = self.request.as_ref()?;
         let of_result = known.result_conflict(self.id(), request, tables.prepared);
@@ -181,11 +193,14 @@ impl Call {
     }
 }
 
+/// Returns the idempotency key, and whether an earlier attempt succeeded or is still in doubt.
 fn read_call_history(records: &EffectRecords, copy: &Departure) -> Result<(String, Past), StoreError> {
     let id = copy.id.as_str();
-    let here = copy.destination.as_str();
+    let destination = copy.destination.as_str();
     let past = match (records.done(id), records.doubt(id)) {
-        (Some(result), _) if result.destination == here => Past::Done(result.answer.clone(), result.since),
+        (Some(result), _) if result.destination == destination => {
+            Past::Done(result.answer.clone(), result.since)
+        }
         // Another destination confirmed the call, so this provider has never seen its idempotency key.
         (Some(result), _) => Past::Done(result.answer.clone(), std::time::Duration::MAX),
         (None, Some(doubt)) if doubt.token == copy.token => Past::Clear,

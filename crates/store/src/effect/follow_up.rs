@@ -1,4 +1,7 @@
 //! Shortens a provider's response until the database accepts it, so that the call is always recorded.
+//!
+//! The response is stored twice: in the call's result, and in the *follow-up event* that is appended to the
+//! outbox to tell the application about it.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -41,6 +44,7 @@ impl Detail {
 
     /// Builds the follow-up event at this level of detail, or lower if the payload column is too short.
     pub(super) fn follow_up(self, ending: &Ending, column: &Column) -> Option<NewEvent> {
+        // A column that cannot store all of Unicode gets ASCII-only JSON.
         let is_narrow =
             column.character_set.as_deref().is_some_and(|set| !matches!(set, "utf8mb4" | "binary"));
         let mut level = self;

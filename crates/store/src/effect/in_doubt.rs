@@ -1,4 +1,11 @@
-//! Writes the in-doubt record before each HTTP call. Calls that arrive during a COMMIT share the next one.
+//! Writes the in-doubt record before each HTTP call. If the relay crashes during the call, that record shows
+//! that the provider may have executed it.
+//!
+//! The methods of [`InDoubtLog`] follow one attempt: `depart` commits the record before the request is sent,
+//! `depart_again` renews it for a retry, and `land` records that the attempt has ended. A [`Departure`]
+//! describes the attempt.
+//!
+//! One writer task commits all new records, so the calls that arrive during a COMMIT share the next one.
 
 use std::sync::Arc;
 
@@ -22,25 +29,27 @@ use crate::statement::text::Text;
 /// Maximum number of calls per INSERT, so that the statement fits one packet.
 const BATCH_MAX: usize = 64;
 
-type Waiting = (Call, oneshot::Sender<Result<Departed, StoreError>>);
+/// A call that waits for the writer, with the channel for its result.
+type QueuedCall = (Call, oneshot::Sender<Result<Departed, StoreError>>);
 
 /// The log of in-doubt HTTP calls for one outbox. Clones share the same writer.
 #[derive(Clone, Debug)]
 pub struct InDoubtTable {
     outbox: Outbox,
-    departures: mpsc::Sender<Waiting>,
+    departures: mpsc::Sender<QueuedCall>,
 }
 
 impl<D: Backend> Outbox<D> {
     /// Returns the log of in-doubt HTTP calls for this outbox. Requires a tokio runtime.
     pub fn doubts(&self) -> InDoubtTable {
         let (departures, waiting) = mpsc::channel(BATCH_MAX);
-        tokio::spawn(write(self.without_backend_type(), waiting));
+        tokio::spawn(run_writer(self.without_backend_type(), waiting));
         InDoubtTable { outbox: self.without_backend_type(), departures }
     }
 }
 
-async fn write(outbox: Outbox, mut waiting: mpsc::Receiver<Waiting>) {
+/// Commits the queued calls in batches, until every [`InDoubtTable`] is dropped.
+async fn run_writer(outbox: Outbox, mut waiting: mpsc::Receiver<QueuedCall>) {
     let mut batch = Vec::new();
     while waiting.recv_many(&mut batch, BATCH_MAX).await > 0 {
         // Change rows in key order to avoid deadlocks.
@@ -53,9 +62,9 @@ async fn write(outbox: Outbox, mut waiting: mpsc::Receiver<Waiting>) {
             departed = commit(&outbox, calls).await;
         }
         failpoint::pass("effect.after_doubt");
-        for (place, reply) in replies.into_iter().enumerate() {
+        for (index, reply) in replies.into_iter().enumerate() {
             // A caller that has stopped waiting sends no request, so a failed send is harmless.
-            let _ = reply.send(departed.as_ref().map(|all| all[place].clone()).map_err(Clone::clone));
+            let _ = reply.send(departed.as_ref().map(|all| all[index].clone()).map_err(Clone::clone));
         }
     }
 }
@@ -82,17 +91,27 @@ impl InDoubtTable {
         unit.await
     }
 
-    async fn enqueue(&self, copy: &Departure, request: Option<Fingerprint>) -> Result<Departed, StoreError> {
+    /// Passes a call to the writer, and waits until its record is committed.
+    async fn enqueue(
+        &self,
+        departure: &Departure,
+        request: Option<Fingerprint>,
+    ) -> Result<Departed, StoreError> {
         let (reply, answer) = oneshot::channel();
         // If the writer task has ended, the reply channel is dropped and the wait below fails.
-        drop(self.departures.send((Call { copy: copy.clone(), request }, reply)).await);
+        drop(self.departures.send((Call { copy: departure.clone(), request }, reply)).await);
         answer.await.unwrap_or_else(|_| Err(StoreError::CommitUnknown("the async runtime shut down".into())))
     }
 
     /// Runs `update` on the in-doubt record that has `token`, and returns whether it matched.
-    async fn change(&self, update: Query, copy: &Departure, token: &str) -> Result<bool, StoreError> {
+    async fn update_record(
+        &self,
+        update: Query,
+        departure: &Departure,
+        token: &str,
+    ) -> Result<bool, StoreError> {
         let update = update
-            .set("id", &copy.id)
+            .set("id", &departure.id)
             .set("outbox", self.outbox.mapping().table().as_str())
             .set("token", token);
         let store = self.outbox.store();
@@ -103,29 +122,29 @@ impl InDoubtTable {
 }
 
 impl InDoubtLog for InDoubtTable {
-    async fn depart(&self, copy: &Departure) -> Result<(String, Past), StoreError> {
-        self.enqueue(copy, None)
+    async fn depart(&self, departure: &Departure) -> Result<(String, Past), StoreError> {
+        self.enqueue(departure, None)
             .await?
             .map_err(|conflict| StoreError::Schema(format!("{conflict}: run `consign migrate`")))
     }
 
     async fn depart_checked(
         &self,
-        copy: &Departure,
+        departure: &Departure,
         request: &Fingerprint,
     ) -> Result<Result<(String, Past), IdConflict>, StoreError> {
-        self.enqueue(copy, Some(request.clone())).await
+        self.enqueue(departure, Some(request.clone())).await
     }
 
-    async fn depart_again(&self, copy: &Departure, last: &str) -> Result<bool, StoreError> {
+    async fn depart_again(&self, departure: &Departure, previous_token: &str) -> Result<bool, StoreError> {
         let update =
-            query(&Text::own(self.outbox.dialect(), IN_DOUBT_RETRY)).set("within", micros(copy.within));
-        self.change(update.set("next_token", &copy.token), copy, last).await
+            query(&Text::own(self.outbox.dialect(), IN_DOUBT_RETRY)).set("within", micros(departure.within));
+        self.update_record(update.set("next_token", &departure.token), departure, previous_token).await
     }
 
-    async fn land(&self, copy: &Departure, cleared: bool) -> Result<(), StoreError> {
+    async fn land(&self, departure: &Departure, cleared: bool) -> Result<(), StoreError> {
         let update =
             query(&Text::own_where(self.outbox.dialect(), IN_DOUBT_ATTEMPT_ENDED, [("cleared", cleared)]));
-        self.change(update, copy, &copy.token).await.map(drop)
+        self.update_record(update, departure, &departure.token).await.map(drop)
     }
 }

@@ -1,4 +1,11 @@
-//! Records HTTP call results, follow-up events and duplicate executions in the settle's transaction.
+//! Records the provider's responses to HTTP calls, in the transaction that settles their events.
+//!
+//! A response that makes its event SENT or DEAD is stored as the call's *result*, which replaces the in-doubt
+//! record. Its follow-up event, which tells the application about the result, is appended to the outbox. Any
+//! other conclusive response is only saved in the in-doubt record.
+//!
+//! A response may carry the provider's *reference*, such as a payment id. Two different references for one
+//! event show that the provider executed the call twice.
 
 use std::sync::Arc;
 
@@ -20,21 +27,33 @@ use crate::sql::{IN_DOUBT_DOUBLE, IN_DOUBT_LATE_RESPONSE, RESULT_DOUBLE, RESULT_
 use crate::table::append::AppendError;
 use crate::table::diagnostic::cut;
 
-/// The provider responses in a batch, each with its index and whether it finishes its event.
+/// The provider responses in a batch of settlements.
 #[derive(Debug)]
-pub(crate) struct Endings(Vec<(usize, Arc<Ending>, bool)>, Detail);
+pub(crate) struct Endings {
+    responses: Vec<Response>,
+    detail: Detail,
+}
+
+#[derive(Debug)]
+struct Response {
+    /// The index of its settlement in the batch.
+    index: usize,
+    ending: Arc<Ending>,
+    /// Whether the response makes its event SENT or DEAD.
+    is_final: bool,
+}
 
 impl Endings {
     pub(crate) fn of(batch: &Selection<'_>, detail: Detail) -> Self {
-        let answered = batch.settlements.iter().enumerate().filter_map(|(place, settlement)| {
+        let answered = batch.settlements.iter().enumerate().filter_map(|(index, settlement)| {
             let ending = settlement.ending()?;
-            let ends = matches!(
+            let is_final = matches!(
                 (settlement.to(), ending.answer.verdict),
                 (Transition::Sent(_), Verdict::Confirmed) | (Transition::Dead { .. }, Verdict::Rejected)
             );
-            Some((place, detail.response_to_store(ending), ends))
+            Some(Response { index, ending: detail.response_to_store(ending), is_final })
         });
-        Self(answered.collect(), detail)
+        Self { responses: answered.collect(), detail }
     }
 
     /// Records the responses after the outbox rows were updated. A fenced relay writes no result and no
@@ -45,20 +64,20 @@ impl Endings {
         prepared: &Prepared,
         answers: &[Settled],
     ) -> Result<(), UnitError> {
-        if self.0.is_empty() {
+        if self.responses.is_empty() {
             return Ok(());
         }
         let tables = Tables::of(session, prepared).await?;
         let mut ended = Vec::new();
-        for (place, ending, ends) in &self.0 {
-            if *ends && answers[*place] == Settled::Applied {
+        for Response { index, ending, is_final } in &self.responses {
+            if *is_final && answers[*index] == Settled::Applied {
                 ended.push(&**ending);
             } else {
                 save_response(session, tables, ending).await?;
             }
         }
         ended.sort_by_key(|ending| &ending.event.id);
-        record(session, tables, &ended, self.1).await
+        record(session, tables, &ended, self.detail).await
     }
 }
 
@@ -75,7 +94,7 @@ pub(super) async fn save_response(
             .set("digest", digest(tables, ending));
         bind_answers(update, &std::iter::once(&ending.answer)).execute(session).await?;
         for table in Table::BOTH {
-            compare(session, tables, table, ending, ending.answer.done_as()).await?;
+            flag_if_duplicate(session, tables, table, ending, ending.answer.done_as()).await?;
         }
     }
     Ok(())
@@ -86,7 +105,7 @@ fn digest(tables: Tables<'_>, ending: &Ending) -> Option<String> {
 }
 
 /// Flags a duplicate execution if `reference` differs from the recorded reference.
-async fn compare(
+async fn flag_if_duplicate(
     session: &mut Session<'_>,
     tables: Tables<'_>,
     table: Table,
@@ -115,39 +134,44 @@ pub(super) async fn record(
 ) -> Result<(), UnitError> {
     let ids: Vec<&str> = endings.iter().map(|ending| ending.event.id.as_str()).collect();
     let known = tables.read(session, &ids, true).await?.records;
-    let (mut new, mut replaced, mut cleared, mut follow_ups) =
-        (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    let mut new = Vec::new();
+    let mut replaced_results = Vec::new();
+    let mut resolved_doubts = Vec::new();
+    let mut follow_ups = Vec::new();
     for (&ending, &id) in endings.iter().zip(&ids) {
         if ending.conclusive || known.doubt(id).is_none() {
-            cleared.push(id);
+            resolved_doubts.push(id);
         }
+        // An earlier success remains the result.
         if known.done(id).is_some() {
-            compare(session, tables, Table::Results, ending, ending.answer.done_as()).await?;
+            flag_if_duplicate(session, tables, Table::Results, ending, ending.answer.done_as()).await?;
             continue;
         }
+        // An earlier rejection is replaced. Its follow-up event is not repeated for the same verdict.
         let rejected = known.results.get(id).map(|result| &result.answer);
         if !rejected
             .is_some_and(|before| before.verdict == ending.answer.verdict && before.follow_up.is_some())
         {
             follow_ups.extend(detail.follow_up(ending, &tables.prepared.shape.columns["payload"]));
         }
-        replaced.extend(rejected.map(|_| id));
+        replaced_results.extend(rejected.map(|_| id));
         new.push(ending);
     }
-    tables.delete(session, Table::Results, &replaced).await?;
-    insert(session, tables, &new, &known).await?;
+    tables.delete(session, Table::Results, &replaced_results).await?;
+    insert_results(session, tables, &new, &known).await?;
+    // Compare each new result with the references that other attempts saved in the in-doubt record.
     for ending in new {
         let Some(record) = known.doubts.get(ending.event.id.as_str()) else { continue };
         let heard = record.doubt.as_ref().and_then(|doubt| doubt.heard.as_ref()?.done_as());
         for late in [heard, record.second_reference.as_deref()] {
-            compare(session, tables, Table::Results, ending, late).await?;
+            flag_if_duplicate(session, tables, Table::Results, ending, late).await?;
         }
     }
-    tables.delete(session, Table::InDoubt, &cleared).await?;
-    append(session, tables.prepared, follow_ups).await
+    tables.delete(session, Table::InDoubt, &resolved_doubts).await?;
+    append_follow_ups(session, tables.prepared, follow_ups).await
 }
 
-async fn insert(
+async fn insert_results(
     session: &mut Session<'_>,
     tables: Tables<'_>,
     endings: &[&Ending],
@@ -165,7 +189,7 @@ async fn insert(
     insert.execute(session).await.map(drop)
 }
 
-async fn append(
+async fn append_follow_ups(
     session: &mut Session<'_>,
     prepared: &Prepared,
     mut events: Vec<NewEvent>,
@@ -173,10 +197,10 @@ async fn append(
     for event in &mut events {
         event.id = event.id.take().and_then(|uuid| prepared.ids.of_uuid(&uuid));
     }
-    let alone = events.len() == 1;
+    let is_only_event = events.len() == 1;
     match (Appending { prepared }).run(session, events).await {
         Ok(_) => Ok(()),
-        Err(AppendError::Duplicate(_)) if alone => Ok(()),
+        Err(AppendError::Duplicate(_)) if is_only_event => Ok(()),
         Err(AppendError::Store(error @ (StoreError::Unavailable(_) | StoreError::Contended(_)))) => {
             Err(error.into())
         }

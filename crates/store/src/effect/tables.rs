@@ -1,4 +1,5 @@
-//! Access to `consign_effect_doubt` and `consign_effect_result` for one outbox, and their migration.
+//! Reads, writes and migrates the two tables that record HTTP calls. `consign_effect_doubt` has the calls
+//! whose outcome is unknown, and `consign_effect_result` has the provider's final answers.
 //!
 //! Rows are keyed by event id and outbox, and store a digest of their request. Unmigrated tables are keyed by
 //! event id alone and lack the digest. Every statement works with both layouts.
@@ -124,7 +125,9 @@ impl Origin {
 pub(super) struct Known {
     /// The records of this outbox.
     pub records: EffectRecords,
+    /// The request behind each in-doubt record of this outbox, by event id.
     doubts: HashMap<String, Origin>,
+    /// The request behind each result of this outbox, by event id.
     results: HashMap<String, Origin>,
     /// The records of other outboxes.
     pub others: HashMap<String, Vec<Origin>>,
@@ -147,6 +150,8 @@ impl Known {
         if origin.digest.is_some() && !prepared.shape.columns["event_id"].numbered {
             return None;
         }
+        // The row is a new event if it was created after the recorded call started, or if sent rows are
+        // deleted.
         let dates = request.created_at_micros.zip(origin.started_micros);
         let is_younger = dates.is_some_and(|(created, started)| created > started + ROUNDING_MICROS);
         (prepared.deletes_sent || is_younger).then_some(IdConflict::EarlierRow(destination))
@@ -158,6 +163,7 @@ impl Known {
         self.doubts[id].differs_from(request).then(|| IdConflict::InDoubt(doubt.destination.clone()))
     }
 
+    /// Returns whether the provider rejected a request that had this id but different content.
     pub(super) fn rejected_another(&self, id: &str, request: &Fingerprint) -> bool {
         let result = self.records.results.get(id);
         result.is_some_and(|result| result.answer.verdict == Verdict::Rejected)
@@ -193,6 +199,7 @@ impl<'p> Tables<'p> {
         Ok(known)
     }
 
+    /// Files a row under this outbox's records or under the other outboxes'.
     fn add(self, known: &mut Known, table: Table, row: &Row) -> Result<(), sqlx::Error> {
         let id: String = row.get("event_id")?;
         let origin = Origin {

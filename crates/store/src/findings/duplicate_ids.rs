@@ -17,6 +17,8 @@ use crate::table::mapping::OutboxMapping;
 /// Maximum number of rows searched for duplicate ids.
 const SAMPLE: u32 = 10_000;
 
+/// Reports an id column without a unique key. This is only a warning on a database where a partitioned table
+/// may be unable to have that key.
 pub(super) async fn key(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
@@ -74,7 +76,8 @@ pub(super) async fn unsent_duplicates_finding(
     Ok(Some(UntakenRows { rows, example: Some(example), finding }))
 }
 
-/// Returns the id of each sampled row that shares its id with another row.
+/// Returns the id of each sampled row that shares its id with another row. Without `any_status`, only unsent
+/// rows count.
 async fn find_repeated_ids(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,

@@ -29,22 +29,23 @@ pub(crate) fn read(
             "outbox-key-type",
             subject(table, column),
             text,
-            with_text(dialect, mapping, column),
+            text_copy_fix(dialect, mapping, column),
         ));
     };
-    let shared = "is a number, which is unique only within its table: an event of another outbox may have the same \
+    let problem = "is a number, which is unique only within its table: an event of another outbox may have the same \
          id, and consumers would skip one of the two as a duplicate";
-    let prefix =
+    let fix =
         "set id_prefix = \"NAME-\" under [[outbox]], with a NAME that no other outbox in any service uses";
-    let numbered = matches!(kind, IdKind::Number { .. });
+    let is_number = matches!(kind, IdKind::Number { .. });
     let finding = |make: fn(_, _, _, _) -> Finding| {
-        make("outbox-id-prefix", subject(table, column), shared.to_owned(), prefix.to_owned())
+        make("outbox-id-prefix", subject(table, column), problem.to_owned(), fix.to_owned())
     };
     let ids = Ids::new(kind, settings);
     let ids = if dialect.rejects_unstorable { ids.storable_in(column) } else { ids };
+    // Numeric ids need a prefix. An empty one is a deliberate choice, so it is only a warning.
     match settings.prefix.as_deref() {
-        None if numbered => Err(finding(Finding::error)),
-        Some("") if numbered => Ok((ids, Some(finding(Finding::warning)))),
+        None if is_number => Err(finding(Finding::error)),
+        Some("") if is_number => Ok((ids, Some(finding(Finding::warning)))),
         None | Some(_) => Ok((ids, None)),
     }
 }
@@ -80,23 +81,23 @@ pub(crate) async fn byte_order_finding(
 ) -> Result<Option<Finding>, UnitError> {
     let column = &shape.columns["event_id"];
     let order = mapping.ids().bytes;
-    Ok(other_order(session, mapping, shape).await?.map(|right| {
+    Ok(other_order(session, mapping, shape).await?.map(|actual| {
         Finding::warning(
             "outbox-id-bytes",
             subject(mapping.table(), column),
             format!(
                 "the ids are stored in byte order {} but read as {}, so published event ids differ from the \
                  application's ids",
-                right.word(),
+                actual.word(),
                 order.word()
             ),
-            format!("set id_bytes = {:?} under [[outbox]]", right.word()),
+            format!("set id_bytes = {:?} under [[outbox]]", actual.word()),
         )
     }))
 }
 
 /// Returns the fix for an unusable id column: a generated text copy, which needs no change to producers.
-fn with_text(dialect: Dialect, mapping: &OutboxMapping, column: &Column) -> String {
+fn text_copy_fix(dialect: Dialect, mapping: &OutboxMapping, column: &Column) -> String {
     if dialect.typing == Typing::Affinity {
         return "copy the rows into a table whose id column is TEXT, BLOB or INTEGER".into();
     }

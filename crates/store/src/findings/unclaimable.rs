@@ -1,4 +1,11 @@
 //! Finds outbox rows that no relay can claim, at a cost that does not grow with the table.
+//!
+//! Such rows are usually written by hand or by a faulty producer: with an unknown status, a NULL, or a
+//! timestamp in the wrong time zone. They cause no error and just stay in the table. Each check here counts
+//! them up to [`UNTAKEN_MAX`], and returns a finding with a fix.
+//!
+//! The SQL in a fix is a template. [`fix_sql`] substitutes the configured names, and expands macros such as
+//! `@now` for the database.
 
 use consign_core::finding::Finding;
 
@@ -17,6 +24,7 @@ use crate::table::mapping::OutboxMapping;
 /// Maximum number of distinct status values that are examined.
 pub(crate) const STATUS_VALUES_MAX: usize = 32;
 
+/// The codes of the findings that this module defines.
 pub(crate) const CODES: [&str; 8] = [
     "outbox-status-unknown",
     "outbox-status-null",
@@ -46,6 +54,7 @@ pub(crate) async fn find(
     Ok(found)
 }
 
+/// The table that is examined, and the findings so far.
 struct Search<'l, 's> {
     session: &'l mut Session<'s>,
     mapping: &'l OutboxMapping,
@@ -55,14 +64,16 @@ struct Search<'l, 's> {
     found: Vec<UntakenRows>,
 }
 
-struct Counted {
+/// The rows that one check found.
+struct Matches {
     rows: u64,
+    /// The event id of one of the rows.
     example: Option<String>,
     /// How many minutes in the future the rows were created; 0 unless the query measures that.
     minutes: i64,
 }
 
-impl Counted {
+impl Matches {
     /// Replaces `{}` in `sentence` with the row count, and appends an example id.
     fn describe(&self, sentence: &str) -> String {
         let number = match self.rows {
@@ -86,6 +97,8 @@ impl Search<'_, '_> {
             words.retain(|word| statuses.status(word).is_none());
             return Ok(words);
         }
+        // Fetch the distinct values one at a time, each after the last one, so that no query reads the whole
+        // table.
         let mut unknown = Vec::new();
         let mut last = None::<String>;
         for _ in 0..STATUS_VALUES_MAX {
@@ -105,35 +118,35 @@ impl Search<'_, '_> {
     }
 
     async fn report_unknown_status(&mut self, word: &str) -> Result<(), UnitError> {
-        let Some(counted) = self.count(sql::UNTAKEN_STATUS, Some(word)).await? else { return Ok(()) };
+        let Some(matches) = self.count(sql::UNTAKEN_STATUS, Some(word)).await? else { return Ok(()) };
         let column = &self.shape.columns["status"];
         let sentence = format!("no relay claims {{}} with the status {word:?}, which consign does not know");
         // An unknown status may be deliberate, unless it is a misspelled status or the column's default.
         let is_misspelled = self.mapping.statuses().status(word.trim()).is_some();
-        let graded = if is_misspelled || column.default.as_deref() == Some(word) {
+        let with_severity = if is_misspelled || column.default.as_deref() == Some(word) {
             Finding::error
         } else {
             Finding::warning
         };
-        let finding = graded(
+        let finding = with_severity(
             "outbox-status-unknown",
             format!("{} {word:?}", subject(self.mapping.table(), column)),
-            counted.describe(&sentence),
+            matches.describe(&sentence),
             format!(
                 "if these rows should be sent, set statuses = {{ NEW = {word:?} }} for this outbox in the \
                  config; otherwise map the value to SENDING, SENT, DEAD or DISCARDED"
             ),
         );
-        self.add(counted, finding);
+        self.add(matches, finding);
         Ok(())
     }
 
     /// Reports waiting rows that lack a status, a due time or a usable id.
     async fn report_incomplete_rows(&mut self) -> Result<(), UnitError> {
         if self.nullable("status")
-            && let Some(counted) = self.count(sql::UNTAKEN_NULL_STATUS, None).await?
+            && let Some(matches) = self.count(sql::UNTAKEN_NULL_STATUS, None).await?
         {
-            let text = counted.describe("no relay claims {} whose status is NULL");
+            let text = matches.describe("no relay claims {} whose status is NULL");
             let unsent = if self.shape.has("sent_at") { r#" AND "sent_at" IS NULL"# } else { "" };
             let update = self.update(&format!(
                 r#""status" = 'NEW' WHERE "status" IS NULL{unsent}@and_set_default("status", 'NEW')"#
@@ -142,20 +155,20 @@ impl Search<'_, '_> {
                 "first give the status SENT to the rows that another program has already published; then, if the \
                  others should be sent: {update}"
             );
-            self.add(counted, Finding::error("outbox-status-null", self.subject("status"), text, fix));
+            self.add(matches, Finding::error("outbox-status-null", self.subject("status"), text, fix));
         }
         if self.nullable("available_at")
-            && let Some(counted) = self.count(sql::UNTAKEN_NULL_DUE, None).await?
+            && let Some(matches) = self.count(sql::UNTAKEN_NULL_DUE, None).await?
         {
-            let text = counted.describe("no relay claims {} with status NEW whose due time is NULL");
+            let text = matches.describe("no relay claims {} with status NEW whose due time is NULL");
             let fix = self.update(concat!(
                 r#""available_at" = @now WHERE "status" = 'NEW' AND "available_at" IS NULL"#,
                 r#"@and_set_default("available_at", (@now))"#
             ));
-            self.add(counted, Finding::error("outbox-date-null", self.subject("available_at"), text, fix));
+            self.add(matches, Finding::error("outbox-date-null", self.subject("available_at"), text, fix));
         }
         if (self.any_type || self.nullable("event_id"))
-            && let Some(counted) = self.count(sql::UNTAKEN_ID, None).await?
+            && let Some(matches) = self.count(sql::UNTAKEN_ID, None).await?
         {
             let kind =
                 IdKind::of(&self.shape.columns["event_id"], self.mapping.ids().bytes).unwrap_or(IdKind::Text);
@@ -172,8 +185,8 @@ impl Search<'_, '_> {
                     format!("store each id as {}", kind.describe_type()),
                 ),
             };
-            let text = counted.describe(&format!("no relay claims {{}} with status NEW whose id is {wrong}"));
-            self.add(counted, Finding::error("outbox-key-type", self.subject("event_id"), text, fix));
+            let text = matches.describe(&format!("no relay claims {{}} with status NEW whose id is {wrong}"));
+            self.add(matches, Finding::error("outbox-key-type", self.subject("event_id"), text, fix));
         }
         Ok(())
     }
@@ -182,28 +195,28 @@ impl Search<'_, '_> {
     async fn report_late_rows(&mut self) -> Result<(), UnitError> {
         let dialect = self.session.dialect();
         let mapping = self.mapping;
-        let and_producers = |update: String| {
+        let with_producer_advice = |update: String| {
             let now = fix_sql(dialect, mapping, &[], "@now");
             format!("make producers write UTC timestamps in the format of {now}, and: {update}")
         };
         if self.any_type
-            && let Some(counted) = self.count(sql::UNTAKEN_MISDATED, None).await?
+            && let Some(matches) = self.count(sql::UNTAKEN_MISDATED, None).await?
         {
-            let text = counted.describe(
+            let text = matches.describe(
                 "found {} with status NEW whose timestamps are not in the format YYYY-MM-DD HH:MM:SS",
             );
-            let fix = and_producers(self.update("@repair_due_times"));
-            self.add(counted, Finding::error("outbox-date-form", self.subject("available_at"), text, fix));
+            let fix = with_producer_advice(self.update("@repair_due_times"));
+            self.add(matches, Finding::error("outbox-date-form", self.subject("available_at"), text, fix));
         }
-        if let Some(counted) = self.count(sql::UNTAKEN_AHEAD, None).await? {
-            let hours = counted.minutes / 60;
-            let minutes = counted.minutes % 60;
-            let text = counted.describe(&format!(
+        if let Some(matches) = self.count(sql::UNTAKEN_AHEAD, None).await? {
+            let hours = matches.minutes / 60;
+            let minutes = matches.minutes % 60;
+            let text = matches.describe(&format!(
                 "found {{}} with status NEW created in the future, up to {hours} h {minutes} min from now: \
                  producers write timestamps in another time zone, so their events are published late"
             ));
             let fix = if self.any_type {
-                and_producers(self.update(
+                with_producer_advice(self.update(
                     r#""created_at" = @now, "available_at" = @now WHERE "status" = 'NEW' AND "created_at" > @now"#,
                 ))
             } else {
@@ -211,40 +224,40 @@ impl Search<'_, '_> {
                  \"+00:00\" for UTC"
                     .into()
             };
-            self.add(counted, Finding::error("outbox-time-zone", self.subject("created_at"), text, fix));
+            self.add(matches, Finding::error("outbox-time-zone", self.subject("created_at"), text, fix));
         }
-        if let Some(counted) = self.count(sql::UNTAKEN_FAR, None).await? {
-            let text = counted.describe("found {} with status NEW due more than a day from now");
+        if let Some(matches) = self.count(sql::UNTAKEN_FAR, None).await? {
+            let text = matches.describe("found {} with status NEW due more than a day from now");
             let fix =
                 self.update(r#""available_at" = @now WHERE "status" = 'NEW' AND "available_at" > @tomorrow"#);
             let fix = format!("if the delay is not intended: {fix}");
-            self.add(counted, Finding::warning("outbox-due-far", self.subject("available_at"), text, fix));
+            self.add(matches, Finding::warning("outbox-due-far", self.subject("available_at"), text, fix));
         }
-        if let Some(counted) = self.count(sql::UNTAKEN_LEASED, None).await? {
-            let text = counted.describe(
+        if let Some(matches) = self.count(sql::UNTAKEN_LEASED, None).await? {
+            let text = matches.describe(
                 "found {} with status SENDING leased for more than a day: no relay retries an event \
                      until its lease expires",
             );
             let fix = self.update(r#""locked_until" = NULL WHERE "status" = 'SENDING'"#);
             let fix = format!("unless another program is processing these rows: {fix}");
-            self.add(counted, Finding::warning("outbox-lease-far", self.subject("locked_until"), text, fix));
+            self.add(matches, Finding::warning("outbox-lease-far", self.subject("locked_until"), text, fix));
         }
         Ok(())
     }
 
     /// Counts the rows that `file` finds; `None` if there are none.
-    async fn count(&mut self, file: File, status: Option<&str>) -> Result<Option<Counted>, UnitError> {
+    async fn count(&mut self, file: File, status: Option<&str>) -> Result<Option<Matches>, UnitError> {
         let select = query(&self.text(file, ("any_type", self.any_type))).set("status", status);
         let row = select.set("limit", UNTAKEN_MAX).once().fetch_one(self.session).await?;
         let ahead: Option<i64> = if row.has("ahead_micros") { row.get("ahead_micros")? } else { None };
-        let counted = Counted {
+        let matches = Matches {
             rows: count(row.get("found")?),
             example: row
                 .get::<Option<Vec<u8>>>("example")?
                 .map(|id| String::from_utf8_lossy(&id).into_owned()),
             minutes: ahead.unwrap_or(0) / 60_000_000,
         };
-        Ok((counted.rows > 0).then_some(counted))
+        Ok((matches.rows > 0).then_some(matches))
     }
 
     fn text(&self, file: File, flag: (&str, bool)) -> Text {
@@ -261,8 +274,8 @@ impl Search<'_, '_> {
         )
     }
 
-    fn add(&mut self, counted: Counted, finding: Finding) {
-        let Counted { rows, example, .. } = counted;
+    fn add(&mut self, matches: Matches, finding: Finding) {
+        let Matches { rows, example, .. } = matches;
         self.found.push(UntakenRows { rows, example, finding });
     }
 

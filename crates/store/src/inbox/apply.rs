@@ -64,6 +64,8 @@ impl<D: SqlxBackend> Inbox<D> {
         Ok(processed)
     }
 
+    /// Inserts the marker and checks the guard and the cut-off, under a savepoint. Undoes everything for a
+    /// stale operation or an error.
     async fn apply_in(
         &self,
         session: &mut Session<'_>,
@@ -74,14 +76,15 @@ impl<D: SqlxBackend> Inbox<D> {
         // The message is never the cause here: the caller's transaction may be aborted already.
         let begun = session.begin_operation(BEGIN).await;
         begun.map_err(|error| ProcessError::Store(self.store().classify(&error)))?;
-        let result = match insert(session, &prepared, operation).await {
-            Ok(Insertion::Inserted) => match advance(session, &prepared, operation).await {
+        let result = match insert_marker(session, &prepared, operation).await {
+            Ok(Insertion::Inserted) => match apply_guard(session, &prepared, operation).await {
                 Ok(Processed::Applied) => self.check_cutoff(&operation.consumer, message).await,
                 other => other,
             },
-            Ok(Insertion::Taken { error, .. }) => {
-                self.compare(session, &prepared, operation, message, error).await.map_err(NotApplied::Unit)
-            }
+            Ok(Insertion::Taken { error, .. }) => self
+                .compare_with_marker(session, &prepared, operation, message, error)
+                .await
+                .map_err(NotApplied::Unit),
             Err(error) => Err(error.into()),
         };
         let end = if matches!(result, Ok(Processed::Stale) | Err(_)) { DISCARD } else { KEEP };
@@ -121,7 +124,7 @@ impl<D: SqlxBackend> Inbox<D> {
     }
 
     /// Decides whether a taken key means a duplicate message or a conflict.
-    async fn compare(
+    async fn compare_with_marker(
         &self,
         session: &mut Session<'_>,
         prepared: &Prepared,
@@ -175,7 +178,7 @@ impl<E: Into<UnitError>> From<E> for NotApplied {
     }
 }
 
-async fn insert(
+async fn insert_marker(
     session: &mut Session<'_>,
     prepared: &Prepared,
     operation: &Operation,
@@ -185,7 +188,7 @@ async fn insert(
 }
 
 /// Checks the operation's guard, and saves the progress of its aggregate.
-async fn advance(
+async fn apply_guard(
     session: &mut Session<'_>,
     prepared: &Prepared,
     operation: &Operation,

@@ -72,16 +72,16 @@ impl<D: Backend> Inbox<D> {
 }
 
 async fn list(session: &mut Session<'_>, filter: &ConflictFilter) -> Result<Vec<ConflictRecord>, UnitError> {
-    let words = [
+    let filters = [
         ("consumer", filter.consumer.is_some()),
         ("key", filter.key.is_some()),
         ("unresolved", filter.unresolved_only),
     ];
-    let text = session.own_where(CONFLICT_SELECT, words);
+    let text = session.own_where(CONFLICT_SELECT, filters);
     let select = query(&text).set("bytes_max", LIST_PAYLOAD_BYTES as u64).set("limit", filter.limit);
     let select = select.set("consumer", &filter.consumer).set("key", &filter.key);
     let rows = select.fetch_all(session).await.map_err(with_migration_advice)?;
-    Ok(rows.iter().map(record).collect::<Result<_, _>>()?)
+    Ok(rows.iter().map(decode_conflict).collect::<Result<_, _>>()?)
 }
 
 /// Reads one conflict. Set `locked` before resolving it, so that two operators cannot both do so.
@@ -90,10 +90,10 @@ async fn find(session: &mut Session<'_>, id: i64, locked: bool) -> Result<Option
         if locked { session.own(CONFLICT_LOCK) } else { session.own_where(CONFLICT_SELECT, [("id", true)]) };
     let select = query(&text).set("bytes_max", WHOLE_PAYLOAD).set("id", id).set("limit", 1);
     let row = select.fetch_optional(session).await.map_err(with_migration_advice)?;
-    Ok(row.as_ref().map(record).transpose()?)
+    Ok(row.as_ref().map(decode_conflict).transpose()?)
 }
 
-fn record(row: &Row) -> Result<ConflictRecord, sqlx::Error> {
+fn decode_conflict(row: &Row) -> Result<ConflictRecord, sqlx::Error> {
     Ok(ConflictRecord {
         id: row.get("id")?,
         consumer: row.get("consumer_name")?,
@@ -129,6 +129,7 @@ async fn delete_marker(
     Ok(())
 }
 
+/// Marks the conflict as resolved and writes the audit row. Returns false if it was resolved already.
 async fn resolve(
     session: &mut Session<'_>,
     conflict: &ConflictRecord,

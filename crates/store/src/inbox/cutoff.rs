@@ -30,9 +30,12 @@ const PURGE_WAITS: Duration = Duration::from_millis(300);
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cutoffs(Arc<Mutex<HashMap<String, Reading>>>);
 
+/// A cached cut-off.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Reading {
+    /// When the query started. The entry's age counts from then, because the value may have changed since.
     began: Instant,
+    /// The time since the Unix epoch; `None` if no purge has recorded one.
     pub(super) cutoff: Option<Duration>,
 }
 

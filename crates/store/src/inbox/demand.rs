@@ -1,4 +1,8 @@
 //! Checks that the marker table has the comparison columns and key lengths that a consumer needs.
+//!
+//! A marker stores some values of its message in *comparison columns*, so that a later message with the same
+//! business key can be recognized as a duplicate or a conflict. That works only if each column stores its
+//! value exactly.
 
 use consign_core::finding::Finding;
 use consign_core::value::ValueType;
@@ -46,13 +50,15 @@ impl MarkerDemand {
             return vec![Finding::error("marker-table-missing", table.as_str(), text, MIGRATE)];
         };
         let mut findings = Vec::new();
-        findings.extend(self.key_lengths(table, shape));
+        findings.extend(self.key_length_findings(table, shape));
         let typing = dialect.typing;
         let time_type = dialect.marker_time_type;
         for wanted in &self.columns {
             match shape.others.get(&wanted.name.as_str().to_ascii_lowercase()) {
                 Some(column) if (dialect.stores_exactly)(wanted.kind, column) => {}
-                Some(column) => findings.extend(fit(table, column, wanted.kind, typing, time_type)),
+                Some(column) => {
+                    findings.extend(column_type_finding(table, column, wanted.kind, typing, time_type));
+                }
                 None => findings.push(Finding::error(
                     "comparison-column-missing",
                     table.as_str(),
@@ -81,7 +87,7 @@ impl MarkerDemand {
         findings
     }
 
-    fn key_lengths(&self, table: &Identifier, shape: &TableShape) -> Vec<Finding> {
+    fn key_length_findings(&self, table: &Identifier, shape: &TableShape) -> Vec<Finding> {
         let characters = self.consumer.chars().count() as u64;
         let mut findings = Vec::new();
         if let Some(column) = shape.column("consumer_name")
@@ -116,7 +122,7 @@ impl MarkerDemand {
 }
 
 /// Reports a comparison column that cannot store values of type `kind` exactly.
-fn fit(
+fn column_type_finding(
     table: &Identifier,
     column: &Column,
     kind: ValueType,
@@ -232,7 +238,8 @@ mod tests {
     }
 
     fn verdict(kind: ValueType, column: &Column, typing: Typing) -> Option<Severity> {
-        fit(&Identifier::table("t").unwrap(), column, kind, typing, "").map(|finding| finding.severity)
+        column_type_finding(&Identifier::table("t").unwrap(), column, kind, typing, "")
+            .map(|finding| finding.severity)
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! What a driver provides for the statements of consumers.
+//! The interface through which a consumer's own SQL statements run. Each driver implements it.
 
 use std::any::Any;
 use std::collections::HashMap;
@@ -57,15 +57,18 @@ pub(crate) type ExecuteEach = for<'a> fn(&'a mut Open, &'a Statement, &'a [&'a [
 
 pub(crate) type Counts<'a> = BoxFuture<'a, Result<Vec<u64>, EachError>>;
 
-/// What a driver has found out about each statement, in a type of its own.
+/// A cache of what a driver has learned about each statement, such as whether it can be batched. The key is
+/// the SQL text, and each driver chooses the type of the value.
 #[derive(Debug, Default)]
 pub(crate) struct Plans(Mutex<HashMap<String, Arc<dyn Any + Send + Sync>>>);
 
 impl Plans {
+    /// Returns the cached plan, if there is one and it has the type `T`.
     pub(crate) fn known<T: Any + Send + Sync>(&self, sql: &str) -> Option<Arc<T>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql).cloned()?.downcast().ok()
     }
 
+    /// Caches a plan, replacing any other for this statement. A full cache is emptied first.
     pub(crate) fn keep<T: Any + Send + Sync>(&self, sql: &str, plan: T) -> Arc<T> {
         let plan = Arc::new(plan);
         let mut plans = self.0.lock().unwrap_or_else(PoisonError::into_inner);

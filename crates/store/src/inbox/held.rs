@@ -57,6 +57,7 @@ impl<D: Backend> Inbox<D> {
     }
 }
 
+/// Returns a summary of the held messages of each consumer that has any.
 pub(crate) async fn read_held_deliveries(
     session: &mut Session<'_>,
 ) -> Result<Vec<HeldDeliveries>, UnitError> {
@@ -73,6 +74,8 @@ pub(crate) async fn read_held_deliveries(
     Ok(held.collect::<Result<_, _>>()?)
 }
 
+/// Reports held messages for `consign doctor`. One is a warning, since the message itself may be at fault.
+/// Several are an error.
 pub(crate) fn finding(held: &HeldDeliveries) -> Finding {
     let HeldDeliveries { consumer, deliveries, age, reason } = held;
     let messages = counted(*deliveries, "message");

@@ -1,4 +1,10 @@
 //! Builds and runs the statements that insert and read markers (deduplication records).
+//!
+//! A marker has a consumer name and a business key. It also stores either some values of the message, in
+//! *comparison columns* that the config names, or a fingerprint of the message. When the key arrives again,
+//! they show whether the message is a duplicate or a conflict.
+//!
+//! The statements depend on those columns, so [`Prepared`] renders them on first use and caches them.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -36,6 +42,7 @@ pub(crate) struct Prepared {
 /// A statement cache, keyed by comparison columns.
 type StatementCache<T> = Mutex<HashMap<Vec<String>, Arc<T>>>;
 
+/// The INSERT for markers with one set of comparison columns.
 #[derive(Debug)]
 struct Insert {
     text: Text,
@@ -45,9 +52,11 @@ struct Insert {
     compared: Vec<(String, Option<u32>)>,
 }
 
+/// The SELECT for markers with one set of comparison columns.
 #[derive(Debug)]
 struct Select {
     text: Text,
+    /// The variant that reads the latest committed rows, whatever the transaction's snapshot.
     latest: Text,
     /// The comparison columns, each with its name in the config.
     columns: Vec<(String, Column)>,
@@ -66,6 +75,7 @@ pub(crate) struct Reading {
 }
 
 impl Prepared {
+    /// Reads the marker table's definition. Fails if the table or one of its key columns is missing.
     pub(crate) async fn read(session: &mut Session<'_>, mapping: MarkerMapping) -> Result<Self, UnitError> {
         let shape = catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await?;
         let table = mapping.table();
@@ -106,7 +116,7 @@ impl Prepared {
         let mut ready = Vec::new();
         for group in operations.chunk_by(|left, right| same_columns(&left.comparison, &right.comparison)) {
             let Some(first) = group.first() else { continue };
-            let insert = self.insert(&first.comparison)?;
+            let insert = self.insert_statement(&first.comparison)?;
             for operation in group {
                 self.check(operation)?;
             }
@@ -135,13 +145,13 @@ impl Prepared {
         };
         Ok(Reading {
             storable: keys.iter().filter(fits).cloned().collect(),
-            select: self.select(&columns)?,
+            select: self.select_statement(&columns)?,
             consumer: operations.first().map(|operation| operation.consumer.clone()).unwrap_or_default(),
             keys,
         })
     }
 
-    fn insert(&self, comparison: &Comparison) -> Result<Arc<Insert>, StoreError> {
+    fn insert_statement(&self, comparison: &Comparison) -> Result<Arc<Insert>, StoreError> {
         let columns = match comparison {
             Comparison::Columns(columns) => columns.iter().map(|compared| compared.column.clone()).collect(),
             Comparison::Fingerprint(_) => vec!["fingerprint".to_owned()],
@@ -170,7 +180,7 @@ impl Prepared {
         })
     }
 
-    fn select(&self, columns: &[&str]) -> Result<Arc<Select>, StoreError> {
+    fn select_statement(&self, columns: &[&str]) -> Result<Arc<Select>, StoreError> {
         let columns = columns.iter().map(|&column| column.to_owned()).collect();
         cached(&self.selects, columns, |columns| {
             let identifiers = self.identifiers(columns)?;
@@ -241,6 +251,7 @@ impl Prepared {
         Ok(())
     }
 
+    /// Looks up a comparison column: any column of the table that is not one of consign's own.
     fn column(&self, name: &str) -> Option<&Column> {
         self.shape.others.get(&name.to_ascii_lowercase())
     }
@@ -272,6 +283,7 @@ impl Insert {
 }
 
 impl Reading {
+    /// Returns the marker of each key in order, or `None` where there is none.
     pub(crate) async fn run(
         &self,
         session: &mut Session<'_>,
@@ -319,6 +331,7 @@ impl Reading {
 }
 
 impl Select {
+    /// Decodes a row into its consumer name, business key and marker.
     fn marker(&self, row: &Row) -> Result<(String, String, StoredMarker), sqlx::Error> {
         let text = |index: usize| row.get::<Option<String>>(index);
         let named = |name: &str| if row.has(name) { row.get::<Option<String>>(name) } else { Ok(None) };
@@ -346,6 +359,7 @@ impl Select {
     }
 }
 
+/// Returns the statement for `columns`, and builds it with `make` on first use. A full cache is emptied.
 fn cached<T>(
     cached: &StatementCache<T>,
     columns: Vec<String>,

@@ -1,4 +1,11 @@
 //! Parks messages: stores them in the database until their next attempt is due.
+//!
+//! A message is parked if its handler failed, or if it arrived before an earlier version of its aggregate (a
+//! *version gap*). The broker's copy can then be acknowledged.
+//!
+//! Consumers poll for due messages without locks. If there are any, a transaction locks them, leases them
+//! under a new token so that no other process takes them, and reads them in full. After the attempt, the
+//! message is deleted, parked again or given back.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -75,7 +82,7 @@ impl<D: Backend> Parking for Inbox<D> {
         let name = consumer.to_owned();
         let poll = self.store().read(move |session| async move { poll(session, &name, limit).await }.boxed());
         let found = poll.await?;
-        if !found.due && found.next.is_empty() {
+        if !found.any_due && found.unblocked.is_empty() {
             return Ok(Vec::new());
         }
         let name = consumer.to_owned();
@@ -86,7 +93,7 @@ impl<D: Backend> Parking for Inbox<D> {
                     return Ok(Vec::new());
                 }
                 let token = Uuid::new_v4().simple().to_string();
-                hold(session, &ids, &token, lease).await?;
+                lease_messages(session, &ids, &token, lease).await?;
                 fetch(session, &ids, token).await
             }
             .boxed()
@@ -146,11 +153,11 @@ impl<D: Backend> Parking for Inbox<D> {
 }
 
 /// The result of a poll that takes no locks.
-struct Found {
+struct Polled {
     /// Whether any parked message is due.
-    due: bool,
+    any_due: bool,
     /// Messages that are not due yet, but whose missing predecessor has now been applied.
-    next: Vec<i64>,
+    unblocked: Vec<i64>,
 }
 
 /// Parks a message in the current transaction. Fails if the database cannot store its id or type exactly,
@@ -178,14 +185,14 @@ pub(super) async fn insert(session: &mut Session<'_>, draft: &ParkedDraft) -> Re
     Ok(())
 }
 
-async fn poll(session: &mut Session<'_>, consumer: &str, limit: u32) -> Result<Found, UnitError> {
+async fn poll(session: &mut Session<'_>, consumer: &str, limit: u32) -> Result<Polled, UnitError> {
     let select = query(&session.own(PARKED_LOOK)).set("consumer", consumer).set("limit", limit);
-    let mut found = Found { due: false, next: Vec::new() };
+    let mut found = Polled { any_due: false, unblocked: Vec::new() };
     for row in select.fetch_all(session).await.map_err(with_migration_advice)? {
         if row.get("next")? {
-            found.next.push(row.get("id")?);
+            found.unblocked.push(row.get("id")?);
         } else {
-            found.due = true;
+            found.any_due = true;
         }
     }
     Ok(found)
@@ -196,25 +203,30 @@ async fn lock(
     session: &mut Session<'_>,
     consumer: &str,
     limit: u32,
-    found: &Found,
+    found: &Polled,
 ) -> Result<Vec<i64>, UnitError> {
     let mut ids: Vec<i64> = Vec::new();
-    if found.due {
+    if found.any_due {
         let select = query(&session.own(PARKED_SELECT)).set("consumer", consumer).set("limit", limit);
         for row in select.fetch_all(session).await? {
             ids.push(row.get("id")?);
         }
     }
     // A message whose gap has closed may have become due since the poll, so avoid locking it twice.
-    let next = found.next.iter().copied().filter(|id| !ids.contains(id));
-    let next: Vec<i64> = next.take((limit as usize).saturating_sub(ids.len())).collect();
-    for row in query(&session.own(PARKED_LOCK)).list("ids", next).fetch_all(session).await? {
+    let unblocked = found.unblocked.iter().copied().filter(|id| !ids.contains(id));
+    let unblocked: Vec<i64> = unblocked.take((limit as usize).saturating_sub(ids.len())).collect();
+    for row in query(&session.own(PARKED_LOCK)).list("ids", unblocked).fetch_all(session).await? {
         ids.push(row.get("id")?);
     }
     Ok(ids)
 }
 
-async fn hold(session: &mut Session<'_>, ids: &[i64], token: &str, lease: Duration) -> Result<(), UnitError> {
+async fn lease_messages(
+    session: &mut Session<'_>,
+    ids: &[i64],
+    token: &str,
+    lease: Duration,
+) -> Result<(), UnitError> {
     let update =
         query(&session.own(PARKED_LEASE)).set("token", token).set("lease", micros(lease)).list("ids", ids);
     let changed = update.execute(session).await?;
@@ -228,6 +240,7 @@ async fn hold(session: &mut Session<'_>, ids: &[i64], token: &str, lease: Durati
     Ok(())
 }
 
+/// Reads the leased messages, in the order of `ids`.
 async fn fetch(
     session: &mut Session<'_>,
     ids: &[i64],
@@ -236,7 +249,7 @@ async fn fetch(
     let select = query(&session.own(PARKED_FETCH)).list("ids", ids).set("token", &token);
     let mut rows = HashMap::with_capacity(ids.len());
     for row in select.fetch_all(session).await? {
-        let delivery = delivery(&row, &token)?;
+        let delivery = decode_delivery(&row, &token)?;
         rows.insert(delivery.id, delivery);
     }
     let fetched = |id: &i64| {
@@ -247,7 +260,7 @@ async fn fetch(
     ids.iter().map(fetched).collect()
 }
 
-fn delivery(row: &Row, token: &str) -> Result<ParkedDelivery, sqlx::Error> {
+fn decode_delivery(row: &Row, token: &str) -> Result<ParkedDelivery, sqlx::Error> {
     let reason: String = row.get("reason")?;
     let attempts: i64 = row.get("attempts")?;
     let payload: Vec<u8> = row.get("payload")?;

@@ -14,6 +14,7 @@ use crate::sql::{PROGRESS_INSERT, PROGRESS_SELECT, PROGRESS_UPDATE};
 use crate::statement::text::Text;
 use crate::table::diagnostic::explain_unexpected_key;
 
+/// The statements for the table `consign_progress`.
 #[derive(Debug)]
 pub(crate) struct ProgressTexts {
     select: Text,
@@ -58,6 +59,7 @@ impl ProgressTexts {
 
     /// Builds the statements that save `advances`. Fails if a value is longer than its column.
     pub(super) fn build_saves(&self, consumer: &str, advances: &[Advance<'_>]) -> Result<Saving, StoreError> {
+        // `first` selects the aggregates that have no row yet, and so need an INSERT.
         let write = |text: &Text, first: bool| {
             let rows: Vec<_> = advances.iter().filter(|advance| advance.first == first).collect();
             let keys = Wanted::new(consumer, &rows.iter().map(|row| row.aggregate).collect::<Vec<_>>())?;
@@ -79,6 +81,7 @@ impl ProgressTexts {
         if let Insertion::Taken { rows, error } =
             insert.insert_new(session).await.map_err(with_migration_advice)?
         {
+            // A key was taken. If none of these aggregates has a row, another unique key rejected the INSERT.
             first.aggregates = first.aggregates[rows].to_vec();
             if self.lock(session, &first).await?.iter().all(Option::is_none) {
                 return Err(explain_unexpected_key(error).into());

@@ -24,7 +24,7 @@ use crate::table::mapping::MarkerMapping;
 /// Maximum number of markers per transaction, which limits how long locks are held.
 const PAGE_MAX: u32 = 10_000;
 
-struct Texts {
+struct Statements {
     first_page: Text,
     next_page: Text,
     purge: Text,
@@ -33,9 +33,11 @@ struct Texts {
 /// The consumer name and business key of a marker.
 type Key = (String, String);
 
+/// The result of reading one page of markers.
 #[derive(Default)]
 struct Page {
     examined: u64,
+    /// Number of markers without a timestamp, which are kept.
     undated: u64,
     /// The markers to delete, in key order.
     old: Vec<Key>,
@@ -67,8 +69,8 @@ impl<D: Backend> Inbox<D> {
         purge: &PurgeMarkers,
         mut observe: impl FnMut(&PurgeReport) -> ControlFlow<()> + Send,
     ) -> Result<PurgeReport, StoreError> {
-        let (texts, applied_before, cutoff_micros) = self.dated(purge).await?;
-        let page = purge.page.clamp(1, PAGE_MAX);
+        let (statements, applied_before, cutoff_micros) = self.prepare_purge(purge).await?;
+        let page_size = purge.page.clamp(1, PAGE_MAX);
         let mut report = PurgeReport::default();
         let mut announced = BTreeSet::new();
         let mut after: Option<Key> = None;
@@ -77,67 +79,72 @@ impl<D: Backend> Inbox<D> {
             if remaining == 0 {
                 return Ok(report);
             }
-            let read = self.page(&texts, applied_before.clone(), after.take(), page, remaining).await?;
-            report.examined += read.examined;
-            report.undated += read.undated;
-            let consumers = read.old.iter().map(|(consumer, _)| consumer.clone());
+            let found = self
+                .read_page(&statements, applied_before.clone(), after.take(), page_size, remaining)
+                .await?;
+            report.examined += found.examined;
+            report.undated += found.undated;
+            // Record each consumer's cut-off once, before its first marker is deleted.
+            let consumers = found.old.iter().map(|(consumer, _)| consumer.clone());
             let consumers: Vec<_> = consumers.filter(|consumer| announced.insert(consumer.clone())).collect();
             if !consumers.is_empty() {
                 cutoff::announce_cutoff(self.store(), consumers, cutoff_micros).await?;
             }
-            if !read.old.is_empty() {
-                let purged = self.purge(&texts, applied_before.clone(), read.old).await?;
+            if !found.old.is_empty() {
+                let purged = self.purge(&statements, applied_before.clone(), found.old).await?;
                 report.purged += purged;
                 report.pages += u64::from(purged > 0);
             }
-            if !read.more {
+            if !found.more {
                 report.finished = true;
                 return Ok(report);
             }
             if observe(&report).is_break() {
                 return Ok(report);
             }
-            after = read.last;
+            after = found.last;
         }
     }
 
     /// Counts the markers that [`Inbox::purge_markers`] would delete, without changing anything.
     pub async fn plan_purge(&self, purge: &PurgeMarkers) -> Result<PurgePlan, StoreError> {
-        let (texts, applied_before, _) = self.dated(purge).await?;
-        let page = purge.page.clamp(1, PAGE_MAX);
+        let (statements, applied_before, _) = self.prepare_purge(purge).await?;
+        let page_size = purge.page.clamp(1, PAGE_MAX);
         let mut plan = PurgePlan::default();
         let mut after: Option<Key> = None;
         loop {
-            let read = self.page(&texts, applied_before.clone(), after, page, u64::MAX).await?;
-            plan.examined += read.examined;
-            plan.undated += read.undated;
-            plan.old += read.old.len() as u64;
+            let found =
+                self.read_page(&statements, applied_before.clone(), after, page_size, u64::MAX).await?;
+            plan.examined += found.examined;
+            plan.undated += found.undated;
+            plan.old += found.old.len() as u64;
             // These timestamps sort chronologically as text.
-            plan.oldest_applied_at = plan.oldest_applied_at.into_iter().chain(read.oldest).min();
-            if !read.more {
+            plan.oldest_applied_at = plan.oldest_applied_at.into_iter().chain(found.oldest).min();
+            if !found.more {
                 return Ok(plan);
             }
-            after = read.last;
+            after = found.last;
         }
     }
 
     /// Returns the statements and the cut-off time, as text and in microseconds since the Unix epoch. The
     /// cut-off is computed once, so that the purge terminates.
-    async fn dated(&self, purge: &PurgeMarkers) -> Result<(Texts, String, i64), StoreError> {
+    async fn prepare_purge(&self, purge: &PurgeMarkers) -> Result<(Statements, String, i64), StoreError> {
         let mapping = self.mapping().clone();
         let retention = micros(purge.retention);
         let reading = self.store().read(move |session| {
             async move {
-                let shape = dated(session, &mapping).await?;
+                let shape = read_checked_shape(session, &mapping).await?;
                 let key = ["consumer_name", "business_key"];
-                let keyed = catalog::primary_key_flag(session, mapping.table(), &shape, &key).await?;
+                let primary_key_flag =
+                    catalog::primary_key_flag(session, mapping.table(), &shape, &key).await?;
                 let row = query(&session.own(MARKER_PURGE_LIMIT))
                     .set("retention", retention)
                     .fetch_one(session)
                     .await?;
                 let cutoff_micros = row.get::<Option<i64>>(1)?.unwrap_or_default();
                 Ok((
-                    Texts::new(session.dialect(), &mapping, &shape, keyed),
+                    Statements::new(session.dialect(), &mapping, &shape, primary_key_flag),
                     row.get::<String>(0)?,
                     cutoff_micros,
                 ))
@@ -148,15 +155,15 @@ impl<D: Backend> Inbox<D> {
     }
 
     /// Reads the next page, stopping early once `remaining` old markers are found.
-    async fn page(
+    async fn read_page(
         &self,
-        texts: &Texts,
+        statements: &Statements,
         applied_before: String,
         after: Option<Key>,
         limit: u32,
         remaining: u64,
     ) -> Result<Page, StoreError> {
-        let text = if after.is_some() { texts.next_page.clone() } else { texts.first_page.clone() };
+        let text = if after.is_some() { statements.next_page.clone() } else { statements.first_page.clone() };
         let reading = self.store().read(move |session| {
             async move {
                 let (consumer, key) = after.unzip();
@@ -187,26 +194,31 @@ impl<D: Backend> Inbox<D> {
 
     /// Deletes old markers in batches, or one by one after a lock timeout. On a small table, the server may
     /// scan all markers of a consumer for a batch, and so wait for running transactions.
-    async fn purge(&self, texts: &Texts, applied_before: String, old: Vec<Key>) -> Result<u64, StoreError> {
+    async fn purge(
+        &self,
+        statements: &Statements,
+        applied_before: String,
+        old: Vec<Key>,
+    ) -> Result<u64, StoreError> {
         let old = Arc::new(old);
-        match self.delete(texts, applied_before.clone(), Arc::clone(&old), false).await {
-            Err(StoreError::Contended(_)) => self.delete(texts, applied_before, old, true).await,
+        match self.delete(statements, applied_before.clone(), Arc::clone(&old), false).await {
+            Err(StoreError::Contended(_)) => self.delete(statements, applied_before, old, true).await,
             done => done,
         }
     }
 
     async fn delete(
         &self,
-        texts: &Texts,
+        statements: &Statements,
         applied_before: String,
         old: Arc<Vec<Key>>,
-        single: bool,
+        one_by_one: bool,
     ) -> Result<u64, StoreError> {
-        let text = texts.purge.clone();
+        let text = statements.purge.clone();
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let mut purged = 0;
-                for keys in old.chunk_by(|left, right| !single && left.0 == right.0) {
+                for keys in old.chunk_by(|left, right| !one_by_one && left.0 == right.0) {
                     let delete =
                         query(&text).set("consumer", &keys[0].0).set("applied_before", &applied_before);
                     purged += delete.list("keys", keys.iter().map(|(_, key)| key)).execute(session).await?;
@@ -219,20 +231,28 @@ impl<D: Backend> Inbox<D> {
     }
 }
 
-impl Texts {
-    fn new(dialect: Dialect, mapping: &MarkerMapping, shape: &TableShape, keyed: (&str, bool)) -> Self {
+impl Statements {
+    fn new(
+        dialect: Dialect,
+        mapping: &MarkerMapping,
+        shape: &TableShape,
+        primary_key_flag: (&str, bool),
+    ) -> Self {
         let page = |after| Text::with_words(dialect, MARKER_PAGE, mapping.names(), shape, [("after", after)]);
         Self {
             first_page: page(false),
             next_page: page(true),
-            purge: Text::with_words(dialect, MARKER_PURGE, mapping.names(), shape, [keyed]),
+            purge: Text::with_words(dialect, MARKER_PURGE, mapping.names(), shape, [primary_key_flag]),
         }
     }
 }
 
 /// Returns the table's columns after checking that `applied_at` is a timestamp. The server would convert any
 /// other type in the comparison and delete the wrong markers.
-async fn dated(session: &mut Session<'_>, mapping: &MarkerMapping) -> Result<TableShape, UnitError> {
+async fn read_checked_shape(
+    session: &mut Session<'_>,
+    mapping: &MarkerMapping,
+) -> Result<TableShape, UnitError> {
     let shape = catalog::shape(session, MarkerMapping::TABLE, mapping.names()).await?;
     let table = mapping.table();
     let Some((shape, column)) = shape.as_ref().and_then(|shape| Some((shape, shape.column("applied_at")?)))

@@ -44,7 +44,10 @@ pub(super) fn conflict<'a>(
                 let outbox = outbox.clone();
                 let event_id = event_id.clone();
                 // Errors are ignored, because the conflict record is useful without the payload.
-                attempt(session, |session| payload(session, outbox, event_id).boxed()).await.ok().flatten()
+                attempt(session, |session| applied_payload(session, outbox, event_id).boxed())
+                    .await
+                    .ok()
+                    .flatten()
             }
             (Some(_), None) | (None, _) => None,
         };
@@ -94,7 +97,7 @@ where
 }
 
 /// Returns the truncated payload of the applied event and its full length.
-async fn payload(
+async fn applied_payload(
     session: &mut Session<'_>,
     outbox: OutboxMapping,
     event_id: String,
@@ -120,7 +123,7 @@ pub(super) async fn largest_message(session: &mut Session<'_>) -> Result<Option<
 
 /// Returns the server's size limit if `message` exceeds it. The server would close the connection on an
 /// oversized packet, which looks like a network failure.
-async fn smaller_limit(session: &mut Session<'_>, message: &MessageDraft) -> Result<Option<u64>, UnitError> {
+async fn exceeded_limit(session: &mut Session<'_>, message: &MessageDraft) -> Result<Option<u64>, UnitError> {
     let bytes = message.body.len() + message.headers.len();
     if bytes <= UNCHECKED_BYTES_MAX {
         return Ok(None);
@@ -129,8 +132,9 @@ async fn smaller_limit(session: &mut Session<'_>, message: &MessageDraft) -> Res
     Ok(largest.filter(|largest| bytes as u64 > *largest))
 }
 
+/// Fails if the message is too large for one statement.
 pub(super) async fn check_packet(session: &mut Session<'_>, message: &MessageDraft) -> Result<(), UnitError> {
-    let Some(largest) = smaller_limit(session, message).await? else { return Ok(()) };
+    let Some(largest) = exceeded_limit(session, message).await? else { return Ok(()) };
     let bytes = message.body.len() + message.headers.len();
     Err(StoreError::Data(format!(
         "the message has {bytes} bytes, but the server accepts at most {largest} in one statement: raise \
@@ -145,19 +149,19 @@ pub(super) fn record_dead_letter<'a>(
     draft: &'a DeadDraft,
 ) -> BoxFuture<'a, Result<(), UnitError>> {
     Box::pin(async move {
-        let Some(largest) = smaller_limit(session, &draft.message).await? else {
-            return dead_part(session, draft).await;
+        let Some(largest) = exceeded_limit(session, &draft.message).await? else {
+            return insert_dead_letter(session, draft).await;
         };
         let largest = usize::try_from(largest).unwrap_or(usize::MAX);
         let part_bytes = largest.saturating_sub(draft.message.headers.len()).max(OVERHEAD_BYTES_MAX);
         for part in draft.parts(part_bytes) {
-            dead_part(session, &part).await?;
+            insert_dead_letter(session, &part).await?;
         }
         Ok(())
     })
 }
 
-async fn dead_part(session: &mut Session<'_>, draft: &DeadDraft) -> Result<(), UnitError> {
+async fn insert_dead_letter(session: &mut Session<'_>, draft: &DeadDraft) -> Result<(), UnitError> {
     bind_message(query(&session.own(DEAD_DELIVERY_RECORD)), &draft.message)
         .set("consumer", &draft.consumer)
         .set("digest", &draft.digest)

@@ -38,8 +38,8 @@ struct Conflict {
 }
 
 impl<D: Backend> Inbox<D> {
-    /// Returns what `consumer` has recorded about a message. `operation` is the consumer's reading of the
-    /// message, if it has one. A missing consign table counts as empty.
+    /// Returns what `consumer` has recorded about a message. `operation` is the business key and values that
+    /// the consumer extracts from it, or `None` if it cannot. A missing consign table counts as empty.
     pub async fn trace(
         &self,
         consumer: &str,
@@ -66,12 +66,12 @@ impl<D: Backend> Inbox<D> {
         let aggregates: Vec<String> = guards.map(|guard| guard.aggregate.clone()).collect();
         // Parked rows and dead letters are found by the message's digest, and conflicts by its business key.
         let name = consumer.to_owned();
-        let sought = digests.clone();
+        let lookup_keys = digests.clone();
         // Read the tables in the order that a message moves through them, so a move cannot hide it.
         let reading = self.store().read(move |session| {
             async move {
-                let parked = find_records(session, PARKED, &name, &sought, read_parked).await?;
-                let dead = find_records(session, DEAD, &name, &sought, read_record).await?;
+                let parked = find_records(session, PARKED, &name, &lookup_keys, read_parked).await?;
+                let dead = find_records(session, DEAD, &name, &lookup_keys, read_record).await?;
                 let conflicts = find_records(session, CONFLICTS, &name, &keys, read_conflict).await?;
                 let progress = find_records(session, PROGRESS, &name, &aggregates, read_progress).await?;
                 Ok((parked, dead, conflicts, progress))
@@ -86,9 +86,9 @@ impl<D: Backend> Inbox<D> {
             applied_at: None,
             dated,
             conflict: operation.and_then(|operation| {
-                let mut under_key = conflicts.get(&operation.key)?.iter();
+                let mut with_same_key = conflicts.get(&operation.key)?.iter();
                 let content = comparison_digest(&operation.comparison);
-                under_key.find(|found| found.content_digest == content).map(|found| found.record.clone())
+                with_same_key.find(|found| found.content_digest == content).map(|found| found.record.clone())
             }),
             dead: dead.get(digest).and_then(|found| found.first().cloned()),
             parked: parked.get(digest).and_then(|found| found.first().cloned()),
@@ -141,21 +141,21 @@ async fn find_marker(
     Ok(row.map(read).transpose()?)
 }
 
-/// Looks up the rows for the keys in `sought`, grouped by their first column.
+/// Looks up the rows for the keys in `lookup_keys`, grouped by their first column.
 async fn find_records<T>(
     session: &mut Session<'_>,
     (table, file): LookupTable,
     consumer: &str,
-    sought: &[String],
+    lookup_keys: &[String],
     read: fn(&Row) -> Result<T, sqlx::Error>,
 ) -> Result<HashMap<String, Vec<T>>, UnitError> {
     let mut found: HashMap<String, Vec<T>> = HashMap::new();
-    if sought.is_empty() {
+    if lookup_keys.is_empty() {
         return Ok(found);
     }
     let Some(columns) = own_columns(session, table, &["id"]).await? else { return Ok(found) };
     let select = query(&session.own_where(file, [("id", columns.contains("id"))])).set("consumer", consumer);
-    for row in select.list("keys", sought.iter().map(Bind::lossy)).fetch_all(session).await? {
+    for row in select.list("keys", lookup_keys.iter().map(Bind::lossy)).fetch_all(session).await? {
         found.entry(row.get(0)?).or_default().push(read(&row)?);
     }
     Ok(found)

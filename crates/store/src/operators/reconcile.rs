@@ -127,6 +127,7 @@ impl Database {
     }
 }
 
+/// Replaces the stored discrepancies of a check. One that was already known keeps its `first_seen_at`.
 async fn replace(
     session: &mut Session<'_>,
     check: &str,

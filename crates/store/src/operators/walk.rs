@@ -1,5 +1,9 @@
 //! Scans whole tables page by page in key order. No transaction stays open between pages, so a scan holds no
 //! locks and delays no purge. It may or may not see concurrent changes.
+//!
+//! `consign reconcile` uses this for markers and for the application's own tables. [`Database::walk`] picks a
+//! unique key, and each page then selects the rows after the previous page's last key, its [`Position`]. The
+//! query is built at run time: quoted words in `row_walk.sql`, such as `'range'`, are replaced with SQL.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -26,11 +30,12 @@ use cell::StorageClass;
 pub use cell::{Cell, plain_number};
 
 /// Number of columns that precede the table's own in `row_walk.sql`.
-const LEADING: usize = 2;
+const LEADING_COLUMNS: usize = 2;
 
 /// What a driver declares for table scans. The functions take a column's declared type in lower case.
 #[derive(Debug)]
 pub(crate) struct Scanning {
+    /// Returns the form in which a column's values are selected.
     pub(crate) form: fn(ColumnKind, &str) -> Form,
     /// Returns whether the type sorts in the order of its comparisons, which paging needs.
     pub(crate) is_ordered: fn(&str) -> bool,
@@ -49,6 +54,7 @@ pub type Position = Vec<Vec<u8>>;
 /// One page of a table scan.
 #[derive(Debug)]
 pub struct Page<T> {
+    /// The rows that match the scan's conditions.
     pub kept: Vec<T>,
     /// Number of rows read, which is less than requested at the end of the table.
     pub rows: u32,
@@ -131,16 +137,17 @@ pub struct TableWalk {
     database: Database,
     names: Names,
     condition: String,
-    /// The required value of the key's first column, which is then omitted from `key`.
-    part: Option<(Read, String)>,
+    /// The required value of the key's first column, which is then omitted from `choose_key`.
+    key_prefix: Option<(ScannedColumn, String)>,
     /// The required value of a column that does not begin the key.
-    only: Option<(Read, String)>,
-    key: Vec<Read>,
-    columns: Vec<Read>,
+    only: Option<(ScannedColumn, String)>,
+    key: Vec<ScannedColumn>,
+    columns: Vec<ScannedColumn>,
 }
 
+/// A column that the scan selects, with how its values are read.
 #[derive(Clone, Debug)]
-struct Read {
+struct ScannedColumn {
     /// The quoted name, qualified because SQLite treats an unknown unqualified name as a string.
     name: String,
     kind: ColumnKind,
@@ -152,12 +159,16 @@ impl Database {
     pub async fn walk(&self, rows: Rows) -> Result<TableWalk, StoreError> {
         let table = Identifier::table(&rows.table).map_err(unusable_table_error)?;
         let mut names = Names::from([(MarkerMapping::TABLE, table.clone())]);
-        let asked = names.clone();
-        let of = table.clone();
+        let owned_names = names.clone();
+        let owned_table = table.clone();
         let reading = self.read(move |session| {
             async move {
-                let shape = catalog::shape(session, MarkerMapping::TABLE, &asked).await?;
-                Ok((shape, session.indexes(&of).await?, catalog::is_view(session, &of).await?))
+                let shape = catalog::shape(session, MarkerMapping::TABLE, &owned_names).await?;
+                Ok((
+                    shape,
+                    session.indexes(&owned_table).await?,
+                    catalog::is_view(session, &owned_table).await?,
+                ))
             }
             .boxed()
         });
@@ -182,7 +193,7 @@ impl Database {
         let read = |name: &String| {
             let Column { name, kind, declared, .. } = column(name)?;
             let form = (dialect.scanning.form)(*kind, &declared.to_ascii_lowercase());
-            Ok::<_, StoreError>(Read { name: qualified(name), kind: *kind, form })
+            Ok::<_, StoreError>(ScannedColumn { name: qualified(name), kind: *kind, form })
         };
         if let Some(at) = &rows.at {
             if read(at)?.kind == ColumnKind::Integer {
@@ -192,10 +203,13 @@ impl Database {
             }
             names.insert("at", Identifier::column(&column(at)?.name).map_err(unusable_table_error)?);
         }
-        let mut key: Vec<Read> = match (key(dialect, &shape, &indexes), dialect.scanning.row_id) {
+        let mut key: Vec<ScannedColumn> = match (
+            choose_key(dialect, &shape, &indexes),
+            dialect.scanning.row_id,
+        ) {
             (Some(key), _) => key.iter().map(read).collect::<Result<_, _>>()?,
             (None, Some(row_id)) if !is_view => {
-                vec![Read { name: qualified(row_id), kind: ColumnKind::Integer, form: Form::Bytes }]
+                vec![ScannedColumn { name: qualified(row_id), kind: ColumnKind::Integer, form: Form::Bytes }]
             }
             (None, _) => {
                 return Err(unusable_table_error(format!(
@@ -206,17 +220,17 @@ impl Database {
         };
         let mut only =
             rows.only.map(|(column, text)| Ok::<_, StoreError>((read(&column)?, text))).transpose()?;
-        let part = only.take_if(|(column, _)| key.len() > 1 && key[0].name == column.name);
-        key.drain(..usize::from(part.is_some()));
+        let key_prefix = only.take_if(|(column, _)| key.len() > 1 && key[0].name == column.name);
+        key.drain(..usize::from(key_prefix.is_some()));
         let columns = rows.columns.iter().map(read).collect::<Result<_, _>>()?;
         let condition = rows.condition.unwrap_or_else(|| "TRUE".into());
-        Ok(TableWalk { database: self.clone(), names, condition, part, only, key, columns })
+        Ok(TableWalk { database: self.clone(), names, condition, key_prefix, only, key, columns })
     }
 }
 
 /// Chooses a unique key whose sort order matches its comparisons.
-fn key(dialect: Dialect, shape: &TableShape, indexes: &[Index]) -> Option<Vec<String>> {
-    let orders = |column: &Column| {
+fn choose_key(dialect: Dialect, shape: &TableShape, indexes: &[Index]) -> Option<Vec<String>> {
+    let can_page_by = |column: &Column| {
         let is_ordered = (dialect.scanning.is_ordered)(&column.declared.to_ascii_lowercase());
         !column.nullable && is_ordered && column.kind != ColumnKind::Float
     };
@@ -224,7 +238,8 @@ fn key(dialect: Dialect, shape: &TableShape, indexes: &[Index]) -> Option<Vec<St
         let mut parts = index.parts.iter();
         index.unique
             && !index.partial
-            && parts.all(|part| part.characters == 0 && shape.others.get(&part.column).is_some_and(orders))
+            && parts
+                .all(|part| part.characters == 0 && shape.others.get(&part.column).is_some_and(can_page_by))
     });
     keys.min_by_key(|index| index.name != "PRIMARY").map(Index::columns)
 }
@@ -242,9 +257,10 @@ impl TableWalk {
 
     /// Like [`TableWalk::page`], but keeps types, so that bytes and their hexadecimal digits stay distinct.
     pub async fn typed_page(&self, behind: &Position, rows: u32) -> Result<Page<TypedRow>, StoreError> {
-        let (range, places) =
+        let (range, indexes_in_key) =
             if behind.is_empty() { ("TRUE".into(), Vec::new()) } else { self.after_position() };
-        let values = places.into_iter().map(|place| self.bind(behind, place)).collect::<Result<_, _>>()?;
+        let values =
+            indexes_in_key.into_iter().map(|index| self.bind(behind, index)).collect::<Result<_, _>>()?;
         self.fetch(&range, values, rows).await
     }
 
@@ -315,11 +331,11 @@ impl TableWalk {
         let cast = self.database.dialect().rendering().render("@bytes(@text('payload'))");
         let payload = cast.replace("'payload'", &format!("({}\n)", lacking.payload));
         let same: Vec<String> = self.key.iter().map(|read| format!("{} = ?", read.name)).collect();
-        let values = (0..self.key.len()).map(|place| self.bind(&lacking.row, place));
+        let values = (0..self.key.len()).map(|index| self.bind(&lacking.row, index));
         let values: Vec<_> = values.collect::<Result<_, _>>()?;
         let select = self.select(&payload, &same.join(" AND "), Some("locked")).bind_all(values).bind(1);
         let reason = match select.fetch_optional(session).await? {
-            Some(row) if row.get(0)? => match (age(&row, 1)?, row.get(LEADING)?) {
+            Some(row) if row.get(0)? => match (age(&row, 1)?, row.get(LEADING_COLUMNS)?) {
                 (Some(age), Some(payload)) if age <= lacking.age_max => return Ok(payload),
                 (_, Some(_)) => {
                     "the row has no timestamp, or is older than replay_horizon_days: its event may have \
@@ -337,40 +353,42 @@ impl TableWalk {
         let dialect = self.database.dialect();
         let dated = enabled_flags([("dated", self.names.get("at").is_some())]);
         let words: BTreeSet<String> = dated.chain(word.map(str::to_owned)).collect();
-        let frame = dialect.rendering().names(&self.names).present(&words).render(dialect.template(ROW_WALK));
-        let narrowed = |by: &Option<(Read, String)>, condition: &str| {
+        let template =
+            dialect.rendering().names(&self.names).present(&words).render(dialect.template(ROW_WALK));
+        let with_equality = |by: &Option<(ScannedColumn, String)>, condition: &str| {
             let by = by.as_ref().map(|(read, _)| format!("{} = ? AND ", read.name));
             // A condition may end with a comment.
             format!("{}({condition}\n)", by.unwrap_or_default())
         };
         // Substitute from last to first, so that SQL from the config is never searched for markers.
-        let sql = frame.replacen("'limit'", "?", 1).replacen("'key'", &self.key_names(), 1).replacen(
+        let sql = template.replacen("'limit'", "?", 1).replacen("'key'", &self.key_names(), 1).replacen(
             "'range'",
-            &narrowed(&self.part, range),
+            &with_equality(&self.key_prefix, range),
             1,
         );
         let sql = sql.replacen("'columns'", columns, 1).replacen(
             "'chosen'",
-            &narrowed(&self.only, &self.condition),
+            &with_equality(&self.only, &self.condition),
             1,
         );
-        query(&Text::written(dialect, sql)).bind_all(self.only.iter().chain(&self.part).map(|(_, text)| text))
+        query(&Text::written(dialect, sql))
+            .bind_all(self.only.iter().chain(&self.key_prefix).map(|(_, text)| text))
     }
 
     /// Returns the condition for rows after a position, and the key column for each placeholder.
     fn after_position(&self) -> (String, Vec<usize>) {
-        let places = 0..self.key.len();
+        let indexes_in_key = 0..self.key.len();
         if self.database.dialect().scanning.seeks_by_row {
-            let row = format!("({}) > ({})", self.key_names(), vec!["?"; places.len()].join(", "));
-            return (row, places.collect());
+            let row = format!("({}) > ({})", self.key_names(), vec!["?"; indexes_in_key.len()].join(", "));
+            return (row, indexes_in_key.collect());
         }
         let step = |last: usize| {
             let same = self.key[..last].iter().map(|read| format!("{} = ?", read.name));
             same.chain([format!("{} > ?", self.key[last].name)]).collect::<Vec<_>>().join(" AND ")
         };
         (
-            places.clone().map(step).collect::<Vec<_>>().join(" OR "),
-            places.flat_map(|last| 0..=last).collect(),
+            indexes_in_key.clone().map(step).collect::<Vec<_>>().join(" OR "),
+            indexes_in_key.flat_map(|last| 0..=last).collect(),
         )
     }
 
@@ -379,10 +397,10 @@ impl TableWalk {
     }
 
     /// Converts one column of a position to a bind value.
-    fn bind<'v>(&self, position: &'v Position, place: usize) -> Result<Bind<'v>, StoreError> {
-        let read = &self.key[place];
-        let value = &position[place];
-        let Some(class) = position.get(self.key.len()).and_then(|classes| classes.get(place)) else {
+    fn bind<'v>(&self, position: &'v Position, index: usize) -> Result<Bind<'v>, StoreError> {
+        let read = &self.key[index];
+        let value = &position[index];
+        let Some(class) = position.get(self.key.len()).and_then(|classes| classes.get(index)) else {
             return Ok(read.bind(value));
         };
         StorageClass::of(*class).bind(value).ok_or_else(|| {
@@ -393,32 +411,33 @@ impl TableWalk {
         })
     }
 
-    /// Each column of the table takes two columns of the result; see [`Form::selected`].
+    /// Decodes a row into its position, and its values if it matches the conditions. Each column of the table
+    /// takes two columns of the result; see [`Form::select_expressions`].
     fn row(&self, row: &Row) -> Result<(Position, Option<TypedRow>), sqlx::Error> {
-        let mut places = (LEADING..).step_by(2);
+        let mut result_columns = (LEADING_COLUMNS..).step_by(2);
         let mut position = Position::new();
         let mut classes = Vec::new();
-        for place in places.by_ref().take(self.key.len()) {
+        for index in result_columns.by_ref().take(self.key.len()) {
             position.push(if self.database.dialect().scanning.has_storage_classes {
-                let class = StorageClass::read(row, place)?;
+                let class = StorageClass::read(row, index)?;
                 classes.push(class as u8);
-                class.key(row, place + 1)?
+                class.key(row, index + 1)?
             } else {
-                row.get(place + 1)?
+                row.get(index + 1)?
             });
         }
         position.extend((!classes.is_empty()).then_some(classes));
         if !row.get::<bool>(0)? {
             return Ok((position, None));
         }
-        let cells = self.columns.iter().zip(places);
-        let cells = cells.map(|(read, place)| read.form.read(self.database.dialect(), row, place));
+        let cells = self.columns.iter().zip(result_columns);
+        let cells = cells.map(|(read, index)| read.form.read(self.database.dialect(), row, index));
         let cells = cells.collect::<Result<_, _>>()?;
         Ok((position.clone(), Some(TypedRow { position, cells, age: age(row, 1)? })))
     }
 }
 
-impl Read {
+impl ScannedColumn {
     /// Binds numbers as numbers, because MySQL compares a number with text in floating point.
     fn bind<'v>(&self, value: &'v [u8]) -> Bind<'v> {
         match (self.kind, std::str::from_utf8(value)) {

@@ -31,10 +31,13 @@ pub(super) fn has_inline_columns(shape: &TableShape) -> bool {
     shape.has("sent_at") && INLINE_COLUMNS.iter().all(|&column| shape.others.contains_key(column))
 }
 
+/// The attempt log of one outbox: its settings and rendered statements.
 #[derive(Debug)]
 pub(crate) struct AttemptTexts {
+    /// The name of this relay, which is stored with each attempt.
     relay: String,
     ids: Ids,
+    /// Which attempts the config asks to log.
     log: AttemptLog,
     /// `None` if the log table does not exist.
     texts: Option<Texts>,
@@ -63,12 +66,12 @@ impl AttemptTexts {
         relay: &str,
     ) -> Result<Self, UnitError> {
         let columns = own_columns(session, "consign_attempt", &["started_at"]).await?;
-        let started = columns.as_ref().is_some_and(|columns| columns.contains("started_at"));
+        let has_started_at = columns.as_ref().is_some_and(|columns| columns.contains("started_at"));
         let dialect = session.dialect();
-        let words = [("started", started), ("id_prefix", !ids.prefix().is_empty())];
+        let words = [("started", has_started_at), ("id_prefix", !ids.prefix().is_empty())];
         let text = |file| Text::with_words(dialect, file, names, shape, words);
         let has_inline = has_inline_columns(shape);
-        let wanted = matches!(keeping.attempts, AttemptLog::Inline | AttemptLog::Failures);
+        let prefers_inline = matches!(keeping.attempts, AttemptLog::Inline | AttemptLog::Failures);
         Ok(Self {
             relay: cut(relay, RELAY_BYTES_MAX).to_owned(),
             ids: ids.clone(),
@@ -80,10 +83,11 @@ impl AttemptTexts {
                 moving: has_inline.then(|| text(ATTEMPT_MOVE)),
             }),
             lease: micros(keeping.lease),
-            inline: has_inline && wanted && keeping.on_sent == OnSent::Keep,
+            inline: has_inline && prefers_inline && keeping.on_sent == OnSent::Keep,
         })
     }
 
+    /// Returns whether the table `consign_attempt` exists.
     pub(crate) const fn exists(&self) -> bool {
         self.texts.is_some()
     }
@@ -172,6 +176,7 @@ impl AttemptTexts {
         }
     }
 
+    /// Returns whether `change` gets a row in the log. A release without a publish attempt never does.
     pub(super) fn logs(&self, change: &Change) -> bool {
         match (self.log, change) {
             (AttemptLog::Off, _)

@@ -1,4 +1,11 @@
 //! Claims due rows: marks them SENDING with a new lease token, in one short transaction.
+//!
+//! The transaction has three steps:
+//!
+//! 1. [`find`] selects and locks due rows. It usually resumes at the [`Bookmark`], where the last claim
+//!    ended.
+//! 2. [`mark`] updates those that fit the request's limits.
+//! 3. [`into_claims`] reads the payloads that step 1 left out, and builds the claims.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -49,6 +56,7 @@ pub(crate) fn claim(
     })
 }
 
+/// Runs the claim's statements. `skipped` has the ids of rows whose update the database rejected earlier.
 async fn claim_in(
     session: &mut Session<'_>,
     prepared: &Prepared,
@@ -66,14 +74,14 @@ async fn claim_in(
     due.retain(|row| !skipped.contains(&row.id));
     due.truncate(request.limit as usize);
     let found = due.len();
-    let short = u64::from(request.limit) > due.len() as u64;
+    let is_last_page = u64::from(request.limit) > due.len() as u64;
     let repeated = duplicate_ids::postpone(session, prepared, due.iter().map(|row| &row.id)).await?;
     due.retain(|row| !repeated.contains(&row.id));
     let taken = rows_that_fit(&due, prepared, request);
     let deferred = found - due.len();
-    let more = taken < due.len() || (found > 0 && !short);
+    let more = taken < due.len() || (found > 0 && !is_last_page);
     due.truncate(taken);
-    bookmark.record_last_row(due.last().and_then(Due::place), short);
+    bookmark.record_last_row(due.last().and_then(Due::place), is_last_page);
     if due.is_empty() {
         return Ok(Claimed { more, deferred, ..Claimed::default() });
     }
@@ -102,14 +110,14 @@ pub(super) async fn into_claims(
     repeats: bool,
 ) -> Result<Claimed, UnitError> {
     let token = request.token().to_hex();
-    let longest = prepared.payload_bytes_max;
-    let unread = due.iter().filter(|row| row.stored.is_none() && row.payload_bytes <= longest);
+    let payload_bytes_max = prepared.payload_bytes_max;
+    let unread = due.iter().filter(|row| row.stored.is_none() && row.payload_bytes <= payload_bytes_max);
     let unread = unread.map(|row| row.id.as_str()).collect::<Vec<_>>();
     let mut read = fetch(session, prepared, &token, &unread).await?;
     let mut claimed = Claimed::default();
     for Due { id, stored, suspect, payload_bytes, delay, .. } in due {
-        let too_long =
-            (payload_bytes > longest).then(|| StoredRow::too_long(id.clone(), payload_bytes, longest));
+        let too_long = (payload_bytes > payload_bytes_max)
+            .then(|| StoredRow::too_long(id.clone(), payload_bytes, payload_bytes_max));
         let Some(row) = too_long.or(stored).or_else(|| read.remove(&id)) else {
             return Err(
                 StoreError::Mismatch(format!("event {id:?} was claimed but cannot be read back")).into()
@@ -124,13 +132,18 @@ pub(super) async fn into_claims(
     Ok(claimed)
 }
 
+/// A due row, as [`find`] selected it.
 pub(super) struct Due {
     pub(super) id: String,
-    /// The full row; `None` if its payload is large or the table lacks the index.
+    /// The full row; `None` if it must be read separately, because its payload is large or the table lacks
+    /// the index for claims.
     stored: Option<StoredRow>,
     payload_bytes: u64,
+    /// Whether a sweep reset the row after its lease expired.
     swept: bool,
+    /// Whether the row is a suspected poison message, which is claimed alone.
     suspect: bool,
+    /// The delay that the producer requested.
     delay: Duration,
     /// `None` if the database cannot print the due time as a timestamp.
     available_at: Option<String>,
@@ -142,6 +155,7 @@ impl Due {
         let Some(id) = prepared.ids.find(row, "event_id")? else { return Ok(None) };
         let attempts: i64 = row.get("attempts")?;
         let swept = row.get("swept")?;
+        // The statement returns the size only if it left the payload out.
         let measured = row.get::<Option<i64>>("payload_bytes")?.map(count);
         let stored =
             if prepared.claims_whole && measured.is_none() { Some(decode_row(row, prepared)?) } else { None };
@@ -164,6 +178,7 @@ impl Due {
         self.stored.is_none() || self.swept
     }
 
+    /// Returns the row's position in claim order, for the bookmark.
     pub(super) fn place(&self) -> Option<Place> {
         let available_at = self.available_at.clone()?;
         Some(Place { available_at, event_id: self.id.clone() })
@@ -205,17 +220,18 @@ pub(crate) async fn mark(
     }
     prepared
         .rejected_rows
-        .change(&Marking { prepared, request, token: &request.token().to_hex() }, session, ids)
+        .change(&MarkSending { prepared, request, token: &request.token().to_hex() }, session, ids)
         .await
 }
 
-struct Marking<'a> {
+/// The update that marks rows SENDING.
+struct MarkSending<'a> {
     prepared: &'a Prepared,
     request: &'a ClaimRequest,
     token: &'a str,
 }
 
-impl Change for Marking<'_> {
+impl Change for MarkSending<'_> {
     fn name(&self) -> &'static str {
         "claim"
     }
@@ -225,6 +241,7 @@ impl Change for Marking<'_> {
             .list("ids", self.prepared.ids.bind_all(ids.iter().map(String::as_str)));
         let update = update.set("token", self.token).set("lease", micros(self.request.length));
         check_count("the claim", update.execute(session).await?, ids.len())?;
+        // Occasionally verify that the update took effect, because a trigger could have undone it.
         if self.prepared.claim_read_back.is_due() {
             let rows =
                 inspect_own_rows(session, self.prepared, ids.iter().map(String::as_str).collect()).await?;
@@ -236,6 +253,7 @@ impl Change for Marking<'_> {
     }
 }
 
+/// Reads the full rows that were claimed with `token`, by event id.
 async fn fetch(
     session: &mut Session<'_>,
     prepared: &Prepared,

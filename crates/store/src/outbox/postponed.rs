@@ -1,5 +1,9 @@
 //! Finds the events that a relay has postponed, and makes them due for an operator's retry or resume. Events
 //! that their producer has scheduled are never among them.
+//!
+//! A relay postpones an event by moving its due time into the future: after a failed publish, or because its
+//! destination is paused. To *wake* an event is to make it due now. The events of a pause are recognized by
+//! the reason in their `last_error`.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
@@ -22,15 +26,16 @@ const WOKEN_MAX: usize = 250_000;
 
 /// The destinations whose paused events become due.
 #[derive(Clone, Copy)]
-enum Woken<'a> {
-    Of(&'a [DestinationName]),
+enum Resumed<'a> {
+    Only(&'a [DestinationName]),
     Except(&'a [DestinationName]),
 }
 
 /// The position of a scan over the events that are not due.
 #[derive(Clone, Debug, Default)]
 pub struct Scan {
-    behind: Option<(String, String)>,
+    /// The due time and id of the last row read.
+    after: Option<(String, String)>,
     ended: bool,
 }
 
@@ -66,7 +71,7 @@ impl<D: Backend> Outbox<D> {
     /// mode, also those that wait for an earlier event of their aggregate; a claim postpones them again if they
     /// still must. Returns a hash of their ids, or `None` if there were none.
     pub async fn wake(&self, resumed: &[DestinationName], order: Order) -> Result<Option<u64>, StoreError> {
-        self.wake_paused(Woken::Of(resumed), order).await
+        self.wake_paused(Resumed::Only(resumed), order).await
     }
 
     /// Like [`Self::wake`], for the events of all destinations that are not `paused`. That includes destinations
@@ -76,15 +81,16 @@ impl<D: Backend> Outbox<D> {
         paused: &[DestinationName],
         order: Order,
     ) -> Result<Option<u64>, StoreError> {
-        self.wake_paused(Woken::Except(paused), order).await
+        self.wake_paused(Resumed::Except(paused), order).await
     }
 
-    async fn wake_paused(&self, woken: Woken<'_>, order: Order) -> Result<Option<u64>, StoreError> {
+    async fn wake_paused(&self, resumed: Resumed<'_>, order: Order) -> Result<Option<u64>, StoreError> {
         let prepared = self.prepared().await?;
         let ordered = order != Order::Competing;
-        let (Woken::Of(listed) | Woken::Except(listed)) = woken;
-        let is_except = matches!(woken, Woken::Except(_));
-        // Each listed error, and whether its rows are woken. The statement needs at least one.
+        let (Resumed::Only(listed) | Resumed::Except(listed)) = resumed;
+        let is_except = matches!(resumed, Resumed::Except(_));
+        // The statement gets a list of `last_error` texts, each with whether its rows are woken. `BEHIND`
+        // marks a row that waits for an earlier event of its aggregate. The list must not be empty.
         let reasons =
             listed.iter().map(|name| (pause_reason(name), !is_except)).chain([(BEHIND.to_owned(), ordered)]);
         let (errors, wakes): (Vec<String>, Vec<i64>) = reasons
@@ -94,9 +100,10 @@ impl<D: Backend> Outbox<D> {
         let bind =
             |select: Query| select.cases("errors", &errors).cases("wakes", &wakes).set("pause", PAUSE_PREFIX);
         let all = Criteria::new("NEW");
+        let may_find_rows = ordered || !errors.is_empty() && (is_except || !listed.is_empty());
         let mut rows = Vec::new();
         let mut scan = Scan::default();
-        while !scan.ended && (ordered || !errors.is_empty() && (is_except || !listed.is_empty())) {
+        while may_find_rows && !scan.ended {
             rows.extend(self.scan(&all, &flags, bind, &mut scan).await?);
             if scan.ended || rows.len() >= 2 * WOKEN_MAX {
                 // Oldest first: a claim would postpone an event again if an earlier one were not due yet.
@@ -120,7 +127,8 @@ impl<D: Backend> Outbox<D> {
         Ok((!rows.is_empty()).then(|| BuildHasherDefault::<DefaultHasher>::default().hash_one(&rows)))
     }
 
-    /// Returns the chosen rows of the next page, each as its place in the order of insertion and its id.
+    /// Reads the next page of events that are not due. Returns those that match, each as its position in
+    /// insertion order and its id.
     async fn scan(
         &self,
         criteria: &Criteria,
@@ -129,10 +137,10 @@ impl<D: Backend> Outbox<D> {
         scan: &mut Scan,
     ) -> Result<Vec<(Option<i64>, String)>, StoreError> {
         let prepared = self.prepared().await?;
-        let flags = [&criteria.flags(), flags, &[("behind", scan.behind.is_some())]].concat();
+        let flags = [&criteria.flags(), flags, &[("behind", scan.after.is_some())]].concat();
         let select = self.search_query(POSTPONED_PAGE, &prepared, flags).set("limit", PAGE_ROWS);
         let mut select = bind(criteria.bind(select));
-        if let Some((due_at, id)) = &scan.behind {
+        if let Some((due_at, id)) = &scan.after {
             select = select.set("due_at", due_at).set("id", prepared.ids.bind(id));
         }
         let read = |row: &Row| {
@@ -140,8 +148,8 @@ impl<D: Backend> Outbox<D> {
             Ok((prepared.ids.find(row, "event_id")?, row.get::<Option<String>>("due_at")?, chosen))
         };
         let rows = self.store().list(select, read).await?;
-        scan.behind = rows.iter().rev().find_map(|(id, due_at, _)| due_at.clone().zip(id.clone()));
-        scan.ended = rows.len() < PAGE_ROWS as usize || scan.behind.is_none();
+        scan.after = rows.iter().rev().find_map(|(id, due_at, _)| due_at.clone().zip(id.clone()));
+        scan.ended = rows.len() < PAGE_ROWS as usize || scan.after.is_none();
         Ok(rows.into_iter().filter_map(|(id, _, chosen)| chosen.zip(id)).collect())
     }
 }

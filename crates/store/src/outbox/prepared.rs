@@ -1,4 +1,8 @@
-//! Introspects an outbox table and renders its statements.
+//! Reads the definition of an outbox table, and renders its statements once.
+//!
+//! Outbox tables differ in their names, optional columns and indexes. The SQL files are therefore templates,
+//! with lines that flags (called *words*) turn on or off. [`Prepared`] holds the result for one table: each
+//! [`Text`] field is the rendered file of about the same name in `sql/`.
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -60,6 +64,7 @@ pub(crate) struct Prepared {
     pub(super) own_words: Vec<(&'static str, bool)>,
     /// `None` if a unique key prevents duplicate ids.
     pub(crate) repeated_ids: Option<RepeatedIds>,
+    /// The statements that write the attempt log.
     pub(crate) log: AttemptTexts,
     pub(crate) rejected_rows: RejectedRows,
     pub(super) claim_read_back: ReadBack,
@@ -70,6 +75,8 @@ pub(crate) struct Prepared {
 }
 
 impl Prepared {
+    /// Reads the table's definition, and fails with advice if it cannot serve as an outbox. With `careful`,
+    /// claims do not return payloads on a database that would have to sort them.
     pub(super) async fn read(
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
@@ -167,6 +174,7 @@ impl Prepared {
         })
     }
 
+    /// Returns the table's template flags, for rendering further statements that update it.
     pub(crate) fn update_words(&self) -> impl Iterator<Item = (&'static str, bool)> {
         self.own_words.iter().copied()
     }

@@ -31,8 +31,10 @@ const SAVEPOINTS_FOR: Duration = Duration::from_secs(5);
 /// An id that no event has.
 pub(crate) const NO_ROW: &str = "consign-no-such-row";
 
+/// The ids of the rows that a transaction must leave out.
 pub(crate) type Skipped = Arc<BTreeSet<String>>;
 
+/// The rejected rows of one outbox, as this process knows them.
 #[derive(Debug, Default)]
 pub(crate) struct RejectedRows(Mutex<State>);
 
@@ -40,14 +42,16 @@ pub(crate) struct RejectedRows(Mutex<State>);
 struct State {
     /// The skipped rows, each with the time of its next try and the database's error.
     rows: BTreeMap<String, (Instant, StoreError)>,
+    /// Until this time, updates set a savepoint first, so that a failure can be bisected.
     savepoints_until: Option<Instant>,
 }
 
-const TRY: &str = "SAVEPOINT consign_try";
-const UNDO_TRY: &str = "ROLLBACK TO SAVEPOINT consign_try; RELEASE SAVEPOINT consign_try";
+const SAVEPOINT: &str = "SAVEPOINT consign_try";
+const UNDO: &str = "ROLLBACK TO SAVEPOINT consign_try; RELEASE SAVEPOINT consign_try";
 
 /// An UPDATE of a list of rows.
 pub(crate) trait Change: Sync {
+    /// Names the update in the log, such as "claim".
     fn name(&self) -> &'static str;
 
     /// Updates all of `ids`, or fails.
@@ -71,6 +75,7 @@ impl RejectedRows {
         for _ in 1..TRIES {
             let result = unit(Arc::clone(&before.0)).await;
             let after = self.snapshot();
+            // Another run can succeed if this one found rejected rows or turned savepoints on.
             let may_succeed = |error| is_deadlock(error) || may_concern_rows(error) && after != before;
             if !result.as_ref().is_err_and(may_succeed) {
                 return result;
@@ -90,6 +95,7 @@ impl RejectedRows {
         if ids.is_empty() {
             return Ok(());
         }
+        // The usual case: no savepoint. A failure turns savepoints on for the next run.
         if self.state().savepoints_until.is_none_or(|until| until <= Instant::now()) {
             return change.make(session, ids).await.inspect_err(|error| {
                 if may_concern_rows(&error.meaning()) {
@@ -97,20 +103,22 @@ impl RejectedRows {
                 }
             });
         }
-        session.run(TRY).await?;
+        session.run(SAVEPOINT).await?;
         let mut error = match change.make(session, ids).await {
             Err(error) if may_concern_rows(&error.meaning()) => error,
             result => return result,
         };
-        let _ = session.run(UNDO_TRY).await;
+        let _ = session.run(UNDO).await;
+        // A schema error may come from a trigger that fails for some rows. That is the case if the same
+        // update runs for an id that matches no row.
         if !is_rejection(&error.meaning())
             && let Ok(()) | Err(UnitError::Store(StoreError::Mismatch(_))) =
-                try_out(change, session, &[NO_ROW.into()]).await
+                dry_run(change, session, &[NO_ROW.into()]).await
         {
             error = caused_by_rows(error);
         }
         if is_rejection(&error.meaning()) {
-            self.note(change.name(), find_rejected(change, session, ids).await?);
+            self.record_rejected(change.name(), find_rejected(change, session, ids).await?);
         }
         Err(error)
     }
@@ -134,7 +142,7 @@ impl RejectedRows {
     }
 
     /// Records and logs rejected rows, up to [`ROWS_MAX`] in total.
-    fn note(&self, change: &'static str, mut rejected: Vec<(String, StoreError)>) {
+    fn record_rejected(&self, change: &'static str, mut rejected: Vec<(String, StoreError)>) {
         let rows = &mut self.state().rows;
         rejected.truncate(ROWS_MAX.saturating_sub(rows.len()));
         for (id, error) in rejected.iter().take(NAMED_MAX) {
@@ -164,7 +172,7 @@ async fn find_rejected<C: Change>(
     let mut rejected = Vec::new();
     let mut pieces = vec![list];
     while let Some(piece) = pieces.pop() {
-        let Err(error) = try_out(change, session, piece).await else { continue };
+        let Err(error) = dry_run(change, session, piece).await else { continue };
         match (error.meaning(), piece) {
             // The caller has ruled out a real schema error, so such an error is caused by a row.
             (meaning, _) if !may_concern_rows(&meaning) => return Err(error),
@@ -180,11 +188,11 @@ async fn find_rejected<C: Change>(
 
 /// Runs an update and undoes it, only to learn its result. This also works if the update ends the
 /// transaction, as a trigger's ROLLBACK does in SQLite.
-async fn try_out<C: Change>(change: &C, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
-    session.run(TRY).await?;
+async fn dry_run<C: Change>(change: &C, session: &mut Session<'_>, ids: &[String]) -> Result<(), UnitError> {
+    session.run(SAVEPOINT).await?;
     let result = change.make(session, ids).await;
     // If the transaction has ended, the savepoint and the changes are already gone.
-    let _ = session.run(UNDO_TRY).await;
+    let _ = session.run(UNDO).await;
     result
 }
 

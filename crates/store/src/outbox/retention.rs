@@ -1,4 +1,8 @@
 //! Purges sent rows and old attempts in small steps.
+//!
+//! The caller repeats each step while [`PurgeStep::more`] is set. A step reads one page of rows, and deletes
+//! those older than `before`, a timestamp from the database's clock. The next page of sent rows starts after
+//! [`PurgeStep::last`].
 
 use std::time::{Duration, Instant};
 
@@ -24,7 +28,7 @@ impl<D: Backend> Retention for Outbox<D> {
         after: Option<&SentPosition>,
         rows: u32,
     ) -> Result<PurgeStep, StoreError> {
-        Ok(self.page(before, after, rows).await?.0)
+        Ok(self.read_sent_page(before, after, rows).await?.0)
     }
 
     async fn purge_sent(
@@ -33,9 +37,9 @@ impl<D: Backend> Retention for Outbox<D> {
         after: Option<&SentPosition>,
         rows: u32,
     ) -> Result<PurgeStep, StoreError> {
-        let (mut step, mut ids) = self.page(before, after, rows).await?;
+        let (mut step, mut ids) = self.read_sent_page(before, after, rows).await?;
         if ids.is_empty() {
-            return self.with_results(step, before, after).await;
+            return self.then_purge_call_results(step, before, after).await;
         }
         // Change rows in key order to avoid deadlocks.
         ids.sort_unstable();
@@ -54,7 +58,7 @@ impl<D: Backend> Retention for Outbox<D> {
             .boxed()
         });
         (step.purged, step.took) = unit.await?;
-        self.with_results(step, before, after).await
+        self.then_purge_call_results(step, before, after).await
     }
 
     async fn purge_attempts(&self, before: &str, rows: u32) -> Result<PurgeStep, StoreError> {
@@ -71,7 +75,7 @@ impl<D: Backend> Retention for Outbox<D> {
 
 impl<D: Backend> Outbox<D> {
     /// Continues the purge with the results of HTTP calls once all sent rows are done.
-    async fn with_results(
+    async fn then_purge_call_results(
         &self,
         mut step: PurgeStep,
         before: &str,
@@ -85,7 +89,7 @@ impl<D: Backend> Outbox<D> {
     }
 
     /// Reads the next page of sent rows, and returns the ids of those sent before `before`.
-    async fn page(
+    async fn read_sent_page(
         &self,
         before: &str,
         after: Option<&SentPosition>,
@@ -124,6 +128,7 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
+/// Reads the first page of the attempt log, and deletes its entries up to the first one that is too recent.
 async fn purge_attempts(session: &mut Session<'_>, before: &str, rows: u32) -> Result<PurgeStep, UnitError> {
     let select = query(&session.own(ATTEMPT_PAGE)).set("before", before).set("limit", rows);
     let found = select.fetch_all(session).await?;

@@ -1,4 +1,12 @@
 //! Settles claimed rows: records the result of each publish under its lease token, many rows per statement.
+//!
+//! An [`Order`] is the change that one settlement asks for. Orders with the same token and change share one
+//! UPDATE. There are two paths:
+//!
+//! - The fast path runs the UPDATEs at once, and only checks their row counts.
+//! - The slow path locks and inspects each row first. It runs if the fast path failed, or if the batch is a
+//!   *repeat* of a settle whose result is unknown. It reports a row as *fenced* if the relay has lost its
+//!   lease.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
@@ -77,7 +85,7 @@ async fn settle_with(
         let orders = Arc::clone(&orders);
         let endings = Endings::of(batch, detail);
         let unclaimed = unclaimed.clone();
-        let quick = database
+        let fast_result = database
             .transact(Purpose::Settle, move |session| {
                 async move {
                     let claimed = match unclaimed {
@@ -91,15 +99,15 @@ async fn settle_with(
             })
             .await;
         // Only the slow path can find out whether a schema error is caused by a row.
-        if !matches!(quick, Err(StoreError::Mismatch(_) | StoreError::Schema(_))) {
-            return quick;
+        if !matches!(fast_result, Err(StoreError::Mismatch(_) | StoreError::Schema(_))) {
+            return fast_result;
         }
     }
     database
         .transact(Purpose::Settle, move |session| {
             async move {
                 if let Some(unclaimed) = unclaimed {
-                    inspect(session, &prepared, orders.iter().map(|order| order.id.as_str()).collect())
+                    lock_rows(session, &prepared, orders.iter().map(|order| order.id.as_str()).collect())
                         .await?;
                     if unclaimed.is_leader(session).await? {
                         unclaimed
@@ -107,7 +115,7 @@ async fn settle_with(
                             .await?;
                     }
                 }
-                let answers = settle_exactly(session, &prepared, &orders, repeat).await?;
+                let answers = settle_row_by_row(session, &prepared, &orders, repeat).await?;
                 finish(session, &prepared, &orders, &endings, answers).await
             }
             .boxed()
@@ -163,9 +171,9 @@ async fn change_all(
         let ids = ids.iter().copied().collect::<Vec<_>>();
         prepared.log.log_settled(session, token, change, &ids).await?;
         if probe {
-            update(prepared, token, change, &[NO_ROW]).execute(session).await?;
+            build_update(prepared, token, change, &[NO_ROW]).execute(session).await?;
         }
-        let changed = update(prepared, token, change, &ids).execute(session).await;
+        let changed = build_update(prepared, token, change, &ids).execute(session).await;
         let changed =
             changed.map_err(|error| if probe { caused_by_rows(error.into()) } else { error.into() })?;
         check_count("recording publish results", changed, ids.len())?;
@@ -173,7 +181,8 @@ async fn change_all(
     Ok(())
 }
 
-fn update(prepared: &Prepared, token: &str, change: &Change, ids: &[&str]) -> Query {
+/// Builds the UPDATE that applies `change` to the rows with these ids and this lease token.
+fn build_update(prepared: &Prepared, token: &str, change: &Change, ids: &[&str]) -> Query {
     let failed = |text, why| query(text).set("error", prepared.last_error(why));
     let update = match change {
         Change::Sent => prepared.log.attempt_query(&prepared.settle_sent),
@@ -186,21 +195,25 @@ fn update(prepared: &Prepared, token: &str, change: &Change, ids: &[&str]) -> Qu
     update.list("ids", prepared.ids.bind_all(ids.iter().copied())).set("token", token)
 }
 
+/// The current state of a row that this transaction has locked.
 pub(super) struct LockedRow {
     /// The standard status, or the raw value if it is unknown.
     pub(super) status: String,
     token: Option<Vec<u8>>,
+    /// The column `last_outcome`, if the table has it.
     outcome: Option<Vec<u8>>,
 }
 
-async fn settle_exactly(
+/// The slow path: locks the rows, updates those that still have their lease token, and returns the result of
+/// each order.
+async fn settle_row_by_row(
     session: &mut Session<'_>,
     prepared: &Prepared,
     orders: &[Order],
     repeat: bool,
 ) -> Result<Vec<Settled>, UnitError> {
     let mut locked =
-        inspect(session, prepared, orders.iter().map(|order| order.id.as_str()).collect()).await?;
+        lock_rows(session, prepared, orders.iter().map(|order| order.id.as_str()).collect()).await?;
     let mut answers = Vec::with_capacity(orders.len());
     let mut owned = Vec::new();
     let mut settled: HashSet<&str> = HashSet::new();
@@ -210,7 +223,7 @@ async fn settle_exactly(
                 owned.push(order);
                 Settled::Applied
             }
-            Some(row) if repeat && is_settled(row, order, prepared) => Settled::AlreadyApplied,
+            Some(row) if repeat && is_in_target_state(row, order, prepared) => Settled::AlreadyApplied,
             // If sent rows are deleted, the first try must have deleted this one: only a settle with the
             // lease token can delete a SENDING row.
             None if repeat && is_deleted(order, prepared) && !settled.contains(order.id.as_str()) => {
@@ -233,7 +246,7 @@ async fn settle_exactly(
 }
 
 /// Locks the rows with these ids, and returns their state.
-async fn inspect(
+async fn lock_rows(
     session: &mut Session<'_>,
     prepared: &Prepared,
     ids: BTreeSet<&str>,
@@ -275,7 +288,7 @@ async fn select_rows(
 }
 
 /// Returns whether the row is already in the target state, so that an earlier try may have settled it.
-fn is_settled(row: &LockedRow, order: &Order, prepared: &Prepared) -> bool {
+fn is_in_target_state(row: &LockedRow, order: &Order, prepared: &Prepared) -> bool {
     let outcome = !prepared.shape.has("last_outcome")
         || row.outcome.as_deref() == Some(order.destined.outcome.as_bytes());
     row.token.is_none() && row.status == order.destined.status && outcome
@@ -286,6 +299,7 @@ fn is_deleted(order: &Order, prepared: &Prepared) -> bool {
     prepared.deletes_sent && order.change == Change::Sent
 }
 
+/// Logs a settlement that came too late, and adds it to the attempt log.
 async fn record_fenced(
     session: &mut Session<'_>,
     prepared: &Prepared,

@@ -1,4 +1,7 @@
 //! Sweeps rows whose lease has expired: resets them to NEW, or marks them DEAD.
+//!
+//! A lease expires if its relay crashed or stalled before it settled the row. The row is then published
+//! again, unless it has reached the limits in the [`SweepRequest`].
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -18,8 +21,10 @@ use crate::outbox::rejected_rows::{Change, Skipped, check_count};
 use crate::outbox::settling::{Expired, micros};
 use crate::statement::text::Text;
 
-const RETURNED: &str = "the lease expired before the result of the attempt was recorded";
+/// The error that is stored in a swept row.
+const LEASE_EXPIRED: &str = "the lease expired before the result of the attempt was recorded";
 
+/// Runs one sweep in one transaction. If the database rejects the update of a row, repeats without that row.
 pub(crate) fn sweep(
     database: &Database,
     prepared: Arc<Prepared>,
@@ -36,6 +41,7 @@ pub(crate) fn sweep(
     })
 }
 
+/// Selects expired rows and updates them. `skipped` has the ids of rows that the database rejected earlier.
 async fn sweep_in(
     session: &mut Session<'_>,
     prepared: &Prepared,
@@ -62,24 +68,29 @@ async fn sweep_in(
     // Change rows in key order to avoid deadlocks.
     returned.sort_unstable();
     dead.sort_unstable();
-    let reason = format!("{RETURNED}, and attempts reached the limit of {}", request.attempts_max);
-    let back =
-        Sweeping { prepared, text: &prepared.sweep_return, delay: Some(request.delay), error: RETURNED };
-    prepared.rejected_rows.change(&back, session, &returned).await?;
-    let over = Sweeping { prepared, text: &prepared.sweep_dead, delay: None, error: &reason };
-    prepared.rejected_rows.change(&over, session, &dead).await?;
+    let reason = format!("{LEASE_EXPIRED}, and attempts reached the limit of {}", request.attempts_max);
+    let reset_to_new = SweepUpdate {
+        prepared,
+        text: &prepared.sweep_return,
+        delay: Some(request.delay),
+        error: LEASE_EXPIRED,
+    };
+    prepared.rejected_rows.change(&reset_to_new, session, &returned).await?;
+    let mark_dead = SweepUpdate { prepared, text: &prepared.sweep_dead, delay: None, error: &reason };
+    prepared.rejected_rows.change(&mark_dead, session, &dead).await?;
     Ok(Swept { returned: length(&returned), dead: length(&dead) })
 }
 
 /// The update that a sweep applies to a list of rows.
-struct Sweeping<'a> {
+struct SweepUpdate<'a> {
     prepared: &'a Prepared,
     text: &'a Text,
+    /// The time until the row is due again; `None` if it becomes DEAD.
     delay: Option<Duration>,
     error: &'a str,
 }
 
-impl Change for Sweeping<'_> {
+impl Change for SweepUpdate<'_> {
     fn name(&self) -> &'static str {
         "sweep"
     }

@@ -1,4 +1,10 @@
-//! Shares systemic failures through `consign_trouble`, so that all processes open their circuits together.
+//! Shares systemic failures between processes through the table `consign_trouble`.
+//!
+//! A failure is systemic if it affects all messages of a route or a consumer, for example a missing binding.
+//! Each process writes *notes* about what it saw: a failure, a success, or a request to send the next probe.
+//! It then reads the combined state, so that all processes open and close their circuit breakers together.
+//!
+//! A row's *owner* is the outbox or consumer, and its *scope* is the part that fails, such as one route.
 
 use std::time::{Duration, Instant};
 
@@ -43,20 +49,20 @@ pub(crate) fn share<'a>(
         let started = Instant::now();
         let unit = database.transact(purpose, move |session| {
             async move {
-                let mut probes = Vec::new();
+                let mut granted_probes = Vec::new();
                 query(&session.own(SYSTEMIC_PURGE))
                     .set("owner", &owner)
                     .execute(session)
                     .await
                     .map_err(with_migration_advice)?;
                 for note in &notes {
-                    if write(session, &owner, note, started).await.map_err(with_migration_advice)? {
-                        probes.push(note.scope());
+                    if write_note(session, &owner, note, started).await.map_err(with_migration_advice)? {
+                        granted_probes.push(note.scope());
                     }
                 }
                 let mut known = read_failures(session, &owner).await?;
                 for failure in &mut known {
-                    failure.probe = probes.contains(&failure.scope.as_str());
+                    failure.probe = granted_probes.contains(&failure.scope.as_str());
                 }
                 Ok(known)
             }
@@ -67,7 +73,7 @@ pub(crate) fn share<'a>(
 }
 
 /// Writes one note. Returns true if it requested a probe and the request was granted.
-async fn write(
+async fn write_note(
     session: &mut Session<'_>,
     owner: &str,
     note: &SystemicFailureNote,
@@ -92,6 +98,7 @@ async fn write(
     Ok(matches!(note, SystemicFailureNote::Probe { .. }) && changed == 1)
 }
 
+/// Returns the owner name of an outbox's rows.
 pub(crate) fn of_outbox(mapping: &OutboxMapping) -> String {
     format!("outbox {}", mapping.table())
 }
@@ -167,10 +174,10 @@ fn finding(failure: &SystemicFailure) -> Finding {
 async fn read_failures(session: &mut Session<'_>, owner: &str) -> Result<Vec<SystemicFailure>, UnitError> {
     let select = query(&session.own(SYSTEMIC_SELECT)).set("owner", owner);
     let rows = select.fetch_all(session).await.map_err(with_migration_advice)?;
-    Ok(rows.iter().map(failure).collect::<Result<_, _>>()?)
+    Ok(rows.iter().map(decode_failure).collect::<Result<_, _>>()?)
 }
 
-fn failure(row: &Row) -> Result<SystemicFailure, sqlx::Error> {
+fn decode_failure(row: &Row) -> Result<SystemicFailure, sqlx::Error> {
     let duration = |micros: i64| Duration::from_micros(count(micros));
     Ok(SystemicFailure {
         scope: row.get("scope")?,

@@ -1,4 +1,7 @@
-//! The statements as a database receives them, for `consign sql` and for tests of their plans.
+//! Lists the statements as a database receives them, for `consign sql` and for tests of their plans.
+//!
+//! The SQL files are templates. They use default names, macros such as `@now`, and optional lines that are
+//! marked with `-- ? CONDITION`. This module renders each file for the tables that exist in one database.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,12 +37,13 @@ impl<D: Backend> Outbox<D> {
         markers: &MarkerMapping,
         options: &[&str],
     ) -> Result<BTreeMap<&'static str, Statement>, StoreError> {
-        let mapped = [self.mapping().names().clone(), markers.names().clone()];
+        let configured_names = [self.mapping().names().clone(), markers.names().clone()];
+        // Read the definition of each table that consign can create. A missing table has `None`.
         let tables = self.store().read(|session| {
             async move {
                 let mut tables = BTreeMap::new();
                 for table in sql::ALL.iter().filter_map(|file| file.0.strip_prefix("create_")) {
-                    let names = mapped.iter().find(|names| names.get(table).is_some()).cloned();
+                    let names = configured_names.iter().find(|names| names.get(table).is_some()).cloned();
                     let names = names.unwrap_or_else(|| own_names(table, &[]));
                     tables.insert(
                         table,
@@ -58,16 +62,20 @@ impl<D: Backend> Outbox<D> {
             tables.get(name).is_some_and(Option::is_some)
                 || prepared.as_ref().is_some_and(|prepared| prepared.shape.others.contains_key(name))
         };
+        // Renders one file. Returns `None` for DDL, and if the statement needs a table or column that is
+        // missing.
         let statement = |file| {
             let template = dialect.template(file);
-            let plain = dialect.rendering().render(template);
-            let words = plain.split(|next: char| !next.is_alphanumeric() && next != '_');
+            let default_sql = dialect.rendering().render(template);
+            let words = default_sql.split(|next: char| !next.is_alphanumeric() && next != '_');
             let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
             words.first().filter(|verb| ["SELECT", "INSERT", "UPDATE", "DELETE", "WITH"].contains(verb))?;
             let needed = template.lines().find_map(|line| line.strip_prefix("-- Needs: "));
             if words.contains(&"DROP") || needed.is_some_and(|name| !exists(name)) {
                 return None;
             }
+            // Turn on the requested options, and those that follow from the columns of the statement's
+            // tables.
             let mut present: BTreeSet<String> = options.iter().map(|&option| option.into()).collect();
             let mut rendering = dialect.rendering();
             for (&table, found) in tables.iter().filter(|(table, _)| words.contains(table)) {
@@ -98,6 +106,8 @@ impl Statement {
         statement
     }
 
+    /// Collects the options that are off, from the template's conditions and those of the macros that it
+    /// uses.
     fn find_options(&mut self, template: &str, rendering: &Rendering<'_>) {
         for line in template.lines().filter(|line| !is_comment(line)) {
             let condition = line.split_once("-- ? ").and_then(|(_, rest)| rest.split(':').next());
@@ -112,17 +122,22 @@ impl Statement {
         }
     }
 
+    /// Appends the rendered parts to `sql`, and the name of each placeholder to `parameters`.
     fn append(&mut self, dialect: Dialect, draft: &Draft) {
         for part in &draft.0 {
-            let mut place = |name: &String| {
+            let mut add_placeholder = |name: &String| {
                 self.parameters.push(name.clone());
                 (dialect.placeholder)(self.parameters.len())
             };
             match part {
                 Part::Sql(sql) => self.sql += sql,
-                Part::Value(name) => self.sql += &place(name),
+                Part::Value(name) => self.sql += &add_placeholder(name),
                 Part::List(name) => {
-                    self.sql.extend([if dialect.arrays { "= ANY (" } else { "IN (" }, &place(name), ")"]);
+                    self.sql.extend([
+                        if dialect.arrays { "= ANY (" } else { "IN (" },
+                        &add_placeholder(name),
+                        ")",
+                    ]);
                 }
                 Part::Row { section, .. } => self.append(dialect, section),
             }
@@ -130,6 +145,7 @@ impl Statement {
     }
 }
 
+/// Returns whether the line is an ordinary comment, and not a template directive.
 fn is_comment(line: &str) -> bool {
     line.starts_with("--") && !["-- ? ", "-- * ", "-- @row"].iter().any(|mark| line.starts_with(mark))
 }

@@ -58,6 +58,7 @@ impl Database {
     }
 }
 
+/// Reads the outbox's definition. Only the table and its id column have to exist.
 async fn shape(session: &mut Session<'_>, mapping: &OutboxMapping) -> Result<TableShape, UnitError> {
     let shape = catalog::shape(session, OutboxMapping::TABLE, mapping.names()).await?;
     let missing =
@@ -70,6 +71,7 @@ async fn status_values(session: &mut Session<'_>, mapping: &OutboxMapping) -> Re
     if let Some(declared) = shape.column("status").and_then(status_column::declared) {
         return Ok(declared);
     }
+    // Each query returns the next distinct value after the last one, so that none reads the whole table.
     let mut values: Vec<String> = Vec::new();
     for _ in 0..STATUS_VALUES_MAX {
         let flags = [("after", !values.is_empty()), ("unmapped", true)];

@@ -1,4 +1,14 @@
-//! Reads and writes the markers of transaction messages.
+//! Reads and writes the table `consign_transaction`, which supports `RocketMQ`'s transaction messages.
+//!
+//! The broker hides such a message until it learns whether the producer's database transaction committed. A
+//! *marker* is the row that records the answer:
+//!
+//! 1. `mark` inserts it inside the producer's transaction, so it exists only if that commits.
+//! 2. When the broker asks, `look` reads it. If it is missing, `fence` inserts a rollback marker with the
+//!    same key, so that the transaction can no longer commit.
+//! 3. `unconfirmed` lists the committed markers whose message has not been seen in its topic, and `confirm`
+//!    records that it has.
+//! 4. `forget` purges old markers.
 
 use std::time::Duration;
 
@@ -27,9 +37,12 @@ use crate::transaction::{LocalMarkers, MarkerKeeping, MarkerRow, StoredTransacti
 /// The markers in `consign_transaction`. Clones share the same connections.
 #[derive(Clone, Debug)]
 pub struct TransactionMarkers<D = Database> {
+    /// The database with its driver's type, which `mark` needs to use the caller's sqlx transaction.
     backend: D,
+    /// The same database without that type, for all other statements.
     database: Database,
     name: StoreName,
+    /// Whether a marker keeps a copy of its message, and when the message is first looked for.
     keeping: MarkerKeeping,
 }
 
@@ -44,6 +57,8 @@ impl<D: Backend> TransactionMarkers<D> {
         &self.backend
     }
 
+    /// Inserts a committed marker in the caller's transaction. Returns [`Mark::Taken`] if the key has one
+    /// already.
     async fn mark_in(
         &self,
         session: &mut Session<'_>,
@@ -141,7 +156,7 @@ impl<D: Backend> MarkerStore for TransactionMarkers<D> {
     ) -> Result<Vec<Result<Unconfirmed, StoreError>>, StoreError> {
         let limit = limit.min(u32::try_from(LIST_MAX).unwrap_or(u32::MAX));
         let unit = self.database.transact(Purpose::General, move |session| {
-            async move { due(session, limit, pause).await }.boxed()
+            async move { take_due(session, limit, pause).await }.boxed()
         });
         Ok(unit.await?.into_iter().map(StoredTransaction::unconfirmed).collect())
     }
@@ -163,13 +178,15 @@ impl<D: Backend> MarkerStore for TransactionMarkers<D> {
         let spans = *spans;
         let unit = self.database.transact(Purpose::General, move |session| {
             async move {
-                let [keep, keep_unfound] = [spans.keep(), spans.keep_unconfirmed()].map(micros);
-                let ended = keys(session, TRANSACTION_ENDED, keep, limit).await?;
-                let unfound = keys(session, TRANSACTION_UNFOUND, keep_unfound, limit).await?;
-                let more = [ended.len(), unfound.len()].iter().any(|&found| found >= limit as usize);
+                let [keep, keep_unconfirmed] = [spans.keep(), spans.keep_unconfirmed()].map(micros);
+                // A marker has ended if it was confirmed or rolled back.
+                let ended = keys_older_than(session, TRANSACTION_ENDED, keep, limit).await?;
+                let unconfirmed =
+                    keys_older_than(session, TRANSACTION_UNFOUND, keep_unconfirmed, limit).await?;
+                let more = [ended.len(), unconfirmed.len()].iter().any(|&found| found >= limit as usize);
                 Ok(Forgotten {
                     ended: delete(session, ended, keep).await?,
-                    unconfirmed: delete(session, unfound, keep_unfound).await?,
+                    unconfirmed: delete(session, unconfirmed, keep_unconfirmed).await?,
                     more,
                 })
             }
@@ -197,7 +214,7 @@ impl<D: Backend> MarkerStore for TransactionMarkers<D> {
 }
 
 /// Returns the unconfirmed transactions that are due for a check, and schedules their next check.
-async fn due(
+async fn take_due(
     session: &mut Session<'_>,
     limit: u32,
     pause: Pause,
@@ -227,7 +244,8 @@ fn decode_row(row: &Row) -> Result<StoredTransaction, sqlx::Error> {
     })
 }
 
-async fn keys(
+/// Returns the keys that the query in `file` finds for this age, sorted.
+async fn keys_older_than(
     session: &mut Session<'_>,
     file: File,
     age_micros: i64,

@@ -1,4 +1,5 @@
-//! Merges the runs of a handler's statement into one statement, if the result is provably the same.
+//! Runs a handler's statement for a batch of messages. Each message is one *operation*, with its own parameter
+//! values. If the result is provably the same, the operations are merged into one statement:
 //!
 //! ```text
 //! INSERT INTO t (…) VALUES (…), (…), (…)
@@ -27,6 +28,7 @@ use crate::table::mapping::{Identifier, Names};
 mod insert;
 mod update;
 
+/// How a statement is run for a batch. It is decided once, from the statement and its table, and cached.
 #[derive(Debug)]
 enum SetPlan {
     Insert(InsertPlan),
@@ -92,12 +94,13 @@ impl Target {
         self.unique.iter().any(|columns| matches!(&columns[..], [only] if only.eq_ignore_ascii_case(column)))
     }
 
+    /// Returns whether this column is part of any unique index.
     fn is_in_key(&self, column: &str) -> bool {
         self.unique.iter().flatten().any(|known| known.eq_ignore_ascii_case(column))
     }
 }
 
-/// Runs the statement for each list of values, merging the runs where that is safe.
+/// Runs the statement for each list of values, merged where that is safe. Returns the row count of each.
 pub(super) async fn in_sets(
     open: &mut Open,
     statement: &Statement,

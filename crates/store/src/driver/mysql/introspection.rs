@@ -57,6 +57,7 @@ pub(crate) async fn columns(
     rows.iter().map(column).collect()
 }
 
+/// Returns the size of the largest packet that the server accepts.
 pub(crate) async fn packet_bytes_max(connection: &mut MySqlConnection) -> Result<usize, sqlx::Error> {
     let bytes: i64 = query(PACKET_LIMIT).fetch_one(connection).await?.try_get_unchecked(0)?;
     Ok(usize::try_from(bytes).unwrap_or(usize::MAX))
@@ -72,7 +73,7 @@ pub(crate) async fn has_triggers(
         .bind(table.local())
         .fetch_one(&mut *connection)
         .await?;
-    Ok(text(&row, 0)?.as_deref() != Some("0") || !Privileges::read(connection).await?.show_triggers(table))
+    Ok(text(&row, 0)?.as_deref() != Some("0") || !Privileges::read(connection).await?.can_see_triggers(table))
 }
 
 pub(crate) async fn indexes(
@@ -101,6 +102,7 @@ pub(crate) async fn indexes(
         .collect()
 }
 
+/// Describes one column of an index. `characters` is the length of the indexed prefix, or 0 for all of it.
 fn part(column: &str, characters: u64) -> IndexPart {
     IndexPart { column: column.to_owned(), characters, collation: None }
 }
@@ -109,6 +111,7 @@ fn text(row: &MySqlRow, index: usize) -> Result<Option<String>, sqlx::Error> {
     row.try_get_unchecked(index)
 }
 
+/// Decodes a row of `introspect_columns.sql`, whose values are read by position.
 fn column(row: &MySqlRow) -> Result<Column, sqlx::Error> {
     let number = |index| Ok::<_, sqlx::Error>(text(row, index)?.and_then(|text| text.parse().ok()));
     let kind = text(row, 1)?.unwrap_or_default().to_ascii_lowercase();

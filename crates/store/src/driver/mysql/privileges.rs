@@ -1,14 +1,21 @@
-//! Parses the privileges of the session's account from `SHOW GRANTS`.
+//! Reads the privileges of consign's MySQL account by parsing the output of `SHOW GRANTS`.
+//!
+//! They answer two questions:
+//!
+//! - Can the account see triggers? MySQL hides them from an account without the TRIGGER privilege. consign
+//!   merges a handler's statements for a batch only if it knows that the table has no triggers.
+//! - Does the account have global privileges (`ON *.*`)? It needs none, so `consign doctor` warns of them.
 
 use consign_core::finding::Finding;
 use sqlx::{MySqlConnection, Row, raw_sql};
 
 use crate::table::mapping::Identifier;
 
-const SESSION_RIGHTS: &str = include_str!("sql/session_rights.sql");
+const SHOW_GRANTS: &str = include_str!("sql/session_rights.sql");
 
 const SESSION_SCHEMA: &str = "SELECT COALESCE(CAST(DATABASE() AS CHAR), '')";
 
+/// The privileges of the account that a connection is logged in with.
 #[derive(Debug)]
 pub(crate) struct Privileges {
     /// The session's database.
@@ -16,19 +23,22 @@ pub(crate) struct Privileges {
     grants: Vec<Grant>,
 }
 
-/// One line of `SHOW GRANTS`.
+/// One line of `SHOW GRANTS`, such as ``GRANT SELECT, TRIGGER ON `shop`.* TO …``.
 #[derive(Debug, PartialEq, Eq)]
 struct Grant {
-    /// Whether the line is a partial revoke, which only MySQL has.
+    /// Whether the line is a REVOKE, which exempts one schema from a global grant. MariaDB has no such lines.
     revoked: bool,
-    rights: String,
+    /// The comma-separated list, such as `SELECT, TRIGGER`.
+    privileges: String,
+    /// A LIKE pattern for schema names, or `*` for all schemas.
     schema: String,
+    /// A table name, or `*` for all tables.
     table: String,
 }
 
 impl Privileges {
     pub(crate) async fn read(connection: &mut MySqlConnection) -> Result<Self, sqlx::Error> {
-        let lines = raw_sql(SESSION_RIGHTS).fetch_all(&mut *connection).await?;
+        let lines = raw_sql(SHOW_GRANTS).fetch_all(&mut *connection).await?;
         let lines: Result<Vec<String>, _> = lines.iter().map(|line| line.try_get_unchecked(0)).collect();
         let schema = raw_sql(SESSION_SCHEMA).fetch_one(connection).await?.try_get_unchecked(0)?;
         Ok(Self::parse(schema, &lines?))
@@ -39,19 +49,19 @@ impl Privileges {
     }
 
     /// Returns whether the account can see a table's triggers, which needs the TRIGGER privilege.
-    pub(crate) fn show_triggers(&self, table: &Identifier) -> bool {
+    pub(crate) fn can_see_triggers(&self, table: &Identifier) -> bool {
         let schema = table.schema().unwrap_or(&self.schema);
-        let about = |revoked| {
-            let mut grants = self.grants.iter().filter(|grant| grant.revoked == revoked);
-            grants.any(|grant| grant.covers(schema, table.local()) && grant.has("TRIGGER"))
-        };
-        about(false) && !about(true)
+        let applies = |grant: &Grant| grant.covers_table(schema, table.local()) && grant.has("TRIGGER");
+        let is_granted = self.grants.iter().any(|grant| !grant.revoked && applies(grant));
+        let is_revoked = self.grants.iter().any(|grant| grant.revoked && applies(grant));
+        is_granted && !is_revoked
     }
 
     /// Reports an account that cannot see triggers, which disables the batching of handler statements.
     pub(super) fn trigger_finding(&self) -> Option<Finding> {
-        let sees = |grant: &Grant| !grant.revoked && grant.covers_some(&self.schema) && grant.has("TRIGGER");
-        (!self.grants.iter().any(sees)).then(|| {
+        let grants_trigger =
+            |grant: &Grant| !grant.revoked && grant.covers_schema(&self.schema) && grant.has("TRIGGER");
+        (!self.grants.iter().any(grants_trigger)).then(|| {
             Finding::warning(
                 "account-triggers",
                 "account",
@@ -64,13 +74,18 @@ impl Privileges {
 
     /// Reports global privileges, which consign does not need.
     pub(super) fn finding(&self) -> Finding {
-        let wide: Vec<&str> =
-            self.grants.iter().filter(|grant| grant.is_wide()).map(|grant| grant.rights.as_str()).collect();
-        if wide.is_empty() {
+        let global: Vec<&str> = self
+            .grants
+            .iter()
+            .filter(|grant| grant.is_global())
+            .map(|grant| grant.privileges.as_str())
+            .collect();
+        if global.is_empty() {
             return Finding::fine("account-rights", "account", "the account has no global privileges");
         }
-        let all = wide.join(", ");
-        let shown = if all.len() > SHOWN { format!("{}...", &all[..SHOWN]) } else { all };
+        let all = global.join(", ");
+        let shown =
+            if all.len() > LISTED_BYTES_MAX { format!("{}...", &all[..LISTED_BYTES_MAX]) } else { all };
         Finding::warning(
             "account-rights",
             "account",
@@ -82,37 +97,40 @@ impl Privileges {
 }
 
 /// Maximum length of the privilege list in a finding. Privilege names are ASCII, so slicing by bytes is safe.
-const SHOWN: usize = 60;
+const LISTED_BYTES_MAX: usize = 60;
 
 impl Grant {
     /// Parses a GRANT or REVOKE line. Role and column grants do not count as table privileges.
     fn parse(line: &str) -> Option<Self> {
         let (verb, rest) = line.split_once(' ')?;
-        let (rights, rest) = rest.split_once(" ON ")?;
-        let (schema, rest) = name(rest)?;
-        let (table, _) = name(rest.strip_prefix('.')?)?;
-        Some(Self { revoked: verb == "REVOKE", rights: rights.to_owned(), schema, table })
+        let (privileges, rest) = rest.split_once(" ON ")?;
+        let (schema, rest) = split_name(rest)?;
+        let (table, _) = split_name(rest.strip_prefix('.')?)?;
+        Some(Self { revoked: verb == "REVOKE", privileges: privileges.to_owned(), schema, table })
     }
 
-    fn has(&self, right: &str) -> bool {
-        self.rights.split(',').any(|word| [right, "ALL PRIVILEGES"].contains(&word.trim()))
+    fn has(&self, privilege: &str) -> bool {
+        self.privileges.split(',').any(|word| [privilege, "ALL PRIVILEGES"].contains(&word.trim()))
     }
 
-    fn is_wide(&self) -> bool {
-        !self.revoked && self.schema == "*" && self.rights != "USAGE"
+    /// Returns whether the line grants anything on all schemas. USAGE is MySQL's word for "no privileges".
+    fn is_global(&self) -> bool {
+        !self.revoked && self.schema == "*" && self.privileges != "USAGE"
     }
 
-    fn covers_some(&self, schema: &str) -> bool {
+    /// Returns whether the line applies to `schema`, or to a table in it.
+    fn covers_schema(&self, schema: &str) -> bool {
         self.schema == "*" || is_like(&self.schema, schema)
     }
 
-    fn covers(&self, schema: &str, table: &str) -> bool {
-        self.covers_some(schema) && (self.table == "*" || self.table == table)
+    fn covers_table(&self, schema: &str, table: &str) -> bool {
+        self.covers_schema(schema) && (self.table == "*" || self.table == table)
     }
 }
 
-/// Splits a leading `*` or quoted name from the rest of the text.
-fn name(text: &str) -> Option<(String, &str)> {
+/// Splits a leading `*` or backtick-quoted name from the rest of the text. A doubled backtick inside the name
+/// stands for one backtick.
+fn split_name(text: &str) -> Option<(String, &str)> {
     if let Some(rest) = text.strip_prefix('*') {
         return Some(("*".into(), rest));
     }
@@ -135,18 +153,19 @@ fn name(text: &str) -> Option<(String, &str)> {
 fn is_like(pattern: &str, name: &str) -> bool {
     let Some(first) = pattern.chars().next() else { return name.is_empty() };
     let rest = &pattern[first.len_utf8()..];
-    let behind = |wanted: Option<char>| {
+    // Returns `name` without its first character, if that is the wanted one. `None` accepts any character.
+    let skip_one = |wanted: Option<char>| {
         let next = name.chars().next()?;
         wanted.is_none_or(|wanted| wanted == next).then(|| &name[next.len_utf8()..])
     };
     match first {
-        '%' => is_like(rest, name) || behind(None).is_some_and(|name| is_like(pattern, name)),
-        '_' => behind(None).is_some_and(|name| is_like(rest, name)),
+        '%' => is_like(rest, name) || skip_one(None).is_some_and(|name| is_like(pattern, name)),
+        '_' => skip_one(None).is_some_and(|name| is_like(rest, name)),
         '\\' if rest.starts_with(['_', '%']) => {
             let literal = rest.chars().next();
-            behind(literal).is_some_and(|name| is_like(&rest[1..], name))
+            skip_one(literal).is_some_and(|name| is_like(&rest[1..], name))
         }
-        _ => behind(Some(first)).is_some_and(|name| is_like(rest, name)),
+        _ => skip_one(Some(first)).is_some_and(|name| is_like(rest, name)),
     }
 }
 
@@ -156,9 +175,9 @@ mod tests {
 
     use super::*;
 
-    fn shows(lines: &[&str]) -> bool {
+    fn can_see_triggers(lines: &[&str]) -> bool {
         Privileges::parse("shop_1".into(), lines)
-            .show_triggers(&Identifier::table("account").expect("a name"))
+            .can_see_triggers(&Identifier::table("account").expect("a name"))
     }
 
     #[test]
@@ -170,7 +189,7 @@ mod tests {
             "GRANT TRIGGER ON `shop%`.* TO `consign`@`%`",
             "GRANT SELECT, INSERT, TRIGGER ON `shop_1`.`account` TO `consign`@`%`",
         ] {
-            assert!(shows(&[line]), "{line}");
+            assert!(can_see_triggers(&[line]), "{line}");
         }
         for line in [
             "GRANT USAGE ON *.* TO `consign`@`%`",
@@ -179,10 +198,10 @@ mod tests {
             "GRANT TRIGGER ON `shop_1`.`other` TO `consign`@`%`",
             "GRANT `TRIGGER`@`%` TO `consign`@`%`",
         ] {
-            assert!(!shows(&[line]), "{line}");
+            assert!(!can_see_triggers(&[line]), "{line}");
         }
         let all = "GRANT SELECT, TRIGGER ON *.* TO `consign`@`%`";
-        assert!(!shows(&[all, "REVOKE TRIGGER ON `shop_1`.* FROM `consign`@`%`"]));
+        assert!(!can_see_triggers(&[all, "REVOKE TRIGGER ON `shop_1`.* FROM `consign`@`%`"]));
     }
 
     #[test]

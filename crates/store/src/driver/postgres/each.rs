@@ -27,23 +27,26 @@ mod update;
 /// A smaller batch is as fast one by one, because the block takes two round trips and is planned each time.
 const BATCH_MIN: usize = 4;
 
+/// The dollar quote around the block. A statement that contains it cannot be embedded.
 const QUOTE: &str = "$consign$";
+/// Stores the batch's values in the setting `consign.each`, where the block reads them.
 const PASS_VALUES: &str = "SELECT set_config('consign.each', CAST($1 AS text), true) IS NULL";
 const UNDO: &str = "ROLLBACK TO SAVEPOINT consign_each; RELEASE SAVEPOINT consign_each";
 
-/// The plan of a statement that a block cannot run, such as one that returns rows.
+/// Cached in [`Plans`] for a statement that a block cannot run, such as one that returns rows.
 struct OneByOne;
 
+/// Runs `statement` once for each list in `values`, and returns the number of rows that each run affected.
 pub(super) async fn in_one_block(
     open: &mut Open,
     statement: &Statement,
     values: &[&[Value]],
 ) -> Result<Vec<u64>, EachError> {
     let sql = statement.sql();
-    let width = statement.parameters().len();
+    let parameter_count = statement.parameters().len();
     let is_suitable = values.len() >= BATCH_MIN
-        && width > 0
-        && values.iter().all(|values| values.len() == width)
+        && parameter_count > 0
+        && values.iter().all(|values| values.len() == parameter_count)
         && !sql.contains(QUOTE)
         && open.plans().known::<OneByOne>(sql).is_none();
     if is_suitable && let Database::Postgres(database) = open.database() {
@@ -75,7 +78,10 @@ pub(super) async fn in_one_block(
     Ok(rows)
 }
 
-/// `values` has the values of all operations in order. After the inner error, the transaction is unchanged.
+/// Runs the batch as a merged UPDATE or as a block. `values` has the values of all operations in order.
+///
+/// The inner error means that the batch was rejected and the transaction is unchanged, so the caller can
+/// still run the operations one by one. The outer error fails the transaction.
 async fn run_block(
     session: &mut Session<'_>,
     sessions: &Sessions,
@@ -87,17 +93,19 @@ async fn run_block(
     let text = |(value, name): (&Value, &String)| {
         raw(&value.into(), name).map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
     };
-    let texts: Vec<Option<String>> = values.iter().zip(types.iter().cycle()).map(text).collect();
-    if types.len() != statement.parameters().len() || texts.iter().flatten().any(|text| text.contains('\0')) {
+    let text_values: Vec<Option<String>> = values.iter().zip(types.iter().cycle()).map(text).collect();
+    if types.len() != statement.parameters().len()
+        || text_values.iter().flatten().any(|text| text.contains('\0'))
+    {
         return Ok(Err(StoreError::Data("the values cannot be passed as text".into())));
     }
     let persistent = !sessions.options.pooled;
     // Without prepared statements, planning the check of the table would cost more than merging saves.
-    if persistent && update::run_merged(session, plans, statement, types, &texts).await? {
-        return Ok(Ok(vec![1; texts.len() / types.len()]));
+    if persistent && update::run_merged(session, plans, statement, types, &text_values).await? {
+        return Ok(Ok(vec![1; text_values.len() / types.len()]));
     }
     let connection = session.sqlx::<PgConnection>();
-    sqlx::query(PASS_VALUES).bind(texts).persistent(persistent).execute(&mut *connection).await?;
+    sqlx::query(PASS_VALUES).bind(text_values).persistent(persistent).execute(&mut *connection).await?;
     match raw_sql(AssertSqlSafe(script(statement, types))).fetch_one(&mut *connection).await {
         Ok(row) => Ok(Ok(row.try_get::<Vec<i64>, _>(0)?.into_iter().map(i64::cast_unsigned).collect())),
         Err(error) => Ok(Err(undo(connection, error).await?)),
@@ -118,16 +126,17 @@ fn cast(text: &str, name: &str) -> String {
     if name == "bytea" { format!("convert_to({text}, 'UTF8')") } else { format!("CAST({text} AS {name})") }
 }
 
+/// Builds the script that sets a savepoint, runs the loop, and selects the row count of each operation.
 fn script(statement: &Statement, types: &[String]) -> String {
     let value = |number: usize| cast(&format!("consign_values[consign_at + {number}]"), &types[number - 1]);
     let sql = replace_placeholders(statement.sql(), value);
-    let width = types.len();
+    let parameter_count = types.len();
     // Concurrent batches lock their rows in key order, because the server needs a second to detect a deadlock.
     let lock = match statement.shape() {
         Some(SetShape::Update(update)) => {
-            let key = format!("\"{}\"", update::key(update));
+            let key = format!("\"{}\"", update::key_column(update));
             format!(
-                "PERFORM FROM {} WHERE {key} = ANY (ARRAY(SELECT {} FROM generate_series(0, consign_last, {width}) \
+                "PERFORM FROM {} WHERE {key} = ANY (ARRAY(SELECT {} FROM generate_series(0, consign_last, {parameter_count}) \
                  AS consign_at)) ORDER BY {key} FOR NO KEY UPDATE;",
                 update.quoted_table,
                 value(update.key_parameter + 1)
@@ -146,7 +155,7 @@ DECLARE
     consign_count bigint;
 BEGIN
     {lock}
-    FOR consign_at IN 0..consign_last BY {width} LOOP
+    FOR consign_at IN 0..consign_last BY {parameter_count} LOOP
         {sql}
         ;
         GET DIAGNOSTICS consign_count = ROW_COUNT;

@@ -20,8 +20,9 @@ use crate::driver::Argument;
 use crate::driver::value::Bind;
 
 const TYPE_NAMES: &str = include_str!("sql/parameter_types.sql");
-/// The same query for built-in types, which are no domains. It takes a fraction of the time.
+/// A much faster query for the names of built-in types, which need no lookup of a domain's base type.
 const BUILT_IN_NAMES: &str = "SELECT pg_catalog.format_type(unnest($1::bigint[])::oid, -1)";
+/// Types with a lower OID are built into PostgreSQL.
 const BUILT_IN_END: i64 = 10_000;
 
 /// Maximum number of cached signatures.
@@ -31,6 +32,7 @@ const CACHE_MAX: usize = 2048;
 #[derive(Default)]
 pub(super) struct Signatures(Mutex<HashMap<String, Arc<Signature>>>);
 
+/// A statement with the parameter types that the server inferred for it.
 pub(super) struct Signature {
     /// The statement with numbered and cast parameters.
     pub(super) sql: Arc<str>,
@@ -40,12 +42,12 @@ pub(super) struct Signature {
 }
 
 impl Signatures {
-    /// Call it after a schema error, because a column's type may have changed.
+    /// Forgets all signatures. Call it after a schema error, because a column's type may have changed.
     pub(super) fn clear(&self) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 
-    /// Call it after a rejected value, because its column may have been widened.
+    /// Forgets one signature. Call it after a rejected value, because its column may have been widened.
     pub(super) fn forget(&self, sql: &str) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(sql);
     }
@@ -83,6 +85,7 @@ impl Signatures {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).get(sql).cloned()
     }
 
+    /// Returns the signature of `sql`. On first use, prepares the statement to learn its types.
     pub(super) async fn of(
         &self,
         connection: &mut PgConnection,
@@ -132,6 +135,7 @@ impl Signature {
         self.oids[index] < BUILT_IN_END
     }
 
+    /// Encodes the values as text, or as bytes for `bytea`. The casts in [`Self::sql`] convert them.
     pub(super) fn encode(&self, values: &[Argument<'_>]) -> sqlx::Result<PgArguments> {
         if values.len() != self.types.len() {
             let wanted = self.types.len();
@@ -210,13 +214,14 @@ impl Encode<'_, Postgres> for RawText<'_> {
 
 /// Replaces each `?` outside strings, quoted names and comments (section 4.1 of the manual).
 pub(super) fn replace_placeholders(sql: &str, placeholder: impl Fn(usize) -> String) -> String {
-    let in_name = |next: char| next.is_alphanumeric() || next == '_';
+    let is_name_character = |next: char| next.is_alphanumeric() || next == '_';
     let mut out = String::with_capacity(sql.len());
     let mut rest = sql;
     let mut count = 0;
     while let Some(next) = rest.chars().next() {
-        let through =
+        let length_through =
             |from: usize, end: &str| rest[from..].find(end).map_or(rest.len(), |at| from + at + end.len());
+        // Find the length of the next token, which is copied unchanged.
         let length = match next {
             '?' => {
                 count += 1;
@@ -224,7 +229,8 @@ pub(super) fn replace_placeholders(sql: &str, placeholder: impl Fn(usize) -> Str
                 rest = &rest[1..];
                 continue;
             }
-            '\'' | '"' => through(1, &rest[..1]),
+            '\'' | '"' => length_through(1, &rest[..1]),
+            // An escape string, in which a backslash can escape a quote.
             'e' | 'E' if rest[1..].starts_with('\'') => {
                 let mut at = 2;
                 loop {
@@ -235,13 +241,18 @@ pub(super) fn replace_placeholders(sql: &str, placeholder: impl Fn(usize) -> Str
                     }
                 }
             }
-            '-' if rest.starts_with("--") => through(2, "\n"),
-            '/' if rest.starts_with("/*") => through(2, "*/"),
+            '-' if rest.starts_with("--") => length_through(2, "\n"),
+            '/' if rest.starts_with("/*") => length_through(2, "*/"),
+            // A dollar-quoted string ends with the same `$tag$` that starts it.
             '$' => match rest[1..].split_once('$') {
-                Some((tag, _)) if tag.chars().all(in_name) => through(tag.len() + 2, &rest[..tag.len() + 2]),
+                Some((tag, _)) if tag.chars().all(is_name_character) => {
+                    length_through(tag.len() + 2, &rest[..tag.len() + 2])
+                }
                 _ => 1,
             },
-            _ if in_name(next) => rest.find(|next| !in_name(next) && next != '$').unwrap_or(rest.len()),
+            _ if is_name_character(next) => {
+                rest.find(|next| !is_name_character(next) && next != '$').unwrap_or(rest.len())
+            }
             _ => next.len_utf8(),
         };
         out.push_str(&rest[..length]);

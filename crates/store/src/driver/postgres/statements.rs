@@ -28,6 +28,7 @@ pub(super) struct Link<'c> {
 }
 
 impl Link<'_> {
+    /// Binds the arguments, encoded as the types that the server expects for the statement's parameters.
     async fn query(&mut self, bound: &Bound<'_>) -> sqlx::Result<Query<'static, Postgres, PgArguments>> {
         let signature = self.sessions.signatures.of(self.connection, &bound.sql, &bound.arguments).await?;
         let query =
@@ -35,6 +36,9 @@ impl Link<'_> {
         Ok(query.persistent(bound.persistent && !self.sessions.options.pooled))
     }
 
+    /// Cleans up after a server error, and passes the result on. A schema error makes the cached parameter
+    /// types suspect, so they are dropped. Any error aborts a PostgreSQL transaction, so a read-only one is
+    /// begun again.
     async fn recover<T>(&mut self, result: sqlx::Result<T>) -> sqlx::Result<T> {
         if let Err(error @ sqlx::Error::Database(_)) = &result {
             if matches!(store_error(error), StoreError::Schema(_)) {
@@ -100,6 +104,7 @@ enum Decoded<'r> {
     Uuid(uuid::Uuid),
 }
 
+/// Decodes one column of a row. Returns `None` for NULL.
 fn decode(row: &PgRow, column: usize) -> sqlx::Result<Option<Decoded<'_>>> {
     let value = row.try_get_raw(column)?;
     if value.is_null() {
@@ -128,6 +133,7 @@ fn decode(row: &PgRow, column: usize) -> sqlx::Result<Option<Decoded<'_>>> {
     }))
 }
 
+/// Returns the error for a column whose type cannot be read as requested. The statement should cast it.
 fn missing_cast_error(row: &PgRow, column: usize) -> sqlx::Error {
     let column = row.column(column);
     let source = format!("consign cannot read the type {} here", column.type_info().name()).into();

@@ -1,4 +1,5 @@
-//! Runs the statements of handlers on SQLite.
+//! Runs a consumer handler's SQL statement on SQLite, for one message or for a batch, and counts the rows
+//! that each run matched. The consumer compares those counts with the ones that it expects.
 
 use std::sync::Arc;
 
@@ -16,14 +17,15 @@ use crate::inbox::transaction::Open;
 /// Maximum number of runs per script; a power of two. More would save little and prepare more statements.
 const RUNS_MAX: usize = 16;
 
+/// The properties of a statement that decide how its values are checked and its rows are counted.
 #[derive(Clone, Copy, Debug)]
-struct Description {
+struct StatementInfo {
     placeholders: usize,
     returns_rows: bool,
     changes_rows: bool,
 }
 
-impl Description {
+impl StatementInfo {
     /// Checks the number of values, because SQLite would treat a missing one as NULL.
     fn check(self, values: &[Value]) -> Result<(), StoreError> {
         if self.placeholders == values.len() {
@@ -36,18 +38,19 @@ impl Description {
         )))
     }
 
+    /// Prepares the statement to learn its properties. The result is cached in `plans`.
     async fn of(
         plans: &Plans,
         connection: &mut SqliteConnection,
         sql: &str,
         values: usize,
     ) -> Result<Self, sqlx::Error> {
-        if let Some(description) = plans.known(sql) {
-            return Ok(*description);
+        if let Some(info) = plans.known(sql) {
+            return Ok(*info);
         }
         // The SQL is safe: it comes from the config or the handler, and payload fields are bound.
         let prepared = connection.prepare(AssertSqlSafe(sql).into_sql_str()).await?;
-        let description = Self {
+        let info = Self {
             placeholders: match prepared.parameters() {
                 Some(Either::Left(types)) => types.len(),
                 Some(Either::Right(count)) => count,
@@ -56,10 +59,12 @@ impl Description {
             returns_rows: !prepared.columns().is_empty(),
             changes_rows: changes_rows(sql),
         };
-        Ok(*plans.keep(sql, description))
+        Ok(*plans.keep(sql, info))
     }
 }
 
+/// Runs the statement once for each list of values, and returns the row count of each run. An error names the
+/// run that failed.
 pub(super) async fn in_runs(
     open: &mut Open,
     statement: &Statement,
@@ -93,11 +98,11 @@ pub(super) async fn run(
     sql: &str,
     values: &[Value],
 ) -> Result<u64, UnitError> {
-    let description = Description::of(plans, connection, sql, values.len()).await?;
-    description.check(values)?;
+    let info = StatementInfo::of(plans, connection, sql, values.len()).await?;
+    info.check(values)?;
     let statement = values.iter().fold(query(AssertSqlSafe(sql)), bind_value);
     let mut rows = Vec::with_capacity(1);
-    count(connection, statement, description, &mut rows).await?;
+    run_and_count(connection, statement, info, &mut rows).await?;
     Ok(rows.pop().unwrap_or(0))
 }
 
@@ -114,34 +119,36 @@ async fn run_each(
 ) -> Result<(), UnitError> {
     let mut rest = values;
     while let Some(first) = rest.first() {
-        let description = Description::of(plans, connection, sql, first.len()).await?;
+        let info = StatementInfo::of(plans, connection, sql, first.len()).await?;
+        // Take the largest power of two that fits, so that only a few distinct scripts are ever prepared.
         let (runs, after) = rest.split_at(1 << rest.len().ilog2().min(RUNS_MAX.ilog2()));
         for values in runs {
-            description.check(values)?;
+            info.check(values)?;
         }
         // The statement may end in a comment, so put the separator on its own line.
         let text = vec![sql; runs.len()].join("\n;\n");
         let statement = runs.iter().flatten().fold(query(AssertSqlSafe(text)), bind_value);
-        count(connection, statement, description, rows).await?;
+        run_and_count(connection, statement, info, rows).await?;
         rest = after;
     }
     Ok(())
 }
 
 /// Runs a script, and pushes the row count of each statement to `rows`.
-async fn count(
+async fn run_and_count(
     connection: &mut SqliteConnection,
     statement: Bound<'_>,
-    description: Description,
+    info: StatementInfo,
     rows: &mut Vec<u64>,
 ) -> Result<(), sqlx::Error> {
-    let mut answers = connection.fetch_many(statement);
+    let mut results = connection.fetch_many(statement);
     let mut returned = 0;
-    while let Some(answer) = answers.try_next().await? {
-        match answer {
+    while let Some(result) = results.try_next().await? {
+        // sqlx yields each returned row (`Right`), then a summary at the end of each statement (`Left`).
+        match result {
             Either::Right(_) => returned += 1,
-            Either::Left(_) if description.returns_rows => rows.push(std::mem::take(&mut returned)),
-            Either::Left(done) if description.changes_rows => rows.push(done.rows_affected()),
+            Either::Left(_) if info.returns_rows => rows.push(std::mem::take(&mut returned)),
+            Either::Left(done) if info.changes_rows => rows.push(done.rows_affected()),
             // For any other statement, SQLite would report the count of the previous change.
             Either::Left(_) => rows.push(0),
         }
@@ -149,6 +156,7 @@ async fn count(
     Ok(())
 }
 
+/// Returns whether the first keyword, after any comments, can start a statement that changes rows.
 fn changes_rows(sql: &str) -> bool {
     let mut rest = sql.trim_start();
     loop {

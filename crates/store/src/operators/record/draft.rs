@@ -1,4 +1,8 @@
-//! Fits records to the column limits of consign's own tables, which are the same in every dialect.
+//! Prepares rows for consign's own tables: conflicts, dead letters, parked messages and audit entries.
+//!
+//! A *draft* is such a row before it is inserted, with its values fitted to the column limits, which are the
+//! same in every database. Descriptive text is truncated. A key that is too long is an error instead, because
+//! a truncated key would be a different key.
 
 use std::collections::HashMap;
 use std::fmt::Write;
@@ -94,14 +98,15 @@ pub(crate) struct AuditDraft {
 impl MessageDraft {
     fn new(message: &Message) -> Self {
         Self {
-            id: message.id.as_deref().map(name),
-            message_type: message.message_type.as_deref().map(name),
-            source: name(&message.source),
+            id: message.id.as_deref().map(truncated_name),
+            message_type: message.message_type.as_deref().map(truncated_name),
+            source: truncated_name(&message.source),
             headers: headers_text(&message.headers),
             body: message.body.clone(),
         }
     }
 
+    /// Returns the first `bytes_max` bytes of the body.
     pub(crate) fn body_within(&self, bytes_max: usize) -> &[u8] {
         &self.body[..self.body.len().min(bytes_max)]
     }
@@ -124,8 +129,8 @@ impl ConflictDraft {
             consumer: whole_consumer(&operation.consumer)?,
             key: copy_key("business_key", &operation.key, KEY_MAX)?,
             digest: comparison_digest(&operation.comparison),
-            event_id: event_id.map(name),
-            existing_event_id: existing.event_id.as_deref().map(name),
+            event_id: event_id.map(truncated_name),
+            existing_event_id: existing.event_id.as_deref().map(truncated_name),
             comparison: cut(&comparison, TEXT_BYTES_MAX).to_owned(),
             existing: cut(&existing_text(&operation.comparison, existing), TEXT_BYTES_MAX).to_owned(),
             message: MessageDraft::new(message),
@@ -139,7 +144,7 @@ impl DeadDraft {
         Ok(Self {
             consumer: whole_consumer(dead.consumer)?,
             digest: message_digest(dead.message),
-            key: dead.business_key.map(name),
+            key: dead.business_key.map(truncated_name),
             reason: cut(dead.reason, REASON_BYTES_MAX).to_owned(),
             attempts: i64::from(dead.message.delivery_count),
             payload_bytes: i64::try_from(dead.message.body.len()).unwrap_or(i64::MAX),
@@ -189,7 +194,7 @@ impl AuditDraft {
         Self {
             actor: cut(&audit.actor, ACTOR_BYTES_MAX).to_owned(),
             action,
-            subject: name(subject),
+            subject: truncated_name(subject),
             detail: audit.detail.as_deref().map(|detail| cut(detail, REASON_BYTES_MAX).to_owned()),
         }
     }
@@ -214,6 +219,7 @@ pub(crate) fn reason_of(word: &str) -> ParkReason {
     }
 }
 
+/// Copies a consumer name, or fails if it is longer than its column.
 pub(crate) fn whole_consumer(consumer: &str) -> Result<String, StoreError> {
     copy_key("consumer_name", consumer, CONSUMER_MAX)
 }
@@ -237,7 +243,7 @@ pub(crate) fn comparison_digest(comparison: &Comparison) -> String {
     digest([comparison.text().as_bytes()])
 }
 
-fn name(text: &str) -> String {
+fn truncated_name(text: &str) -> String {
     cut(text, NAME_BYTES_MAX).to_owned()
 }
 
@@ -253,6 +259,7 @@ fn copy_key(column: &str, text: &str, characters_max: usize) -> Result<String, S
     Ok(text.into())
 }
 
+/// Formats the stored marker's values as `column=value, …`, to be shown next to the conflicting message's.
 fn existing_text(comparison: &Comparison, existing: &StoredMarker) -> String {
     let Comparison::Columns(compared) = comparison else {
         return format!("fingerprint={}", existing.fingerprint.as_deref().unwrap_or_default());

@@ -1,7 +1,11 @@
-//! The leader's version of a claim: it reads the due rows that it does not hold yet, and leaves most NEW.
+//! Fetches due rows for the leader in exclusive mode. This replaces the claim.
 //!
-//! One statement reads the rows. If any of them needs a claim or may be locked, and once a second to check for
-//! other relays, a transaction lists the ids and locks their rows instead.
+//! No other relay publishes, so most rows can stay NEW. The leader only remembers that it *holds* them, with
+//! a checksum that shows at the settle whether a row has changed. There are two ways to fetch:
+//!
+//! - [`Fetch::without_locks`] is the fast one: a single SELECT that excludes the rows already held.
+//! - [`Fetch::with_locks`] lists the due ids and locks their rows in a transaction. It is used if a row needs
+//!   a real claim or may be locked, and once a second to check for other relays.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -25,12 +29,13 @@ use crate::outbox::rejected_rows::{NO_ROW, Skipped};
 use crate::statement::padded;
 
 const OTHER_RELAYS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How long the leader keeps to transactions after it had to discard a read.
+/// How long the leader fetches with locks after a fetch without locks had to be discarded.
 const LOCK_FOR: Duration = Duration::from_secs(1);
 /// The most ids that a read excludes. Its list cannot be split into several statements.
 const EXCLUDED_MAX: usize = 4096;
 
-struct Unit {
+/// The inputs of one fetch.
+struct Fetch {
     shared: Arc<Shared>,
     table: Arc<Table>,
     bookmark: Arc<Bookmark>,
@@ -39,6 +44,7 @@ struct Unit {
     checks_other_relays: bool,
 }
 
+/// Fetches the rows for `request`, and registers them with the leader's state.
 pub(super) async fn take<D: Backend>(
     ExclusiveOutbox { outbox, shared, .. }: &ExclusiveOutbox<D>,
     table: Arc<Table>,
@@ -50,7 +56,7 @@ pub(super) async fn take<D: Backend>(
     if checks_other_relays {
         turn.next_other_relays_check = shared.now().plus(OTHER_RELAYS_CHECK_INTERVAL);
     }
-    let unit = Arc::new(Unit {
+    let fetch = Arc::new(Fetch {
         shared: Arc::clone(shared),
         table,
         bookmark: Arc::clone(&outbox.shared.bookmark),
@@ -59,37 +65,44 @@ pub(super) async fn take<D: Backend>(
         checks_other_relays,
     });
     let store = outbox.store();
-    let prepared = &unit.table.prepared;
-    let reads = prepared.claims_whole && prepared.repeated_ids.is_none() && !checks_other_relays;
-    if reads && shared.now() >= turn.locks_until {
+    let prepared = &fetch.table.prepared;
+    let may_skip_locks = prepared.claims_whole && prepared.repeated_ids.is_none() && !checks_other_relays;
+    if may_skip_locks && shared.now() >= turn.locks_until {
         let purpose = if store.dialect().autocommits { Purpose::Poll } else { Purpose::Claim };
         let attempt = |skipped| {
-            let unit = Arc::clone(&unit);
-            store.transact(purpose, move |session| async move { unit.read(session, &skipped).await }.boxed())
+            let fetch = Arc::clone(&fetch);
+            store.transact(purpose, move |session| {
+                async move { fetch.without_locks(session, &skipped).await }.boxed()
+            })
         };
         if let Some(taken) = prepared
             .rejected_rows
             .run_without_rejected(attempt)
             .await
-            .inspect_err(|_| unit.bookmark.clear())?
+            .inspect_err(|_| fetch.bookmark.clear())?
         {
             return Ok(shared.leader().receive(shared.now(), leader_token, taken));
         }
         turn.locks_until = shared.now().plus(LOCK_FOR);
     }
     let attempt = |skipped| {
-        let unit = Arc::clone(&unit);
-        store
-            .transact(Purpose::Claim, move |session| async move { unit.run(session, &skipped).await }.boxed())
+        let fetch = Arc::clone(&fetch);
+        store.transact(Purpose::Claim, move |session| {
+            async move { fetch.with_locks(session, &skipped).await }.boxed()
+        })
     };
     let taken =
-        prepared.rejected_rows.run_without_rejected(attempt).await.inspect_err(|_| unit.bookmark.clear())?;
+        prepared.rejected_rows.run_without_rejected(attempt).await.inspect_err(|_| fetch.bookmark.clear())?;
     Ok(shared.leader().receive(shared.now(), leader_token, taken))
 }
 
-impl Unit {
-    /// Fetches rows with one statement, and writes nothing. Returns `None` if [`Self::run`] is needed.
-    async fn read(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Option<Taken>, UnitError> {
+impl Fetch {
+    /// Fetches rows with one statement, and writes nothing. Returns `None` if [`Self::with_locks`] is needed.
+    async fn without_locks(
+        &self,
+        session: &mut Session<'_>,
+        skipped: &Skipped,
+    ) -> Result<Option<Taken>, UnitError> {
         let Self { shared, table, request, .. } = self;
         let prepared = &*self.table.prepared;
         let excluded: Vec<_> = {
@@ -108,20 +121,22 @@ impl Unit {
         let mut due = Vec::with_capacity(found.len());
         let mut checksums = Vec::with_capacity(found.len());
         for row in found {
-            let Some(one) = Due::read(&row, prepared)? else { continue };
-            if one.needs_claim() || row.get("may_be_locked")? || !shared.leader().is_free(&one.id) {
+            let Some(candidate) = Due::read(&row, prepared)? else { continue };
+            if candidate.needs_claim() || row.get("may_be_locked")? || !shared.leader().is_free(&candidate.id)
+            {
                 // The row may lie before the bookmark, and this read may have used up the full scan.
                 self.bookmark.clear();
                 return Ok(None);
             }
-            due.push(one);
+            due.push(candidate);
             checksums.push(row.get("checksum")?);
         }
         let listed = due.len();
         self.hold(session, (due, checksums), listed, FetchMode::Read).await.map(Some)
     }
 
-    async fn run(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Taken, UnitError> {
+    /// Fetches rows under locks, and claims those that need it.
+    async fn with_locks(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Taken, UnitError> {
         if self.checks_other_relays {
             self.check_other_relays(session).await?;
         }
@@ -129,8 +144,8 @@ impl Unit {
         // Postponed rows are no longer due, so the lock leaves them out.
         duplicate_ids::postpone(session, &self.table.prepared, ids.iter()).await?;
         let rows = self.lock(session, &ids).await?;
-        let taking = self.shared.leader().fetch_mode(self.shared.now());
-        self.hold(session, rows, ids.len(), taking).await
+        let mode = self.shared.leader().fetch_mode(self.shared.now());
+        self.hold(session, rows, ids.len(), mode).await
     }
 
     /// Takes the rows that fit the request, and claims those that need it. `listed` includes locked rows.
@@ -139,16 +154,16 @@ impl Unit {
         session: &mut Session<'_>,
         (mut due, checksums): (Vec<Due>, Vec<i64>),
         listed: usize,
-        taking: FetchMode,
+        mode: FetchMode,
     ) -> Result<Taken, UnitError> {
         let Self { shared, request, .. } = self;
         let prepared = &*self.table.prepared;
         let taken = rows_that_fit(&due, prepared, request);
-        let short = listed < request.limit as usize;
-        let more = taken < due.len() || !short;
+        let is_last_page = listed < request.limit as usize;
+        let more = taken < due.len() || !is_last_page;
         let deferred = listed - due.len();
         due.truncate(taken);
-        self.bookmark.record_last_row(due.last().and_then(Due::place), short);
+        self.bookmark.record_last_row(due.last().and_then(Due::place), is_last_page);
         if due.is_empty() {
             return Ok((Claimed { more, deferred, ..Claimed::default() }, Vec::new()));
         }
@@ -161,7 +176,7 @@ impl Unit {
                 Held {
                     token,
                     until,
-                    checksum: (taking == FetchMode::Read && !row.needs_claim()).then_some(checksum),
+                    checksum: (mode == FetchMode::Read && !row.needs_claim()).then_some(checksum),
                 },
             )
         };
@@ -169,10 +184,11 @@ impl Unit {
         let marked: Vec<String> =
             held.iter().filter(|(_, held)| held.checksum.is_none()).map(|(id, _)| id.clone()).collect();
         mark(session, prepared, request, &marked, Some(self.leader_token)).await?;
-        let claimed = into_claims(session, prepared, request, due, taking == FetchMode::Inherit).await?;
+        let claimed = into_claims(session, prepared, request, due, mode == FetchMode::Inherit).await?;
         Ok((Claimed { more, deferred, ..claimed }, held))
     }
 
+    /// Falls back to ordinary claims if the table has a claim that this leader did not make.
     async fn check_other_relays(&self, session: &mut Session<'_>) -> Result<(), UnitError> {
         let own: Vec<_> = self.shared.leader().claims().into_iter().map(|token| Some(hex(token))).collect();
         for row in query(&self.table.other_claims).fetch_all(session).await? {
@@ -185,6 +201,7 @@ impl Unit {
         Ok(())
     }
 
+    /// Returns the ids of due rows that the leader does not hold yet, up to the request's limit.
     async fn free_ids(&self, session: &mut Session<'_>, skipped: &Skipped) -> Result<Vec<String>, UnitError> {
         let Self { shared, table, request, .. } = self;
         let prepared = &*self.table.prepared;

@@ -1,5 +1,9 @@
 //! Settles rows that the leader read without claiming them. A sent row takes one write. Any other row is
 //! first claimed in the settle's transaction, then settled like a claimed row.
+//!
+//! Such a row is still NEW and has no lease token. Two checks fence its settle instead: the row must have the
+//! checksum that the leader read, and the leader lease must still be valid. An [`Order`] is one requested
+//! change of a row.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -14,6 +18,7 @@ use crate::outbox::leader_lease::hex;
 use crate::outbox::rejected_rows::{NO_ROW, caused_by_rows};
 use crate::outbox::settling::{Change, Order, Selection, micros};
 
+/// The unclaimed rows in one batch of settlements.
 pub(crate) struct Unclaimed {
     table: Arc<Table>,
     leader_token: u128,
@@ -23,7 +28,8 @@ pub(crate) struct Unclaimed {
 }
 
 impl Unclaimed {
-    /// Returns `None` without unclaimed rows, or if the leader lease has expired, which fences them.
+    /// Returns `None` if the batch has no unclaimed rows, or if the leader lease has expired, which fences
+    /// them.
     pub(super) fn of(
         batch: &Selection<'_>,
         shared: &Shared,
@@ -32,14 +38,15 @@ impl Unclaimed {
     ) -> Option<Arc<Self>> {
         let leader = shared.leader();
         let leader_token = leader.token(shared.now())?;
-        let read = batch.settlements.iter().enumerate().filter_map(|(place, one)| {
-            Some((place, leader.checksum(one.id().as_str(), one.token().bits())?))
+        let read = batch.settlements.iter().enumerate().filter_map(|(index, settlement)| {
+            Some((index, leader.checksum(settlement.id().as_str(), settlement.token().bits())?))
         });
         let checksums: HashMap<usize, i64> = read.collect();
         (!checksums.is_empty()).then(|| Arc::new(Self { table, leader_token, lease, checksums }))
     }
 
-    /// The fast path. Returns the remaining settlements, or fails if a row or the lease has changed.
+    /// Marks the published rows SENT and claims the others. Returns the changes that the ordinary settle must
+    /// still make. Fails if a published row or the leader lease has changed.
     pub(crate) async fn settle<'o>(
         &self,
         session: &mut Session<'_>,
@@ -47,12 +54,12 @@ impl Unclaimed {
     ) -> Result<Vec<&'o Order>, UnitError> {
         // The attempt log copies from claimed rows, so a logged success needs a claim.
         let logged = self.table.prepared.log.logs(&Change::Sent);
-        let is_direct = |(place, order): &(usize, &Order)| {
-            !logged && order.change == Change::Sent && self.checksums.contains_key(place)
+        let is_direct = |(index, order): &(usize, &Order)| {
+            !logged && order.change == Change::Sent && self.checksums.contains_key(index)
         };
         let (direct, rest): (Vec<_>, Vec<_>) = orders.iter().enumerate().partition(is_direct);
         let mut sent: Vec<(&str, i64)> =
-            direct.iter().map(|(place, order)| (&*order.id, self.checksums[place])).collect();
+            direct.iter().map(|(index, order)| (&*order.id, self.checksums[index])).collect();
         sent.sort_unstable();
         let update = self.table.prepared.log.attempt_query(&self.table.sent);
         let changed = self.bind(update, &sent).execute(session).await?;
@@ -72,7 +79,8 @@ impl Unclaimed {
         Ok(lease.live && lease.token == Some(hex(self.leader_token)))
     }
 
-    /// Claims the rows that are unchanged since they were read. For `probe`, see `settle::change_all`.
+    /// Claims the rows that are unchanged since they were read. With `probe`, each statement first runs on no
+    /// row: if that works and the real one fails, the rows are the cause.
     pub(crate) async fn claim(
         &self,
         session: &mut Session<'_>,
@@ -80,11 +88,11 @@ impl Unclaimed {
         probe: bool,
     ) -> Result<(), UnitError> {
         let mut by_token: BTreeMap<&str, Vec<(&str, i64)>> = BTreeMap::new();
-        for (place, order) in orders {
+        for (index, order) in orders {
             by_token
                 .entry(&order.token)
                 .or_default()
-                .extend(self.checksums.get(place).map(|checksum| (&*order.id, *checksum)));
+                .extend(self.checksums.get(index).map(|checksum| (&*order.id, *checksum)));
         }
         for (token, rows) in by_token {
             let mark = || query(&self.table.mark).set("token", token).set("lease", micros(self.lease));

@@ -1,5 +1,15 @@
-//! Chooses which due rows an ordered claim takes and which it postpones. The input is read without locks; the
-//! chosen rows are locked afterwards.
+//! Chooses which due rows an ordered claim takes, and which it postpones. This module does no I/O.
+//!
+//! The *head* of an aggregate is its earliest NEW row. A *chain* is the head and the rows that directly
+//! follow it. A claim may take only chains, and none of an aggregate that has a SENDING row. It works in four
+//! steps:
+//!
+//! 1. It reads a *page* of due rows, without locks.
+//! 2. [`chains_wanted`] names the aggregates about which the page says too little, and the claim reads their
+//!    earliest rows.
+//! 3. [`plan`] chooses the rows to claim. It also postpones blocked rows, which would otherwise fill every
+//!    page and hide the rows of other aggregates.
+//! 4. The claim locks the chosen rows, and [`unbroken`] drops those that follow a row that it could not lock.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
@@ -8,10 +18,10 @@ use crate::outbox::order::DEAD_DELAY;
 use crate::outbox::row::cut;
 
 /// Postponement for rows behind a SENDING row. It is short, because they wait only for the broker's confirm.
-const HELD_DELAY: Duration = Duration::from_millis(100);
-/// Postponement for rows that are pages behind their aggregate's head. With a shorter one, claims would
-/// constantly reschedule the rows of one long aggregate.
-const FAR_DELAY: Duration = Duration::from_secs(1);
+const BEHIND_SENDING_DELAY: Duration = Duration::from_millis(100);
+/// The same for rows whose head is not even in the page, so that their turn is far off. With a shorter delay,
+/// claims would constantly reschedule the rows of one long aggregate.
+const FAR_BEHIND_SENDING_DELAY: Duration = Duration::from_secs(1);
 
 /// A NEW row, as read by an ordered claim.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,7 +30,7 @@ pub struct Waiting {
     pub id: String,
     /// The event id of the aggregate's earliest NEW row. A row without an aggregate is its own head.
     pub head: String,
-    /// Whether any row of the aggregate is SENDING.
+    /// Whether any row of the aggregate is SENDING, which blocks this one.
     pub held: bool,
     /// Whether an earlier row of the aggregate is DEAD and blocks this one.
     pub dead: bool,
@@ -28,13 +38,15 @@ pub struct Waiting {
     pub wait_micros: i64,
     /// The size of the payload.
     pub payload_bytes: u64,
-    /// Whether the row is a suspected poison message, because its lease expired twice.
+    /// Whether the row's lease has expired twice. Publishing it may be what crashes relays, so it is claimed
+    /// alone as a suspected poison message.
     pub suspect: bool,
 }
 
 /// The limits of one claim.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
+    /// Maximum number of rows to claim.
     pub rows: usize,
     /// Maximum total payload size. A claim always takes at least one row.
     pub bytes: usize,
@@ -73,7 +85,7 @@ pub struct Planned {
     pub payload_bytes: u64,
 }
 
-/// The due rows of one aggregate, in page order.
+/// The rows of the page that belong to one aggregate, in page order.
 struct Group<'a> {
     head: &'a str,
     due: Vec<&'a Waiting>,
@@ -82,7 +94,9 @@ struct Group<'a> {
 /// Returns the heads whose chains must be read before planning, each with the number of rows to read. A chain
 /// is needed if its aggregate has several rows in the page, or if its head is not in the page.
 pub fn chains_wanted(page: &[Waiting], limits: Limits) -> Vec<(String, u32)> {
-    let groups = groups(page).into_iter().filter(|group| !group.is_plain() && !group.is_held());
+    let groups = group_by_aggregate(page)
+        .into_iter()
+        .filter(|group| !group.is_only_head() && !group.has_sending_row());
     groups
         .map(|group| {
             // Read one extra row, because the head may not be in the page.
@@ -95,56 +109,59 @@ pub fn chains_wanted(page: &[Waiting], limits: Limits) -> Vec<(String, u32)> {
 /// Plans a claim. `page` holds the due rows, longest waiting first. `chains` holds the earliest NEW rows, due
 /// or not, of each aggregate that [`chains_wanted`] returned.
 pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: Limits) -> Plan {
-    let mut deferral = Deferral::default();
-    let mut taken: Vec<Vec<&Waiting>> = Vec::new();
-    let mut held = Vec::new();
-    for group in groups(page) {
-        if group.is_held() {
-            held.extend(group.due);
+    let mut postponements = Postponements::default();
+    // For each aggregate, find the chain that can be claimed, and set the blocked rows aside.
+    let mut claimable: Vec<Vec<&Waiting>> = Vec::new();
+    let mut behind_sending = Vec::new();
+    for group in group_by_aggregate(page) {
+        if group.has_sending_row() {
+            behind_sending.extend(group.due);
             continue;
         }
-        let links: Vec<&Waiting> = if group.is_plain() {
+        let earliest: Vec<&Waiting> = if group.is_only_head() {
             group.due.clone()
         } else {
             // A chain without its head has changed since the page was read. Leave it to the next claim.
             chains
                 .get(group.head)
-                .filter(|links| links.first().is_some_and(|link| link.id == group.head))
-                .map(|links| links.iter().collect())
+                .filter(|earliest| earliest.first().is_some_and(|row| row.id == group.head))
+                .map(|earliest| earliest.iter().collect())
                 .unwrap_or_default()
         };
-        let ready = links.iter().take_while(|link| link.is_ready()).count();
-        if let Some(stop) = links.get(ready) {
-            let passed: HashSet<&str> = links[..ready].iter().map(|link| link.id.as_str()).collect();
-            let behind = group.due.iter().copied().filter(|row| !passed.contains(row.id.as_str()));
-            if stop.held {
-                held.extend(behind);
+        // The chain ends at the first row that is blocked or not due. The rows behind that one must wait.
+        let ready = earliest.iter().take_while(|row| row.is_ready()).count();
+        if let Some(blocker) = earliest.get(ready) {
+            let ready_ids: HashSet<&str> = earliest[..ready].iter().map(|row| row.id.as_str()).collect();
+            let behind = group.due.iter().copied().filter(|row| !ready_ids.contains(row.id.as_str()));
+            if blocker.held {
+                behind_sending.extend(behind);
             } else {
-                deferral.push(stop.delay(), behind);
+                postponements.push(blocker.delay(), behind);
             }
         }
-        let chain = chain(&links[..ready]);
+        let chain = isolate_suspect(&earliest[..ready]);
         if !chain.is_empty() {
-            taken.push(chain.to_vec());
+            claimable.push(chain.to_vec());
         }
     }
-    let rows = interleave(&taken, limits.rows);
-    let weights: Vec<(u64, bool)> = rows.iter().map(|row| (row.payload_bytes, row.suspect)).collect();
-    let fitting = cut(&weights, limits.bytes);
-    let full = page.len() >= limits.page;
+    // Apply the claim's limits: first the number of rows, then their total size.
+    let rows = interleave(&claimable, limits.rows);
+    let sizes: Vec<(u64, bool)> = rows.iter().map(|row| (row.payload_bytes, row.suspect)).collect();
+    let fitting = cut(&sizes, limits.bytes);
+    let is_page_full = page.len() >= limits.page;
     // Postpone rows behind a SENDING row only if they crowd claimable rows out of the page.
-    if full && fitting <= limits.rows / 2 {
+    if is_page_full && fitting <= limits.rows / 2 {
         let heads: HashSet<&str> =
             page.iter().filter(|row| row.id == row.head).map(|row| row.id.as_str()).collect();
-        let (near, far): (Vec<&Waiting>, Vec<&Waiting>) =
-            held.into_iter().partition(|row| heads.contains(row.head.as_str()));
-        deferral.push(HELD_DELAY, near.into_iter());
-        deferral.push(FAR_DELAY, far.into_iter());
+        let (head_in_page, head_elsewhere): (Vec<&Waiting>, Vec<&Waiting>) =
+            behind_sending.into_iter().partition(|row| heads.contains(row.head.as_str()));
+        postponements.push(BEHIND_SENDING_DELAY, head_in_page.into_iter());
+        postponements.push(FAR_BEHIND_SENDING_DELAY, head_elsewhere.into_iter());
     }
-    let total: usize = taken.iter().map(Vec::len).sum();
+    let total: usize = claimable.iter().map(Vec::len).sum();
     Plan {
         suspect: rows.first().is_some_and(|row| row.suspect),
-        more: full || fitting < total,
+        more: is_page_full || fitting < total,
         rows: rows[..fitting]
             .iter()
             .map(|row| Planned {
@@ -153,7 +170,7 @@ pub fn plan(page: &[Waiting], chains: &BTreeMap<String, Vec<Waiting>>, limits: L
                 payload_bytes: row.payload_bytes,
             })
             .collect(),
-        deferred: deferral.0,
+        deferred: postponements.0,
     }
 }
 
@@ -163,27 +180,28 @@ pub fn unbroken(planned: &[Planned], is_locked: impl Fn(&str) -> bool) -> Vec<&P
     planned
         .iter()
         .filter(|row| {
-            let whole = !broken.contains(row.head.as_str()) && is_locked(&row.id);
-            if !whole {
+            let is_intact = !broken.contains(row.head.as_str()) && is_locked(&row.id);
+            if !is_intact {
                 broken.insert(row.head.as_str());
             }
-            whole
+            is_intact
         })
         .collect()
 }
 
 impl Group<'_> {
     /// Returns whether the group is just the head, so that its chain need not be read.
-    fn is_plain(&self) -> bool {
+    fn is_only_head(&self) -> bool {
         self.due.len() == 1 && self.due[0].id == self.head
     }
 
-    fn is_held(&self) -> bool {
+    fn has_sending_row(&self) -> bool {
         self.due.iter().any(|row| row.held)
     }
 }
 
 impl Waiting {
+    /// Returns whether the row is due, and neither a SENDING nor a DEAD row blocks it.
     fn is_ready(&self) -> bool {
         !self.held && !self.dead && self.wait_micros <= 0
     }
@@ -197,24 +215,25 @@ impl Waiting {
     }
 }
 
-fn groups(page: &[Waiting]) -> Vec<Group<'_>> {
-    let mut places = HashMap::new();
+/// Groups the page's rows by their head. The groups are in the order of their first rows.
+fn group_by_aggregate(page: &[Waiting]) -> Vec<Group<'_>> {
+    let mut index_of_head = HashMap::new();
     let mut groups: Vec<Group<'_>> = Vec::new();
     for row in page {
-        let place = *places.entry(row.head.as_str()).or_insert(groups.len());
-        if place == groups.len() {
+        let index = *index_of_head.entry(row.head.as_str()).or_insert(groups.len());
+        if index == groups.len() {
             groups.push(Group { head: &row.head, due: Vec::new() });
         }
-        groups[place].due.push(row);
+        groups[index].due.push(row);
     }
     groups
 }
 
 /// Ends a chain before a suspected poison message, or after it if it is the head, so it is claimed alone.
-fn chain<'l, 'a>(ready: &'l [&'a Waiting]) -> &'l [&'a Waiting] {
+fn isolate_suspect<'l, 'a>(ready: &'l [&'a Waiting]) -> &'l [&'a Waiting] {
     match ready.iter().position(|row| row.suspect) {
         Some(0) => &ready[..1],
-        Some(place) => &ready[..place],
+        Some(index) => &ready[..index],
         None => ready,
     }
 }
@@ -223,14 +242,15 @@ fn chain<'l, 'a>(ready: &'l [&'a Waiting]) -> &'l [&'a Waiting] {
 fn interleave<'a>(chains: &[Vec<&'a Waiting>], rows_max: usize) -> Vec<&'a Waiting> {
     let longest = chains.iter().map(Vec::len).max().unwrap_or(0);
     let rows =
-        (0..longest).flat_map(|place| chains.iter().filter_map(move |chain| chain.get(place).copied()));
+        (0..longest).flat_map(|index| chains.iter().filter_map(move |chain| chain.get(index).copied()));
     rows.take(rows_max).collect()
 }
 
+/// The ids of the rows to postpone, by their delay in microseconds.
 #[derive(Default)]
-struct Deferral(BTreeMap<i64, Vec<String>>);
+struct Postponements(BTreeMap<i64, Vec<String>>);
 
-impl Deferral {
+impl Postponements {
     /// Adds rows. Delays are rounded up by at most an eighth, so that one statement can postpone many rows.
     fn push<'a>(&mut self, delay: Duration, rows: impl Iterator<Item = &'a Waiting>) {
         let micros = i64::try_from(delay.as_micros()).unwrap_or(i64::MAX);
@@ -241,7 +261,7 @@ impl Deferral {
     }
 }
 
-/// Rounds up to four significant binary digits.
+/// Rounds up to four significant binary digits, so that similar delays become equal.
 fn rounded(micros: i64) -> i64 {
     let unit = 1_i64 << (micros.max(1).ilog2().saturating_sub(3));
     micros.saturating_add(unit - 1) / unit * unit

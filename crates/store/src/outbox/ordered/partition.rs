@@ -1,4 +1,8 @@
 //! Leases on partitions, which distribute the aggregates of an outbox among its relays.
+//!
+//! Each relay repeats one transaction: it records in `consign_relay` that it is alive, locks the outbox's
+//! rows in `consign_partition`, and takes or releases partitions until it has its share. Every claim then
+//! checks, through a [`Fence`], which partitions the relay still holds.
 
 use std::collections::BTreeSet;
 use std::sync::PoisonError;
@@ -27,7 +31,7 @@ use crate::table::mapping::{Identifier, OutboxMapping};
 
 /// Identifies the rows of one outbox in `consign_partition` and `consign_relay`.
 #[derive(Clone, Debug)]
-struct Key {
+struct OutboxKey {
     outbox: String,
     partitions: u16,
 }
@@ -75,7 +79,7 @@ impl<D: Backend> OrderedOutbox<D> {
         if self.shared.standing_by.load(Ordering::Relaxed) {
             return self.release_partitions().await.map(|()| Holdings::default());
         }
-        let key = Key::new(self.outbox.mapping(), partitions);
+        let key = OutboxKey::new(self.outbox.mapping(), partitions);
         let before = self.held();
         let known = if before.relay == relay { before.clone() } else { Held::default() };
         let held = Held { relay: relay.into(), ..known };
@@ -101,7 +105,7 @@ impl<D: Backend> OrderedOutbox<D> {
         if held.relay.is_empty() {
             return Ok(());
         }
-        let key = Key::new(self.outbox.mapping(), self.settings().partitions);
+        let key = OutboxKey::new(self.outbox.mapping(), self.settings().partitions);
         let leaving = self.outbox.store().transact(Purpose::Settle, move |session| {
             async move {
                 let give = key.query(session, PARTITION_GIVE).set("relay", &held.relay);
@@ -118,7 +122,7 @@ impl<D: Backend> OrderedOutbox<D> {
     }
 }
 
-impl Key {
+impl OutboxKey {
     fn new(mapping: &OutboxMapping, partitions: u16) -> Self {
         Self { outbox: mapping.table().as_str().into(), partitions }
     }
@@ -135,10 +139,10 @@ impl Key {
         lease: Duration,
     ) -> Result<(Held, u16, u16), UnitError> {
         let relay = held.relay.clone();
-        let leasing = |session: &Session<'_>, file| {
+        let lease_query = |session: &Session<'_>, file| {
             self.query(session, file).set("relay", &relay).set("lease", micros(lease))
         };
-        leasing(session, RELAY_SEEN).execute(session).await?;
+        lease_query(session, RELAY_SEEN).execute(session).await?;
         let mut slots = self.lock(session, &held).await?;
         if slots.len() < usize::from(self.partitions) {
             let present: BTreeSet<u16> = slots.iter().map(|slot| slot.number).collect();
@@ -156,17 +160,22 @@ impl Key {
         // Renew only after a third of the lease, so that an idle relay does not write every second.
         let now = Instant::now();
         if held.renewed.is_none_or(|renewed| now.duration_since(renewed) >= lease / 3) {
-            leasing(session, PARTITION_RENEW).list("numbers", &keep).execute(session).await?;
+            lease_query(session, PARTITION_RENEW).list("numbers", &keep).execute(session).await?;
             held.renewed = Some(now);
         }
-        leasing(session, PARTITION_GIVE).list("numbers", &give).execute(session).await?;
+        lease_query(session, PARTITION_GIVE).list("numbers", &give).execute(session).await?;
         // Newly acquired partitions get a new token. The others keep theirs.
         let token = Uuid::new_v4().simple().to_string();
-        leasing(session, PARTITION_TAKE).set("token", &token).list("numbers", &take).execute(session).await?;
+        lease_query(session, PARTITION_TAKE)
+            .set("token", &token)
+            .list("numbers", &take)
+            .execute(session)
+            .await?;
         held.tokens.extend(take.into_iter().map(|number| (number, token.clone())));
         Ok((held, u16::try_from(relays.len()).unwrap_or(u16::MAX), taken))
     }
 
+    /// Locks the outbox's partition rows, and returns who holds each.
     async fn lock(&self, session: &mut Session<'_>, held: &Held) -> Result<Vec<Slot>, UnitError> {
         let rows = self.query(session, PARTITION_LOCK).fetch_all(session).await?;
         let slots = rows.iter().map(|row| {
@@ -191,13 +200,13 @@ impl Key {
 /// Verifies a relay's partitions at the start of a claim.
 #[derive(Debug)]
 pub(super) struct Fence {
-    key: Key,
+    key: OutboxKey,
     held: Held,
 }
 
 impl Fence {
     pub(super) fn new(mapping: &OutboxMapping, partitions: u16, held: Held) -> Self {
-        Self { key: Key::new(mapping, partitions), held }
+        Self { key: OutboxKey::new(mapping, partitions), held }
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -22,6 +22,7 @@ use crate::table::introspection::ColumnKind;
 const WHOLE_DIGITS: usize = 35;
 const FRACTION_DIGITS: usize = 30;
 
+/// An UPDATE that can be merged, provided that the values of a batch fit its placeholders.
 #[derive(Debug)]
 pub(super) struct UpdatePlan {
     shape: UpdateShape,
@@ -33,7 +34,7 @@ pub(super) struct UpdatePlan {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Accepted {
     /// Integers.
-    Whole,
+    Integer,
     /// Integers and decimals.
     Number,
     /// Any value that a column of this kind stores unchanged.
@@ -65,7 +66,7 @@ impl UpdatePlan {
         }
         let placeholder = |role: &Role| match role {
             // A product of `DECIMAL(65, 30)` values would lose fractional digits that bound numbers keep.
-            Role::Operand if shape.multiplies => Some(Accepted::Whole),
+            Role::Operand if shape.multiplies => Some(Accepted::Integer),
             Role::Operand => Some(Accepted::Number),
             Role::Assigned(column) => target.kind(column).map(Accepted::Assigned),
         };
@@ -75,6 +76,7 @@ impl UpdatePlan {
 
     /// Returns the merged statements in order; `None` if the JSON encoding could change a value.
     pub(super) fn runs(&self, values: &[&[Value]]) -> Option<Vec<Run>> {
+        // A column of the `JSON_TABLE` has one type, so all values of a placeholder need the same encoding.
         let encodings: Vec<Encoding> = self
             .placeholders
             .iter()
@@ -167,7 +169,7 @@ fn rows_that_fit(rows: &[(usize, String)]) -> usize {
 /// Chooses the encoding for a value; `None` if no encoding preserves it.
 fn encoding(placeholder: Accepted, value: &Value) -> Option<Encoding> {
     let takes_numbers = match placeholder {
-        Accepted::Whole | Accepted::Number => true,
+        Accepted::Integer | Accepted::Number => true,
         Accepted::Assigned(kind) => {
             matches!(kind, ColumnKind::Integer | ColumnKind::Decimal | ColumnKind::Text)
         }
@@ -184,7 +186,7 @@ fn encoding(placeholder: Accepted, value: &Value) -> Option<Encoding> {
         (Accepted::Number | Accepted::Assigned(ColumnKind::Decimal), Value::Decimal(digits)) => {
             fits_decimal(digits).then_some(Encoding::Decimal)
         }
-        (Accepted::Whole | Accepted::Number | Accepted::Assigned(_), _) => None,
+        (Accepted::Integer | Accepted::Number | Accepted::Assigned(_), _) => None,
     }
 }
 
@@ -203,6 +205,7 @@ fn fits_decimal(digits: &str) -> bool {
     plain(whole) && plain(fraction) && whole.len() <= WHOLE_DIGITS && fraction.len() <= FRACTION_DIGITS
 }
 
+/// Encodes the values of one operation as a JSON array.
 fn json_row(values: &[Value]) -> String {
     let cells: Vec<String> = values
         .iter()
@@ -224,11 +227,11 @@ mod tests {
         let text = Value::Text("1".into());
         let decimal = Value::Decimal("1.5".into());
 
-        assert_eq!(encoding(Accepted::Whole, &number), Some(Encoding::Integer));
+        assert_eq!(encoding(Accepted::Integer, &number), Some(Encoding::Integer));
         assert_eq!(encoding(Accepted::Number, &number), Some(Encoding::Integer));
-        assert_eq!(encoding(Accepted::Whole, &Value::Integer(i128::from(i64::MAX) + 1)), None);
+        assert_eq!(encoding(Accepted::Integer, &Value::Integer(i128::from(i64::MAX) + 1)), None);
         assert_eq!(encoding(Accepted::Number, &text), None);
-        assert_eq!(encoding(Accepted::Whole, &decimal), None);
+        assert_eq!(encoding(Accepted::Integer, &decimal), None);
         assert_eq!(encoding(Accepted::Number, &decimal), Some(Encoding::Decimal));
         assert_eq!(encoding(Accepted::Number, &Value::Null), None);
         assert_eq!(encoding(Accepted::Assigned(ColumnKind::Text), &text), Some(Encoding::Text));

@@ -1,5 +1,8 @@
 //! Checks that a marker table has a unique key on the full consumer name and business key, and no other
 //! unique key that could reject a marker.
+//!
+//! The unique key is what detects a duplicate message. MySQL can index just a prefix of a column, and such a
+//! key would take two business keys that start alike for duplicates.
 
 use consign_core::finding::Finding;
 
@@ -13,11 +16,13 @@ const KEY_CHARACTERS: u64 = 255;
 
 pub(super) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[Index]) -> Vec<Finding> {
     let names = mapping.names();
-    let wanted = ["consumer_name", "business_key"].map(|column| names[column].as_str().to_ascii_lowercase());
-    let on_wanted =
-        |index: &Index| index.parts.len() == wanted.len() && wanted.iter().all(|column| index.has(column));
-    let whole = |index: &Index| wanted.iter().all(|column| index.has_whole(column));
-    let numbered = |index: &Index| {
+    let key_columns =
+        ["consumer_name", "business_key"].map(|column| names[column].as_str().to_ascii_lowercase());
+    let is_on_key_columns = |index: &Index| {
+        index.parts.len() == key_columns.len() && key_columns.iter().all(|column| index.has(column))
+    };
+    let covers_key_columns_in_full = |index: &Index| key_columns.iter().all(|column| index.has_whole(column));
+    let has_auto_increment = |index: &Index| {
         let column = |part: &IndexPart| shape.others.get(&part.column);
         index.parts.iter().filter_map(column).any(|column| column.numbered)
     };
@@ -26,9 +31,9 @@ pub(super) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[In
     let unique = || indexes.iter().filter(|index| index.unique);
 
     let mut findings = Vec::new();
-    let marks = unique().find(|index| on_wanted(index) && whole(index));
-    let partly = unique().find(|index| marks.is_none() && on_wanted(index));
-    findings.push(match (marks, partly) {
+    let correct_key = unique().find(|index| is_on_key_columns(index) && covers_key_columns_in_full(index));
+    let prefix_key = unique().find(|index| correct_key.is_none() && is_on_key_columns(index));
+    findings.push(match (correct_key, prefix_key) {
         (Some(_), _) => {
             Finding::fine("marker-key", table.as_str(), "consumer_name and business_key are unique together")
         }
@@ -56,10 +61,13 @@ pub(super) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[In
             "make consumer_name and business_key the primary key",
         ),
     });
-    // A key that includes both marker columns in full cannot reject a new marker.
-    let further = unique().filter(|index| !whole(index) && !numbered(index));
-    let further = further.filter(|index| partly.is_none_or(|partly| partly.name != index.name));
-    findings.extend(further.map(|index| {
+    // A key cannot reject a new marker if it includes both marker columns in full, or an auto-increment
+    // column.
+    let extra_keys =
+        unique().filter(|index| !covers_key_columns_in_full(index) && !has_auto_increment(index));
+    let extra_keys =
+        extra_keys.filter(|index| prefix_key.is_none_or(|prefix_key| prefix_key.name != index.name));
+    findings.extend(extra_keys.map(|index| {
         Finding::error(
             "marker-key",
             table.as_str(),
@@ -101,6 +109,7 @@ impl Index {
         self.parts.iter().any(|part| part.column == column)
     }
 
+    /// Returns whether the index has the full column, and not only a prefix.
     fn has_whole(&self, column: &str) -> bool {
         self.parts.iter().any(|part| part.column == column && part.characters == 0)
     }

@@ -1,4 +1,7 @@
 //! Checks a consumer's statement by having the server plan it with the consumer's own role, without running it.
+//!
+//! There are three steps: check that each bound value converts to the type of its parameter, run EXPLAIN to
+//! check the privileges, and run `check_statement.sql`, which inspects the tables that EXPLAIN has locked.
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -66,7 +69,7 @@ pub(super) async fn check(
     Ok(findings)
 }
 
-/// Returns whether the server accepts any value of a binding as a parameter of the type `expected`.
+/// Returns whether the server can convert at least one sample value of the type `binding` to `expected`.
 async fn can_convert(link: &mut Link<'_>, binding: ValueType, expected: &str) -> Result<bool, UnitError> {
     let samples: &[&str] = match binding {
         ValueType::String => return Ok(true),
