@@ -1,4 +1,7 @@
-//! The work folder. Files are written atomically, so a run can be resumed wherever it was killed.
+//! The work folder, where `consign reconcile` keeps its sorted keys and checkpoints.
+//!
+//! Files are written atomically, so `--continue` can resume a run wherever it was killed. A lock on the
+//! folder keeps two runs apart.
 
 use std::fs::{self, DirBuilder, File, TryLockError};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -43,17 +46,17 @@ impl Work {
             Database::MySql { url, .. } if url.is_postgres() => digest(&(url.to_string(), &url.query)),
             Database::MySql { url, .. } => digest(&url.to_string()),
         };
-        let within = config.reconcile.work_folder.clone();
+        let parent = config.reconcile.work_folder.clone();
         let user = geteuid().as_raw();
-        let path = within
+        let path = parent
             .unwrap_or_else(std::env::temp_dir)
             .join(format!("consign-reconcile-{user}-{database:016x}"));
         let unusable =
             || format!("cannot work in {}: set another work_folder in [reconcile]", path.display());
         DirBuilder::new().recursive(true).mode(0o700).create(&path).with_context(unusable)?;
-        let found = fs::symlink_metadata(&path)?;
+        let metadata = fs::symlink_metadata(&path)?;
         ensure!(
-            found.is_dir() && found.uid() == user,
+            metadata.is_dir() && metadata.uid() == user,
             "{}, because this one belongs to another user",
             unusable()
         );
@@ -67,7 +70,8 @@ impl Work {
         }
     }
 
-    /// Returns an empty folder for a new run of `plan`.
+    /// Returns an empty folder for a new run. `plan` is the run's settings, whose hash is stored so that
+    /// [`Self::resume`] can detect a change.
     pub fn begin(&self, plan: &impl Hash) -> anyhow::Result<Folder> {
         self.folder.inner("run")?.remove()?;
         let run = self.folder.inner("run")?;
@@ -95,6 +99,7 @@ fn digest(value: &impl Hash) -> u64 {
 }
 
 impl Folder {
+    /// Returns the subfolder `name`, and creates it if needed.
     pub fn inner(&self, name: &str) -> io::Result<Self> {
         let path = self.0.join(name);
         fs::create_dir_all(&path)?;
@@ -103,14 +108,15 @@ impl Folder {
 
     /// Renames the folder before deleting it, because a partly deleted folder would look like finished work.
     pub fn remove(self) -> io::Result<()> {
-        let aside = self.0.with_extension("removed");
-        if aside.exists() {
-            fs::remove_dir_all(&aside)?;
+        let renamed = self.0.with_extension("removed");
+        if renamed.exists() {
+            fs::remove_dir_all(&renamed)?;
         }
-        fs::rename(&self.0, &aside)?;
-        fs::remove_dir_all(aside)
+        fs::rename(&self.0, &renamed)?;
+        fs::remove_dir_all(renamed)
     }
 
+    /// Starts writing the file `name`, which appears only after [`Draft::finish`].
     pub fn draft(&self, name: &str) -> io::Result<Draft> {
         let path = self.0.join(name);
         Ok(Draft { out: BufWriter::new(File::create(path.with_extension("draft"))?), path })
@@ -141,6 +147,7 @@ impl Draft {
         written.and_then(|()| self.out.write_all(b"\n")).with_context(|| self.unwritable())
     }
 
+    /// Syncs the file to disk, and gives it its final name.
     pub fn finish(mut self) -> anyhow::Result<()> {
         self.out.flush().and_then(|()| self.out.get_ref().sync_data()).with_context(|| self.unwritable())?;
         Ok(fs::rename(self.path.with_extension("draft"), &self.path)?)

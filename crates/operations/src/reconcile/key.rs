@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 
 use consign_store::walk::Cell;
 
+/// Returns the sort key of an ordinary key, which has no suffix.
 pub fn plain(text: String) -> String {
     text + "\t"
 }
@@ -27,6 +28,7 @@ pub fn is_plain(key: &str) -> bool {
     key.ends_with('\t')
 }
 
+/// Returns the key as the user sees it, without the suffix.
 pub fn shown(key: &str) -> &str {
     key.rsplit_once('\t').map_or(key, |(text, _)| text)
 }

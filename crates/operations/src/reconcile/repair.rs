@@ -1,5 +1,6 @@
-//! The two safe repairs: replaying a lost event, and appending the missing event of a business row. Repairs
-//! never change effects, contents or sums.
+//! Repairs discrepancies that `consign reconcile` found. Only two repairs are safe: replaying an event that
+//! never reached a consumer, and appending the missing event of a business row. A repair never changes
+//! business data.
 
 use std::time::Duration;
 
@@ -19,8 +20,10 @@ use crate::places::{Receiver, Sender};
 
 /// Maximum number of repairs per run.
 pub const REPAIRS_MAX: usize = 100;
-/// Above this count of discrepancies, or one in this many keys, the check is more likely wrong than the data.
-const PLAUSIBLE: (u64, u64) = (1000, 100);
+/// With more discrepancies than this, the check is more likely wrong than the data.
+const PLAUSIBLE_DISCREPANCIES_MAX: u64 = 1000;
+/// The same holds if more than one in this many keys has a discrepancy.
+const KEYS_PER_DISCREPANCY_MIN: u64 = 100;
 
 /// A planned repair of one discrepancy.
 pub struct Repair<'r> {
@@ -30,7 +33,9 @@ pub struct Repair<'r> {
 }
 
 enum Step<'r> {
+    /// Publish an event of the outbox `from` again, because the consumer `to` has no trace of it.
     Replay { event_id: &'r str, from: &'r Sender, to: &'r Receiver },
+    /// Append the event that `check` expects for a business row.
     Append { check: &'r DeclaredCheck, row: &'r Position },
 }
 
@@ -50,7 +55,7 @@ pub fn refusal(all: &[Checked], plan: &[Repair<'_>]) -> Option<String> {
         let counts @ Counts { left, right, .. } = outcome.as_ref().ok()?.counts;
         let found = counts.discrepancies();
         let keys = left.max(right);
-        (found > PLAUSIBLE.0 || found * PLAUSIBLE.1 > keys).then(|| {
+        (found > PLAUSIBLE_DISCREPANCIES_MAX || found * KEYS_PER_DISCREPANCY_MIN > keys).then(|| {
             let keys = counted(keys, "key");
             format!(
                 "{name} disagrees about {found} of {keys}, so the check may be wrong rather than the \
@@ -78,6 +83,7 @@ impl Reconciler<'_> {
             .collect()
     }
 
+    /// Returns the repair for a discrepancy, if it has one. Another service's outbox is never written.
     fn step<'r>(&'r self, check: &str, found: &'r Discrepancy) -> Option<Step<'r>> {
         match (self.check(check).ok()?, found.kind, &found.origin) {
             (Check::Effects(to), Kind::Missing, Origin::Event(number, event_id))
@@ -130,7 +136,8 @@ impl Reconciler<'_> {
         results
     }
 
-    /// A replay reaches every consumer, so the shortest horizon applies.
+    /// Returns the maximum age of an event that may be sent again. A replay reaches every consumer, so the
+    /// shortest `replay_horizon` applies.
     fn horizon(&self) -> Duration {
         let horizons = self.places.receivers.iter().map(|receiver| receiver.config.inbox.replay_horizon);
         horizons.fold(self.config.inbox.replay_horizon, Duration::min)

@@ -1,4 +1,8 @@
 //! External merge sort of one side's keys in byte order: sorted pieces on disk are merged as they are read.
+//!
+//! A side of a check may not fit in memory. Its scan therefore writes entries in *pieces*: sorted files that
+//! are named by their number. [`Sorted`] reads all pieces at once, and always returns the smallest next
+//! entry.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -58,6 +62,7 @@ impl Entry {
     }
 }
 
+/// Sorts the entries, and writes them as the piece with the number `piece`.
 pub fn write(folder: &Folder, piece: u32, mut entries: Vec<Entry>) -> anyhow::Result<()> {
     entries.sort_unstable();
     let mut draft = folder.draft(&piece.to_string())?;
@@ -95,6 +100,7 @@ impl Sorted {
         self.key().into_iter().chain(other.key()).min().map(str::to_owned)
     }
 
+    /// Returns the next entry if it has this key.
     pub async fn next_of(&mut self, key: &str) -> io::Result<Option<Entry>> {
         if self.key() == Some(key) { self.next().await } else { Ok(None) }
     }
@@ -111,6 +117,7 @@ impl Sorted {
         Ok(Some(entry))
     }
 
+    /// Reads the next entry of a piece into `heads`.
     fn advance(&mut self, piece: usize) -> io::Result<()> {
         self.heads.extend(self.pieces[piece].next()?.map(|entry| Reverse((entry, piece))));
         Ok(())

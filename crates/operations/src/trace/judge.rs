@@ -1,4 +1,11 @@
-//! Turns query results into the lines of a trace. This module does no I/O.
+//! Turns query results into the lines that `consign trace` prints. This module does no I/O.
+//!
+//! A trace follows an event through three stages, each with a function here: [`intent`] reports the outbox
+//! row, [`broker`] the publish attempts, and [`effect`] the state at one consumer. If a consumer has no
+//! record of a sent event, [`whereabouts`] adds what its queue shows.
+//!
+//! Each function adds to [`Lines`]. A *fact* is a statement with the strength of its [`Evidence`]. A *gap* is
+//! something that cannot be known, with the [`Reason`].
 
 use std::time::Duration;
 
@@ -18,8 +25,11 @@ use crate::reach::Reach;
 /// Whether the event has reached the broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Copies {
+    /// The broker confirmed a publish.
     Out,
+    /// A publish was attempted, and its result is unknown.
     Perhaps,
+    /// No publish can have arrived.
     None,
 }
 
@@ -30,6 +40,7 @@ pub struct Journey<'a> {
     pub copies: Copies,
     /// The event is old enough for its markers to have been purged.
     pub is_old: bool,
+    /// Whether the trace may show the message's values.
     pub contents: Contents,
 }
 
@@ -38,6 +49,7 @@ pub struct Journey<'a> {
 pub struct Addressee<'a> {
     pub name: &'a str,
     pub queue: &'a str,
+    /// Whether the event's route leads to the consumer's queue.
     pub reach: Reach,
     /// The consumer's dead letters go to a queue instead of a table.
     pub dead_letters_leave: bool,
@@ -58,6 +70,7 @@ pub enum ConsumerState<'a> {
     Dead(&'a TracedRecord),
     /// A newer version of the aggregate was already applied.
     Stale,
+    /// The consumer's database has no record of the event.
     Nowhere,
 }
 
@@ -107,15 +120,16 @@ pub fn broker(
 /// so the database's time zone does not matter.
 pub fn since_sent(traced: &TracedEvent, attempts: &Answer<Option<Vec<TracedAttempt>>>) -> Duration {
     let time = |text: Option<&String>| Timestamp::parse_stored(text?)?.since_unix_epoch();
-    let tried = attempts.iter().flatten().flatten().find_map(|attempt| attempt.recorded_at.as_ref());
-    let sent = time(traced.sent_at.as_ref().or(tried)).zip(time(traced.created_at.as_ref()));
+    let last_attempt_at =
+        attempts.iter().flatten().flatten().find_map(|attempt| attempt.recorded_at.as_ref());
+    let sent = time(traced.sent_at.as_ref().or(last_attempt_at)).zip(time(traced.created_at.as_ref()));
     sent.map_or(traced.age, |(sent, created)| (traced.age + created).saturating_sub(sent))
 }
 
 /// Reports publish attempts, given newest first. Consecutive identical failures share one line, which has the
 /// time of the last.
 pub fn attempts(lines: &mut Lines<'_>, destination: &str, attempts: &[TracedAttempt]) -> Copies {
-    let here = (Handoff::Broker, destination);
+    let stage = (Handoff::Broker, destination);
     let mut copies = Copies::None;
     let same_failure = |one: &TracedAttempt, next: &TracedAttempt| {
         one.outcome != "confirmed"
@@ -130,18 +144,18 @@ pub fn attempts(lines: &mut Lines<'_>, destination: &str, attempts: &[TracedAtte
             let after = attempt.took.map(|took| format!(" {} ms after the claim", took.as_millis()));
             let text =
                 format!("the destination confirmed the publish by {relay}{}", after.unwrap_or_default());
-            lines.fact(here, Evidence::Proved, at, text);
+            lines.fact(stage, Evidence::Proved, at, text);
             copies = Copies::Out;
         } else if may_have_arrived(attempt) {
             let why = FailureReason::without_unknown(attempt.detail.as_deref().unwrap_or(&attempt.outcome));
             let text = format!("{relay} has no confirmation{times}, so the message may have arrived: {why}");
-            lines.fact(here, Evidence::Inferred, at, text);
+            lines.fact(stage, Evidence::Inferred, at, text);
             let what = format!("whether the message from {relay} arrived");
             lines.gap(what, Reason::NotQueryable, "a broker cannot be queried for a single message");
             copies = if copies == Copies::Out { copies } else { Copies::Perhaps };
         } else {
             let why = attempt.detail.as_deref().unwrap_or("no reason was given");
-            lines.fact(here, Evidence::Recorded, at, format!("{relay}: {}{times}: {why}", attempt.outcome));
+            lines.fact(stage, Evidence::Recorded, at, format!("{relay}: {}{times}: {why}", attempt.outcome));
         }
     }
     copies
@@ -156,7 +170,7 @@ fn may_have_arrived(attempt: &TracedAttempt) -> bool {
 /// Reports the row's status, unless the attempts already imply it.
 fn status_line(
     lines: &mut Lines<'_>,
-    here: (Handoff, &str),
+    stage: (Handoff, &str),
     traced: &TracedEvent,
     logged: &[TracedAttempt],
     confirmed: bool,
@@ -203,7 +217,7 @@ fn status_line(
         }
         other => (Evidence::Missing, None, format!("the status is {other:?}, which relays ignore")),
     };
-    lines.fact(here, evidence, at, text);
+    lines.fact(stage, evidence, at, text);
 }
 
 /// Returns whether to query the consumer's queue, because its database has no record of a sent event.
@@ -223,10 +237,10 @@ pub fn effect(
     to: Addressee<'_>,
     answer: &Answer<TracedDelivery>,
 ) {
-    let here = (Handoff::Effect, to.name);
+    let stage = (Handoff::Effect, to.name);
     let found = match answer {
         Ok(found) => found,
-        Err(failure) => return lines.unknown(here, failure.reason, &failure.text),
+        Err(failure) => return lines.unknown(stage, failure.reason, &failure.text),
     };
     let operation = to.operation.as_ref().ok();
     let key = operation.map(|operation| operation.key.as_str()).unwrap_or_default();
@@ -240,12 +254,12 @@ pub fn effect(
     }
     match state_of(found, operation, journey.event_id) {
         ConsumerState::Applied => {
-            lines.fact(here, Evidence::Proved, at, format!("{key} was applied by this event{shown}"));
+            lines.fact(stage, Evidence::Proved, at, format!("{key} was applied by this event{shown}"));
         }
         ConsumerState::Duplicate(first) => {
             let first = first.unwrap_or("an unknown event");
             let text = format!("a duplicate of {first}, which applied {key} with the same content{shown}");
-            lines.fact(here, Evidence::Proved, at, text);
+            lines.fact(stage, Evidence::Proved, at, text);
         }
         ConsumerState::Conflict(record) => {
             let first = found.marker.as_ref().and_then(|marker| marker.event_id.as_deref());
@@ -253,12 +267,12 @@ pub fn effect(
                 "a conflict: {key} was applied by {} with content that differs from {content}",
                 first.unwrap_or("an unknown event")
             );
-            decided(lines, here, record, &text, "conflicts show");
+            report_with_resolution(lines, stage, record, &text, "conflicts show");
         }
         ConsumerState::OtherComparison(version) => {
             let why =
                 format!("the marker of {key} has comparison version {version}, which is not in the config");
-            lines.unknown(here, Reason::OtherComparison, &why);
+            lines.unknown(stage, Reason::OtherComparison, &why);
         }
         ConsumerState::Parked => {
             let parked = found.parked.clone().unwrap_or_default();
@@ -266,13 +280,13 @@ pub fn effect(
                 "the message is stored for a retry at the time shown: {}; attempts so far: {}",
                 parked.detail, parked.attempts
             );
-            lines.fact(here, Evidence::Missing, parked.due_at.as_ref(), text);
+            lines.fact(stage, Evidence::Missing, parked.due_at.as_ref(), text);
         }
         ConsumerState::Dead(record) => {
             let reason = record.reason.as_deref().unwrap_or_default();
-            decided(
+            report_with_resolution(
                 lines,
-                here,
+                stage,
                 Some(record),
                 &format!("the message was dead-lettered: {reason}"),
                 "dead show delivery:",
@@ -280,10 +294,10 @@ pub fn effect(
         }
         ConsumerState::Stale => {
             let text = "skipped, because a newer version of the aggregate was already applied";
-            lines.fact(here, Evidence::Recorded, None, text);
+            lines.fact(stage, Evidence::Recorded, None, text);
         }
         ConsumerState::Nowhere if journey.copies == Copies::None => {
-            lines.fact(here, Evidence::Missing, None, "not received, because the event has not been sent");
+            lines.fact(stage, Evidence::Missing, None, "not received, because the event has not been sent");
         }
         ConsumerState::Nowhere if matches!(to.reach, Reach::Unknown | Reach::Shares) => {
             let why = format!(
@@ -291,12 +305,12 @@ pub fn effect(
                      receives it",
                 to.queue
             );
-            lines.unknown(here, Reason::Unbound, &why);
+            lines.unknown(stage, Reason::Unbound, &why);
         }
         ConsumerState::Nowhere if journey.is_old && operation.is_some() => {
             let why =
                 format!("no marker of {key}, but the event is old enough for its marker to have been purged");
-            lines.unknown(here, Reason::MarkerGone, &why);
+            lines.unknown(stage, Reason::MarkerGone, &why);
         }
         ConsumerState::Nowhere => {
             let text = match to.operation {
@@ -305,7 +319,7 @@ pub fn effect(
                     "the message cannot be applied, and has no pending retry or dead letter: {refusal}"
                 ),
             };
-            lines.fact(here, Evidence::Missing, None, text);
+            lines.fact(stage, Evidence::Missing, None, text);
         }
     }
 }
@@ -337,9 +351,9 @@ pub fn state_of<'a>(
 }
 
 /// Reports a conflict or dead letter, with its resolution or the command that shows it.
-fn decided(
+fn report_with_resolution(
     lines: &mut Lines<'_>,
-    here: (Handoff, &str),
+    stage: (Handoff, &str),
     record: Option<&TracedRecord>,
     text: &str,
     command: &str,
@@ -347,7 +361,7 @@ fn decided(
     let at = record.and_then(|record| record.last_seen_at.as_ref());
     if let Some(resolution) = record.and_then(|record| record.resolution.as_ref()) {
         return lines.fact(
-            here,
+            stage,
             Evidence::Recorded,
             at,
             format!("{text}; resolved by an operator: {resolution}"),
@@ -356,71 +370,71 @@ fn decided(
     let space = if command.ends_with(':') { "" } else { " " };
     let id = record.and_then(|record| record.id);
     let see = id.map(|id| format!("; see `consign {command}{space}{id}`")).unwrap_or_default();
-    lines.fact(here, Evidence::Missing, at, format!("{text}{see}"));
+    lines.fact(stage, Evidence::Missing, at, format!("{text}{see}"));
 }
 
 /// Reports what the queue shows about a message of which the consumer has no record.
 pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, look: &Answer<QueueInfo>) {
     let place = format!("queue {}", to.queue);
-    let here = (Handoff::Effect, place.as_str());
-    let readers = |consumers: u32| match consumers {
+    let stage = (Handoff::Effect, place.as_str());
+    let describe_consumers = |consumers: u32| match consumers {
         0 => "no consumer is connected".to_owned(),
         1 => "1 consumer is connected".to_owned(),
         consumers => format!("{consumers} consumers are connected"),
     };
     match look {
-        Err(failure) => lines.unknown(here, failure.reason, &failure.text),
-        Ok(QueueInfo::Unknown(why)) => lines.unknown(here, Reason::NotQueryable, why),
+        Err(failure) => lines.unknown(stage, failure.reason, &failure.text),
+        Ok(QueueInfo::Unknown(why)) => lines.unknown(stage, Reason::NotQueryable, why),
         Ok(QueueInfo::Stored { unit, queue, offset, is_passed }) => {
             let group = if *is_passed { "has passed it" } else { "has not reached it yet" };
             let text = format!(
                 "the message is in the topic's {unit} {queue} at offset {offset}, and the group {group}"
             );
-            lines.fact(here, Evidence::Proved, None, text);
+            lines.fact(stage, Evidence::Proved, None, text);
         }
         Ok(QueueInfo::Lag(0)) => {
-            lines.fact(here, Evidence::Missing, None, "the group has read the whole topic");
+            lines.fact(stage, Evidence::Missing, None, "the group has read the whole topic");
         }
         Ok(QueueInfo::Lag(lag)) => {
             let text = format!("the message may be among the {lag} that the group has not read yet");
-            lines.fact(here, Evidence::Inferred, None, text);
+            lines.fact(stage, Evidence::Inferred, None, text);
         }
         Ok(QueueInfo::Hidden) => {
             let text =
                 "the queue does not exist, or is not visible to this user; see `consign topology check`";
-            lines.fact(here, Evidence::Missing, None, text);
+            lines.fact(stage, Evidence::Missing, None, text);
         }
         Ok(QueueInfo::Depth { messages: 0, consumers: 0 }) => {
-            lines.fact(here, Evidence::Missing, None, "the queue is empty, and no consumer is connected");
+            lines.fact(stage, Evidence::Missing, None, "the queue is empty, and no consumer is connected");
         }
         Ok(QueueInfo::Depth { messages: 0, consumers }) => {
             let text = format!(
                 "the queue is empty, but a consumer may hold the message unacknowledged: {}",
-                readers(*consumers)
+                describe_consumers(*consumers)
             );
-            lines.fact(here, Evidence::Inferred, None, text);
+            lines.fact(stage, Evidence::Inferred, None, text);
         }
         Ok(QueueInfo::Depth { messages, consumers }) => {
             let text = format!(
                 "the message may be among the {messages} waiting in the queue; {}",
-                readers(*consumers)
+                describe_consumers(*consumers)
             );
-            lines.fact(here, Evidence::Inferred, None, text);
+            lines.fact(stage, Evidence::Inferred, None, text);
         }
         Ok(QueueInfo::Searched(Look { copies: 1.., deliveries, .. })) => {
             let text = format!("the message is in the queue; deliveries so far: {deliveries}");
-            lines.fact(here, Evidence::Proved, None, text);
+            lines.fact(stage, Evidence::Proved, None, text);
         }
         Ok(QueueInfo::Searched(Look { messages, more: true, .. })) => {
             let text = format!(
                 "the message is not among the newest {messages} in the queue; older messages were not \
                  searched"
             );
-            lines.fact(here, Evidence::Inferred, None, text);
+            lines.fact(stage, Evidence::Inferred, None, text);
         }
         Ok(QueueInfo::Searched(Look { messages, .. })) => {
             let text = format!("the message is not in the queue, which holds {messages}");
-            lines.fact(here, Evidence::Missing, None, text);
+            lines.fact(stage, Evidence::Missing, None, text);
         }
     }
     let is_there = matches!(
