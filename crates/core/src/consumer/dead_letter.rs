@@ -1,4 +1,10 @@
-//! Dead-letters deliveries, and falls back to the database when the dead-letter destination rejects them.
+//! Dead-letters deliveries: publishes them to the consumer's dead-letter destination if it has one, and
+//! otherwise stores them in its database. The database is also the fallback if the destination rejects a
+//! message.
+//!
+//! A message is *invalid* if the consumer cannot parse it or extract its business key. It is not
+//! dead-lettered at once, because a wrong config would make every message invalid. It is parked until another
+//! message succeeds.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,8 +34,8 @@ where
     F: DuplicateFilter,
     E: WorkerContext,
 {
-    /// Dead-letters an invalid message once another has succeeded; until then all messages may be invalid. It
-    /// stays unacknowledged until stored, because brokers drop a message that is returned too often.
+    /// Parks or dead-letters an invalid message. It stays unacknowledged until it is stored, because brokers
+    /// drop a message that is returned too often.
     pub async fn refuse<R: Receipt>(&self, delivery: Delivery<R>, reason: String) -> Report {
         let mut report = Report::default();
         let failed = self.with_attempt_number(Failed::refused(delivery, reason), None);
@@ -44,13 +50,13 @@ where
                 // The dead-letter destination keeps failing, so use the table.
                 self.store_dead_letter(failed, None, &mut report).await
             };
-            let Err(back) = dead_lettered else { break };
+            let Err(returned) = dead_lettered else { break };
             // A parked delivery is redelivered when its lease expires.
-            if back.refusals().is_some() || !self.surroundings.pause(self.retry_delay(tries)).await {
-                self.hand_back(back, Duration::ZERO, &mut report).await;
+            if returned.refusals().is_some() || !self.surroundings.pause(self.retry_delay(tries)).await {
+                self.hand_back(returned, Duration::ZERO, &mut report).await;
                 break;
             }
-            failed = back;
+            failed = returned;
         }
         report
     }
@@ -109,14 +115,14 @@ where
         report: &mut Report,
     ) -> Result<(), Failed<R>> {
         let reason = failed.error.to_string();
-        let suspect = DeliveryId::new(&failed.message, key).name;
+        let delivery_id = DeliveryId::new(&failed.message, key).name;
         let DeadLetters::Destination(destination, route) = self.dead_letters.as_ref() else {
             return self.store_dead_letter(failed, key, report).await;
         };
         let publish = self.dead_letter_publish(&failed.message, &reason, route.clone());
         let id = failed.message.id.clone();
         let outcome = destination.publish(PublishMode::Window, publish).await;
-        let settled = match &outcome {
+        let ack = match &outcome {
             Outcome::Confirmed(proof) => failed.dead_lettered(proof).await,
             #[cfg(feature = "mutants")]
             _ if !is_enabled(Safeguard::DeadLetterProof) => mutants::acknowledge_unproven(failed).await,
@@ -124,9 +130,9 @@ where
             | Outcome::Declined { reason: why, .. }
             | Outcome::Doubtful { reason: why, .. }
             | Outcome::Unroutable { text: why, .. } => {
-                let place = route.destination.as_str();
+                let destination_name = route.destination.as_str();
                 failed.error = ProcessError::Handler(format!(
-                    "{reason}; dead-letter destination {place} rejected the message: {why}"
+                    "{reason}; dead-letter destination {destination_name} rejected the message: {why}"
                 ));
                 return self.store_dead_letter(failed, key, report).await;
             }
@@ -140,7 +146,7 @@ where
             }
         };
         self.surroundings.tell_about(id.as_deref(), &News::Dead { key, reason: &reason });
-        self.dead_lettered(suspect, key, settled.is_ok(), report);
+        self.record_dead_letter(delivery_id, key, ack.is_ok(), report);
         Ok(())
     }
 
@@ -152,12 +158,12 @@ where
         report: &mut Report,
     ) -> Result<(), Failed<R>> {
         let reason = failed.error.to_string();
-        let suspect = DeliveryId::new(&failed.message, key).name;
+        let delivery_id = DeliveryId::new(&failed.message, key).name;
         let id = failed.message.id.clone();
         match failed.record_dead(self.inbox.store(), &self.name, key).await {
-            Ok(settled) => {
+            Ok(ack) => {
                 self.surroundings.tell_about(id.as_deref(), &News::Dead { key, reason: &reason });
-                self.dead_lettered(suspect, key, settled.is_ok(), report);
+                self.record_dead_letter(delivery_id, key, ack.is_ok(), report);
                 Ok(())
             }
             Err((failed, error)) => {
@@ -167,15 +173,23 @@ where
         }
     }
 
-    fn dead_lettered(&self, suspect: u64, key: Option<&str>, settled: bool, report: &mut Report) {
-        self.attribution().forget_delivery(suspect);
+    /// Counts a stored dead letter, and forgets the failures of its delivery.
+    fn record_dead_letter(
+        &self,
+        delivery_id: u64,
+        key: Option<&str>,
+        is_acknowledged: bool,
+        report: &mut Report,
+    ) {
+        self.attribution().forget_delivery(delivery_id);
         if let Some(key) = key {
             self.attempts().forget(key);
         }
-        report.totals.dead += u64::from(settled);
-        report.totals.receipts_lost += u64::from(!settled);
+        report.totals.dead += u64::from(is_acknowledged);
+        report.totals.receipts_lost += u64::from(!is_acknowledged);
     }
 
+    /// Builds the dead letter: the original message, with headers that say where and why it failed.
     fn dead_letter_publish(&self, message: &Message, reason: &str, route: Route) -> Publish {
         const REASON_BYTES_MAX: usize = 1000;
         let cut = reason.floor_char_boundary(REASON_BYTES_MAX);

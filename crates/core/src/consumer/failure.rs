@@ -1,4 +1,14 @@
 //! Decides whether a failed or out-of-order delivery is retried, parked or dead-lettered.
+//!
+//! The decision depends on the [`Verdict`], which compares the failure with the results of other messages:
+//!
+//! - `Poison`: others succeed, so the message is at fault. It is retried, and dead-lettered after its last
+//!   attempt.
+//! - `Systemic`: others fail too. The message waits, and the attempt does not count.
+//! - `Undecided`: there is no evidence yet. The message is retried, and after its last attempt it is *held*:
+//!   parked until other messages show which case applies.
+//!
+//! A message that arrives before an earlier version of its aggregate (a *gap*) is parked to wait for it.
 
 use std::time::Duration;
 
@@ -48,8 +58,8 @@ where
                 continue;
             }
             let attempts = self.failed_attempts(&failed, Some(&operation.key));
-            let wait = RetryPlan { reason: ParkReason::Held, attempts, delay, in_memory: true };
-            if let Err((failed, _)) = self.park(failed, Some(&operation), wait, report).await {
+            let plan = RetryPlan { reason: ParkReason::Held, attempts, delay, in_memory: true };
+            if let Err((failed, _)) = self.park(failed, Some(&operation), plan, report).await {
                 // Parking failed, so the delivery is attempted after all.
                 admitted.push(Unit { delivery: failed.again(), operation, handler });
             }
@@ -61,7 +71,7 @@ where
     pub(super) fn record_result<R>(&self, committed: &Committed<R>, key: &str, round: &mut Round) {
         let now = self.surroundings.now();
         let processed = committed.processed;
-        let (ended, releases) = {
+        let (ended, wakes_held) = {
             let mut attribution = self.attribution();
             if processed == Processed::Applied {
                 attribution.applied_in(round, type_of(&committed.message));
@@ -70,7 +80,7 @@ where
                 attribution.record_result(DeliveryId::new(&committed.message, Some(key)), processed, now);
             (ended, attribution.should_wake_held(processed))
         };
-        if ended.is_some() || releases {
+        if ended.is_some() || wakes_held {
             self.surroundings.wake_held();
         }
         if let Some(CircuitReport { event_type, since, .. }) = ended {
@@ -101,24 +111,27 @@ where
             if overdue && left.is_zero() && is_enabled(Safeguard::GapEnds) {
                 return self.dead_letter_or_retry(failed, operation, report).await;
             }
-            return self.postpone_delivery(failed, operation, self.for_step(attempt), report).await;
+            return self.postpone_delivery(failed, operation, self.plan_for_gap(attempt), report).await;
         }
         let verdict = self.attribute_failure(&mut failed, &operation.key, round);
-        let last = attempt >= self.settings.attempts_max && is_enabled(Safeguard::LastAttempt);
+        let is_last_attempt = attempt >= self.settings.attempts_max && is_enabled(Safeguard::LastAttempt);
         // A database error does not count as an attempt: the delivery waits for a recovery, a migration or a
         // new release. The delay does not grow, because this same process may receive the delivery again.
-        let refused = matches!(failed.error, ProcessError::Handler(_));
-        let attempts = attempt - u32::from(!refused);
-        let held = RetryPlan { reason: ParkReason::Held, attempts, delay: HELD_FOR, in_memory: !refused };
-        let wait = match verdict {
-            Verdict::Poison if last && refused => {
+        let handler_failed = matches!(failed.error, ProcessError::Handler(_));
+        let attempts = attempt - u32::from(!handler_failed);
+        let held =
+            RetryPlan { reason: ParkReason::Held, attempts, delay: HELD_FOR, in_memory: !handler_failed };
+        let plan = match verdict {
+            Verdict::Poison if is_last_attempt && handler_failed => {
                 return self.dead_letter_or_retry(failed, operation, report).await;
             }
             // Later messages wait behind this one and give no evidence, and the broker would drop it.
-            Verdict::Undecided if last && refused && failed.stays_with_broker() => {
+            Verdict::Undecided if is_last_attempt && handler_failed && failed.stays_with_broker() => {
                 return self.dead_letter_or_retry(failed, operation, report).await;
             }
-            Verdict::Poison | Verdict::Undecided if !last && refused => self.for_next_try(attempt),
+            Verdict::Poison | Verdict::Undecided if !is_last_attempt && handler_failed => {
+                self.plan_for_retry(attempt)
+            }
             Verdict::Poison => held,
             Verdict::Undecided => {
                 self.attribution().record_held_delivery();
@@ -126,7 +139,7 @@ where
             }
             Verdict::Systemic => RetryPlan { attempts: attempt - 1, in_memory: true, ..held },
         };
-        self.postpone_delivery(failed, operation, wait, report).await
+        self.postpone_delivery(failed, operation, plan, report).await
     }
 
     /// Attributes a failure. A database error becomes a handler failure if the message provably causes it.
@@ -154,6 +167,7 @@ where
         if verdict == Verdict::Poison { Verdict::Undecided } else { verdict }
     }
 
+    /// Dead-letters the delivery. If that fails, schedules another attempt instead.
     pub(super) async fn dead_letter_or_retry<R: Receipt>(
         &self,
         failed: Failed<R>,
@@ -163,12 +177,12 @@ where
         let failed = self.dead_letter(failed, Some(&operation.key), report).await.err()?;
         let attempt = failed.message.delivery_count;
         let early = matches!(failed.error, ProcessError::Gap { .. });
-        let wait = if early { self.for_step(attempt) } else { self.for_next_try(attempt) };
-        self.postpone_delivery(failed, operation, wait, report).await
+        let plan = if early { self.plan_for_gap(attempt) } else { self.plan_for_retry(attempt) };
+        self.postpone_delivery(failed, operation, plan, report).await
     }
 
-    /// Waiting for an earlier version does not count as an attempt.
-    const fn for_step(&self, attempt: u32) -> RetryPlan {
+    /// Plans the wait for an earlier version, which does not count as an attempt.
+    const fn plan_for_gap(&self, attempt: u32) -> RetryPlan {
         RetryPlan {
             reason: ParkReason::Gap,
             attempts: attempt - 1,
@@ -177,7 +191,7 @@ where
         }
     }
 
-    fn for_next_try(&self, attempt: u32) -> RetryPlan {
+    fn plan_for_retry(&self, attempt: u32) -> RetryPlan {
         RetryPlan {
             reason: ParkReason::Retry,
             attempts: attempt,
@@ -191,30 +205,33 @@ where
         &self,
         failed: Failed<R>,
         operation: &Operation,
-        wait: RetryPlan,
+        plan: RetryPlan,
         report: &mut Report,
     ) -> Option<Failed<R>> {
         let key = operation.key.as_str();
-        if failed.stays_with_broker() && wait.reason != ParkReason::Gap {
-            if wait.in_memory {
+        if failed.stays_with_broker() && plan.reason != ParkReason::Gap {
+            if plan.in_memory {
                 return Some(failed);
             }
             self.attempts().count(key);
-            self.hand_back(failed, wait.delay, report).await;
+            self.hand_back(failed, plan.delay, report).await;
             return None;
         }
         let detail = failed.error.to_string();
-        let RetryPlan { reason, attempts, .. } = wait;
+        let RetryPlan { reason, attempts, .. } = plan;
         self.report_news(&News::Parking { operation, reason, detail: &detail, attempts });
-        match self.park(failed, Some(operation), wait, report).await {
+        match self.park(failed, Some(operation), plan, report).await {
             Ok(()) => None,
-            Err((failed, StoreError::Schema(_) | StoreError::Data(_))) if wait.in_memory => Some(failed),
+            Err((failed, StoreError::Schema(_) | StoreError::Data(_))) if plan.in_memory => Some(failed),
             Err((failed, StoreError::Schema(_) | StoreError::Data(_))) => {
                 // The parking table is missing or the message is too large, so count in memory.
                 let counted = self.attempts().count(key);
-                let ends = counted >= self.settings.attempts_max && wait.reason != ParkReason::Retry;
-                let failed =
-                    if ends { self.dead_letter(failed, Some(key), report).await.err()? } else { failed };
+                let is_exhausted = counted >= self.settings.attempts_max && plan.reason != ParkReason::Retry;
+                let failed = if is_exhausted {
+                    self.dead_letter(failed, Some(key), report).await.err()?
+                } else {
+                    failed
+                };
                 self.hand_back(failed, self.retry_delay(counted), report).await;
                 None
             }
@@ -226,11 +243,13 @@ where
         }
     }
 
+    /// Stores the delivery in the database and acknowledges it. Returns it with the error if it cannot be
+    /// stored.
     pub(super) async fn park<R: Receipt>(
         &self,
         failed: Failed<R>,
         operation: Option<&Operation>,
-        wait: RetryPlan,
+        plan: RetryPlan,
         report: &mut Report,
     ) -> Result<(), (Failed<R>, StoreError)> {
         let detail = failed.error.to_string();
@@ -241,11 +260,11 @@ where
             business_key: key,
             // A placeholder: `Failed::park` substitutes the real message.
             message: &message,
-            reason: wait.reason,
+            reason: plan.reason,
             detail: &detail,
-            attempts: wait.attempts,
-            step: operation.and_then(step),
-            delay: wait.delay,
+            attempts: plan.attempts,
+            step: operation.and_then(sequential_version),
+            delay: plan.delay,
         };
         let acknowledged = failed.park(self.inbox.store(), delivery).await?;
         if let Some(key) = key {
@@ -258,7 +277,8 @@ where
     }
 }
 
-fn step(operation: &Operation) -> Option<(&str, i64)> {
+/// Returns the aggregate and version of an operation whose guard requires consecutive versions.
+fn sequential_version(operation: &Operation) -> Option<(&str, i64)> {
     let guard = operation.guard.as_ref()?;
     match guard.step {
         Step::Sequential { version, .. } => Some((&guard.aggregate, version)),

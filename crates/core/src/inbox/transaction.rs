@@ -1,4 +1,11 @@
-//! One inbox transaction: insert markers, check guards, run handlers, commit.
+//! Applies a batch of operations in one inbox transaction: inserts their markers, checks their guards, runs
+//! their handlers, and commits.
+//!
+//! If any step fails, the whole transaction is rolled back. The [`Halt`] says as precisely as possible which
+//! operation was the cause, so that the caller can retry the others.
+//!
+//! A [`Safeguard`] is always enabled in production. Mutation tests disable one at a time, to prove that they
+//! detect the resulting bug.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +42,7 @@ where
         let _ = tx.commit().await;
         tx = begin(store).await?;
     }
-    if let Err(halt) = changes(&mut tx, work).await {
+    if let Err(halt) = apply_changes(&mut tx, work).await {
         return Err(roll_back(tx, halt).await);
     }
     match tx.commit().await {
@@ -59,7 +66,8 @@ async fn insert_markers<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H
     }
 }
 
-async fn changes<Tx: InboxTransaction, H: Handler<Tx>>(
+/// Does everything between inserting the markers and the commit.
+async fn apply_changes<Tx: InboxTransaction, H: Handler<Tx>>(
     tx: &mut Tx,
     work: &[Work<'_, H>],
 ) -> Result<(), Halt> {
@@ -71,6 +79,8 @@ async fn changes<Tx: InboxTransaction, H: Handler<Tx>>(
             HandlerError::Store(error) => classify(error),
             HandlerError::Met(met) => classify(tx.meaning(met.error())),
         };
+        // An error that looks like an outage may come from one handler's statement, if the transaction still
+        // works.
         if matches!(
             error,
             ProcessError::Store(
@@ -79,22 +89,25 @@ async fn changes<Tx: InboxTransaction, H: Handler<Tx>>(
         ) && is_enabled(Safeguard::StatementErrorIsIsolated)
             && tx.only_statement_failed().await
         {
-            return Err(isolated(work.len(), at, Failure { error, cause: Cause::Statement }));
+            return Err(blame_operation(work.len(), at, Failure { error, cause: Cause::Statement }));
         }
         return Err(located(work.len(), at, error));
     }
-    save(tx, work, &advances).await
+    save_progress(tx, work, &advances).await
 }
 
 /// Halts at the first operation whose marker may have been purged. The markers must be inserted already: a
 /// purge could otherwise delete one between this check and the insert.
 async fn check_cutoff<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]) -> Result<(), Halt> {
-    let dated = work.iter().find(|work| cutoff::event_time(work.message).is_some());
-    let Some(dated) = dated.filter(|_| is_enabled(Safeguard::PurgeCutoff)) else { return Ok(()) };
-    let found = tx.purge_cutoff(&dated.operation.consumer).await;
+    let with_event_time = work.iter().find(|work| cutoff::event_time(work.message).is_some());
+    let Some(with_event_time) = with_event_time.filter(|_| is_enabled(Safeguard::PurgeCutoff)) else {
+        return Ok(());
+    };
+    let found = tx.purge_cutoff(&with_event_time.operation.consumer).await;
     let found = found.map_err(|error| Halt::Whole(ProcessError::Store(error)))?;
-    let old = found.and_then(|time| work.iter().position(|work| cutoff::precedes(work.message, time)));
-    let Some(at) = old else { return Ok(()) };
+    let first_too_old =
+        found.and_then(|time| work.iter().position(|work| cutoff::precedes(work.message, time)));
+    let Some(at) = first_too_old else { return Ok(()) };
     let error = ProcessError::Handler(cutoff::REASON.into());
     Err(Halt::At(at, Err(Failure { error, cause: Cause::BeforeCutoff })))
 }
@@ -109,7 +122,7 @@ async fn mark<Tx: InboxTransaction, H>(tx: &mut Tx, work: &[Work<'_, H>]) -> Res
     tx.mark_all(&operations).await
 }
 
-/// The new progress of each aggregate, and whether its row must be inserted.
+/// The new progress (version or state) of each aggregate, and whether its row must be inserted.
 type Advances<'a> = BTreeMap<&'a str, (Progress, bool)>;
 
 /// Evaluates the guards in order. Each guard sees the progress of the operations before it.
@@ -132,8 +145,8 @@ async fn check_guards<'a, Tx: InboxTransaction, H>(
         let Some(guard) = &work.operation.guard else { continue };
         let aggregate = guard.aggregate.as_str();
         let found = stored.get(aggregate).and_then(Option::as_ref);
-        let standing = advances.get(aggregate).map(|(progress, _)| progress).or(found);
-        let result = match guard.judge(standing) {
+        let current = advances.get(aggregate).map(|(progress, _)| progress).or(found);
+        let result = match guard.judge(current) {
             Verdict::Apply(progress) => {
                 advances.insert(aggregate, (progress, found.is_none()));
                 continue;
@@ -152,7 +165,8 @@ async fn check_guards<'a, Tx: InboxTransaction, H>(
     Ok(advances)
 }
 
-async fn save<Tx: InboxTransaction, H>(
+/// Stores the new progress of the aggregates whose guards passed.
+async fn save_progress<Tx: InboxTransaction, H>(
     tx: &mut Tx,
     work: &[Work<'_, H>],
     advances: &Advances<'_>,
@@ -173,7 +187,8 @@ async fn save<Tx: InboxTransaction, H>(
     saved.map_err(|error| located(work.len(), None, classify(error)))
 }
 
-/// Attributes an error either to one operation or to the database as a whole.
+/// Attributes an error either to one operation or to the database as a whole. `operations` is the size of the
+/// batch, and `at` is the index of the failed operation, if known.
 pub(super) fn located(operations: usize, at: Option<usize>, error: ProcessError) -> Halt {
     let concerns_all = match &error {
         ProcessError::Store(StoreError::Mismatch(_)) => operations == 1,
@@ -183,10 +198,11 @@ pub(super) fn located(operations: usize, at: Option<usize>, error: ProcessError)
         }
         ProcessError::Store(_) | ProcessError::CommitUnknown(_) => true,
     };
-    if concerns_all { Halt::Whole(error) } else { isolated(operations, at, error.into()) }
+    if concerns_all { Halt::Whole(error) } else { blame_operation(operations, at, error.into()) }
 }
 
-fn isolated(operations: usize, at: Option<usize>, failure: Failure) -> Halt {
+/// Attributes a failure to one operation. In a batch of one, its index is known even without `at`.
+fn blame_operation(operations: usize, at: Option<usize>, failure: Failure) -> Halt {
     match at {
         Some(at) => Halt::At(at, Err(failure)),
         None if operations == 1 => Halt::At(0, Err(failure)),
@@ -206,10 +222,11 @@ pub(super) fn classify(error: StoreError) -> ProcessError {
     }
 }
 
+/// Rolls back, and returns the reason to report: `halt`, or the error of the rollback.
 async fn roll_back<Tx: InboxTransaction>(tx: Tx, halt: Halt) -> Halt {
-    let guard =
+    let safeguard =
         if matches!(halt, Halt::Taken) { Safeguard::TakenRollsBack } else { Safeguard::RefusalRollsBack };
-    if !is_enabled(guard) {
+    if !is_enabled(safeguard) {
         let _ = tx.commit().await;
         return halt;
     }

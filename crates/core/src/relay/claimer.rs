@@ -15,11 +15,13 @@ use super::destination::DestinationState;
 use super::settings::{DeadHead, Order};
 use super::{Command, Phase, Relay, Report};
 
+/// Maximum delay of an event that has no route.
 const NO_ROUTE_DELAY: Duration = Duration::from_secs(30);
 /// Delay of an unreadable row when the table or its mapping may be the cause.
 const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
 
 impl<D: RandomSource> Relay<D> {
+    /// Returns whether the relay may claim, and has room for a full batch in both rows and bytes.
     pub(super) fn has_capacity(&self) -> bool {
         let weight: usize = self.destinations.values().map(DestinationState::held_weight).sum::<usize>()
             + self.chains.weight();
@@ -44,21 +46,23 @@ impl<D: RandomSource> Relay<D> {
         if !self.has_capacity() {
             return None;
         }
-        let open = self.destinations.iter().filter(|(_, destination)| destination.takes_rows());
+        let taking_rows = self.destinations.iter().filter(|(_, destination)| destination.takes_rows());
         // A provider's best probe may lie behind any number of failing rows, so claims go on while its circuit is open.
-        let mut admissions = open.map(|(name, destination)| match destination.circuit.admission(now) {
-            _ if self.is_provider(name) && !destination.circuit.forbids_probes(now) => Admission::Full,
-            admission => admission,
-        });
+        let mut admissions =
+            taking_rows.map(|(name, destination)| match destination.circuit.admission(now) {
+                _ if self.is_provider(name) && !destination.circuit.forbids_probes(now) => Admission::Full,
+                admission => admission,
+            });
         let probe = admissions.clone().any(|admission| admission == Admission::Probe);
-        let shared = self.destinations.len() > 1;
+        let has_several_destinations = self.destinations.len() > 1;
         if admissions.any(|admission| admission == Admission::Full) || self.destinations.is_empty() {
             Some(self.settings.batch_rows)
         } else {
-            probe.then_some(if shared { self.settings.batch_rows } else { 1 })
+            probe.then_some(if has_several_destinations { self.settings.batch_rows } else { 1 })
         }
     }
 
+    /// Emits the command to claim, if a claim is due and allowed.
     pub(super) fn claim(&mut self, now: Monotonic) {
         if now < self.claim_due || self.handover.standby().is_some() {
             return;
@@ -70,6 +74,8 @@ impl<D: RandomSource> Relay<D> {
         self.commands.push_back(Command::Claim(request));
     }
 
+    /// Schedules the next claim, and routes the claimed rows. The poll interval doubles while claims find
+    /// nothing.
     pub(super) fn handle_claimed(&mut self, now: Monotonic, claimed: Claimed) {
         self.claiming = false;
         self.backlog = claimed.more;
@@ -77,11 +83,11 @@ impl<D: RandomSource> Relay<D> {
         let rows = claimed.claims.len() + claimed.malformed.len();
         self.totals.claimed += rows as u64;
         // Postponed rows count as progress, because they uncover the rows behind them.
-        let moved = rows + claimed.deferred;
+        let progress = rows + claimed.deferred;
         self.poll =
-            if moved == 0 { self.settings.bounded_poll(self.poll * 2) } else { self.settings.poll_min };
+            if progress == 0 { self.settings.bounded_poll(self.poll * 2) } else { self.settings.poll_min };
         // If rows are due but none were returned, other relays have locked them. Wait for the poll interval.
-        self.claim_due = if claimed.more && moved > 0 { now } else { now.plus(self.poll) };
+        self.claim_due = if claimed.more && progress > 0 { now } else { now.plus(self.poll) };
         for settlement in claimed.malformed {
             let settlement = self.postpone_if_systemic(now, settlement);
             self.push_settlement(now, settlement);
@@ -116,10 +122,13 @@ impl<D: RandomSource> Relay<D> {
         settlement.with_transition(Transition::Release { delay, why })
     }
 
+    /// Adjusts `delay` so that the rows postponed by it do not all become due at once.
     pub(super) fn stagger(&mut self, now: Monotonic, delay: Duration) -> Duration {
         self.postponed.entry(delay).or_default().next(now, delay)
     }
 
+    /// Queues a claimed row for its destination. Releases it instead during shutdown, or if it has no route.
+    /// A suspected poison message is set aside to be published alone.
     pub(super) fn route_claim(&mut self, now: Monotonic, claim: Claim) {
         if self.phase != Phase::Running {
             return self.push_settlement(now, claim.release(Duration::ZERO, ""));
@@ -146,11 +155,11 @@ impl<D: RandomSource> Relay<D> {
     /// Queues a row. With several destinations, a slow one's surplus is released to avoid starvation.
     fn queue_claim(&mut self, now: Monotonic, claim: Claim, route: Route) {
         const SURPLUS_DELAY: Duration = Duration::from_secs(1);
-        let shared = self.destinations.len() > 1;
+        let has_several_destinations = self.destinations.len() > 1;
         let rows = self.settings.batch_rows as usize;
         let bytes = self.settings.batch_bytes;
         let destination = self.destination(&route.destination);
-        if shared && destination.is_crowded(rows, bytes) {
+        if has_several_destinations && destination.is_crowded(rows, bytes) {
             let delay = destination.return_delay(now, SURPLUS_DELAY);
             self.push_settlement(now, claim.release(delay, FailureReason::DestinationSlow));
         } else {
@@ -173,8 +182,9 @@ impl<D: RandomSource> Relay<D> {
     }
 }
 
-/// The delay is short for a young event, so that a relay with its route gets it soon after a handover. It
-/// grows with age, so that events that no relay can route cost little.
+/// Returns the delay of an event without a route. It is short for a young event, so that a relay with its
+/// route gets it soon after a handover. It grows with age, so that events that no relay can route cost
+/// little.
 fn unrouted_delay(age: Duration) -> Duration {
     Duration::from_secs(1 << (age.as_secs() / 4).max(1).ilog2()).min(NO_ROUTE_DELAY)
 }

@@ -25,6 +25,7 @@ const STALLED_AFTER: Duration = Duration::from_secs(1);
 const RECENT_SUCCESS: Duration = Duration::from_secs(5);
 
 impl DestinationState {
+    /// Asks the circuit breaker that is responsible for `group` whether a call may start.
     pub(super) fn admission(&self, now: Monotonic, group: Group) -> Admission {
         if group == Group::New || self.circuit.forbids_probes(now) {
             self.circuit.admission(now)
@@ -33,41 +34,43 @@ impl DestinationState {
         }
     }
 
+    /// Returns the position in `waiting` of the row to call next, if a call may start. `window` is the limit
+    /// on calls in flight. *Older* calls are those of the backlog and the retries.
     fn next_call(&self, now: Monotonic, window: usize, lease: Duration) -> Option<usize> {
         if self.in_flight.len() >= window || self.is_quarantining() {
             return None;
         }
         let state = &self.provider;
         let rows = || self.waiting.iter().map(|(claim, _)| claim).enumerate();
-        let of = |group| rows().filter(move |(_, claim)| state.group(claim, lease) == group);
-        let youngest = |group| of(group).max_by_key(|(_, claim)| insertion_order(claim, lease));
+        let rows_in = |group| rows().filter(move |(_, claim)| state.group(claim, lease) == group);
+        let youngest = |group| rows_in(group).max_by_key(|(_, claim)| insertion_order(claim, lease));
         let count_in_flight =
             |group| self.in_flight.values().filter(|publish| publish.call.group == group).count();
-        let older_count = self.in_flight.len() - count_in_flight(Group::New);
-        let older = self.admission(now, Group::Backlog);
+        let older_in_flight = self.in_flight.len() - count_in_flight(Group::New);
+        let backlog_admission = self.admission(now, Group::Backlog);
         // New events go first, but leave one slot to the backlog and the retries.
         let front = rows().next().filter(|(_, claim)| state.group(claim, lease) != Group::New);
-        if front.is_some() && older_count == 0 && window > 1 && older == Admission::Full {
+        if front.is_some() && older_in_flight == 0 && window > 1 && backlog_admission == Admission::Full {
             return Some(0);
         }
         let new = match self.admission(now, Group::New) {
-            Admission::Full => of(Group::New).next(),
+            Admission::Full => rows_in(Group::New).next(),
             Admission::Probe if is_enabled(Safeguard::UntriedProbe) => youngest(Group::New),
             Admission::Probe => rows().next(),
             Admission::Wait(_) => None,
         };
         // Backlog and retry calls may hang until their deadline, so they leave one slot to new events.
-        let chosen = new.or_else(|| match older {
-            _ if older_count >= window.saturating_sub(1).max(1) => None,
+        let chosen = new.or_else(|| match backlog_admission {
+            _ if older_in_flight >= window.saturating_sub(1).max(1) => None,
             Admission::Full => {
-                let retry = of(Group::Retry).next();
+                let retry = rows_in(Group::Retry).next();
                 retry
                     .filter(|_| count_in_flight(Group::Retry) == 0)
                     .or_else(|| youngest(Group::Backlog))
                     .or(retry)
             }
-            Admission::Probe => of(Group::Retry)
-                .chain(of(Group::Backlog))
+            Admission::Probe => rows_in(Group::Retry)
+                .chain(rows_in(Group::Backlog))
                 .max_by_key(|(_, claim)| state.rank(claim, lease))
                 .filter(|(_, claim)| !state.awaits_better(now, claim, lease)),
             Admission::Wait(_) => None,

@@ -30,6 +30,7 @@ pub(super) enum Group {
     Retry,
 }
 
+/// The role of an HTTP call that is in flight.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Call {
     pub(super) group: Group,
@@ -44,6 +45,7 @@ pub(super) struct Call {
 pub(super) enum Rank {
     /// Fewest strikes, then the oldest failure, so that every retry gets its turn.
     Retry(Reverse<(u32, Monotonic)>),
+    /// An event that was never tried, which ranks above every retry.
     Untried(i128, usize, String),
 }
 
@@ -78,6 +80,7 @@ impl ProviderState {
         }
     }
 
+    /// Records an answer which shows that the provider works.
     pub(super) fn record_response(&mut self, now: Monotonic) {
         self.backlog_circuit.record_response(now);
         self.probes = 0;

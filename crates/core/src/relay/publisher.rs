@@ -1,4 +1,10 @@
-//! Starts publishes as far as windows, circuit breakers and the remaining lease time allow.
+//! Starts publishing the claimed rows that wait in each destination's queue.
+//!
+//! A publish starts only if the destination's *window* (its limit on publishes in flight) has room, the
+//! circuit breakers of the destination and the route allow it, and enough of the lease remains. A full window
+//! makes the row wait. In the other cases it is released, so that it can be claimed again later.
+//!
+//! A suspected poison message is published in *quarantine*: alone, so that a failure can be attributed to it.
 
 use std::time::Duration;
 
@@ -20,17 +26,17 @@ impl<D: RandomSource> Relay<D> {
         let names: Vec<DestinationName> = self.destinations.keys().cloned().collect();
         for name in &names {
             self.release_paused(now, name);
-            self.pump_suspects(now, name);
+            self.publish_suspects(now, name);
             match self.routes.limits(name) {
                 Some(provider) => self.pump_calls(now, name, provider.window),
-                None => self.pump_waiting(now, name),
+                None => self.publish_waiting(now, name),
             }
         }
-        self.pump_alone(now);
+        self.publish_alone(now);
     }
 
     /// Retries suspected poison messages one at a time, each on a dedicated channel.
-    fn pump_suspects(&mut self, now: Monotonic, name: &DestinationName) {
+    fn publish_suspects(&mut self, now: Monotonic, name: &DestinationName) {
         loop {
             let destination = self.destination(name);
             if destination.is_quarantining() && is_enabled(Safeguard::QuarantineOneByOne) {
@@ -62,16 +68,17 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
-    fn pump_waiting(&mut self, now: Monotonic, name: &DestinationName) {
+    /// Publishes a broker's waiting rows in order, until its window is full.
+    fn publish_waiting(&mut self, now: Monotonic, name: &DestinationName) {
         loop {
             let window = self.settings.window;
             let window_bytes = self.settings.window_bytes;
             let destination = self.destination(name);
             let Some((claim, _)) = destination.waiting.front() else { return };
-            let crowded = destination.in_flight.len() >= window && is_enabled(Safeguard::Window);
-            let heavy = !destination.in_flight.is_empty()
+            let too_many = destination.in_flight.len() >= window && is_enabled(Safeguard::Window);
+            let too_large = !destination.in_flight.is_empty()
                 && destination.in_flight_weight + claim.weight() > window_bytes;
-            let full = crowded || (heavy && is_enabled(Safeguard::WindowBytes));
+            let full = too_many || (too_large && is_enabled(Safeguard::WindowBytes));
             let admission = destination.circuit.admission(now);
             if matches!(admission, Admission::Wait(_)) && !is_enabled(Safeguard::AwayGoesBack) {
                 return;
@@ -87,7 +94,7 @@ impl<D: RandomSource> Relay<D> {
     }
 
     /// Publishes a row whose lease expired twice, once the relay holds no other row.
-    fn pump_alone(&mut self, now: Monotonic) {
+    fn publish_alone(&mut self, now: Monotonic) {
         if self.held() != 1 {
             return;
         }
@@ -95,6 +102,8 @@ impl<D: RandomSource> Relay<D> {
         self.alone_publish = self.start(now, claim, route, PublishMode::Quarantine);
     }
 
+    /// Starts one publish and returns its id. Returns `None` if the row is settled instead, because a circuit
+    /// is open or the lease is too short.
     pub(super) fn start(
         &mut self,
         now: Monotonic,
@@ -146,11 +155,12 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
+    /// Returns the time limits of a publish. An HTTP provider has its own deadline.
     fn publish_limits(&self, name: &DestinationName) -> PublishLimits {
-        let usual = self.settings.publish;
+        let defaults = self.settings.publish;
         PublishLimits {
-            deadline: self.routes.limits(name).map_or(usual.deadline, |own| own.deadline),
-            ..usual
+            deadline: self.routes.limits(name).map_or(defaults.deadline, |provider| provider.deadline),
+            ..defaults
         }
     }
 
@@ -158,8 +168,8 @@ impl<D: RandomSource> Relay<D> {
     /// A row may always start in the first fifth of its lease; otherwise a short lease would allow no calls.
     pub(super) fn would_be_cut_short(&self, now: Monotonic, claim: &Claim, name: &DestinationName) -> bool {
         let margin = self.settings.publish.margin;
-        self.routes.limits(name).is_some_and(|own| {
-            let needed = own.deadline.min(self.settings.lease.saturating_sub(margin) * 4 / 5);
+        self.routes.limits(name).is_some_and(|provider| {
+            let needed = provider.deadline.min(self.settings.lease.saturating_sub(margin) * 4 / 5);
             now.plus(needed + margin) > claim.lease.ends
         })
     }
@@ -183,6 +193,7 @@ impl<D: RandomSource> Relay<D> {
         self.push_settlement(now, settlement);
     }
 
+    /// Records the publish as in flight, and emits the command for it.
     fn begin_publish(
         &mut self,
         now: Monotonic,
@@ -199,6 +210,7 @@ impl<D: RandomSource> Relay<D> {
         id
     }
 
+    /// Handles a destination's report that it accepts publishes again, or no longer does.
     pub(super) fn update_readiness(&mut self, now: Monotonic, name: DestinationName, readiness: Readiness) {
         let Some(destination) = self.destinations.get_mut(&name) else { return };
         match readiness {

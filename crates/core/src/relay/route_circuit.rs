@@ -1,5 +1,10 @@
 //! The circuit breaker of one route (destination, event type and route key). It tracks which events succeeded
 //! and failed on the route, and decides whether the event or the route caused a failure.
+//!
+//! An event is at fault if it fails again after another event has succeeded on the route. The route is at
+//! fault if events of several aggregates fail with no success in between. The circuit then opens, and only an
+//! occasional *probe* is published until one succeeds. Relays share this state through the database, and
+//! agree on which of them sends each probe.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -32,6 +37,7 @@ pub(super) struct RouteCircuit {
     pub(super) succeeded_at: Option<Monotonic>,
     /// The last success that another relay reported.
     succeeded_elsewhere: Option<Monotonic>,
+    /// The events whose last attempt failed.
     failed: History<EventId, Failed>,
     /// Hashes of the aggregates that failed since the last known success, and when each attempt started.
     failed_aggregates: BTreeMap<u64, Monotonic>,
@@ -102,12 +108,12 @@ impl RouteCircuit {
             return Verdict::Undecided;
         }
         // On a first attempt, any earlier failure predates a requeue by an operator and does not count.
-        let before = self.failed.remove(&event.id).filter(|_| publish.pending.attempt > 1);
-        let before = before.map(|failed| failed.first);
-        let failed = Failed { first: before.unwrap_or(publish.started), last: publish.started };
+        let first_failure = self.failed.remove(&event.id).filter(|_| publish.pending.attempt > 1);
+        let first_failure = first_failure.map(|failed| failed.first);
+        let failed = Failed { first: first_failure.unwrap_or(publish.started), last: publish.started };
         self.failed.record(now, event.id.clone(), failed);
-        let others = self.succeeded_at.max(self.succeeded_elsewhere);
-        let event_at_fault = before.is_some_and(|before| others >= Some(before));
+        let last_success = self.succeeded_at.max(self.succeeded_elsewhere);
+        let event_at_fault = first_failure.is_some_and(|first_failure| last_success >= Some(first_failure));
         if let Some(open) = &mut self.open {
             open.failed_again(now, why);
             return Verdict::Systemic;
@@ -116,8 +122,8 @@ impl RouteCircuit {
             return Verdict::Poison;
         }
         // Another relay saw the earlier failure and has the evidence, so this one adds nothing.
-        let written = publish.started.minus(publish.pending.age);
-        if before.is_none() && publish.pending.attempt > 1 && others >= Some(written) {
+        let created = publish.started.minus(publish.pending.age);
+        if first_failure.is_none() && publish.pending.attempt > 1 && last_success >= Some(created) {
             return Verdict::Undecided;
         }
         self.failed_aggregates.insert(aggregate(event), publish.started);
@@ -164,12 +170,12 @@ impl RouteCircuit {
             };
         };
         let failed = self.failed.get(event);
-        let again = failed.is_some_and(|failed| failed.last >= open.round);
-        let wait = if again { 2 * ROW_WAIT } else { ROW_WAIT };
+        let probed_this_round = failed.is_some_and(|failed| failed.last >= open.round);
+        let wait = if probed_this_round { 2 * ROW_WAIT } else { ROW_WAIT };
         if failed.is_some() && now < may_probe_since.plus(wait) {
             return RouteAdmission::Wait;
         }
-        if again {
+        if probed_this_round {
             open.round = now;
         }
         open.may_probe_since = None;

@@ -1,4 +1,8 @@
-//! Collects publish results, writes them one batch at a time, and retries failed writes.
+//! Collects publish results, writes them in batches, and retries failed writes.
+//!
+//! Results wait briefly (*linger*), so that one commit records many. Only one batch is written at a time. A
+//! batch that fails is queued in `unsettled` and retried before any new one. If the database rejects some
+//! row, the batch is halved until that row is alone.
 
 use std::time::Duration;
 
@@ -21,15 +25,20 @@ const UNSETTLEABLE_DELAY: Duration = Duration::from_mins(1);
 #[derive(Debug)]
 pub(super) struct Refusing {
     since: Monotonic,
+    /// The first event that failed.
     first: EventId,
+    /// Whether another event has failed too.
     several: bool,
 }
 
 impl<D: RandomSource> Relay<D> {
+    /// Queues a result for the next batch. In ordered mode, also releases the rows that it blocks.
     pub(super) fn push_settlement(&mut self, now: Monotonic, settlement: Settlement) {
-        // Any other settlement makes an event due: its own row, or the follow-up of an HTTP call.
-        let is_plain = matches!(settlement.to(), Transition::Sent(_)) && settlement.ending().is_none();
-        let latest = if is_plain { settlement.lease_ends().minus(self.settings.publish.margin) } else { now };
+        // Only a plain SENT may linger. Any other settlement makes an event due: its own row, or the
+        // follow-up of an HTTP call.
+        let may_linger = matches!(settlement.to(), Transition::Sent(_)) && settlement.ending().is_none();
+        let latest =
+            if may_linger { settlement.lease_ends().minus(self.settings.publish.margin) } else { now };
         self.linger_until = self.linger_until.min(latest);
         let behind = self.chains.release_if_blocked(&settlement);
         self.settlements.push(settlement);
@@ -41,15 +50,20 @@ impl<D: RandomSource> Relay<D> {
     /// must delay neither a claim, nor the next event of an aggregate, nor a successor of this relay.
     pub(super) fn lingers_until(&self) -> Monotonic {
         let has_room = self.held() + self.settings.batch_rows as usize <= self.settings.held_max();
-        let blocks = self.backlog
+        let would_delay_work = self.backlog
             || !has_room
             || self.alone.is_some()
             || self.settle_backoff.is_failing()
             || self.settings.order != Order::Competing;
-        let leaves = self.phase != Phase::Running || self.handover.standby().is_some();
-        if blocks || leaves || !self.unsettled.is_empty() { Monotonic::default() } else { self.linger_until }
+        let is_leaving = self.phase != Phase::Running || self.handover.standby().is_some();
+        if would_delay_work || is_leaving || !self.unsettled.is_empty() {
+            Monotonic::default()
+        } else {
+            self.linger_until
+        }
     }
 
+    /// Emits the command to write the next batch, if one is ready and no write is in progress.
     pub(super) fn settle(&mut self, now: Monotonic) {
         if self.settling > 0 && is_enabled(Safeguard::OneSettle) {
             return;
@@ -69,6 +83,7 @@ impl<D: RandomSource> Relay<D> {
         self.commands.push_back(Command::Settle(batch));
     }
 
+    /// Takes a batch of new results if it is full, or if there is no more reason to wait.
     fn fresh_batch(&mut self, now: Monotonic, due: bool) -> Option<SettleBatch> {
         let full = self.settlements.len() >= self.settings.batch_rows as usize;
         // Rows in chains are waiting for this settle, so do not wait for them.
@@ -85,6 +100,7 @@ impl<D: RandomSource> Relay<D> {
         !self.settlements.is_empty() || !self.unsettled.is_empty()
     }
 
+    /// Handles a written batch: counts the results, and lets the next event of each aggregate start.
     pub(super) fn handle_settled(&mut self, now: Monotonic, batch: &SettleBatch, answers: &[Settled]) {
         assert_eq!(batch.settlements.len(), answers.len(), "the store must answer every settlement");
         self.settling = 0;
@@ -122,6 +138,8 @@ impl<D: RandomSource> Relay<D> {
         }
     }
 
+    /// Handles a failed write: bisects the batch if a row may be the cause, and otherwise retries after a
+    /// backoff.
     pub(super) fn settle_failed(&mut self, now: Monotonic, mut batch: SettleBatch, error: StoreError) {
         self.settling = 0;
         batch.repeat |= matches!(error, StoreError::CommitUnknown(_)) && is_enabled(Safeguard::RepeatIsKnown);
@@ -149,8 +167,8 @@ impl<D: RandomSource> Relay<D> {
     /// single rejected row is retried without its error text.
     fn bisect(&mut self, now: Monotonic, batch: SettleBatch, error: &StoreError) {
         let SettleBatch { mut settlements, repeat } = batch;
-        let back = settlements.split_off(settlements.len().div_ceil(2));
-        if back.is_empty()
+        let second_half = settlements.split_off(settlements.len().div_ceil(2));
+        if second_half.is_empty()
             && let Some(mut alone) = settlements.pop()
         {
             if alone.forget_reason() {
@@ -159,7 +177,7 @@ impl<D: RandomSource> Relay<D> {
                 self.put_back(now, alone, error);
             }
         }
-        for settlements in [back, settlements] {
+        for settlements in [second_half, settlements] {
             if !settlements.is_empty() {
                 self.unsettled.push_front(SettleBatch { settlements, repeat });
             }
@@ -180,11 +198,11 @@ impl<D: RandomSource> Relay<D> {
         // If the table rejects every event, the table is the cause, and no event is dead-lettered.
         let refuses_all =
             matches!(refused.to(), Transition::Sent(_)) && self.refuses_all(now, refused.id(), round);
-        let takes_others = self.sent_at >= Some(now.minus(tries.age)) && !refuses_all;
+        let accepts_others = self.sent_at >= Some(now.minus(tries.age)) && !refuses_all;
         let why = format!("the database rejected the status {status}: {error}");
         let to = match refused.to() {
             Transition::Retry { .. } | Transition::Release { .. } => return self.cut_chain(now, &refused),
-            Transition::Sent(_) if exhausted && takes_others => {
+            Transition::Sent(_) if exhausted && accepts_others => {
                 Transition::Dead { reason: exhausted_reason(tries.attempt, &why) }
             }
             Transition::Sent(_) | Transition::Dead { .. } => {
