@@ -1,5 +1,9 @@
 //! The protocol state of a connection after the handshake. It does no I/O: the driver reports reads, writes
 //! and time, and the session returns the bytes to write and its next deadline.
+//!
+//! A publish passes through two states. First it waits in [`Output`], where it can still be cancelled as "not
+//! sent". Once writing starts, its channel tracks it until the broker confirms it. Its deadline or the end of
+//! the channel resolves it in either state. In each case the caller gets one [`Verdict`].
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
@@ -31,6 +35,7 @@ const FINAL_WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Settings {
+    /// Distinguishes this connection from others in a [`ChannelId`].
     pub(crate) incarnation: u64,
     /// Largest frame either side may send, in bytes.
     pub(crate) frame_max: usize,
@@ -55,16 +60,21 @@ pub(crate) struct Session {
     handles: mpsc::WeakUnboundedSender<Command>,
     phase: Phase,
     channels: BTreeMap<u16, ChannelState>,
+    /// The channel number that was assigned last.
     last_number: u16,
+    /// A counter for channels and publishes. Unlike channel numbers, its values are never reused.
     last_serial: u64,
     output: Output,
     /// The channels that have pending acks.
     acking: BTreeSet<u16>,
     deadlines: Deadlines,
+    /// The broker's reason while it blocks publishing (`connection.blocked`).
     blocked: watch::Sender<Option<String>>,
+    /// Set to the reason when the connection ends.
     closed: watch::Sender<Option<CloseReason>>,
     last_read: Instant,
     last_write: Instant,
+    /// A reusable buffer for [`Self::on_written`].
     started: Vec<Queued>,
 }
 
@@ -125,11 +135,12 @@ impl Session {
             Phase::Closing(deadline) | Phase::Ended(deadline) => Some(deadline),
         };
         let heartbeat = self.settings.heartbeat;
-        let beating = !heartbeat.is_zero() && self.is_reading();
-        let silent = beating.then(|| self.last_read + heartbeat * 2);
+        let uses_heartbeats = !heartbeat.is_zero() && self.is_reading();
+        let server_timeout = uses_heartbeats.then(|| self.last_read + heartbeat * 2);
         // Pending output makes a heartbeat unnecessary, because any write counts as one.
-        let beat = (beating && self.output.is_empty()).then(|| self.last_write + heartbeat / 2);
-        [phase, silent, beat, self.deadlines.first()].into_iter().flatten().min()
+        let next_heartbeat =
+            (uses_heartbeats && self.output.is_empty()).then(|| self.last_write + heartbeat / 2);
+        [phase, server_timeout, next_heartbeat, self.deadlines.first()].into_iter().flatten().min()
     }
 
     /// Handles publish deadlines, the close timeout and heartbeats.
@@ -158,6 +169,7 @@ impl Session {
         }
     }
 
+    /// Resolves the overdue publishes: a written one as timed out, and an unwritten one as not sent.
     fn expire_publishes(&mut self, now: Instant) {
         let mut unwritten = HashSet::new();
         let blocked = self.blocked.borrow().is_some();
@@ -186,6 +198,8 @@ impl Session {
         }
     }
 
+    /// Records that the socket took `written` bytes. Each publish that has thereby started now awaits its
+    /// confirm.
     pub(crate) fn on_written(&mut self, written: usize, now: Instant) {
         self.last_write = now;
         let mut started = std::mem::take(&mut self.started);
@@ -205,6 +219,7 @@ impl Session {
         self.last_read = now;
     }
 
+    /// Handles the loss of the socket.
     pub(crate) fn on_lost(&mut self, text: String, now: Instant) {
         match self.phase {
             Phase::Open => self.finish(CloseReason { code: 0, text, by: ClosedBy::Network }, now),
@@ -345,6 +360,7 @@ impl Session {
         after.chain(before).find(|number| !self.channels.contains_key(number))
     }
 
+    /// Returns the channel, unless it is closing or its number now belongs to a newer channel.
     fn open_channel_mut(&mut self, key: ChannelKey) -> Option<&mut ChannelState> {
         self.channels.get_mut(&key.number).filter(|channel| channel.key == key && !channel.closing)
     }
@@ -410,6 +426,7 @@ impl Session {
         self.output.push(close);
     }
 
+    /// Ends the connection, and fails everything that is pending on it.
     fn finish(&mut self, reason: CloseReason, now: Instant) {
         if matches!(self.phase, Phase::Ended(_)) {
             return;

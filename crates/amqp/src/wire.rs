@@ -1,4 +1,7 @@
 //! The primitive encodings of AMQP 0-9-1: integers, short and long strings, field tables.
+//!
+//! Integers are big-endian. A *short string* has a one-byte length, and a *long string* a four-byte length. A
+//! *field table* maps short strings to values, each of which starts with a letter for its type.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -21,6 +24,7 @@ pub(crate) enum WireError {
     Other(&'static str),
 }
 
+/// A value that is too long to be encoded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field} is {length} bytes long, the limit is {limit}")]
 pub(crate) struct TooLong {
@@ -29,6 +33,7 @@ pub(crate) struct TooLong {
     pub(crate) limit: usize,
 }
 
+/// Decodes values from the front of a byte slice.
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
 }
@@ -42,6 +47,7 @@ impl<'a> Reader<'a> {
         self.rest.is_empty()
     }
 
+    /// Consumes `length` bytes. `what` names them in the error if the input ends too early.
     pub(crate) fn take(&mut self, length: usize, what: &'static str) -> Result<&'a [u8], WireError> {
         if self.rest.len() < length {
             return Err(WireError::Truncated(what));
@@ -78,6 +84,7 @@ impl<'a> Reader<'a> {
         self.take(length, "a short string")
     }
 
+    /// Reads a short string, which must be UTF-8.
     pub(crate) fn short(&mut self) -> Result<String, WireError> {
         let bytes = self.short_bytes()?;
         str::from_utf8(bytes).map(str::to_owned).map_err(|_| WireError::NotUtf8)
@@ -111,6 +118,7 @@ impl<'a> Reader<'a> {
         Ok(table)
     }
 
+    /// Reads a type letter and its value. `depth` is the number of tables and arrays around it.
     fn value(&mut self, depth: usize) -> Result<FieldValue, WireError> {
         let what = "a field value";
         Ok(match self.u8()? {
@@ -155,6 +163,7 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// Appends a short string. `field` names it in the error if it is too long.
 pub(crate) fn put_short(buffer: &mut BytesMut, field: &'static str, text: &str) -> Result<(), TooLong> {
     let length = u8::try_from(text.len()).map_err(|_| TooLong { field, length: text.len(), limit: 255 })?;
     buffer.put_u8(length);

@@ -1,4 +1,9 @@
 //! The AMQP handshake on a connected socket.
+//!
+//! 1. The client sends the protocol header, and the server answers with `start` and its login mechanisms.
+//! 2. The client logs in with `start-ok`, and the server proposes limits with `tune`.
+//! 3. The client sends the agreed limits in `tune-ok`, then `open` for the virtual host, and waits for
+//!    `open-ok`.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -18,11 +23,12 @@ use crate::table::{FieldTable, FieldValue};
 use crate::wire::{TooLong, put_short};
 
 /// The frame limit before negotiation. It is generous because server properties can be long.
-const FRAME_MAX_BEFORE: usize = 131_072;
+const INITIAL_FRAME_MAX: usize = 131_072;
 
 /// The smallest frame limit that `RabbitMQ` 4.1 and later accepts. Earlier versions accept [`FRAME_MIN`].
 const FRAME_MIN_PROPOSED: u32 = 8192;
 
+/// The protocol extensions that this client tells the server it supports.
 const CAPABILITIES: [&str; 6] = [
     "publisher_confirms",
     "basic.nack",
@@ -32,6 +38,7 @@ const CAPABILITIES: [&str; 6] = [
     "exchange_exchange_bindings",
 ];
 
+/// The result of a successful handshake.
 #[derive(Debug)]
 pub(super) struct Agreed {
     pub(super) server: ServerInfo,
@@ -64,7 +71,7 @@ where
 {
     let buffer = BytesMut::with_capacity(8192);
     let stage = Stage::Greeting;
-    let mut handshake = Handshake { stream, options, buffer, frame_max: FRAME_MAX_BEFORE, stage };
+    let mut handshake = Handshake { stream, options, buffer, frame_max: INITIAL_FRAME_MAX, stage };
     handshake.write(PROTOCOL_HEADER).await?;
     let (server, mechanisms) = match handshake.read().await? {
         Incoming::Start { server, mechanisms } => (server, mechanisms),
@@ -84,10 +91,11 @@ where
     tune_ok.put_u16(channel_max);
     tune_ok.put_u32(frame_max);
     tune_ok.put_u16(heartbeat);
-    let mut last = BytesMut::from(&request::fixed_method(0, method::CONNECTION_TUNE_OK, &tune_ok)[..]);
-    last.extend_from_slice(&open(&options.virtual_host).map_err(|error| too_long(&error))?);
+    let mut tune_ok_and_open =
+        BytesMut::from(&request::fixed_method(0, method::CONNECTION_TUNE_OK, &tune_ok)[..]);
+    tune_ok_and_open.extend_from_slice(&open(&options.virtual_host).map_err(|error| too_long(&error))?);
     handshake.frame_max = frame_max as usize;
-    handshake.write(&last).await?;
+    handshake.write(&tune_ok_and_open).await?;
     match handshake.read().await? {
         Incoming::Done(method::CONNECTION_OPEN_OK) => Ok(Agreed {
             server: server_info(&server),
@@ -143,6 +151,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Handshake<'_, S> {
         }
     }
 
+    /// Turns `connection.close` into the error that its reply code means. Passes any other method on.
     fn check_close(&self, method: Incoming) -> Result<Incoming, ConnectError> {
         let Incoming::ConnectionClose { code, text } = method else { return Ok(method) };
         let options = self.options;

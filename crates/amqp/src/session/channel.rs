@@ -1,4 +1,5 @@
-//! The state of one channel.
+//! The state of one AMQP channel: the calls that await a reply, the publishes that await a confirm, and the
+//! deliveries that await an ack.
 
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
@@ -19,6 +20,7 @@ use crate::properties::Properties;
 use crate::request::{put_ack, requeue_up_to};
 use crate::verdict::Verdict;
 
+/// The caller of a publish that awaits its confirm.
 #[derive(Debug)]
 pub(crate) struct Waiter {
     pub(crate) reply: oneshot::Sender<Verdict>,
@@ -32,12 +34,14 @@ struct Consuming {
     sink: Option<Sink>,
 }
 
+/// A synchronous method that awaits one of the replies in `expects`.
 #[derive(Debug)]
 struct PendingCall {
     expects: &'static [MethodId],
     reply: ReplySender,
 }
 
+/// The result of receiving a delivery.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Delivered {
     /// Passed to the consumer. If the consumer was dropped, the delivery stays unacknowledged until the
@@ -58,7 +62,9 @@ pub(crate) struct ChannelState {
     pub(crate) flowing: bool,
     /// The message that is currently being received.
     pub(crate) content: Option<Assembly>,
+    /// The publishes that await a confirm; `None` unless the channel is in confirm mode.
     pub(crate) confirms: Option<Confirms<Waiter>>,
+    /// The deliveries that are not acknowledged yet.
     pub(crate) unsettled: Unsettled,
     consuming: Option<Consuming>,
     calls: VecDeque<PendingCall>,
@@ -106,6 +112,7 @@ impl ChannelState {
         }
     }
 
+    /// Handles `basic.ack` (`positive`) or `basic.nack`. With `multiple`, it covers all tags up to `tag`.
     pub(crate) fn on_confirm(
         &mut self,
         tag: u64,
@@ -132,6 +139,7 @@ impl ChannelState {
         }
     }
 
+    /// Handles a message that the broker could not route. Its message id identifies the publish.
     pub(crate) fn on_return(&mut self, code: u16, text: &str, content: &Content) -> Result<(), Violation> {
         let message_id = Properties::message_id_of(&content.properties).ok().flatten();
         match (&mut self.confirms, message_id) {
@@ -190,6 +198,7 @@ impl ChannelState {
         frames.freeze()
     }
 
+    /// Ends the consumer, because the server has cancelled it.
     pub(crate) fn on_cancel(&mut self) {
         if let Some(sink) = self.consuming.as_mut().and_then(|consuming| consuming.sink.take()) {
             // If both sides cancel at once, keep the first reason.

@@ -1,4 +1,8 @@
 //! Handles the methods and messages that the server sends.
+//!
+//! In AMQP, a *method* is a protocol command. A message arrives as a method frame, a header frame and any
+//! number of body frames, which an [`Assembly`] collects. Returning [`Fatal`] closes the whole connection,
+//! while `abort_channel` closes only one channel.
 
 use super::channel::Delivered;
 use super::content::{Assembly, Progress};
@@ -13,6 +17,7 @@ use crate::request;
 use tokio::time::Instant;
 
 impl Session {
+    /// Handles a method on channel 0, which concerns the whole connection.
     pub(super) fn on_connection_method(&mut self, method: Incoming, now: Instant) -> Result<(), Fatal> {
         match method {
             Incoming::ConnectionClose { code, text } => {
@@ -32,6 +37,7 @@ impl Session {
         Ok(())
     }
 
+    /// Handles a method on the channel `number`. A closing channel ignores all but the close handshake.
     pub(super) fn on_method(&mut self, number: u16, method: Incoming) -> Result<(), Fatal> {
         let Some(channel) = self.channels.get_mut(&number) else {
             return Err(unknown_channel(number));
@@ -88,6 +94,7 @@ impl Session {
         Ok(())
     }
 
+    /// Adds a header or body frame to the message that the channel is receiving.
     pub(super) fn on_content(&mut self, number: u16, frame: &Frame) -> Result<(), Fatal> {
         let Some(channel) = self.channels.get_mut(&number) else {
             return Err(unknown_channel(number));
@@ -118,6 +125,7 @@ impl Session {
         }
     }
 
+    /// Handles a complete message: a returned publish, a delivery, or the reply to `basic.get`.
     fn on_message(&mut self, number: u16, method: Incoming, content: Content) -> Result<(), Fatal> {
         let Some(channel) = self.channels.get_mut(&number) else {
             return Err(unknown_channel(number));
@@ -142,6 +150,7 @@ impl Session {
         Ok(())
     }
 
+    /// Closes the channel if the server broke the rules of publisher confirms.
     fn abort_on_violation(&mut self, number: u16, result: Result<(), Violation>) {
         if let Err(violation) = result {
             self.abort_channel(number, &violation.to_string());
