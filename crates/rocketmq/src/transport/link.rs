@@ -1,4 +1,9 @@
-//! The link to one proxy: connects on demand, makes calls and classifies their errors.
+//! The gRPC connection to one `RocketMQ` proxy. It connects on demand, makes calls and classifies their
+//! errors.
+//!
+//! Each call has a [`Departure`], which records whether its request may have left this process. If it has
+//! not, a failure is reported as "not sent". Otherwise the result is "unknown", because the proxy may have
+//! processed it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,6 +29,7 @@ const FAILURE_TTL: Duration = Duration::from_millis(250);
 
 pub(crate) struct Link {
     address: Address,
+    /// The address as the base URI of requests.
     origin: Uri,
     dialer: Dialer,
     identity: Arc<Identity>,
@@ -33,7 +39,9 @@ pub(crate) struct Link {
 
 #[derive(Default)]
 struct State {
+    /// The HTTP/2 connection, which all calls share.
     sender: Option<SendRequest<Body>>,
+    /// The time and reason of the last failure to connect.
     failure: Option<(Instant, String)>,
 }
 
@@ -55,6 +63,7 @@ impl Link {
         self.settings_wanted.notify_one();
     }
 
+    /// Waits until [`Self::want_settings`] is called.
     pub(crate) async fn settings_wanted(&self) {
         self.settings_wanted.notified().await;
     }
@@ -66,6 +75,7 @@ impl Link {
             .is_ok_and(|state| state.sender.as_ref().is_some_and(|sender| !sender.is_closed()))
     }
 
+    /// Returns the open connection, or connects. The lock lets only one task connect at a time.
     async fn wait_for_connection(&self, deadline: Instant) -> Result<SendRequest<Body>, CallError> {
         let connecting = async {
             let mut state = self.state.lock().await;
@@ -140,6 +150,7 @@ impl Link {
         }
     }
 
+    /// Returns a gRPC client for one call, and the tracker of whether its request was sent.
     async fn stub(&self, deadline: Instant) -> Result<(Stub, Departure), CallError> {
         let (carrier, departure) = Carrier::new(self.wait_for_connection(deadline).await?);
         Ok((Stub::new(carrier, self.origin.clone()), departure))
@@ -168,6 +179,7 @@ impl Link {
     }
 }
 
+/// The stream of responses to a receive call.
 pub(crate) struct Messages {
     stream: Streaming<ReceiveMessageResponse>,
     deadline: Instant,
