@@ -1,5 +1,7 @@
-//! The writer task runs all waiting commands in one `BEGIN IMMEDIATE` transaction and replies after COMMIT.
-//! The task is never aborted, so a transaction is never interrupted.
+//! The task that makes all changes to the embedded broker's SQLite file.
+//!
+//! Publishers and consumers send it [`Command`]s. It runs all waiting commands in one `BEGIN IMMEDIATE`
+//! transaction, and replies after COMMIT. The task is never aborted, so a transaction is never interrupted.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -49,11 +51,13 @@ pub(super) struct ClaimCommand {
     pub limit: u32,
     /// The claim stops once the claimed bodies total this many bytes.
     pub bytes_max: i64,
+    /// The duration of the lease.
     pub length: Duration,
     pub token: Arc<str>,
     pub answer: oneshot::Sender<Result<Vec<Leased>, QueueError>>,
 }
 
+/// A claimed message's row id, and the token of its lease.
 #[derive(Clone, Debug)]
 pub(super) struct LeasedId {
     pub id: i64,
@@ -68,6 +72,7 @@ pub(super) enum SettleTo {
     Released,
 }
 
+/// A message that a claim returned.
 #[derive(Debug)]
 pub(super) struct Leased {
     pub id: i64,
@@ -97,6 +102,7 @@ pub(super) struct Writer {
     path: PathBuf,
     commands: mpsc::Receiver<Command>,
     readiness: watch::Sender<Readiness>,
+    /// Incremented when messages become available, which wakes the consumers.
     arrivals: watch::Sender<u64>,
     connection: Option<SqliteConnection>,
 }
@@ -173,6 +179,7 @@ impl Writer {
         sqlx::query_scalar(statement::CLAIMABLE).bind(queue).fetch_one(connection).await
     }
 
+    /// Runs a batch in one transaction, replies to each command, and reports whether the file is available.
     async fn serve(&mut self, batch: Vec<Command>) {
         let mut rest = batch.into_iter();
         let mut answers = Vec::with_capacity(rest.len());
@@ -205,6 +212,8 @@ impl Writer {
         }
     }
 
+    /// Runs the commands and commits. Returns whether any made messages available. After an error, `batch`
+    /// has the commands that did not run.
     async fn transact(
         &mut self,
         batch: &mut impl Iterator<Item = Command>,
@@ -265,9 +274,9 @@ async fn run(
         }
         Command::Settle { message, to, answer } => {
             let settled = settle(connection, &message, to).await;
-            let held = *settled.as_ref().unwrap_or(&false);
-            answers.push(Answer::Settle(answer, held));
-            settled.map(|held| held && !matches!(to, SettleTo::Acknowledged))
+            let had_lease = *settled.as_ref().unwrap_or(&false);
+            answers.push(Answer::Settle(answer, had_lease));
+            settled.map(|had_lease| had_lease && !matches!(to, SettleTo::Acknowledged))
         }
         Command::Claim(request) => {
             if request.answer.is_closed() {
@@ -317,6 +326,7 @@ async fn append(connection: &mut SqliteConnection, publish: &PublishCommand) -> 
     })
 }
 
+/// Acknowledges, delays or releases a message. Returns false if its lease token is no longer valid.
 async fn settle(
     connection: &mut SqliteConnection,
     message: &LeasedId,
@@ -411,7 +421,7 @@ impl Answer {
     fn committed(self) {
         match self {
             Self::Publish(answer, outcome) => drop(answer.send(outcome)),
-            Self::Settle(answer, held) => drop(answer.send(Ok(held))),
+            Self::Settle(answer, had_lease) => drop(answer.send(Ok(had_lease))),
             Self::Claim(answer, leased) => drop(answer.send(Ok(leased))),
             Self::Declare(answer) => drop(answer.send(Ok(()))),
             Self::Count(answer, counts) => drop(answer.send(Ok(counts))),
