@@ -63,6 +63,7 @@ impl Process {
 }
 
 impl WorkerContext for Process {
+    /// Sleeps for `span`. Returns false if a shutdown interrupted the sleep.
     async fn pause(&self, span: Duration) -> bool {
         let mut shutdown = self.shutdown.clone();
         tokio::select! {
@@ -100,6 +101,7 @@ impl WorkerContext for Process {
         self.halt.send_replace(Some(reason));
     }
 
+    /// Stops taking new deliveries until `resume` is called.
     fn rest(&self) {
         if self.set_resting(true) {
             tracing::warn!(
@@ -120,6 +122,7 @@ impl WorkerContext for Process {
         self.tell_about(None, news);
     }
 
+    /// Reports one step of a worker to the readiness check, the observer and the log.
     fn tell_about(&self, message_id: Option<&str>, news: &News<'_>) {
         self.record_failure_for_readiness(news);
         let consumer = self.consumer.as_str();
@@ -157,6 +160,7 @@ impl WorkerContext for Process {
                 log_parked(consumer, &operation.key, reason, detail, attempts);
             }
             News::Unread { reason, attempt } => {
+                // The message is retried without limit, so log less and less often.
                 if attempt.is_power_of_two() {
                     tracing::warn!(
                         consumer,

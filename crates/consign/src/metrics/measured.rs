@@ -19,8 +19,11 @@ use super::catalog::{
 use super::spans::{Span, Spans, Step, TraceContext};
 use super::{Counter, Gauge, Histogram, Registry};
 
+/// The values of the label `result` for settles. A counter is selected by its index in this list.
 const RESULTS: [&str; 5] = ["sent", "retried", "released", "dead", "fenced"];
+/// The values of the label `outcome` for publishes, selected in the same way.
 const OUTCOMES: [&str; 5] = ["confirmed", "unroutable", "rejected", "refused", "unknown"];
+/// The index of "unknown" in [`OUTCOMES`].
 const UNKNOWN: usize = 4;
 
 /// Wraps the store and destinations of the relay for `outbox`, so that they record metrics in `registry`.
@@ -30,26 +33,27 @@ pub fn measured<S, D>(
     store: Arc<S>,
     destinations: &BTreeMap<DestinationName, Arc<D>>,
 ) -> (MeasuredStore<S>, BTreeMap<DestinationName, Arc<MeasuredDestination<D>>>) {
-    let own = [("outbox", outbox)];
-    let database_clock = Arc::new(DatabaseClock { origin: Instant::now(), ahead: AtomicI64::new(0) });
+    let outbox_label = [("outbox", outbox)];
+    let database_clock = Arc::new(DatabaseClock { origin: Instant::now(), origin_micros: AtomicI64::new(0) });
     let destinations = destinations.iter().map(|(name, destination)| {
-        let of_both = [("outbox", outbox), ("destination", name.as_str())];
-        let of_destination = [("destination", name.as_str())];
+        let both_labels = [("outbox", outbox), ("destination", name.as_str())];
+        let destination_label = [("destination", name.as_str())];
         let measured = MeasuredDestination {
             destination: Arc::clone(destination),
             database_clock: Arc::clone(&database_clock),
             spans: registry.spans.clone(),
             outcomes: OUTCOMES.map(|outcome| {
-                let labels = [of_both[0], of_both[1], ("outcome", outcome)];
+                let labels = [both_labels[0], both_labels[1], ("outcome", outcome)];
                 registry.counter(PUBLISHES, &labels)
             }),
-            duration: registry.histogram(PUBLISH_DURATION, &of_destination),
-            delay: registry.histogram(EVENT_DELAY, &of_both),
-            in_flight: registry.gauge(IN_FLIGHT, &of_destination),
-            accepting: registry.gauge(ACCEPTING, &of_destination),
+            duration: registry.histogram(PUBLISH_DURATION, &destination_label),
+            delay: registry.histogram(EVENT_DELAY, &both_labels),
+            in_flight: registry.gauge(IN_FLIGHT, &destination_label),
+            accepting: registry.gauge(ACCEPTING, &destination_label),
             ready: AtomicBool::new(false),
             circuit_open: AtomicBool::new(false),
         };
+        // Give the gauge a value before the first publish.
         measured.in_flight.change(0.0);
         (name.clone(), Arc::new(measured))
     });
@@ -57,10 +61,10 @@ pub fn measured<S, D>(
     let store = MeasuredStore {
         store,
         database_clock,
-        claims: registry.counter(CLAIMS, &own),
-        claim_duration: registry.histogram(CLAIM_DURATION, &own),
-        results: RESULTS.map(|result| registry.counter(SETTLES, &[own[0], ("result", result)])),
-        settle_duration: registry.histogram(SETTLE_DURATION, &own),
+        claims: registry.counter(CLAIMS, &outbox_label),
+        claim_duration: registry.histogram(CLAIM_DURATION, &outbox_label),
+        results: RESULTS.map(|result| registry.counter(SETTLES, &[outbox_label[0], ("result", result)])),
+        settle_duration: registry.histogram(SETTLE_DURATION, &outbox_label),
     };
     (store, destinations)
 }
@@ -70,7 +74,7 @@ pub fn measured<S, D>(
 struct DatabaseClock {
     origin: Instant,
     /// Microseconds since the Unix epoch at `origin`.
-    ahead: AtomicI64,
+    origin_micros: AtomicI64,
 }
 
 impl DatabaseClock {
@@ -78,13 +82,13 @@ impl DatabaseClock {
     fn update_estimate(&self, started: Instant, claim: &Claim) {
         if let Some(created) = claim.event().created_at_micros {
             let now = created.saturating_add(micros(claim.age()));
-            self.ahead.store(now.saturating_sub(micros(started - self.origin)), Ordering::Relaxed);
+            self.origin_micros.store(now.saturating_sub(micros(started - self.origin)), Ordering::Relaxed);
         }
     }
 
     /// Returns the time since `created`, a database timestamp in microseconds.
     fn age(&self, created: i64) -> Duration {
-        let now = self.ahead.load(Ordering::Relaxed).saturating_add(micros(self.origin.elapsed()));
+        let now = self.origin_micros.load(Ordering::Relaxed).saturating_add(micros(self.origin.elapsed()));
         Duration::from_micros(u64::try_from(now.saturating_sub(created)).unwrap_or_default())
     }
 }
@@ -156,6 +160,7 @@ pub struct MeasuredDestination<D> {
     delay: Arc<Histogram>,
     in_flight: Arc<Gauge>,
     accepting: Arc<Gauge>,
+    /// Whether the destination last reported that it accepts publishes.
     ready: AtomicBool,
     circuit_open: AtomicBool,
     spans: Spans,
@@ -169,10 +174,10 @@ impl<D> MeasuredDestination<D> {
 }
 
 impl<D: Destination> Destination for MeasuredDestination<D> {
-    async fn publish(&self, lane: PublishMode, publish: Publish) -> Outcome {
+    async fn publish(&self, mode: PublishMode, publish: Publish) -> Outcome {
         let created = publish.event.created_at_micros;
         let mut in_flight = InFlight::start(self, &publish);
-        let outcome = self.destination.publish(lane, publish).await;
+        let outcome = self.destination.publish(mode, publish).await;
         in_flight.outcome = match &outcome {
             Outcome::Confirmed(_) => 0,
             Outcome::Unroutable { .. } => 1,
@@ -208,6 +213,7 @@ impl<D: Destination> Destination for MeasuredDestination<D> {
 struct InFlight<'a, D> {
     destination: &'a MeasuredDestination<D>,
     started: Instant,
+    /// An index in [`OUTCOMES`]. It stays [`UNKNOWN`] if the publish is cancelled.
     outcome: usize,
     span: Option<Box<Span>>,
 }

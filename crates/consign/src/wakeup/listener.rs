@@ -1,4 +1,7 @@
 //! Receives wake-up datagrams for a relay.
+//!
+//! A producer sends one after it commits an event, so that the relay claims at once instead of at its next
+//! poll. A lost datagram only adds latency.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -62,6 +65,7 @@ pub fn listen(
     })
 }
 
+/// Listens forever, and binds the address again after an error.
 async fn serve(address: Address, first: Option<Listener>, wakeups: &BTreeMap<String, Wakeup>) {
     let mut listener = first;
     loop {
@@ -118,6 +122,7 @@ impl Listener {
         }
     }
 
+    /// Wakes a relay for each packet, until the socket fails.
     async fn run(self, wakeups: &BTreeMap<String, Wakeup>) -> io::Error {
         let mut packet = [0; 256];
         loop {

@@ -32,9 +32,11 @@ pub struct RelaySpec<B = Database> {
     pub pauses: Pauses,
     /// The database in which `status` and `doctor` look for the relay's problems. By default, the outbox's.
     pub home: Database,
+    /// Wakes the relay when an event is appended, so that it need not wait for its next poll.
     pub wakeup: Wakeup,
     /// A PostgreSQL channel whose notifications wake the relay.
     pub listen_channel: Option<String>,
+    /// Delivers a changed config to the running relay.
     pub reload: Reload,
 }
 
@@ -59,6 +61,7 @@ impl<B: Backend> RelaySpec<B> {
         }
     }
 
+    /// Spawns the relay and its background tasks on `service`.
     pub(super) fn start(
         self,
         service: &mut Service,
@@ -90,6 +93,7 @@ impl<B: Backend> RelaySpec<B> {
         service.spawn(TaskKind::Relay, relay.map(|totals| Ended::Relay(name, totals)).boxed());
     }
 
+    /// Starts the task that deletes sent events and logged attempts after their retention.
     fn start_purge(&self, service: &mut Service, shutdown: Shutdown) {
         let name = self.options.outbox_name.clone();
         let table = self.outbox.table().clone();
@@ -108,6 +112,7 @@ impl<B: Backend> RelaySpec<B> {
         }
     }
 
+    /// Starts the task that renews the relay's partition leases or its leader lease.
     fn start_lease_renewal(&self, service: &mut Service, shutdown: Shutdown) {
         let renewing = partitions::keep(
             self.options.outbox_name.clone(),
@@ -119,6 +124,7 @@ impl<B: Backend> RelaySpec<B> {
         service.spawn_support(TaskKind::RelaySupport, renewing.boxed());
     }
 
+    /// Starts the task that reports the outbox's faults, and stores its problems for `status` and `doctor`.
     fn start_reporting(&self, service: &mut Service, shutdown: Shutdown) {
         let name = self.options.outbox_name.clone();
         let outbox = self.outbox.clone();
