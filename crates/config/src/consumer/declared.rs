@@ -1,4 +1,12 @@
-//! The message-handling keys of `[[consumer]]`: bindings, business key, comparison and statements.
+//! Validates the keys of `[[consumer]]` that say how a message is handled, and builds a [`DeclaredConsumer`].
+//!
+//! - *Bindings* name the values that are read from the payload or the headers.
+//! - The *key* template builds the business key from them.
+//! - The *comparison* lists those that must be equal in a duplicate.
+//! - The *statements* are the SQL that makes the business change.
+//!
+//! In every function, `key` is the path of a config key, for error messages. Errors go to the [`Checker`],
+//! and `None` means that one was reported.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +53,13 @@ pub fn declared(
             if let Some(on_tombstone) = on_tombstone {
                 consumer = consumer.with_tombstones(on_tombstone);
             }
-            versioned(checker, key, consumer.with_format(format).skipping(skipped), history?, guard)
+            with_history_and_guard(
+                checker,
+                key,
+                consumer.with_format(format).skipping(skipped),
+                history?,
+                guard,
+            )
         }
         Err(problems) => {
             for problem in problems {
@@ -71,6 +85,7 @@ fn message_format(checker: &mut Checker<'_>, key: &str, raw: &RawConsumer) -> Me
     format
 }
 
+/// Validates the bindings and statements for a tombstone, which is a message without a payload.
 fn on_tombstone(checker: &mut Checker<'_>, key: &str, raw: RawTombstone) -> Option<OnTombstone> {
     for name in raw.bind.keys() {
         checker.forbid(&format!("{key}.bind.{name}"), &["skip"], "has no effect on tombstones: remove it");
@@ -91,6 +106,8 @@ pub fn template(
     checker.valid(key, KeyTemplate::parse(&text))
 }
 
+/// The current comparison version, and the earlier comparisons with which stored markers may have been
+/// written.
 type History = (u32, Vec<EarlierDeclared>);
 
 fn history(
@@ -120,7 +137,7 @@ fn history(
     (earlier.len() == count).then_some((version, earlier))
 }
 
-fn versioned(
+fn with_history_and_guard(
     checker: &mut Checker<'_>,
     key: &str,
     consumer: DeclaredConsumer,
@@ -253,6 +270,7 @@ fn comparison(
     }
 }
 
+/// Checks that a comparison column has a valid name, and is not one of the marker table's own columns.
 fn check_column(checker: &mut Checker<'_>, key: &str, column: &str, inbox: &InboxConfig) {
     checker.identifier(key, column, Named::Column);
     let taken = INBOX_COLUMNS.iter().any(|own| inbox.actual(own).eq_ignore_ascii_case(column));
@@ -265,6 +283,7 @@ fn check_column(checker: &mut Checker<'_>, key: &str, column: &str, inbox: &Inbo
     }
 }
 
+/// Parses the statements. `word` is the value of the key `statements`, which may only be "none".
 fn statements(
     checker: &mut Checker<'_>,
     key: &str,

@@ -1,4 +1,8 @@
-//! Rules that classify a provider's responses, the lookup for in-doubt calls, and follow-up events.
+//! Validates the config that tells consign how to interpret an HTTP provider's responses:
+//!
+//! - `answer` rules map a status code and body to an outcome.
+//! - The `lookup` is a request that asks the provider whether an in-doubt call was executed.
+//! - Either can name a *follow-up event*, which is appended to the outbox with the result and needs a route.
 
 use std::collections::BTreeMap;
 
@@ -15,6 +19,7 @@ use crate::raw::word::Word;
 /// The width of the outbox's `event_type` column.
 const TYPE_CHARACTERS_MAX: usize = 64;
 
+/// Validates one `answer` rule. `section` is its path in the config.
 pub fn read_rule(checker: &mut Checker<'_>, section: &str, raw: RawAnswer) -> AnswerRule {
     let key = |key: &str| format!("{section}.{key}");
     let meanings = [
@@ -54,6 +59,7 @@ pub fn read_rule(checker: &mut Checker<'_>, section: &str, raw: RawAnswer) -> An
     }
 }
 
+/// Validates the lookup. Its `found` and `absent` responses must be distinguishable.
 pub fn read_lookup(checker: &mut Checker<'_>, section: &str, raw: RawLookup) -> Option<Lookup> {
     let key = |key: &str| format!("{section}.{key}");
     let url = super::read_url(checker, &key("url"), raw.url);
@@ -63,20 +69,21 @@ pub fn read_lookup(checker: &mut Checker<'_>, section: &str, raw: RawLookup) -> 
             "the lookup URL does not identify the call: add {event_id}, {key} or {business_key} to it",
         );
     }
-    let each =
+    let as_single_values =
         |equals: BTreeMap<String, Value>| equals.into_iter().map(|(pointer, value)| (pointer, vec![value]));
     let found_rule = raw.found.unwrap_or_default();
     let absent = raw.absent.unwrap_or_default();
-    let found = read_condition(checker, &key("found"), &found_rule.status, each(found_rule.equals));
-    let absent = read_condition(checker, &key("absent"), &absent.status, each(absent.equals));
+    let found =
+        read_condition(checker, &key("found"), &found_rule.status, as_single_values(found_rule.equals));
+    let absent = read_condition(checker, &key("absent"), &absent.status, as_single_values(absent.equals));
     let reference = found_rule.pointer.inspect(|text| check_pointer(checker, &key("found.pointer"), text));
-    let shared = found
+    let shares_status = found
         .statuses
         .iter()
         .cloned()
         .flatten()
         .any(|status| absent.statuses.iter().any(|other| other.contains(&status)));
-    if shared && (absent.values.is_empty() || reference.is_none() && found.values.is_empty()) {
+    if shares_status && (absent.values.is_empty() || reference.is_none() && found.values.is_empty()) {
         checker.reject(
             section,
             "found and absent share a status code: to distinguish them by body, set `pointer` in found and \
@@ -95,6 +102,8 @@ pub fn read_lookup(checker: &mut Checker<'_>, section: &str, raw: RawLookup) -> 
     Some(Lookup { url: url?, found, reference, event: found_rule.event, absent, settled })
 }
 
+/// Builds the condition that a response must meet: one of `statuses`, and for each JSON pointer one of its
+/// values.
 fn read_condition(
     checker: &mut Checker<'_>,
     section: &str,
@@ -108,6 +117,7 @@ fn read_condition(
         checker.reject(&key, format!("required key is missing: {FIX}"));
     }
     for Word(word) in statuses {
+        // Find the lowest and highest status: "4xx" gives 400 and 499, and "402" gives 402 twice.
         match ["00", "99"].map(|digits| {
             word.strip_suffix("xx").map_or_else(|| word.parse(), |class| format!("{class}{digits}").parse())
         }) {
@@ -155,6 +165,8 @@ pub fn check_follow_ups(
     for (name, options) in destinations.iter().filter_map(|(name, it)| Some((name, it.provider()?))) {
         limited = limited.with_limits(name.clone(), options.limits);
         for (key, event) in follow_ups(options) {
+            // Collect every destination that this event leads to, directly or through further follow-up
+            // events.
             let mut reached: Vec<&DestinationName> = route(event).into_iter().collect();
             for _ in 0..destinations.len() {
                 let providers = reached.iter().filter_map(|name| destinations.get(*name)?.provider());
