@@ -1,4 +1,5 @@
-//! The progress and results of a bulk requeue or discard.
+//! The page that shows the progress and results of a *task*: a requeue or discard of many dead letters, which
+//! runs in the background. `visit.say` picks the English or the Chinese text.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -19,6 +20,7 @@ use crate::reply::Reply;
 /// Maximum number of running and finished tasks kept in memory.
 const TASKS_MAX: usize = 16;
 
+/// Starts a task, and redirects to its page. If the list is full, the oldest finished task is dropped.
 pub fn start(visit: &Visit<'_>, verb: Verb, letters: Vec<LetterId>, audit: Audit) -> Answer {
     let mut tasks = lock(&visit.site.tasks);
     if tasks.len() == TASKS_MAX {
@@ -37,6 +39,7 @@ pub fn start(visit: &Visit<'_>, verb: Verb, letters: Vec<LetterId>, audit: Audit
     Ok(reply)
 }
 
+/// Asks the task to stop, and records that in the audit log.
 pub async fn stop(visit: &Visit<'_>) -> Answer {
     let task = find_task(visit)?;
     task.is_stopped.store(true, Ordering::Relaxed);
@@ -53,6 +56,7 @@ pub fn render_running_tasks(visit: &Visit<'_>) -> Markup {
     }
 }
 
+/// Renders the task's page, which reloads every two seconds until the task ends.
 pub fn show(visit: &Visit<'_>) -> Answer {
     let task = find_task(visit)?;
     let end = lock(&task.end).clone();
@@ -78,6 +82,7 @@ pub fn show(visit: &Visit<'_>) -> Answer {
     Ok(if end.is_some() { page } else { page.with_header(REFRESH, "2") })
 }
 
+/// Renders how the task ended. `refused` of the `total` dead letters that it handled were not changed.
 fn render_result(visit: &Visit<'_>, end: &End, refused: usize, total: usize) -> Markup {
     let why = match end {
         End::Finished if refused > 0 && refused == total => {
