@@ -198,7 +198,7 @@ mod tests {
         }
         registry.counter(DELIVERIES, &[("consumer", "billing"), ("result", "applied")]).add(5);
 
-        let totals = totals(&config, &registry.snapshot());
+        let totals = sum_by_column(&config, &registry.snapshot());
 
         assert_eq!(totals, Numbers::from([("published", 5), ("applied", 3), ("apply_failed", 2)]));
     }
