@@ -95,6 +95,7 @@ pub struct DeclaredConsumer {
     earlier: Vec<EarlierDeclared>,
     guard: Option<DeclaredGuard>,
     statements: Arc<[Statement]>,
+    /// By binding name, the values for which a message is skipped.
     skipped: BTreeMap<String, Vec<String>>,
     handling: Handling,
     orders_pushes: bool,
@@ -107,8 +108,10 @@ pub struct DeclaredConsumer {
 pub struct DeclaredChange {
     consumer: Arc<str>,
     statements: Arc<[Statement]>,
+    /// The parameter values of each statement.
     values: Vec<Vec<Value>>,
     skipped: bool,
+    /// The outbox event to append, if the consumer pushes its messages over HTTP.
     pushed: Option<Box<NewEvent>>,
 }
 
@@ -366,6 +369,7 @@ impl DeclaredConsumer {
             .map_or(Ok(()), |(wrapper, content)| Err(wrapper.advice(&content)))
     }
 
+    /// Parses a tombstone, a record with a null payload. It has no fields to compare and no guard.
     fn tombstone_operation(
         &self,
         on_tombstone: &OnTombstone,
@@ -423,6 +427,7 @@ impl<Tx: InboxTransaction> Handler<Tx> for DeclaredChange {
 
     /// If all operations run the same single statement, the store may execute it once for the whole batch.
     async fn apply_each<'a>(tx: &'a mut Tx, work: &'a [Work<'a, Self>]) -> Result<(), EachFailed> {
+        // If two or more operations do nothing but push, append all their events at once.
         let only_push = |work: &Work<'_, Self>| {
             work.handler.pushed().filter(|_| work.handler.statements.is_empty()).cloned()
         };
@@ -430,6 +435,7 @@ impl<Tx: InboxTransaction> Handler<Tx> for DeclaredChange {
             let pushed = tx.push_all(events).await;
             return pushed.map_err(|error| EachFailed { at: None, error: error.into() });
         }
+        // Otherwise apply the operations one by one, unless they share a single statement.
         let statements = work.first().map(|work| Arc::clone(&work.handler.statements)).unwrap_or_default();
         let shared = work
             .iter()
@@ -488,6 +494,7 @@ impl DeclaredChange {
         StoreError::Data(format!("{reason}: the message has no {}", lacking.join(" and no ")))
     }
 
+    /// Fails unless the statement at `index` changed the expected number of rows.
     fn expect(&self, index: usize, rows: u64) -> Result<(), HandlerError> {
         let rows = self.statements[index].matched(rows);
         let expected = self.statements[index].expect_rows;
@@ -507,6 +514,7 @@ fn event_id(message: &Message) -> Result<Option<EventId>, Refusal> {
     message.id.as_deref().filter(|id| !id.is_empty()).map(EventId::new).transpose().map_err(Refusal::EventId)
 }
 
+/// Returns the message property that a built-in name reads.
 fn property(name: &str) -> &'static str {
     if name == "event_id" { "message id" } else { "message type" }
 }

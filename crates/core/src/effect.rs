@@ -15,6 +15,8 @@
 //!           └ no lookup ───┬ idempotency key still valid, or harmless ► send
 //!                          └ otherwise ──────────────────────────────► operator decides
 //! ```
+//!
+//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 mod fingerprint;
 
@@ -219,6 +221,7 @@ impl Attempt {
         self.try_run(provider, log).await.unwrap_or_else(|stopped| stopped)
     }
 
+    /// The steps of `run`. `Err` is an outcome that ends the attempt before the request is sent.
     async fn try_run(
         &self,
         provider: &mut impl Conversation,
@@ -232,30 +235,34 @@ impl Attempt {
             token: format!("{:032x}", self.token),
             within: provider.left(),
         };
+        // Record the call as in doubt, and learn about earlier calls.
         let request = Fingerprint::new(&self.event, self.terms.second_copy == SecondCopy::Harmless);
         let (key, past) = match log.depart_checked(&call, &request).await {
             Ok(known) => known.map_err(|conflict| conflict.outcome())?,
             Err(error) => {
                 if matches!(error, StoreError::CommitUnknown(_)) {
+                    // The record may exist although nothing will be sent, so remove it.
                     land(log, &call, true).await;
                 }
                 return Err(unrecorded(&error));
             }
         };
-        let first = !matches!(past, Past::Doubted(_));
+        let is_only_call_in_doubt = !matches!(past, Past::Doubted(_));
         if past != Past::Clear {
             provider.follows_earlier_copy();
         }
-        let known = match past {
+        // Send the request, unless an earlier call's answer is used instead. A confirmed call is repeated
+        // only if a duplicate is safe.
+        let earlier_answer = match past {
             Past::Clear => None,
             Past::Done(answer, since) => (!self.terms.bears_copy(since, call.within)).then_some(answer),
             Past::Doubted(earlier) => self.resolve(earlier, (&call, &key), provider, log).await?,
         };
-        let reply = match known {
+        let reply = match earlier_answer {
             Some(answer) => Reply::Decided(answer),
             None => provider.send(&key).await,
         };
-        let (outcome, undone) = match reply {
+        let (outcome, had_no_effect) = match reply {
             Reply::Decided(answer) => return Ok(self.decided(key, answer)),
             Reply::Invalid(answer) => (declined(self.ending(key, answer, false), false, ""), true),
             Reply::Stuck(answer) => {
@@ -266,8 +273,14 @@ impl Attempt {
             Reply::Undone(outcome) => (outcome, true),
             Reply::Open(outcome) => (outcome, false),
         };
-        // A rejected retry says nothing about the earlier calls.
-        land(log, &call, undone && (first || !is_enabled(Safeguard::DoubtOutlivesRefusal))).await;
+        // Remove the in-doubt record only if this call had no effect and no earlier one is in doubt: a
+        // rejected retry says nothing about the earlier calls.
+        land(
+            log,
+            &call,
+            had_no_effect && (is_only_call_in_doubt || !is_enabled(Safeguard::DoubtOutlivesRefusal)),
+        )
+        .await;
         Ok(outcome)
     }
 
@@ -285,6 +298,7 @@ impl Attempt {
         if earlier.heard.is_some() {
             return Ok(earlier.heard);
         }
+        // Ask the provider. Finding nothing counts only once the last call has been over for `settled`.
         if let Some(settled) = self.terms.settled {
             if let Some(found) = provider.look_up(key).await? {
                 return Ok(Some(found));
@@ -322,6 +336,7 @@ impl Attempt {
         }
     }
 
+    /// Builds the record of an answer. `conclusive` means that it also covers all earlier calls.
     fn ending(&self, key: String, answer: Answer, conclusive: bool) -> Arc<Ending> {
         let event = Arc::clone(&self.event);
         let destination = self.destination.clone();
@@ -330,16 +345,20 @@ impl Attempt {
     }
 }
 
-/// Errors are ignored: the call then stays in doubt, which is safe.
+/// Records that the call has stopped sending, and removes its in-doubt record if `cleared`. Errors are
+/// ignored: the call then stays in doubt, which is safe.
 async fn land(log: &impl InDoubtLog, call: &Departure, cleared: bool) {
     let _ = log.land(call, cleared).await;
 }
 
+/// Builds the outcome of a rejection. `for_good` means that no retry can help, and `why` is added to the
+/// error text.
 fn declined(ending: Arc<Ending>, for_good: bool, why: &str) -> Outcome {
     let reason = answer_reason(ending.answer.status.unwrap_or_default(), why, &ending.answer.body);
     Outcome::Declined { reason, ending, for_good }
 }
 
+/// Builds the outcome of a call that was not sent, because its in-doubt record could not be written.
 fn unrecorded(error: &StoreError) -> Outcome {
     Outcome::Refused {
         reason: format!("not sent, because the call could not be recorded first: {error}"),

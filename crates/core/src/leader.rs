@@ -1,6 +1,12 @@
 //! Exclusive mode: one relay holds a lease on the whole outbox and reads rows without claiming them. This
 //! module tracks those rows in memory, and decides when the leader must claim after all
 //! (`docs/internals/decisions/0019`).
+//!
+//! A row that was only read is still NEW in the table, so a crash of the leader leaves no trace of its
+//! publish. The next leader therefore *inherits* as many rows as its predecessor can have held, and publishes
+//! them as possible duplicates.
+//!
+//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -28,8 +34,11 @@ pub struct Leader {
     tenure: Option<(u128, Monotonic)>,
     /// Number of upcoming rows that a crashed leader may already have published.
     inherited: usize,
+    /// Until then, rows are claimed, because another writer was detected.
     fallback_until: Monotonic,
+    /// The rows that were fetched and are not settled yet, by id.
     held: HashMap<String, Held>,
+    /// The rows that another transaction had locked, and until when to skip each.
     locked: HashMap<String, Monotonic>,
 }
 
@@ -103,7 +112,8 @@ impl Leader {
         let lost =
             self.held.extract_if(|_, held| held.until <= now).filter(|(_, held)| held.checksum.is_some());
         if lost.count() > 0 {
-            // Other rows that were held at the same time may become due before the expired ones.
+            // An unclaimed row expired without a result, so it may have been published. Other rows may become
+            // due before it, so inherit the full number.
             self.inherited = self.held_max;
         }
         self.locked.retain(|_, until| now < *until);
@@ -155,6 +165,8 @@ impl Leader {
         claimed
     }
 
+    /// Starts to track fetched rows, and counts them off the inherited ones. `more` says whether further rows
+    /// are due. If none is, only locked rows can still be inherited.
     fn track_rows(&mut self, rows: Vec<(String, Held)>, more: bool) {
         // A suspended leader may keep its rows locked, no matter how many later rows are fetched.
         let locked = self.locked.len().min(self.inherited);

@@ -120,8 +120,11 @@ impl Call {
     /// Checks that a key without a marker is really new: it must be a version 7 UUID whose timestamp is
     /// neither in the future nor older than the marker retention `kept`. `now` counts from the Unix epoch.
     pub fn check_date(&self, now: Duration, kept: Duration) -> Result<(), Refusal> {
+        // The tolerance for the client's clock.
         let skew = Duration::from_hours(1).min(kept / 2);
         let digits = self.token.replace('-', "");
+        // The top 48 bits of such a UUID are its Unix time in milliseconds, and the next 4 its version (RFC
+        // 9562).
         let bits =
             u128::from_str_radix(&digits, 16).ok().filter(|bits| digits.len() == 32 && bits >> 76 & 0xf == 7);
         let Some(made) = bits.and_then(|bits| u64::try_from(bits >> 80).ok()).map(Duration::from_millis)

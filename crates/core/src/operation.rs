@@ -147,7 +147,8 @@ impl Comparison {
         }
     }
 
-    /// Formats the comparison for conflict records.
+    /// Formats the comparison for conflict records. The idempotency keys of pushed messages derive from this
+    /// text, so its format must never change.
     pub fn text(&self) -> String {
         match self {
             Self::Columns(columns) => columns

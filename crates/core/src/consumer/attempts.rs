@@ -16,6 +16,7 @@ impl Attempts {
         self.counts.get(key).copied().unwrap_or(0)
     }
 
+    /// Records a failed attempt, and returns the key's new total.
     pub(super) fn count(&mut self, key: &str) -> u32 {
         if let Some(count) = self.counts.get_mut(key) {
             *count += 1;

@@ -7,6 +7,11 @@
 //! Each event type is tracked separately, because a handler or producer may be broken for one type only. Each
 //! process uses only its own observations, so a broken or newly started instance never dead-letters messages
 //! that other instances could process.
+//!
+//! A database error that looks like an outage needs stronger evidence: a delivery of the same type must be
+//! applied strictly after the failure. `Round` and the `outages` fields track that order.
+//!
+//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -34,6 +39,7 @@ const TYPES_MAX: usize = 1_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct DeliveryId<'a> {
     event_type: &'a str,
+    /// A hash of the event type and the business key or content.
     pub(super) name: u64,
 }
 
@@ -56,6 +62,7 @@ pub(super) struct Attribution {
     held: bool,
 }
 
+/// The successes and failures of one event type.
 #[derive(Debug, Default)]
 struct Record {
     /// The value of [`Attribution::applied`] at this type's last success; 0 if there was none.
@@ -88,6 +95,7 @@ struct OpenCircuit {
     log_at: Option<Monotonic>,
 }
 
+/// A circuit that is open or has just closed, for the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct CircuitReport {
     pub(super) event_type: String,
@@ -97,6 +105,7 @@ pub(super) struct CircuitReport {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Admission {
+    /// The delivery is attempted now.
     Tried,
     /// The delivery must wait this long. The text is the circuit's latest error.
     Waits(Duration, String),
@@ -166,6 +175,8 @@ impl Attribution {
         self.applied
     }
 
+    /// Returns the type's record, and creates it if needed. Types beyond the limit share the record with the
+    /// empty name.
     fn type_record(&mut self, event_type: &str) -> &mut Record {
         let known = self.types.contains_key(event_type);
         let name = if known || self.types.len() < TYPES_MAX { event_type } else { "" };
@@ -186,16 +197,17 @@ impl Attribution {
         if !is_enabled(Safeguard::OthersSucceed) {
             return Verdict::Poison;
         }
-        let known = self.failed.get(&id.name).copied();
+        let applied_at_first_failure = self.failed.get(&id.name).copied();
         let applied = self.applied;
         let record = self.type_record(id.event_type);
-        let alone = record.in_a_row.iter().all(|other| *other == id.name);
+        let is_only_failure = record.in_a_row.iter().all(|other| *other == id.name);
         let verdict = if let Some(circuit) = &mut record.circuit {
             reason.clone_into(&mut circuit.reason);
             Verdict::Systemic
-        } else if known.is_some_and(|first| first < record.applied) {
-            // If other deliveries are failing too, a systemic failure may be starting.
-            if alone { Verdict::Poison } else { Verdict::Undecided }
+        } else if applied_at_first_failure.is_some_and(|first| first < record.applied) {
+            // The delivery has failed again after another one of its type was applied. That proves it poison,
+            // unless others are failing too: then a systemic failure may be starting.
+            if is_only_failure { Verdict::Poison } else { Verdict::Undecided }
         } else {
             record.in_a_row.insert(id.name);
             if record.in_a_row.len() < FAILURES_TO_OPEN {
@@ -206,15 +218,16 @@ impl Attribution {
                 Verdict::Systemic
             }
         };
-        if known.is_none() {
+        if applied_at_first_failure.is_none() {
             // A concurrent success is evidence against a single failing delivery. If several are failing, a
             // shared dependency may have broken since that success.
-            self.remember_first_failure(id.name, if alone { begun } else { applied }, now);
+            self.remember_first_failure(id.name, if is_only_failure { begun } else { applied }, now);
         }
         verdict
     }
 
     fn remember_first_failure(&mut self, name: u64, first: u64, now: Monotonic) {
+        // If the history evicted old deliveries, drop their entries in `outages` too.
         if self.failed.record(now, name, first) {
             self.outages.retain(|name, _| self.failed.get(name).is_some());
         }

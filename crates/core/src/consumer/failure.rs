@@ -9,6 +9,8 @@
 //!   parked until other messages show which case applies.
 //!
 //! A message that arrives before an earlier version of its aggregate (a *gap*) is parked to wait for it.
+//!
+//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::time::Duration;
 
@@ -88,7 +90,8 @@ where
         }
     }
 
-    /// Handles a failed or out-of-order delivery. Returns it if the worker must keep it in memory.
+    /// Handles a failed or out-of-order delivery. Returns it if the worker must keep it in memory. `overdue`
+    /// means that it has already waited its full time for an earlier version.
     pub(super) async fn handle_failure<R: Receipt>(
         &self,
         failed: Failed<R>,
@@ -101,7 +104,8 @@ where
         self.report_news(&News::Refused { operation, error: &failed.error, message: &failed.message });
         let mut failed = self.with_attempt_number(failed, Some(&operation.key));
         if failed.cause == Cause::BeforeCutoff {
-            // Always use the dead-letter table: an operator can release the message only from there.
+            // The event is older than the last marker purge, so it may have been applied before. Always use
+            // the dead-letter table: an operator can release the message only from there.
             return self.store_dead_letter(failed, Some(&operation.key), report).await.err();
         }
         let attempt = failed.message.delivery_count;
@@ -148,6 +152,8 @@ where
         let now = self.surroundings.now();
         let mut attribution = self.attribution();
         let verdict = attribution.record_failure(id, round.applied, &failed.error.to_string(), now);
+        // Only one case needs more evidence: an error that looks like an outage or a schema error, although
+        // just the handler's statement failed.
         let (
             Cause::Statement,
             ProcessError::Store(

@@ -15,6 +15,7 @@ use crate::ports::ParkReason;
 const DUPLICATE_SHARE_TO_PREREAD: f64 = 0.02;
 /// Above this share of failed deliveries the batch size is halved, because each failure splits its batch.
 const FAILURE_SHARE_TO_SHRINK: f64 = 0.05;
+/// Failures never shrink a batch below this size.
 const BATCH_ROWS_MIN: usize = 8;
 
 /// The size limits of a batch.
@@ -166,6 +167,7 @@ impl<R, H> WorkerQueues<R, H> {
             return;
         }
         let share = |part: usize| f64::from(u32::try_from(part).unwrap_or(u32::MAX)) / rows(course.rows);
+        // An exponential moving average, in which the latest batch has a weight of one fifth.
         queue.repeats = queue.repeats.mul_add(0.8, 0.2 * share(course.repeats));
         if share(course.refused) > FAILURE_SHARE_TO_SHRINK && course.rows > BATCH_ROWS_MIN {
             queue.target = (queue.target / 2).max(BATCH_ROWS_MIN.min(self.bounds.rows));

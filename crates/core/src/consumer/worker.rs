@@ -1,4 +1,8 @@
 //! Processes a batch: runs its transactions, then acknowledges, parks or dead-letters each delivery.
+//!
+//! A delivery that can be neither finished nor parked, as during a database outage, is kept *in memory*: it
+//! stays unacknowledged, and the worker retries it. `is_enabled(Safeguard::..)` is always true in production.
+//! Mutation tests switch such checks off, and only they compile the code under the feature `mutants`.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -53,7 +57,9 @@ pub struct Worker<S, D, F, E> {
     pub settings: ConsumerSettings,
     /// The host process's clock, timers and logging.
     pub surroundings: E,
+    /// Failed attempts of the deliveries that could not be parked.
     attempts: Mutex<Attempts>,
+    /// Recent results, which show whether a message or an outage causes a failure, and the circuit breakers.
     attribution: Mutex<Attribution>,
 }
 
@@ -117,6 +123,8 @@ where
         report
     }
 
+    /// Attempts the batch in rounds. Each round after the first retries the deliveries that were kept in
+    /// memory.
     async fn process_batch<R: Receipt, H: Handler<S::Transaction>>(
         &self,
         batch: Batch<AnyReceipt<R, S>, H>,
@@ -127,6 +135,7 @@ where
         let mut units = self.filter_admitted(units, report).await;
         let mut tries = 0;
         let mut began = None;
+        // True if the deliveries have failed for `STUCK_AFTER` although the database answers.
         let mut stuck = false;
         #[cfg(feature = "mutants")]
         if !is_enabled(Safeguard::CommitBeforeAck) {
@@ -138,17 +147,20 @@ where
             let now = self.surroundings.now();
             let stuck_at = began.get_or_insert(now).plus(STUCK_AFTER);
             units.retain(|unit| !unit.delivery.receipt.is_expired(now));
+            // Apply the deliveries, and act on each result.
             let mut in_memory = Vec::new();
             let mut round = self.attribution().begin_round();
             for Concluded { result, operation, handler } in self.run(units, look_first).await {
                 let kept = match result {
                     Ok(committed) => self.finish_committed(committed, &operation, &mut round, report).await,
                     Err(failed) => match &failed.error {
+                        // A schema error, or only the handler's statement failed: the message may be the cause.
                         ProcessError::Store(error)
                             if matches!(error, StoreError::Schema(_)) || failed.cause == Cause::Statement =>
                         {
                             self.handle_failure(failed, &operation, overdue, &mut round, report).await
                         }
+                        // The database failed, so keep the delivery for the next round.
                         ProcessError::Store(_) | ProcessError::CommitUnknown(_) => Some(failed),
                         #[cfg(feature = "mutants")]
                         ProcessError::Handler(_) | ProcessError::Gap { .. }
@@ -171,10 +183,12 @@ where
             let Some((failed, operation, _)) = in_memory.first() else { return };
             // Keep the deliveries in memory, so that the broker does not raise their delivery count.
             self.report_news(&News::InHand { operation, error: &failed.error, rows: in_memory.len(), tries });
+            // If the first delivery can be parked, reading its marker will test whether the database answers.
             let probe = (!failed.stays_with_broker()).then(|| operation.clone());
             let left = stuck_at.since(self.surroundings.now());
             let pause =
                 if left.is_zero() { self.retry_delay(tries) } else { self.retry_delay(tries).min(left) };
+            // A pause returns false when shutdown begins.
             if !self.surroundings.pause(pause).await {
                 for (failed, ..) in in_memory {
                     self.hand_back(failed, Duration::ZERO, report).await;
@@ -227,8 +241,9 @@ where
             let delay = self.retry_delay(if parked_before { TRIES_IN_MEMORY } else { tries });
             let attempts = self.failed_attempts(&failed, Some(key));
             let wait = RetryPlan { reason: ParkReason::Retry, attempts, delay, in_memory: true };
-            let back = match self.park(failed, Some(&operation), wait, report).await {
+            let not_parked = match self.park(failed, Some(&operation), wait, report).await {
                 Ok(()) => continue,
+                // The message or the parking table does not allow parking. Use the remaining tries first.
                 Err((failed, StoreError::Data(_) | StoreError::Schema(_))) if tries < TRIES_IN_MEMORY => {
                     failed
                 }
@@ -252,9 +267,10 @@ where
                     failed
                 }
             };
-            kept.push((back, operation, handler));
+            kept.push((not_parked, operation, handler));
         }
         if unavailable {
+            // Stop fetching. `process` resumes it once this batch is done.
             self.surroundings.rest();
         }
         kept
@@ -268,21 +284,21 @@ where
     ) -> Vec<Concluded<R, H>> {
         let operations: Vec<&Operation> = units.iter().map(|unit| &unit.operation).collect();
         let hints = self.filter.hints(&operations).await;
-        let mut known = Vec::new();
+        let mut likely_duplicates = Vec::new();
         let mut unknown = Vec::new();
         for (unit, hint) in units.into_iter().zip(hints) {
             match hint {
                 Hint::Unknown => unknown.push(unit),
-                Hint::Repeat | Hint::Contradiction => known.push(unit),
+                Hint::Repeat | Hint::Contradiction => likely_duplicates.push(unit),
             }
         }
         let mut concluded = self.inbox.process_all(unknown, look_first).await;
         #[cfg(feature = "mutants")]
         if !is_enabled(Safeguard::HintIsChecked) {
-            concluded.extend(known.drain(..).map(Concluded::believed));
+            concluded.extend(likely_duplicates.drain(..).map(Concluded::believed));
         }
-        if !known.is_empty() {
-            concluded.extend(self.inbox.process_all(known, true).await);
+        if !likely_duplicates.is_empty() {
+            concluded.extend(self.inbox.process_all(likely_duplicates, true).await);
         }
         let applied = |concluded: &&Concluded<R, H>| {
             let processed = concluded.result.as_ref().map(|committed| committed.processed);
@@ -364,6 +380,7 @@ where
         failed
     }
 
+    /// Returns a delivery to its source, to be redelivered after about `delay`.
     pub(super) async fn hand_back<R: Receipt>(
         &self,
         failed: Failed<R>,
@@ -382,6 +399,8 @@ where
         let _ = delivery.receipt.retry(Duration::ZERO).await;
     }
 
+    /// Returns a delay that doubles with each attempt, at most six times and up to a minute. Jitter removes
+    /// up to half of it.
     pub(super) fn retry_delay(&self, attempt: u32) -> Duration {
         const PAUSE_MAX: Duration = Duration::from_mins(1);
         let ceiling = self.settings.retry_delay.saturating_mul(1 << attempt.saturating_sub(1).min(6));
@@ -420,4 +439,5 @@ fn drop_stale<R: Receipt, H>(units: &mut Vec<Unit<R, H>>, report: &mut Report) {
     report.totals.receipts_lost += (before - units.len()) as u64;
 }
 
+/// A delivery that is kept in memory, with the operation and handler for its retry.
 type Held<R, H> = (Failed<R>, Operation, H);

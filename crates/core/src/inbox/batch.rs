@@ -8,6 +8,8 @@
 //! ```
 //!
 //! Operations keep their order, except that a duplicate waits for the first operation with its key.
+//!
+//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -16,6 +18,7 @@ use crate::inbox::{Failure, Handler, ProcessError, Processed, Work};
 use crate::ports::{InboxStore, StoreError};
 use crate::safeguard::{Safeguard, is_enabled};
 
+/// Maximum number of runs of a group that is rolled back because of other transactions.
 const CONTENDED_TRIES: u32 = 5;
 
 type Outcome = Result<Processed, Failure>;
@@ -29,6 +32,7 @@ struct Group {
     tries: u32,
 }
 
+/// Returns one result per operation, in order. `look_first` reads the markers before the first transaction.
 pub(super) async fn run<S, H>(store: &S, work: &[Work<'_, H>], look_first: bool) -> Vec<Outcome>
 where
     S: InboxStore,
@@ -140,6 +144,8 @@ where
         Ok(())
     }
 
+    /// Acts on a rollback: queues the group again, whole or in pieces, or records its results. An error is a
+    /// database failure that affects all remaining groups.
     fn handle_halt(
         &mut self,
         halt: Halt,
@@ -148,6 +154,7 @@ where
     ) -> Result<(), ProcessError> {
         group.tries += 1;
         match halt {
+            // A key already has a marker.
             Halt::Taken if group.tries < CONTENDED_TRIES => {
                 group.read_markers = true;
                 queue.push_front(group);
@@ -160,6 +167,7 @@ where
                 );
                 self.fail_members(&group.members, &ProcessError::Store(contended));
             }
+            // One known operation was not applied. Its result is final only if it ran alone.
             Halt::At(at, result) if group.members.len() == 1 => {
                 self.results[group.members[at]] = Some(result);
             }

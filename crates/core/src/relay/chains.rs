@@ -9,6 +9,8 @@
 //!
 //! Chains hold only this relay's rows. The store's claim guarantees that no earlier event is unfinished
 //! elsewhere.
+//!
+//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -30,6 +32,7 @@ const LOST_DELAY: Duration = Duration::from_secs(1);
 pub const BEHIND: &str = "an earlier event of its aggregate is not SENT yet";
 const BEHIND_DEAD: &str = "an earlier event of its aggregate is DEAD";
 
+/// The aggregate's type and id.
 type AggregateKey = (Option<String>, String);
 
 /// The first claim of a chain. Its token distinguishes it from an earlier claim that settles late.
@@ -42,10 +45,13 @@ struct Head {
 #[derive(Debug)]
 pub(super) struct Chains {
     order: Order,
+    /// The claims that wait behind each aggregate's head, in order. Every aggregate with a head has an entry.
     followers: BTreeMap<AggregateKey, VecDeque<Claim>>,
     /// The event of each aggregate that is being published or settled.
     heads: BTreeMap<EventId, Head>,
+    /// The number of all followers.
     rows: usize,
+    /// The size of all followers in bytes.
     weight: usize,
 }
 
@@ -130,6 +136,7 @@ impl Chains {
         self.cut_chain(settlement, delay, why)
     }
 
+    /// Ends the chain whose head `settlement` belongs to, and releases its followers with `delay`.
     fn cut_chain(&mut self, settlement: &Settlement, delay: Duration, why: &str) -> Vec<Settlement> {
         let key = self.remove_head(settlement);
         let followers = key.and_then(|key| self.followers.remove(&key)).unwrap_or_default();
@@ -138,6 +145,7 @@ impl Chains {
         followers.into_iter().map(|claim| claim.release(delay, why)).collect()
     }
 
+    /// Releases the followers of all chains without a delay, for a shutdown.
     pub(super) fn release_followers(&mut self) -> Vec<Settlement> {
         self.rows = 0;
         self.weight = 0;

@@ -1,4 +1,10 @@
 //! The circuit breaker of a destination. It combines the adapter's readiness with recent publish outcomes.
+//!
+//! Five failures in a row, or one with a `Retry-After`, open the circuit. After a pause it admits one event,
+//! the *probe*. A response closes the circuit, and another failure opens it for longer. Nothing is admitted
+//! while the adapter reports the destination as unavailable.
+//!
+//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::time::Duration;
 
@@ -15,6 +21,7 @@ const ROW_WAIT_CAP: Duration = Duration::from_secs(5);
 const UNPROBED_MAX: Duration = Duration::from_mins(1);
 const RETRY_AFTER_CAP: Duration = Duration::from_hours(1);
 
+/// Limits the delay that a destination requested with `Retry-After`.
 pub(super) fn granted(asked: Duration) -> Duration {
     asked.min(RETRY_AFTER_CAP)
 }
@@ -26,7 +33,9 @@ pub(super) struct Circuit {
     /// The next probe. Meaningful only in [`State::Open`].
     timer: ProbeTimer,
     unavailable_since: Option<Monotonic>,
+    /// Number of failures since the last response.
     failures: u32,
+    /// How often the circuit has opened since the last response. Each time doubles the pause.
     openings: u32,
     last_answer: Option<Monotonic>,
 }
@@ -38,6 +47,7 @@ enum State {
         /// The destination requested the delay, so released rows wait for all of it.
         asked: bool,
     },
+    /// The probe is in flight.
     Probing,
 }
 
@@ -90,6 +100,7 @@ impl Circuit {
         self.state = State::Probing;
     }
 
+    /// Makes the next pause the shortest one again.
     pub(super) fn restart_backoff(&mut self) {
         self.openings = 0;
     }
@@ -123,6 +134,7 @@ impl Circuit {
         let opens = match self.state {
             State::Probing => true,
             State::Closed => self.failures >= FAILURES_TO_OPEN || retry_after.is_some(),
+            // An earlier publish failed. Only a longer `Retry-After` changes an open circuit.
             State::Open { .. } => {
                 if let Some(delay) =
                     retry_after.map(granted).filter(|delay| now.plus(*delay) > self.timer.due_at)

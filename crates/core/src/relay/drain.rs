@@ -11,11 +11,13 @@ use crate::time::{Monotonic, RandomSource};
 use super::{Phase, Relay};
 
 impl<D: RandomSource> Relay<D> {
+    /// Begins the shutdown, and releases every row that is not in flight.
     pub(super) fn drain(&mut self, now: Monotonic) {
         if self.phase != Phase::Running {
             return;
         }
         self.phase = Phase::Draining { until: now.plus(self.settings.drain) };
+        // Only mutation tests disable a safeguard.
         if !is_enabled(Safeguard::DrainReleases) {
             return;
         }
@@ -24,11 +26,14 @@ impl<D: RandomSource> Relay<D> {
             while let Some((claim, _)) = destination.dequeue() {
                 released.push(claim.release(Duration::ZERO, ""));
             }
+            // These rows wait for a retry because their channel closed during the publish.
             let suspects = destination.suspects.drain(..).map(|(pending, _)| {
                 pending.settle(Transition::Release { delay: Duration::ZERO, why: String::new() })
             });
             released.extend(suspects);
         }
+        // Also the rows that wait for an earlier event, and a suspected poison message that waits to run
+        // alone.
         released.extend(self.chains.release_followers());
         released.extend(self.alone.take().map(|(claim, _)| claim.release(Duration::ZERO, "")));
         for settlement in released {

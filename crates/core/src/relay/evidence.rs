@@ -3,6 +3,8 @@
 //! The status code does not say: a firewall answers 403 to one payload, and a revoked key gets 403 for all. So a failure
 //! is compared with what happened to other events. A *strike* is a repeated failure of an event while the provider was
 //! shown to work, and several strikes prove that the event is the cause.
+//!
+//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::time::Duration;
 
@@ -50,6 +52,7 @@ pub(super) struct FailedCall<'a> {
     pub(super) event: &'a EventId,
     pub(super) attempt: u32,
     pub(super) started: Monotonic,
+    /// The failure is a strike against the event.
     pub(super) strike: bool,
     /// The call may have had its effect.
     pub(super) in_doubt: bool,
@@ -97,8 +100,9 @@ impl Evidence {
         self.retries_in_doubt_calls |= call.in_doubt && before.is_some_and(|failed| failed.in_doubt);
         let recovered = self.recovered_after(now);
         self.delays_single_events |= call.strike && call.asks_to_wait && recovered.is_none();
-        // A recovery shows that this provider also fails for healthy events, as under a rate limit or while
-        // it flaps. The proof must then be much longer than any run of bad luck that was seen.
+        // A *recovery* is an event that failed and later succeeded. It shows that this provider also fails
+        // for healthy events, as under a rate limit or while it flaps. The proof must then be much longer
+        // than any run of bad luck that was seen: after a recovery from n strikes, it takes 3 * (n + 2).
         let needed = STRIKES_TO_PROVE.saturating_mul(recovered.map_or(1, |most| most.saturating_add(2)));
         let is_proven = strikes >= needed || (strikes > 0 && !is_enabled(Safeguard::RepeatedStrikes));
         if is_proven { Verdict::Poison } else { Verdict::Undecided }

@@ -10,6 +10,9 @@
 //!
 //! Several offered routes take turns, so relays that each lack a route of the other alternate and never all
 //! stop.
+//!
+//! An *exchange* is one round trip in which a relay writes its own entries and reads those of all relays.
+//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -51,6 +54,7 @@ pub(super) struct Handover {
 }
 
 impl Handover {
+    /// Queues a request for a route that this relay lacks.
     pub(super) fn request(&mut self, now: Monotonic, missing: &NoRoute) {
         let route = match missing {
             NoRoute::NoRule { event_type } => format!("{EVENT_TYPE}{event_type}"),
@@ -71,6 +75,7 @@ impl Handover {
         self.standby.as_ref()
     }
 
+    /// Ends the standby once its offer has expired.
     pub(super) fn expire(&mut self, now: Monotonic) {
         self.standby.take_if(|(_, until)| *until <= now);
     }
@@ -80,7 +85,7 @@ impl Handover {
         self.exchange_at = None;
         self.unwritten.values_mut().for_each(|carried| *carried = true);
         let requests = self.unwritten.keys().map(|route| entry(REQUEST, route, REQUEST_LIFE));
-        let offered = self.requested.iter().filter(|route| healthy && has(routes, route));
+        let offered = self.requested.iter().filter(|route| healthy && serves_route(routes, route));
         requests.chain(offered.map(|route| entry(OFFER, route, OFFER_LIFE))).collect()
     }
 
@@ -89,7 +94,8 @@ impl Handover {
         self.unwritten.retain(|_, carried| !*carried);
         let requested: Vec<String> =
             live(entries, REQUEST, REQUEST_LIFE).map(|(route, _)| route.into()).collect();
-        let is_new = |route: &String| !self.requested.contains(route) && has(routes, route);
+        // Exchange again at once if there is a request to write, or a new one that this relay can answer.
+        let is_new = |route: &String| !self.requested.contains(route) && serves_route(routes, route);
         self.exchange_at = if !self.unwritten.is_empty() || requested.iter().any(is_new) {
             Some(now)
         } else {
@@ -97,6 +103,7 @@ impl Handover {
         };
         self.requested = requested;
 
+        // Stand by if this relay lacks the offered route whose turn it is.
         let mut offers: Vec<_> = live(entries, OFFER, OFFER_LIFE).collect();
         offers.sort_by_key(|(route, _)| *route);
         // The age of an entry comes from the database's clock, so all relays agree on whose turn it is.
@@ -105,11 +112,12 @@ impl Handover {
         let current = turns.and_then(|turns| turns.checked_rem(offers.len())).unwrap_or_default();
         self.standby = offers
             .get(current)
-            .filter(|(route, _)| !has(routes, route) && is_enabled(Safeguard::Handover))
+            .filter(|(route, _)| !serves_route(routes, route) && is_enabled(Safeguard::Handover))
             .map(|(route, offer)| ((*route).to_owned(), now.plus(offer.paused.unwrap_or_default())));
     }
 }
 
+/// Encodes a request or offer as a failure note, whose pause is the entry's lifetime.
 fn entry(kind: &str, route: &str, life: Duration) -> SystemicFailureNote {
     SystemicFailureNote::Failed {
         scope: scope(&format!("{HANDOVER_MARK}{kind}{route}")),
@@ -132,7 +140,8 @@ fn live<'e>(
     })
 }
 
-fn has(routes: &RouteTable, route: &str) -> bool {
+/// Returns whether this relay's config can publish the named event type or destination.
+fn serves_route(routes: &RouteTable, route: &str) -> bool {
     let configured = |name: &DestinationName| routes.destinations().contains(name);
     match (route.strip_prefix(EVENT_TYPE), route.strip_prefix(DESTINATION)) {
         (Some(event_type), _) => {

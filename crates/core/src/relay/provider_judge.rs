@@ -1,4 +1,12 @@
-//! Turns a failed HTTP call into a transition. `evidence.rs` decides whether the event or the provider caused it.
+//! Decides what happens to an event after its HTTP call failed: a retry, a release, or a dead letter.
+//!
+//! The status code does not show whether the event or the provider is at fault, so `evidence.rs` compares
+//! events. A *strike* is a repeated failure of an event while other events succeed. Only a strike counts as
+//! an attempt, and an event is *proven* to be the cause after several. Other failures count towards the
+//! provider's two circuit breakers: one for new events, and one for retries and the *backlog*, the untried
+//! events that were already waiting when the first one opened (`docs/internals/decisions/0014`).
+//!
+//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,12 +47,15 @@ pub(super) struct Failure {
 enum Kind {
     /// The request was not sent, so its content is not the cause.
     Unsent,
+    /// The provider answered with an error, and did nothing.
     Refused,
+    /// The call may have had its effect.
     Unknown,
     Unroutable,
     /// The provider is still processing an earlier call. This does not indicate an outage.
     Busy,
-    /// The answer is recorded if the event becomes a dead letter.
+    /// The provider rejected the request with a status that may affect all events. The answer is recorded if
+    /// the event becomes a dead letter.
     Rejected(Arc<Ending>),
 }
 
@@ -105,6 +116,7 @@ impl Failure {
 }
 
 impl<D: RandomSource> Relay<D> {
+    /// Records a failed call, updates the circuit breakers, and settles the row.
     pub(super) fn call_failed(&mut self, now: Monotonic, publish: InFlight, failure: Failure) {
         let failure = Failure { why: reason_for(&publish.pending.event, failure.why), ..failure };
         let name = &publish.route.destination;
@@ -115,6 +127,8 @@ impl<D: RandomSource> Relay<D> {
         let sent = !matches!(failure.kind, Kind::Unsent);
         let busy = matches!(failure.kind, Kind::Busy);
         let destination = self.destination(name);
+        // Weigh the evidence against the event. `tests_event` means that another event succeeded between this
+        // event's last failure and this call.
         let strike = sent
             && publish.call.tests_event
             && destination.circuit.is_healthy()
@@ -124,6 +138,8 @@ impl<D: RandomSource> Relay<D> {
         let in_doubt = matches!(failure.kind, Kind::Unknown);
         let call = FailedCall { event: &event.id, attempt, started, strike, in_doubt, asks_to_wait };
         let proven = destination.provider.evidence.record_failure(now, call) == Verdict::Poison && sent;
+        // A failure that does not point to the event counts against the provider. Some failures in the
+        // backlog are tolerated, so that a batch of bad events does not hide the healthy ones.
         let tolerable = publish.call.group == Group::Backlog && sent && !asks_to_wait;
         if !(strike || proven || busy || (tolerable && destination.provider.tolerate_failure(now, in_doubt)))
         {
@@ -132,7 +148,8 @@ impl<D: RandomSource> Relay<D> {
         self.note_failure(now, &publish, &failure, strike);
 
         let Failure { why, kind, retry_after } = failure;
-        let at_once = match kind {
+        // Choose the transition. These failures are dead-lettered once proven, whatever attempts are left.
+        let skips_retries = match kind {
             Kind::Rejected(_) => true,
             Kind::Unroutable => policy.unroutable == UnroutablePolicy::Dead,
             Kind::Unsent | Kind::Refused | Kind::Unknown | Kind::Busy => false,
@@ -142,12 +159,14 @@ impl<D: RandomSource> Relay<D> {
         let backoff = policy.refused_delay(attempt, age, &mut self.draw);
         let asked = retry_after.map(granted);
         let wait = |delay: Duration| delay.max(asked.unwrap_or_default());
-        let to = match (strike, at_once || policy.exhausted(attempt, pending.age)) {
+        // A retry counts the attempt, and a release does not.
+        let to = match (strike, skips_retries || policy.exhausted(attempt, pending.age)) {
             (true, true) if proven => {
                 self.destination(name).provider.evidence.forget_event(&event.id);
-                let reason = if at_once { why } else { exhausted_reason(attempt, &why) };
+                let reason = if skips_retries { why } else { exhausted_reason(attempt, &why) };
                 Transition::Dead { reason }
             }
+            // Out of attempts, but not proven yet: try again soon to collect more strikes.
             (true, true) => Transition::Release { delay: wait(backoff.min(NEXT_PROOF)), why },
             (true, false) => Transition::Retry { delay: wait(backoff), why },
             (false, _) if busy => Transition::Release { delay: wait(backoff.min(IN_DOUBT_POLL)), why },
@@ -159,11 +178,14 @@ impl<D: RandomSource> Relay<D> {
         self.push_settlement(now, settlement);
     }
 
+    /// Counts a failure towards the backlog's circuit, and towards the circuit for new events if it was the
+    /// call of a new event or had a `Retry-After`.
     fn count_against_provider(&mut self, now: Monotonic, publish: &InFlight, failure: &Failure) {
         let name = &publish.route.destination;
         let destination = self.destinations.get_mut(name).expect("routes only name configured destinations");
         let state = &mut destination.provider;
         let was_closed = destination.circuit.is_healthy();
+        // A `Retry-After` pauses all calls, unless this provider is known to send it for single events.
         let pause = failure.retry_after.filter(|_| !(was_closed && state.evidence.delays_single_events()));
         // A rejected first attempt leaves nothing in doubt, so keep searching for a healthy event.
         let refused = matches!(failure.kind, Kind::Refused | Kind::Unroutable | Kind::Rejected(_));
@@ -173,9 +195,9 @@ impl<D: RandomSource> Relay<D> {
         }
         let backlog_opened = state.backlog_circuit.record_failure(now, pause, &mut self.draw) && !searching;
         // A call that started before the circuit opened does not count as its probe.
-        let of_new = publish.call.group == Group::New && (was_closed || publish.call.probe);
-        let opened =
-            (of_new || pause.is_some()) && destination.circuit.record_failure(now, pause, &mut self.draw);
+        let tests_new_events = publish.call.group == Group::New && (was_closed || publish.call.probe);
+        let opened = (tests_new_events || pause.is_some())
+            && destination.circuit.record_failure(now, pause, &mut self.draw);
         if opened && was_closed {
             state.backlog_until = Some(now);
             // The first event that arrives from now on is the probe, unless the provider asked for a pause.

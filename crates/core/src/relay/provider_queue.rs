@@ -4,6 +4,11 @@
 //! A provider has two circuit breakers. The destination's own admits *new* events. A second one admits the
 //! *backlog* and the *retries*, so their failures never delay a new event. Any answer that shows a working
 //! provider closes both.
+//!
+//! An event is *new* until it is tried. The *backlog* is the untried events that were already waiting when
+//! the first circuit opened. An open circuit admits only an occasional call, the *probe*.
+//!
+//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::time::Duration;
 
@@ -59,16 +64,20 @@ impl DestinationState {
             Admission::Probe => rows().next(),
             Admission::Wait(_) => None,
         };
-        // Backlog and retry calls may hang until their deadline, so they leave one slot to new events.
+        // Without a new event, take an older one. Such calls may hang until their deadline, so they leave one
+        // slot to new events.
         let chosen = new.or_else(|| match backlog_admission {
             _ if older_in_flight >= window.saturating_sub(1).max(1) => None,
             Admission::Full => {
+                // Keep one retry in flight, and give the other slots to the backlog first.
                 let retry = rows_in(Group::Retry).next();
                 retry
                     .filter(|_| count_in_flight(Group::Retry) == 0)
                     .or_else(|| youngest(Group::Backlog))
                     .or(retry)
             }
+            // Probe with the row that is most likely to succeed, unless a better one is about to be claimed
+            // again.
             Admission::Probe => rows_in(Group::Retry)
                 .chain(rows_in(Group::Backlog))
                 .max_by_key(|(_, claim)| state.rank(claim, lease))
@@ -114,6 +123,7 @@ impl<D: RandomSource> Relay<D> {
         let kept =
             if self.destinations.len() > 1 { batch_rows } else { self.settings.held_max() - batch_rows } / 2;
         let destination = self.destination(name);
+        // While older calls hang, the queued rows beyond `kept` are surplus.
         let mut older_calls =
             destination.in_flight.values().filter(|publish| publish.call.group != Group::New);
         let stalled = older_calls.any(|publish| now.since(publish.started) >= STALLED_AFTER);
@@ -131,6 +141,7 @@ impl<D: RandomSource> Relay<D> {
             backlog.max_by_key(|claim| insertion_order(claim, lease)).map(|claim| claim.event.id.clone());
         let has_worked = destination.provider.evidence.has_success_since(now.minus(RECENT_SUCCESS));
         let mut released = Vec::new();
+        // Go once through the queue, and either release each row or queue it again.
         for _ in 0..destination.waiting.len() {
             let Some((claim, route)) = destination.dequeue() else { break };
             let group = destination.provider.group(&claim, lease);

@@ -1,4 +1,11 @@
-//! Classifies and ranks the events of an HTTP provider for `provider_queue.rs`.
+//! Classifies and ranks the events of an HTTP provider, so that `provider_queue.rs` can choose the next call.
+//!
+//! An open circuit admits only an occasional call, the *probe*. An event that always fails would keep the
+//! circuit open, so the probe should be the event that is most likely to succeed. A *strike* is a failure of
+//! an event while others succeeded. Where a function takes `lease`, the length of a claim's lease, it uses it
+//! to work out when the event was created.
+//!
+//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::cmp::Reverse;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -36,7 +43,7 @@ pub(super) struct Call {
     pub(super) group: Group,
     /// Whether the call probes its group's circuit.
     pub(super) probe: bool,
-    /// See [`Evidence::provider_works_for_others`].
+    /// Whether a failure of this call would be a strike.
     pub(super) tests_event: bool,
 }
 
@@ -45,7 +52,8 @@ pub(super) struct Call {
 pub(super) enum Rank {
     /// Fewest strikes, then the oldest failure, so that every retry gets its turn.
     Retry(Reverse<(u32, Monotonic)>),
-    /// An event that was never tried, which ranks above every retry.
+    /// An event that was never tried, which ranks above every retry. The fields are its `insertion_order`, or
+    /// a hash for an arbitrary order.
     Untried(i128, usize, String),
 }
 
@@ -141,6 +149,7 @@ impl ProviderState {
         }
     }
 
+    /// Returns true if the probe should wait for a released row that ranks above `claim`.
     pub(super) fn awaits_better(&self, now: Monotonic, claim: &Claim, lease: Duration) -> bool {
         self.awaited.as_ref().is_some_and(|(id, rank, until)| {
             now < *until && *id != claim.event.id && *rank > self.rank(claim, lease)
@@ -158,10 +167,12 @@ impl ProviderState {
 
 /// Returns the creation time in nanoseconds on the relay's clock; negative if it precedes the clock's origin.
 fn created(claim: &Claim, lease: Duration) -> i128 {
+    // The lease began when the row was claimed, and `age` is the row's age at that moment.
     nanos(claim.lease.ends.since_origin()) - nanos(lease) - nanos(claim.age)
 }
 
-/// Sorts younger events last. Events of one INSERT share a timestamp, but their ids often count up.
+/// Sorts younger events last: by creation time, id length and id. Events of one INSERT share a timestamp, but
+/// their ids often count up, and the length puts 9 before 10.
 pub(super) fn insertion_order(claim: &Claim, lease: Duration) -> (i128, usize, &str) {
     let id = claim.event.id.as_str();
     let stored = claim.event.created_at_micros;

@@ -5,6 +5,8 @@
 //! fault if events of several aggregates fail with no success in between. The circuit then opens, and only an
 //! occasional *probe* is published until one succeeds. Relays share this state through the database, and
 //! agree on which of them sends each probe.
+//!
+//! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -169,6 +171,9 @@ impl RouteCircuit {
                 RouteAdmission::Wait
             };
         };
+        // This relay may probe. An event that has failed first waits for a better one to be claimed, and
+        // waits twice as long if it has already probed in this round. If it still gets the probe, a new round
+        // begins.
         let failed = self.failed.get(event);
         let probed_this_round = failed.is_some_and(|failed| failed.last >= open.round);
         let wait = if probed_this_round { 2 * ROW_WAIT } else { ROW_WAIT };
@@ -183,7 +188,8 @@ impl RouteCircuit {
         RouteAdmission::Admit
     }
 
-    /// Merges the shared state, whose ages count from `asked_at`. Returns true if the circuit closed.
+    /// Merges the route's entry in the shared table, if it has one. The entry's ages count back from
+    /// `asked_at`, when the query started. Returns true if the circuit closed.
     pub(super) fn merge(
         &mut self,
         now: Monotonic,
@@ -193,6 +199,7 @@ impl RouteCircuit {
         let succeeded = failure.and_then(|failure| failure.succeeded).map(|ago| asked_at.minus(ago));
         self.succeeded_elsewhere = self.succeeded_elsewhere.max(succeeded);
         self.failed_aggregates.retain(|_, tried| Some(*tried) > self.succeeded_elsewhere);
+        // `paused` is the time until the next probe. Without it, the shared circuit is closed.
         let paused = failure.and_then(|failure| Some((failure, failure.paused?)));
         let Some((failure, left)) = paused else {
             // A circuit that opened after the query started cannot be in its result.

@@ -1,4 +1,9 @@
-//! All route circuits of a relay, shared with other relays through the table of systemic failures.
+//! The circuit breakers of all routes of a relay, and their synchronization with other relays.
+//!
+//! A route is a destination, event type and route key, and its *scope* is its name in the table of systemic
+//! failures. The relay collects *notes* about failures, successes and probes. In a periodic *exchange*, it
+//! writes them to that table and reads the state of all relays. If an exchange fails, the relay decides
+//! *alone* until one succeeds.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -18,12 +23,16 @@ use super::route_circuit::{RouteAdmission, RouteCircuit};
 const ROUTES_MAX: usize = 1_000;
 /// How long notes are collected before an exchange.
 const LINGER: Duration = Duration::from_millis(20);
-/// Exchange intervals: during a failure, in normal operation, and when the store cannot share failures.
-const EXCHANGE_EVERY: (Duration, Duration, Duration) =
-    (Duration::from_secs(1), Duration::from_secs(5), Duration::from_mins(1));
+/// The exchange interval while a route is failing.
+const EXCHANGE_WHILE_FAILING: Duration = Duration::from_secs(1);
+/// The usual exchange interval.
+const EXCHANGE_EVERY: Duration = Duration::from_secs(5);
+/// The exchange interval after a schema error, as when the table is missing.
+const EXCHANGE_WITHOUT_TABLE: Duration = Duration::from_mins(1);
 
 #[derive(Debug)]
 pub(super) struct RouteCircuits {
+    /// The circuits by destination, and then by event type and route key.
     known: BTreeMap<DestinationName, BTreeMap<String, RouteCircuit>>,
     /// When the last exchange started, and the shared failures that it returned, by scope.
     shared: (Monotonic, BTreeMap<String, SystemicFailure>),
@@ -31,6 +40,7 @@ pub(super) struct RouteCircuits {
     notes: BTreeMap<String, (Monotonic, SystemicFailureNote)>,
     /// When the exchange in progress started.
     asked_at: Option<Monotonic>,
+    /// When the next exchange is due.
     due: Monotonic,
     /// Whether the last exchange failed, so that this relay decides alone.
     alone: bool,
@@ -63,6 +73,7 @@ impl RouteCircuits {
         self.known.clear();
     }
 
+    /// Returns the circuit of the event's route. A new one starts with the state from the last exchange.
     fn circuit(
         &mut self,
         routes: &RouteTable,
@@ -139,6 +150,9 @@ impl RouteCircuits {
         (cause, due_report)
     }
 
+    /// Returns whether the event may be published now: its route's circuit is closed, or the event is the
+    /// probe. When a probe is due, the relay requests it in the next exchange, so that only one relay sends
+    /// it.
     pub(super) fn is_free(
         &mut self,
         now: Monotonic,
@@ -197,6 +211,7 @@ impl RouteCircuits {
         self.exchange_at().filter(|due| now >= *due)?;
         self.asked_at = Some(now);
         let (asked_at, shared) = &self.shared;
+        // Report this relay's successes on routes that the last exchange showed as failing.
         for circuit in self.known.values().flat_map(BTreeMap::values).filter(|_| !shared.is_empty()) {
             let open = shared.get(&circuit.scope).filter(|failure| may_seem_open(failure));
             if let (Some(failure), Some(success)) = (open, circuit.succeeded_at)
@@ -217,16 +232,16 @@ impl RouteCircuits {
         let open = failures.iter().any(SystemicFailure::is_open);
         self.alone = false;
         self.shared = (asked_at, failures.into_iter().map(|one| (one.scope.clone(), one)).collect());
-        let mut over = Vec::new();
+        let mut closed_routes = Vec::new();
         for circuit in self.known.values_mut().flat_map(BTreeMap::values_mut) {
             if circuit.merge(now, asked_at, self.shared.1.get(&circuit.scope)) {
-                over.push(circuit.scope.clone());
+                closed_routes.push(circuit.scope.clone());
             }
         }
         self.maybe_open = self.shared.1.values().any(|failure| failure.paused.is_some()) || self.any_open();
-        let interval = if open || self.maybe_open { EXCHANGE_EVERY.0 } else { EXCHANGE_EVERY.1 };
+        let interval = if open || self.maybe_open { EXCHANGE_WHILE_FAILING } else { EXCHANGE_EVERY };
         self.due = now.plus(if self.notes.is_empty() { interval } else { LINGER });
-        over
+        closed_routes
     }
 
     /// Records a failed exchange. The relay decides alone until an exchange succeeds.
@@ -240,7 +255,7 @@ impl RouteCircuits {
             }
         }
         let lasting = matches!(error, StoreError::Schema(_));
-        self.due = now.plus(if lasting { EXCHANGE_EVERY.2 } else { EXCHANGE_EVERY.1 });
+        self.due = now.plus(if lasting { EXCHANGE_WITHOUT_TABLE } else { EXCHANGE_EVERY });
     }
 
     pub(super) fn any_open(&self) -> bool {

@@ -1,4 +1,8 @@
 //! Staggers the retry times of released rows, so that a large backlog of them cannot fill every claim.
+//!
+//! Rows are assigned to *steps* of 250 ms. A step takes a fixed number of rows, and further rows go to the
+//! next one. If 1,200 rows are released for 1 s, then by default 500 are due after 1 s, 500 after 1.25 s, and
+//! 200 after 1.5 s.
 
 use std::time::Duration;
 

@@ -1,4 +1,7 @@
 //! Decides whether an unreadable row is itself broken, or whether the table or its column mapping is.
+//!
+//! A row is unreadable if the store cannot turn it into an event. The first few such rows are dead-lettered.
+//! If more follow and no event is sent meanwhile, the cause is probably shared, and the rows wait instead.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

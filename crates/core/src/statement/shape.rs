@@ -5,6 +5,9 @@
 //! INSERT INTO t (columns) VALUES (expressions)
 //! UPDATE t SET column = expression, … WHERE … AND key = :parameter AND …
 //! ```
+//!
+//! The parser is deliberately strict. Every function that returns an `Option` returns `None` if the statement
+//! does not qualify, so `check.then_some(())?` means "give up unless `check` holds".
 
 use super::scan::Piece;
 
@@ -102,6 +105,7 @@ const INSERT_FUNCTIONS: [&str; 26] = [
 const WORDS: [&str; 9] =
     ["AND", "CURRENT_DATE", "CURRENT_TIMESTAMP", "DEFAULT", "FALSE", "IS", "NOT", "NULL", "TRUE"];
 
+/// Keywords that are never taken for a name. A statement with one in an expression does not qualify.
 const INELIGIBLE: [&str; 49] = [
     "ALL",
     "ANY",
@@ -294,6 +298,7 @@ impl<'p, 'a> Tokens<'p, 'a> {
         parts
     }
 
+    /// Counts the parameters from the piece at `start` up to the cursor, which gives the next one's index.
     fn parameters_since(&self, start: usize) -> usize {
         parameters(&self.pieces[start..self.at])
     }
@@ -320,6 +325,7 @@ fn plain_name(piece: Piece<'_>) -> Option<&str> {
     (plain && !known && !reserved).then_some(name)
 }
 
+/// Parses what follows the word INSERT.
 fn insert(mut tokens: Tokens<'_, '_>) -> Option<InsertShape> {
     tokens.expect_word("INTO")?;
     let (table, written) = tokens.table()?;
@@ -341,7 +347,7 @@ fn insert(mut tokens: Tokens<'_, '_>) -> Option<InsertShape> {
     }
     let mut rest = Tokens { end: tokens.end - 1, ..tokens };
     let (row, _) = rest.take_until(|_| false)?;
-    each_row(&row.significant_pieces())?;
+    check_row(&row.significant_pieces())?;
     Some(InsertShape {
         table,
         head: format!("INSERT INTO {written} ({}) VALUES", columns.join(", ")),
@@ -350,10 +356,10 @@ fn insert(mut tokens: Tokens<'_, '_>) -> Option<InsertShape> {
 }
 
 /// Checks that a row has only names, literals, operators and allowed functions, so that rows are independent.
-fn each_row(solid: &[Piece<'_>]) -> Option<()> {
-    for (at, piece) in solid.iter().enumerate() {
+fn check_row(significant: &[Piece<'_>]) -> Option<()> {
+    for (at, piece) in significant.iter().enumerate() {
         match piece {
-            Piece::Word(word) if solid.get(at + 1) == Some(&Piece::Other("(")) => {
+            Piece::Word(word) if significant.get(at + 1) == Some(&Piece::Other("(")) => {
                 INSERT_FUNCTIONS.iter().any(|known| word.eq_ignore_ascii_case(known)).then_some(())?;
             }
             Piece::Word(word) => {
@@ -368,6 +374,7 @@ fn each_row(solid: &[Piece<'_>]) -> Option<()> {
     Some(())
 }
 
+/// Parses what follows the word UPDATE.
 fn update(mut tokens: Tokens<'_, '_>) -> Option<UpdateShape> {
     let (table, quoted_table) = tokens.table()?;
     tokens.expect_word("SET")?;
@@ -390,6 +397,7 @@ fn update(mut tokens: Tokens<'_, '_>) -> Option<UpdateShape> {
     };
     shape.parts.first_mut()?.insert_str(0, "SET");
     let values = read_assignments(assignments, &mut shape, start)?;
+    // No assignment may read a column that another one writes.
     for (at, value) in values.iter().enumerate() {
         let mut others = shape.assigned.iter().enumerate().filter(|(other, _)| *other != at);
         if others.any(|(_, column)| mentions(*value, column)) {
@@ -400,6 +408,7 @@ fn update(mut tokens: Tokens<'_, '_>) -> Option<UpdateShape> {
     Some(shape)
 }
 
+/// Reads the SET list into `shape`, and returns the assigned expressions. Parameters count from `start`.
 fn read_assignments<'p, 'a>(
     mut tokens: Tokens<'p, 'a>,
     shape: &mut UpdateShape,
@@ -416,7 +425,7 @@ fn read_assignments<'p, 'a>(
         if let Some(Piece::Parameter(_)) = value.single_piece() {
             shape.roles[value.parameters_since(start)] = Role::Assigned(column.clone());
         } else {
-            expression(value, &mut shape.operands)?;
+            check_expression(value, &mut shape.operands)?;
         }
         shape.assigned.push(column);
         values.push(value);
@@ -430,7 +439,7 @@ fn read_assignments<'p, 'a>(
 fn read_conditions(mut tokens: Tokens<'_, '_>, shape: &mut UpdateShape, start: usize) -> Option<()> {
     loop {
         let (condition, more) = tokens.take_until(|piece| is_word(piece, "AND"))?;
-        expression(condition, &mut shape.operands)?;
+        check_expression(condition, &mut shape.operands)?;
         let mut sides = condition;
         if shape.key.is_empty()
             && let Some(column) = sides.column(&shape.table)
@@ -449,12 +458,12 @@ fn read_conditions(mut tokens: Tokens<'_, '_>, shape: &mut UpdateShape, start: u
 
 /// Checks that an expression has only allowed elements, and that each parameter has an operand of a known
 /// type. Adds the columns of an expression with parameters to `operands`.
-fn expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Option<()> {
-    let solid = tokens.significant_pieces();
-    ends_operand(*solid.last()?).then_some(())?;
-    for (at, piece) in solid.iter().enumerate() {
-        let before = at.checked_sub(1).map(|at| solid[at]);
-        let after = solid.get(at + 1).copied();
+fn check_expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Option<()> {
+    let significant = tokens.significant_pieces();
+    ends_operand(*significant.last()?).then_some(())?;
+    for (at, piece) in significant.iter().enumerate() {
+        let before = at.checked_sub(1).map(|at| significant[at]);
+        let after = significant.get(at + 1).copied();
         let follows_operand = before.is_some_and(ends_operand);
         match piece {
             Piece::Word(word) if after == Some(Piece::Other("(")) => {
@@ -466,7 +475,7 @@ fn expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Option<()> 
             Piece::Quoted(text) if text.starts_with('`') => plain_name(*piece).map(|_| ())?,
             // Reject adjacent strings and character set introducers such as `_latin1'x'`.
             Piece::Quoted(_) => (!follows_operand).then_some(())?,
-            Piece::Parameter(_) => has_typed_operand(&solid, at).then_some(())?,
+            Piece::Parameter(_) => has_typed_operand(&significant, at).then_some(())?,
             // Allow binary operators only, not signs.
             Piece::Other("-" | "+" | "*") => follows_operand.then_some(())?,
             // Allow `table.column` only. A fractional literal would have a different type.
@@ -478,10 +487,10 @@ fn expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Option<()> 
             Piece::Space(_) | Piece::Semicolon | Piece::Other(_) => return None,
         }
     }
-    if solid.iter().any(|piece| matches!(piece, Piece::Parameter(_))) {
-        for (at, piece) in solid.iter().enumerate() {
-            let function = solid.get(at + 1) == Some(&Piece::Other("("));
-            let qualifier = solid.get(at + 1) == Some(&Piece::Other("."));
+    if significant.iter().any(|piece| matches!(piece, Piece::Parameter(_))) {
+        for (at, piece) in significant.iter().enumerate() {
+            let function = significant.get(at + 1) == Some(&Piece::Other("("));
+            let qualifier = significant.get(at + 1) == Some(&Piece::Other("."));
             if let (Some(name), false) = (plain_name(*piece), function || qualifier) {
                 operands.push(name.to_owned());
             }
@@ -491,17 +500,17 @@ fn expression(tokens: Tokens<'_, '_>, operands: &mut Vec<String>) -> Option<()> 
 }
 
 /// Returns true if the parameter is joined by an operator to a column or an integer.
-fn has_typed_operand(solid: &[Piece<'_>], parameter: usize) -> bool {
+fn has_typed_operand(significant: &[Piece<'_>], parameter: usize) -> bool {
     let typed = |piece: Option<&Piece<'_>>| {
         piece.is_some_and(|piece| is_number(*piece) || plain_name(*piece).is_some())
     };
     let operator = |piece: &Piece<'_>| matches!(piece, Piece::Other("-" | "+" | "*" | "=" | "<" | ">" | "!"));
-    let left = solid[..parameter].iter().rev();
+    let left = significant[..parameter].iter().rev();
     let operators = left.clone().take_while(|piece| operator(piece)).count();
     if operators > 0 && typed(left.clone().nth(operators)) {
         return true;
     }
-    let right = solid[parameter + 1..].iter();
+    let right = significant[parameter + 1..].iter();
     let operators = right.clone().take_while(|piece| operator(piece)).count();
     // A name followed by `(` is a function, not a column.
     operators > 0

@@ -5,12 +5,15 @@ use super::scan::Piece;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Upsert {
+    /// A single row.
     Row,
     /// A list of rows, or the result of a query.
     Rows,
 }
 
+/// Returns `None` unless the statement is a REPLACE or has `ON DUPLICATE KEY UPDATE`.
 pub(super) fn recognize(pieces: &[Piece<'_>]) -> Option<Upsert> {
+    // Keep only the tokens outside parentheses. `VALUES (1, 2), (3, 4)` becomes `VALUES ,`.
     let mut depth = 0_u32;
     let mut outside = Vec::new();
     for piece in pieces {
@@ -31,6 +34,7 @@ pub(super) fn recognize(pieces: &[Piece<'_>]) -> Option<Upsert> {
     if !replaces && !updates {
         return None;
     }
+    // Find the keyword that introduces the rows. There is one row after SET, or after VALUES without a comma.
     let content =
         outside.iter().position(|piece| is(piece, &["VALUES", "VALUE", "SET", "SELECT", "TABLE", "WITH"]))?;
     let listed = outside[content + 1..].iter().take_while(|piece| !is(piece, &["ON", "AS"]));
