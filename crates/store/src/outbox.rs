@@ -1,4 +1,7 @@
 //! The transactional outbox: a table of events shared by any number of relays and producers.
+//!
+//! This file has the type [`Outbox`], its cached table definition, and the relay's entry points: claim,
+//! settle and sweep. The submodules implement those, and add the methods for producers and operators.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
@@ -58,9 +61,10 @@ pub(crate) mod systemic_failures;
 mod trace;
 mod walk;
 
-/// A busy relay also has an empty claim now and then, and a poll before its next claim would add latency.
+/// After this many empty claims in a row, a cheap poll runs before each claim. One is too few: a busy relay
+/// also has an empty claim now and then, and the poll would add latency.
 const EMPTY_CLAIMS_UNTIL_IDLE: u8 = 2;
-/// The number of empty claims after a poll has found no due row.
+/// The value of `Shared::empty_claims` that means that a poll has found no due row.
 const IDLE: u8 = u8::MAX;
 /// A poll that takes longer counts as a full scan. A faster one may have spent its time on the network.
 const SLOW_POLL: Duration = Duration::from_millis(20);
@@ -70,9 +74,11 @@ const SLOW_POLL: Duration = Duration::from_millis(20);
 /// The table definition is read on first use, and again after a schema error.
 #[derive(Clone, Debug)]
 pub struct Outbox<D = Database> {
+    /// The same database as `Shared::database`, with the type that the caller gave.
     backend: D,
     shared: Arc<Shared>,
-    /// The rows that this outbox's source table keeps, which the queries of operators include.
+    /// Set if this is the retry table of a source table that keeps its sent rows. The queries of operators
+    /// then include those rows.
     kept: Option<Arc<KeptRows>>,
 }
 
@@ -80,17 +86,22 @@ pub struct Outbox<D = Database> {
 struct Shared {
     database: Database,
     mapping: OutboxMapping,
+    /// The name of this process in the attempt log.
     relay: String,
+    /// Whether sent rows are kept or deleted, and which attempts are logged.
     keeping: Keeping,
+    /// The table's definition, and the statements rendered for it.
     prepared: Cached<Prepared>,
+    /// Where in the index of pending rows the next claim starts to read.
     bookmark: Arc<Bookmark>,
     /// The number of consecutive claims that returned no row.
     empty_claims: AtomicU8,
-    /// Set after a claim's schema error. Until `look_again`, payloads are fetched separately, never sorted.
+    /// Set after a claim's schema error, and cleared by `look_again`. Meanwhile, claims fetch payloads in a
+    /// separate query on a database that would otherwise have to sort them.
     careful: AtomicBool,
     /// Payloads above this size are not read.
     payload_bytes_max: AtomicU64,
-    /// Set if this outbox is only a view of that source table.
+    /// Set if this outbox has no table of its own, and only shows the rows of this source table to operators.
     view_of: Option<Intake>,
 }
 
@@ -200,11 +211,13 @@ impl<D: Backend> Outbox<D> {
         self.shared.prepared.clear();
     }
 
-    /// Returns this outbox alone, without the rows of its source table.
+    /// Returns a handle to the same table without the type parameter. It leaves out the rows of a source
+    /// table.
     pub(crate) fn without_backend_type(&self) -> Outbox {
         Outbox { backend: self.store().clone(), shared: Arc::clone(&self.shared), kept: None }
     }
 
+    /// Returns the database without its backend type.
     pub(crate) fn store(&self) -> &Database {
         &self.shared.database
     }
@@ -254,7 +267,8 @@ impl<D: Backend> Outbox<D> {
         // After an error the count stays at zero, because only a claim limits its waits on the server.
         let mut empty = empty_claims.swap(0, Ordering::Relaxed);
         let began = Instant::now();
-        // A poll starts at the oldest row, so the bookmark's limit on full scans applies to it.
+        // `locks_all` is SQLite. A poll starts at the oldest row, so it is as costly as a claim's full scan,
+        // and obeys the bookmark's limit on those.
         if self.dialect().locks_all || empty >= EMPTY_CLAIMS_UNTIL_IDLE && bookmark.may_scan(began) {
             if !self.poll(poll).await? {
                 if began.elapsed() > SLOW_POLL {
@@ -292,7 +306,8 @@ impl<D: Backend> OutboxStore for Outbox<D> {
 
     async fn sweep(&self, request: SweepRequest) -> Result<Swept, StoreError> {
         let prepared = self.prepared().await?;
-        // A server's sweep always locks, which is how an idle relay notices that the server became read-only.
+        // Only SQLite polls first. A server's sweep always locks, which is how an idle relay notices that the
+        // server became read-only.
         if self.dialect().locks_all && !self.poll(&prepared.sweep_select).await? {
             return Ok(Swept::default());
         }

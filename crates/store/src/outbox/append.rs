@@ -47,6 +47,7 @@ impl<D: SqlxBackend> Outbox<D> {
 }
 
 impl<D: Backend> Outbox<D> {
+    /// Like `append_all`, in a transaction that this crate has opened.
     pub(super) async fn append_in(
         &self,
         session: &mut Session<'_>,
@@ -62,6 +63,7 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
+/// Inserts events into the table that `prepared` describes.
 pub(crate) struct Appending<'a> {
     pub(crate) prepared: &'a Prepared,
 }
@@ -110,6 +112,7 @@ impl Appending<'_> {
         self.prepared.ids.key(event.id.as_str()).is_none()
     }
 
+    /// Inserts one event without an id, and returns the id that the table assigned.
     async fn insert_numbered(
         &self,
         session: &mut Session<'_>,
@@ -123,10 +126,13 @@ impl Appending<'_> {
         Ok(ids.id_of_number(insert.insert(session).await?))
     }
 
+    /// Inserts events that have their ids.
     async fn insert(&self, session: &mut Session<'_>, events: &[Appended]) -> Result<(), AppendError> {
         let Prepared { ids, names, shape, .. } = self.prepared;
         let failed = |error| store_error(&error);
         let inserted = self.statement(session.dialect(), events).insert_new(session).await.map_err(failed)?;
+        // A unique key was violated. If only one event can be the cause, look its id up to tell a duplicate
+        // event from a conflict on another key.
         let Insertion::Taken { rows, error } = inserted else { return Ok(()) };
         let [event] = &events[rows] else { return Err(error.into()) };
         let select = query(&Text::new(session.dialect(), sql::APPEND_EXISTS, names, shape)).once();
@@ -137,6 +143,7 @@ impl Appending<'_> {
         })
     }
 
+    /// Builds the multi-row INSERT, with one list of values per column.
     fn statement(&self, dialect: Dialect, events: &[Appended]) -> Query {
         let Prepared { ids, names, shape, time_zone, .. } = self.prepared;
         let is_zoned = |column: &str| shape.columns[column].declared.ends_with("with time zone");
@@ -146,6 +153,7 @@ impl Appending<'_> {
             ("zoned_created_at", is_zoned("created_at")),
         ];
         let mut insert = query(&Text::with_words(dialect, sql::APPEND, names, shape, words));
+        // All events have the same text columns in the same order, so the first event supplies the names.
         for (place, (name, _)) in events.iter().take(1).flat_map(Appended::texts).enumerate() {
             insert = insert.list(name, events.iter().map(|event| event.texts()[place].1));
         }
@@ -169,6 +177,7 @@ fn aggregate_id<'e>(event: &'e Appended, shape: &TableShape) -> Bind<'e> {
     }
 }
 
+/// Binds the payload as text if it is UTF-8 and suits the column, and otherwise as bytes.
 fn payload<'e>(event: &'e Appended, shape: &TableShape, dialect: Dialect) -> Bind<'e> {
     let (Some(payload), Some(column)) = (event.payload.as_deref(), shape.column("payload")) else {
         return event.payload.as_deref().into();
@@ -176,6 +185,7 @@ fn payload<'e>(event: &'e Appended, shape: &TableShape, dialect: Dialect) -> Bin
     let text = std::str::from_utf8(payload).ok().filter(|text| match column.kind {
         ColumnKind::Text => true,
         kind if !matches!(dialect.typing, Typing::Affinity) => kind == ColumnKind::Json,
+        // The remaining arms are for SQLite, where any column can hold text.
         ColumnKind::Bytes => true,
         // Prefer text, which operators and SQL functions can read. A numeric affinity, such as that of JSON,
         // would convert text that looks like a number, so bind such payloads as bytes.

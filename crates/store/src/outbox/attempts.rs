@@ -57,6 +57,7 @@ struct Texts {
 }
 
 impl AttemptTexts {
+    /// Checks whether the log table exists and which columns it has, and renders the statements.
     pub(crate) async fn read(
         session: &mut Session<'_>,
         names: &Names,
@@ -92,7 +93,7 @@ impl AttemptTexts {
         self.texts.is_some()
     }
 
-    /// Returns the template flag for the macro `mark_sent`.
+    /// Returns the SQL template flag that makes a settle record its success inline.
     pub(super) const fn word(&self) -> (&'static str, bool) {
         ("inline", self.inline)
     }
@@ -102,7 +103,8 @@ impl AttemptTexts {
         query(text).set("relay", Bind::lossy(&self.relay)).set("lease", self.lease)
     }
 
-    /// Returns the template flag for `event_replay.sql`.
+    /// Returns the SQL template flag that tells a replay that `log_before_replay` has moved the inline
+    /// success.
     pub(super) fn moved_word(&self) -> (&'static str, bool) {
         ("moved", self.texts.as_ref().is_some_and(|texts| texts.moving.is_some()))
     }

@@ -17,11 +17,14 @@ use crate::sql::{
 };
 use crate::statement::text::Text;
 
-/// An operator action: the template flag for the required status, the UPDATE, and the audit name.
+/// An operator action.
 #[derive(Clone, Copy)]
 struct Decision {
+    /// The flag of `events_lock.sql` that selects the statuses to which the action applies.
     eligible: &'static str,
+    /// The UPDATE.
     file: File,
+    /// The action's name in the audit log.
     action: &'static str,
 }
 
@@ -69,6 +72,8 @@ impl<D: Backend> Outbox<D> {
         Ok(!self.decide(&ids, RESOLVE, Some(CallUpdate::Resolved(Box::new(ending))), audit).await?.is_empty())
     }
 
+    /// Locks those of `ids` that are eligible, updates and audits them, and returns them. `call_update` is
+    /// the matching change to the records of their HTTP calls.
     async fn decide(
         &self,
         ids: &[EventId],
@@ -80,7 +85,7 @@ impl<D: Backend> Outbox<D> {
         let names = self.mapping().names();
         let prepared = self.prepared().await?;
         let shape = &prepared.shape;
-        let eligible = Text::with_words(dialect, EVENTS_LOCK, names, shape, [(decision.eligible, true)]);
+        let lock_eligible = Text::with_words(dialect, EVENTS_LOCK, names, shape, [(decision.eligible, true)]);
         let words = prepared.update_words().chain([prepared.log.moved_word()]);
         let update = Text::with_words(dialect, decision.file, names, shape, words);
         let audit = audit.clone();
@@ -94,7 +99,7 @@ impl<D: Backend> Outbox<D> {
                     query(text).list("ids", prepared.ids.bind_all(ids.iter().map(EventId::as_str)))
                 };
                 let mut found = Vec::with_capacity(ids.len());
-                for row in listed(&eligible, &ids).fetch_all(session).await? {
+                for row in listed(&lock_eligible, &ids).fetch_all(session).await? {
                     found.push(EventId::stored(prepared.ids.read(&row, "event_id")?));
                 }
                 if found.is_empty() {

@@ -3,6 +3,9 @@
 //!
 //! The relay engine still sees ordinary claims and settles. `take` reads the rows, and `unclaimed` settles
 //! them.
+//!
+//! The leader holds the *leader lease*, a row in the database that it renews with `hold` and gives up with
+//! `release`. The other relays are standbys, and try to take the lease over whenever they claim.
 
 mod take;
 pub(super) mod unclaimed;
@@ -30,6 +33,7 @@ use crate::sql;
 use crate::statement::text::Text;
 use unclaimed::Unclaimed;
 
+/// How often a resigning leader checks whether its rows are settled.
 pub(super) const RESIGN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How often a standby checks the leader lease while no event is due.
 const IDLE_TAKEOVER_INTERVAL: Duration = Duration::from_secs(1);
@@ -39,26 +43,35 @@ const IDLE_TAKEOVER_INTERVAL: Duration = Duration::from_secs(1);
 pub struct ExclusiveOutbox<D = Database> {
     pub(super) outbox: Outbox<D>,
     pub(super) shared: Arc<Shared>,
+    /// The source outbox, if this outbox is its retry table.
     pub(super) fed_by: Option<Arc<crate::SourceOutbox<D>>>,
 }
 
 #[derive(Debug)]
 pub(super) struct Shared {
     relay: String,
+    /// The length of the leader lease.
     pub(super) lease: Duration,
+    /// The zero of the clock that `now` reads.
     origin: Instant,
+    /// This relay's view of the leader lease, and the rows that it has read and not yet settled.
     leader: Mutex<Leader>,
+    /// A cache, which is rebuilt whenever the outbox has read its table definition again.
     table: Mutex<Option<Arc<Table>>>,
     /// Locked for the whole of each claim, so that no claim is running once the leader starts to resign.
     pub(super) turn: tokio::sync::Mutex<Turn>,
+    /// Whether this relay yields to one that has a route which this one lacks.
     pub(super) standing_by: AtomicBool,
 }
 
+/// The state that claims use, one at a time.
 #[derive(Debug, Default)]
 pub(super) struct Turn {
+    /// Set while the relay resigns or has resigned. It then takes no rows.
     pub(super) leaving: bool,
     /// The time of the next check for claims by other relays.
     next_other_relays_check: Monotonic,
+    /// When a standby next checks the leader lease even if no event is due.
     next_idle_takeover: Monotonic,
     /// Until then, rows are fetched in a transaction that can claim them.
     locks_until: Monotonic,
@@ -71,11 +84,15 @@ pub(super) struct Table {
     pub(super) leader_lease: LeaderLease,
     /// Selects due ids, with a full scan (0) or from the bookmark (1).
     ids: [Text; 2],
+    /// Locks the listed rows, and reads them with their checksums.
     rows: Text,
     /// Like `ids`, but reads whole rows.
     read: [Text; 2],
+    /// Finds claims by other relays.
     other_claims: Text,
+    /// Claims the listed rows.
     mark: Text,
+    /// Marks unclaimed rows SENT, or deletes them.
     sent: Text,
 }
 
@@ -112,10 +129,12 @@ impl Shared {
         self.leader.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Returns the token of the leader lease; `None` if this relay is not the leader.
     pub(super) fn leader_token(&self) -> Option<u128> {
         self.leader().token(self.now())
     }
 
+    /// Makes the leader claim its rows for the next minute, and logs when that begins.
     fn fall_back_to_claims(&self, why: &str) {
         if self.leader().record_foreign_writer(self.now()) {
             tracing::warn!(
@@ -169,6 +188,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
             let Some(token) = self.shared.leader_token() else { return Ok(Claimed::default()) };
             self.outbox.reset_if_stale(take::take(self, Arc::clone(&table), request, token, &mut turn).await)
         };
+        // `unless_idle` skips the work while no event is due, so the periodic check of the lease bypasses it.
         if checks_lease {
             taking.await
         } else {
@@ -205,7 +225,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
     /// Makes [`hold`](Self::hold) release the outbox, to yield to a relay with a route that this one lacks.
     pub fn stand_by(&self, standing_by: bool) {
         self.shared.standing_by.store(standing_by, Ordering::Relaxed);
-        // An idle relay would hand its leases over late.
+        // End the idle state, in which the relay would hand its leases over late.
         self.outbox.shared.empty_claims.store(0, Ordering::Relaxed);
     }
 
@@ -231,12 +251,15 @@ impl<D: Backend> ExclusiveOutbox<D> {
             tokio::time::sleep(RESIGN_POLL_INTERVAL).await;
             shared.leader().sweep(shared.now());
         }
-        // Pass on the duty to flag possible duplicates if the previous leader's rows are not all handled yet.
+        // If rows of a crashed predecessor remain, end the lease as if this relay had crashed too. The next
+        // leader then flags those rows as possible duplicates.
         let unfinished = shared.leader().fetch_mode(shared.now()) == FetchMode::Inherit;
         self.renew_lease(Duration::ZERO, unfinished).await
     }
 
-    pub(super) async fn renew_lease(&self, length: Duration, named: bool) -> Result<(), StoreError> {
+    /// Makes the leader lease end `length` from now. Does nothing on a standby. Without `keeps_token`, the
+    /// relay's name and token are removed, which tells the next leader that this one resigned cleanly.
+    pub(super) async fn renew_lease(&self, length: Duration, keeps_token: bool) -> Result<(), StoreError> {
         let Some(token) = self.shared.leader_token() else { return Ok(()) };
         let table = self.table().await?;
         let relay = self.shared.relay.clone();
@@ -244,16 +267,19 @@ impl<D: Backend> ExclusiveOutbox<D> {
         let known = Lease { relay: None, token: Some(hex(token)), live: true };
         let changing = self.write_lease(move |session| {
             async move {
-                let to = named.then_some((relay.as_str(), token));
+                let to = keeps_token.then_some((relay.as_str(), token));
                 table.leader_lease.change(session, &known, to, length).await
             }
             .boxed()
         });
+        // Count from before the request, so that the lease ends here no later than in the database. If the
+        // row did not match, the lease is already lost.
         let until = if changing.await? { asked.plus(length) } else { asked };
         self.shared.leader().renew(token, until);
         Ok(())
     }
 
+    /// Makes this relay the leader if the lease is free or has expired.
     pub(super) async fn take_over(&self, table: &Arc<Table>) -> Result<(), StoreError> {
         let table = Arc::clone(table);
         let shared = Arc::clone(&self.shared);
@@ -268,6 +294,7 @@ impl<D: Backend> ExclusiveOutbox<D> {
                         .change(session, &known, Some((&shared.relay, token)), shared.lease)
                         .await?
                 {
+                    // A token that is still in the row means that the previous leader did not resign.
                     shared.leader().begin(token, asked.plus(shared.lease), known.token.is_some());
                     tracing::info!(
                         relay = shared.relay,
@@ -292,13 +319,15 @@ impl<D: Backend> ExclusiveOutbox<D> {
         store.transact(if store.dialect().autocommits { Purpose::Poll } else { Purpose::General }, unit).await
     }
 
+    /// Returns the leader's statements for the current table definition. Fails if the database has no table
+    /// for the leader lease.
     pub(super) async fn table(&self) -> Result<Arc<Table>, StoreError> {
         let prepared = self.outbox.prepared().await?;
-        let mut kept = self.shared.table.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(table) = kept.as_ref().filter(|table| Arc::ptr_eq(&table.prepared, &prepared)) {
+        let mut cached = self.shared.table.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(table) = cached.as_ref().filter(|table| Arc::ptr_eq(&table.prepared, &prepared)) {
             return Ok(Arc::clone(table));
         }
-        let lacking = || {
+        let no_lease_table = || {
             StoreError::Schema(
                 "exclusive mode needs a database server with the table consign_partition: run `consign \
                  migrate`"
@@ -311,7 +340,9 @@ impl<D: Backend> ExclusiveOutbox<D> {
         let words = || prepared.update_words().chain([("unclaimed", true)]);
         let text = |file| Text::with_words(dialect, file, names, shape, words());
         let table = Table {
-            leader_lease: self.outbox.reset_if_stale(prepared.leader_lease.clone().ok_or_else(lacking))?,
+            leader_lease: self
+                .outbox
+                .reset_if_stale(prepared.leader_lease.clone().ok_or_else(no_lease_table))?,
             ids: [sql::LEADER_SELECT, sql::LEADER_RESUME].map(text),
             rows: text(sql::LEADER_LOCK),
             read: [false, true].map(|resumes| {
@@ -335,6 +366,6 @@ impl<D: Backend> ExclusiveOutbox<D> {
                  see docs/reference/relay.md"
             );
         }
-        Ok(Arc::clone(kept.insert(Arc::new(table))))
+        Ok(Arc::clone(cached.insert(Arc::new(table))))
     }
 }

@@ -1,5 +1,8 @@
 //! Counts and lists events by an operator's filter or by the start of their id, examining a bounded number of
 //! rows.
+//!
+//! If this outbox is the retry table of a source table that keeps its rows, `self.kept` answers for both
+//! tables.
 
 use consign_core::ports::StoreError;
 use futures_util::FutureExt;
@@ -57,6 +60,8 @@ impl<D: Backend> Outbox<D> {
                 .set("due_at", after.map(|after| &after.due_at))
                 .set("id", after.map(|after| prepared.ids.bind(&after.event_id)))
         };
+        // A filter that matches few rows could scan the whole table. So first find the *edge* in the index:
+        // the last row that this page may examine, and the row beyond it, where the search stops.
         let mut edge = Vec::new();
         if criteria.reads_rows() {
             let select = select(EVENT_EDGE, false).set("depth", EXAMINED_MAX - 1);
@@ -68,7 +73,9 @@ impl<D: Backend> Outbox<D> {
             .set("edge_id", beyond.map(|beyond| prepared.ids.bind(&beyond.event_id)))
             .set("limit", limit.saturating_add(1));
         let found = self.store().list(select, |row| event(row, &prepared)).await?;
-        Ok(Page::new(found, limit, beyond.and(edge.first()).cloned().flatten(), |last| last.position.clone()))
+        // If the page is not full and rows lie beyond the edge, the next page starts at the edge.
+        let last_examined = beyond.and(edge.first()).cloned().flatten();
+        Ok(Page::new(found, limit, last_examined, |last| last.position.clone()))
     }
 
     /// Returns up to `limit` events whose id starts with `prefix`, ignoring ASCII case.
@@ -89,9 +96,12 @@ impl<D: Backend> Outbox<D> {
         let is_uuid = matches!(ids.kind(), IdKind::Uuid | IdKind::Bytes(_));
         // Some collations sort other ids between those with the prefix, so read more than the limit.
         let depth = if is_uuid { EXAMINED_MAX } else { limit.saturating_mul(10) };
+        // Event ids may have a configured prefix of their own, which the operator may have left out.
         let start = format!("{}{}", ids.prefix(), prefix.strip_prefix(ids.prefix()).unwrap_or(prefix));
         let mut found = Vec::new();
         let mut edge = None;
+        // Read the ranges of the id index that can hold a match, such as 42, 420 to 429 and so on for numeric
+        // ids. A range can also hold other ids, so check each one.
         for (first, last) in ids.ranges(&start) {
             let flags =
                 [("ranged", last.is_some()), ("newest", is_uuid), ("resumed", is_uuid && after.is_some())];
@@ -102,6 +112,7 @@ impl<D: Backend> Outbox<D> {
                 .set("id", after.map(|after| ids.bind(after)))
                 .set("depth", depth);
             let read = self.store().list(select, |row| ids.find(row, "event_id")).await?;
+            // If the limit on examined UUIDs was reached, the next page continues after the last one.
             edge = read.get(EXAMINED_MAX as usize - 1).filter(|_| is_uuid).cloned().flatten();
             let starts =
                 |id: &String| id.get(..start.len()).is_some_and(|it| it.eq_ignore_ascii_case(&start));
@@ -127,6 +138,7 @@ impl<D: Backend> Outbox<D> {
         self.store().list(select, |row| event(row, &prepared)).await
     }
 
+    /// Renders `file` with the operator's filter and the further template `flags`.
     fn filter_query(
         &self,
         file: File,
@@ -140,6 +152,7 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
+/// Returns the row's position for paging; `None` if it has no due time or no usable id.
 fn position(row: &Row, prepared: &Prepared) -> Result<Option<Position>, sqlx::Error> {
     let both = row.get::<Option<String>>("due_cursor")?.zip(prepared.ids.find(row, "event_id")?);
     Ok(both.map(|(due_at, event_id)| Position { due_at, event_id }))

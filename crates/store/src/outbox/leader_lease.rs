@@ -16,6 +16,7 @@ use crate::statement::text::Text;
 use crate::table::introspection::catalog;
 use crate::table::mapping::{Identifier, OutboxMapping};
 
+/// Reads and writes the lease row of one outbox.
 #[derive(Clone, Debug)]
 pub(super) struct LeaderLease {
     /// The table's name as the server spells it.
@@ -30,6 +31,7 @@ pub(super) struct LeaderLease {
 pub(super) struct Lease {
     pub(super) relay: Option<String>,
     pub(super) token: Option<String>,
+    /// Whether the lease has not expired, by the database's clock.
     pub(super) live: bool,
 }
 
@@ -38,7 +40,7 @@ pub(super) fn hex(token: u128) -> String {
 }
 
 impl LeaderLease {
-    /// Returns `None` if `consign_partition` does not exist. A file has that table only for a source table.
+    /// Returns `None` if `consign_partition` does not exist. SQLite has that table only for a source table.
     pub(super) async fn read(
         session: &mut Session<'_>,
         mapping: &OutboxMapping,
@@ -51,6 +53,7 @@ impl LeaderLease {
         Ok(Some(Self { outbox, spelled: mapping.table().to_string(), select: session.own(OWNER_SELECT) }))
     }
 
+    /// Reads the current lease. The row under the configured name counts only if it alone is live.
     pub(super) async fn lease(&self, session: &mut Session<'_>) -> Result<Lease, UnitError> {
         let mut own = Lease::default();
         let mut copy = Lease::default();
@@ -72,7 +75,7 @@ impl LeaderLease {
         session: &mut Session<'_>,
         leader_token: Option<u128>,
     ) -> Result<(), UnitError> {
-        // In a file, the leader claims the rows of its retry table like any other relay.
+        // On SQLite, the leader claims the rows of its retry table like any other relay.
         if session.dialect().locks_all {
             return Ok(());
         }
@@ -89,7 +92,8 @@ impl LeaderLease {
         Ok(())
     }
 
-    /// Assigns or clears the lease. Returns false if the row no longer matches `known`.
+    /// Gives the lease to the relay name and token in `to` for `length`, or clears it. This is a
+    /// compare-and-set: it returns false if the row no longer matches `known`.
     pub(super) async fn change(
         &self,
         session: &mut Session<'_>,

@@ -92,8 +92,9 @@ pub struct BlockedAggregate {
 }
 
 impl OrderSettings {
-    /// Converts claimed rows into claims. A malformed row counts as DEAD, so under [`DeadHead::Block`] the
-    /// later rows of its chain are released immediately.
+    /// Converts claimed rows, each with the id of its chain's head, into claims. A malformed row counts as
+    /// DEAD, so under [`DeadHead::Block`] the later rows of its chain are released immediately. `more` says
+    /// whether further rows are due.
     pub(crate) fn into_claims(
         self,
         rows: impl IntoIterator<Item = (StoredRow, String)>,

@@ -49,6 +49,7 @@ struct Shared {
     settings: OrderSettings,
     texts: Cached<Texts>,
     held: Mutex<Held>,
+    /// Whether this relay gives up its partitions to one that has a route which this one lacks.
     standing_by: AtomicBool,
 }
 
@@ -56,21 +57,29 @@ struct Shared {
 #[derive(Clone, Debug, Default)]
 struct Held {
     relay: String,
+    /// The lease token of each partition, by partition number.
     tokens: BTreeMap<u16, String>,
     /// When their leases were last renewed.
     renewed: Option<Instant>,
 }
 
+/// The statements of an ordered claim.
 #[derive(Debug)]
 struct Texts {
+    /// Reads a page of due rows.
     page: Text,
+    /// Like `page`, but only from the relay's own partitions.
     page_shared: Text,
     chains: ChainTexts,
+    /// Locks and reads the rows to claim.
     lock: Text,
+    /// Locks rows, and returns only their ids.
     defer_lock: Text,
+    /// Postpones blocked rows.
     defer: Text,
 }
 
+/// The statement that reads *chains*: the earliest NEW rows of some aggregates, in order.
 #[derive(Debug)]
 enum ChainTexts {
     /// With the aggregate index and LATERAL: one statement reads all chains of similar length.
@@ -115,6 +124,7 @@ impl<D: Backend> OrderedOutbox<D> {
         leader_token: Option<u128>,
     ) -> Result<Claimed, StoreError> {
         let settings = self.shared.settings;
+        // The claim's transaction uses the fence to check which partitions the relay still holds.
         let fence = (settings.partitions > 0)
             .then(|| partition::Fence::new(self.outbox.mapping(), settings.partitions, self.held()));
         if request.limit == 0 || fence.as_ref().is_some_and(partition::Fence::is_empty) {
@@ -162,7 +172,7 @@ impl<D: Backend> OutboxStore for OrderedOutbox<D> {
 
     fn stand_by(&self, standing_by: bool) {
         self.shared.standing_by.store(standing_by, Ordering::Relaxed);
-        // An idle relay would hand its leases over late.
+        // End the idle state, in which the relay would hand its partitions over late.
         self.outbox.shared.empty_claims.store(0, Ordering::Relaxed);
     }
 }

@@ -82,6 +82,8 @@ impl<D: Backend> Outbox<D> {
         after: Option<&SentPosition>,
     ) -> Result<PurgeStep, StoreError> {
         if !step.more && self.purge_results(before).await? {
+            // More results remain. Keep the position, so that the next step does not scan the sent rows
+            // again.
             step.more = true;
             step.last = step.last.or(after.cloned());
         }

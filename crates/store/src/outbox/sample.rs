@@ -22,6 +22,8 @@ impl<D: Backend> Outbox<D> {
     /// next. This way, neither a backlog nor many scheduled events can hide an event that waits for a retry.
     pub async fn waiting(&self, limit: u32) -> Result<WaitingEvents, StoreError> {
         let prepared = self.reset_if_stale(self.prepared().await)?;
+        // The first query reads the claimed events and those due for longest. The other two kinds are needed
+        // only if it reached a limit.
         let mut events = self.sample(&prepared, None, limit).await?;
         let claimed = events.iter().flatten().filter(|event| event.claimed).count();
         let truncated = claimed.max(events.len() - claimed) >= limit as usize;
@@ -54,6 +56,7 @@ impl<D: Backend> Outbox<D> {
         self.reset_if_stale(self.store().list(select, |row| event(row, prepared)).await)
     }
 
+    /// Fills in `last_error` from the attempt log, for a table without that column.
     async fn add_logged_errors(&self, events: &mut [WaitingEvent]) -> Result<(), StoreError> {
         // A rescheduled event became due later than it was created, unlike an event in a backlog.
         let was_rescheduled =

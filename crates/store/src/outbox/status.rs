@@ -64,6 +64,7 @@ impl<D: Backend> Outbox<D> {
         self.reset_if_stale(reading.await)
     }
 
+    /// Runs all counts. With `several`, other outboxes share the attempt log, and their entries are left out.
     async fn count_all(&self, several: bool) -> Result<OutboxStatus, StoreError> {
         let prepared = self.prepared().await?;
         let dialect = self.dialect();
@@ -83,6 +84,7 @@ impl<D: Backend> Outbox<D> {
             untaken: counter.find_unclaimable_rows(self.mapping(), &prepared.shape).await?,
             ..OutboxStatus::default()
         };
+        // A settle is *fenced* if its relay had lost the lease. Only the attempt log records those.
         if prepared.log.exists() {
             status.fenced = if several && !prepared.ids.are_plain() {
                 self.count_fenced(&prepared, &mut counter).await?
@@ -101,7 +103,9 @@ impl<D: Backend> Outbox<D> {
         Ok(status)
     }
 
+    /// Returns the routes on which all events are failing. `waiting` counts the waiting events by type.
     async fn stuck(&self, counter: &mut Counter<'_>, waiting: &Text) -> Result<Vec<Stuck>, StoreError> {
+        // Without notes to write, this only reads the failures that the relays have shared.
         let known = match self.share_trouble(&[]).await {
             Ok(known) => known,
             // Without `consign_trouble`, relays share no failures.
@@ -126,18 +130,19 @@ impl<D: Backend> Outbox<D> {
         prepared: &Prepared,
         counter: &mut Counter<'_>,
     ) -> Result<Option<u64>, StoreError> {
-        let here = Text::new(self.dialect(), EVENTS_STANDING, &prepared.names, &prepared.shape);
+        let existing_events = Text::new(self.dialect(), EVENTS_STANDING, &prepared.names, &prepared.shape);
         let ids = prepared.ids.clone();
         let number = counter.run("fenced", move |session| {
             async move {
-                let late = query(&session.own(ATTEMPTS_FENCED)).fetch_all(session).await?;
-                let late: Vec<String> =
-                    late.iter().map(|row| row.get("event_id")).collect::<Result<_, sqlx::Error>>()?;
-                let select = query(&here).list("ids", ids.bind_all(late.iter().map(String::as_str)));
+                let fenced_ids = query(&session.own(ATTEMPTS_FENCED)).fetch_all(session).await?;
+                let fenced_ids: Vec<String> =
+                    fenced_ids.iter().map(|row| row.get("event_id")).collect::<Result<_, sqlx::Error>>()?;
+                let select =
+                    query(&existing_events).list("ids", ids.bind_all(fenced_ids.iter().map(String::as_str)));
                 let rows = select.fetch_all(session).await?;
                 let own: HashSet<String> =
                     rows.iter().map(|row| ids.read(row, "event_id")).collect::<Result<_, _>>()?;
-                Ok(late.iter().filter(|id| own.contains(*id)).count() as u64)
+                Ok(fenced_ids.iter().filter(|id| own.contains(*id)).count() as u64)
             }
             .boxed()
         });
@@ -161,6 +166,7 @@ async fn oldest(session: &mut Session<'_>, text: Text) -> Result<Option<Duration
     Ok(oldest.map(|micros| Duration::from_micros(count(micros))))
 }
 
+/// Runs `outbox_waiting.sql`, and returns each event type with its number of waiting events.
 pub(crate) async fn waiting_types(
     session: &mut Session<'_>,
     text: Text,
@@ -170,14 +176,16 @@ pub(crate) async fn waiting_types(
     Ok(rows.iter().map(typed).collect::<Result<_, sqlx::Error>>()?)
 }
 
-/// Counts the waiting events of a route, which is named by destination, event type and route key.
+/// Counts the waiting events of a route, whose name is `DESTINATION EVENT_TYPE ROUTE_KEY`. `types` has the
+/// number for each event type.
 pub(crate) fn waiting_for(route: &str, types: &[(String, u64)]) -> u64 {
     let rest = route.split_once(' ').map_or("", |(_, rest)| rest);
     let takes = |event_type: &str| rest.strip_prefix(event_type).is_some_and(|key| key.starts_with(' '));
     types.iter().filter(|(event_type, _)| takes(event_type)).map(|(_, waiting)| waiting).sum()
 }
 
-/// Runs counting queries, and records the names of those that timed out.
+/// Runs counting queries. One that times out returns `None`, and its name is added to `gave_up`, so that the
+/// other counts can still be shown.
 pub(crate) struct Counter<'a> {
     database: &'a Database,
     pub(crate) gave_up: Vec<&'static str>,

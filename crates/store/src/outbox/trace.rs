@@ -41,6 +41,7 @@ impl<D: Backend> Outbox<D> {
     ) -> Result<Option<Vec<TracedAttempt>>, StoreError> {
         let id = event_id.clone();
         let prepared = self.prepared().await?;
+        // A success may be recorded *inline*, in the event's own row, instead of in the attempt log.
         let inline =
             has_inline_columns(&prepared.shape).then(|| self.search_query(ATTEMPT_INLINE, &prepared, []));
         let reading = self.store().read(move |session| {
@@ -121,6 +122,7 @@ fn event(row: &Row, prepared: &Prepared) -> Result<TracedEvent, sqlx::Error> {
     })
 }
 
+/// Reads the event's entries in the attempt log; `None` if that table does not exist.
 async fn attempts(
     session: &mut Session<'_>,
     event_id: &EventId,
@@ -169,10 +171,12 @@ fn attempt_duration(row: &Row) -> Result<Option<Duration>, sqlx::Error> {
     Ok(micros.and_then(|micros| u64::try_from(micros).ok()).map(Duration::from_micros))
 }
 
+/// Collects the results of a search's queries, one per status.
 #[derive(Default)]
 struct Found {
     /// The due time and id of each event.
     events: Vec<(Option<String>, String)>,
+    /// If a query stopped at its depth: the time before which the search is incomplete.
     back_to: Option<String>,
 }
 

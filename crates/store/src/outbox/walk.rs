@@ -49,6 +49,8 @@ impl<D: Backend> Outbox<D> {
         }
     }
 
+    /// Like `walk_rows`, without the rows of a source table. The position `behind` holds the id of the last
+    /// row read, and is empty for the first page.
     pub(super) async fn walk_own_rows<T: Send + 'static>(
         &self,
         behind: &Position,

@@ -44,6 +44,8 @@ pub fn rebalance(slots: &[Slot], relays: &BTreeSet<String>, me: &str) -> Rebalan
     Rebalance { keep, take, give }
 }
 
+/// Returns how many partitions `me` should hold. The remainder goes to the relays whose names sort first: 8
+/// partitions among 3 relays give 3, 3 and 2.
 fn share(slots: usize, relays: &BTreeSet<String>, me: &str) -> usize {
     let others = relays.iter().filter(|relay| *relay != me).count();
     let before = relays.iter().filter(|relay| relay.as_str() < me).count();

@@ -1,4 +1,7 @@
 //! An ordered claim: read, plan, lock, mark and postpone rows in one short transaction.
+//!
+//! The *head* of an aggregate is its earliest NEW row, and a *chain* is the head with the rows that directly
+//! follow it. A claim takes only chains. This file runs the statements, and `order/plan.rs` chooses the rows.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -28,10 +31,12 @@ use crate::outbox::settling::micros;
 /// Maximum number of chains that one statement reads.
 const CHAINS_MAX: usize = 32;
 
+/// Everything that one ordered claim needs.
 pub(super) struct Claiming {
     pub(super) prepared: Arc<Prepared>,
     pub(super) texts: Arc<Texts>,
     pub(super) settings: OrderSettings,
+    /// The relay's partitions; `None` if partitions are not used.
     pub(super) fence: Option<Fence>,
     /// The leader's lease, if the outbox is the retry table of a source table.
     pub(super) leader_token: Option<u128>,
@@ -58,12 +63,14 @@ impl Claiming {
         })
     }
 
+    /// The body of the transaction. `skipped` has the ids of rows whose update the database rejected earlier.
     async fn claim(
         &self,
         session: &mut Session<'_>,
         skipped: &BTreeSet<String>,
         request: &ClaimRequest,
     ) -> Result<Claimed, UnitError> {
+        // Lock the partitions that the relay still holds. `None` means that the claim may take any aggregate.
         let partitions = match &self.fence {
             None => None,
             Some(fence) => match fence.lock_held_partitions(session).await? {
@@ -71,24 +78,29 @@ impl Claiming {
                 held => fence.restriction(&held),
             },
         };
+        // Without locks, read a page of due rows and the chains of their aggregates, and choose the rows.
         let limits = Limits::new(request.limit, request.bytes_max);
         let mut page = self.page(session, partitions.as_deref(), limits.page + skipped.len()).await?;
         page.retain(|row| !skipped.contains(&row.head));
         page.truncate(limits.page);
         let full = page.len() >= limits.page;
         let mut chains = self.chains(session, &chains_wanted(&page, limits)).await?;
-        let mut deferred = self.hold_back_repeated(session, &mut page, &mut chains).await?;
+        let mut deferred = self.postpone_duplicate_ids(session, &mut page, &mut chains).await?;
         let plan = plan(&page, &chains, limits);
+        // Lock the chosen rows, cut each chain at its first row that is unavailable, and mark the rest
+        // SENDING.
         let mut delays = HashMap::new();
         let mut rows = self.lock(session, &plan.rows, &mut delays).await?;
         let taken = unbroken(&plan.rows, |id| rows.contains_key(id) && !skipped.contains(id));
         let ids: Vec<String> = taken.iter().map(|row| row.id.clone()).collect();
-        let pass = |point| (!ids.is_empty()).then(|| failpoint::pass(point));
-        pass("claim.after_select");
+        let crash_point = |point| (!ids.is_empty()).then(|| failpoint::pass(point));
+        crash_point("claim.after_select");
         mark(session, &self.prepared, request, &ids, self.leader_token).await?;
+        // Postpone blocked rows, so that they do not fill the next page.
         for (delay, ids) in &plan.deferred {
             deferred += self.defer(session, *delay, ids).await?;
         }
+        // Build the claims, in the order of the plan.
         let rows = taken.into_iter().filter_map(|planned| {
             let row = rows.remove(&planned.id)?;
             Some((StoredRow { suspect: plan.suspect, ..row }, planned.head.clone()))
@@ -99,12 +111,12 @@ impl Claiming {
             claim.delayed(delay)
         };
         claimed.claims = claimed.claims.into_iter().map(delayed).collect();
-        pass("claim.before_commit");
+        crash_point("claim.before_commit");
         Ok(Claimed { deferred, ..claimed })
     }
 
     /// Postpones rows with duplicate ids and the rows behind them. Returns the number removed from `page`.
-    async fn hold_back_repeated(
+    async fn postpone_duplicate_ids(
         &self,
         session: &mut Session<'_>,
         page: &mut Vec<Waiting>,
@@ -126,6 +138,7 @@ impl Claiming {
         Ok(behind.len())
     }
 
+    /// Reads up to `limit` due rows, oldest first. `partitions` is a comma-separated list, or `None` for all.
     async fn page(
         &self,
         session: &mut Session<'_>,
@@ -143,7 +156,7 @@ impl Claiming {
             .collect::<Result<_, _>>()?)
     }
 
-    /// Reads the requested number of earliest rows for each head's aggregate.
+    /// Reads the chains in `wanted`, each given as its head's id and a number of rows. Returns them by head.
     async fn chains(
         &self,
         session: &mut Session<'_>,
@@ -165,10 +178,10 @@ impl Claiming {
             ChainTexts::Each(text) => selects.extend(wanted.chunks(CHAINS_MAX).map(|part| {
                 query(text)
                     .list("heads", part.iter().map(head))
-                    .list("lengths", part.iter().map(|chain| chain.1))
+                    .list("lengths", part.iter().map(|(_, length)| *length))
             })),
             ChainTexts::Scanned(text) => {
-                let longest = wanted.iter().map(|chain| chain.1).max();
+                let longest = wanted.iter().map(|(_, length)| *length).max();
                 selects.push(query(text).list("heads", wanted.iter().map(head)).set("length", longest));
             }
         }
@@ -190,14 +203,15 @@ impl Claiming {
         delays: &mut HashMap<String, Duration>,
     ) -> Result<HashMap<String, StoredRow>, UnitError> {
         let mut rows = HashMap::with_capacity(planned.len());
-        let longest = self.prepared.payload_bytes_max;
-        let (long, short): (Vec<_>, Vec<_>) = planned.iter().partition(|row| row.payload_bytes > longest);
+        let bytes_max = self.prepared.payload_bytes_max;
+        let (long, short): (Vec<_>, Vec<_>) = planned.iter().partition(|row| row.payload_bytes > bytes_max);
         let ids = &self.prepared.ids;
+        // Oversized rows will become DEAD, so lock them without reading their payloads.
         let select = query(&self.texts.defer_lock).list("ids", long.iter().map(|row| ids.bind(&row.id)));
         for row in select.fetch_all(session).await? {
             let id = ids.read(&row, 0)?;
             let bytes = long.iter().find(|row| row.id == id).map_or(0, |row| row.payload_bytes);
-            rows.insert(id.clone(), StoredRow::too_long(id, bytes, longest));
+            rows.insert(id.clone(), StoredRow::too_long(id, bytes, bytes_max));
         }
         let select = query(&self.texts.lock).list("ids", short.iter().map(|row| ids.bind(&row.id)));
         let add = &mut |row| {
@@ -220,16 +234,17 @@ impl Claiming {
         delay_micros: i64,
         ids: &[String],
     ) -> Result<usize, UnitError> {
-        let names = &self.prepared.ids;
-        let select = query(&self.texts.defer_lock).list("ids", ids.iter().map(|id| names.bind(id)));
+        let id_column = &self.prepared.ids;
+        let select = query(&self.texts.defer_lock).list("ids", ids.iter().map(|id| id_column.bind(id)));
         let rows = select.fetch_all(session).await?;
-        let free: Vec<String> = rows.iter().map(|row| names.read(row, 0)).collect::<Result<_, _>>()?;
-        let update = query(&self.texts.defer).list("ids", free.iter().map(|id| names.bind(id)));
+        let free: Vec<String> = rows.iter().map(|row| id_column.read(row, 0)).collect::<Result<_, _>>()?;
+        let update = query(&self.texts.defer).list("ids", free.iter().map(|id| id_column.bind(id)));
         update.set("delay", delay_micros).execute(session).await?;
         Ok(free.len())
     }
 
-    /// Reads a waiting row; `None` if its id or its head's id is unusable.
+    /// Reads a row of a page or chain; `None` if its id or its head's id is unusable. The columns are
+    /// `event_id`, `head`, `held`, `dead`, `wait_micros`, `payload_bytes`, `attempts` and `swept`.
     fn decode_waiting_row(&self, row: &Row) -> Result<Option<Waiting>, sqlx::Error> {
         let ids = &self.prepared.ids;
         let (Some(id), Some(head)) = (ids.find(row, 0)?, ids.find(row, 1)?) else {

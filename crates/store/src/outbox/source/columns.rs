@@ -24,13 +24,17 @@ const RESERVED: [&str; 7] = [
 #[derive(Debug)]
 pub(super) struct Columns(BTreeMap<Identifier, Column>);
 
+/// Builds the error for an unusable table. `problem` completes a sentence whose subject is the table.
 pub(super) fn unfit(table: &SourceTable, problem: impl std::fmt::Display) -> StoreError {
     let kind = if table.is_append_only() { "append-only" } else { "source" };
     StoreError::Schema(format!("the {kind} table {} {problem}", table.table))
 }
 
 impl Columns {
+    /// Looks up each configured column among the table's `actual` ones. Fails if one is missing, or if its
+    /// type does not suit its role or its configured values.
     pub(super) fn find(dialect: Dialect, table: &SourceTable, actual: &[Column]) -> Result<Self, StoreError> {
+        // Every column that the settings name must exist.
         let written = table.sent_values().iter().chain(&table.failed);
         let named = (SourceTable::COLUMNS.into_iter().filter_map(|standard| table.column(standard)))
             .chain(&table.more_id_columns)
@@ -54,6 +58,7 @@ impl Columns {
                 || unfit(table, format!("has no column {name}: name the right column in the config"));
             columns.0.insert(name.clone(), found.ok_or_else(missing)?.clone());
         }
+        // A column with a standard meaning, such as the payload, must have a suitable type.
         for standard in SourceTable::COLUMNS {
             let Some(name) = table.column(standard) else { continue };
             let column = &columns[name];
@@ -65,6 +70,7 @@ impl Columns {
                 ));
             }
         }
+        // Each value that the relay looks for or writes must fit its column.
         let sought = table.pending.iter().chain(&table.ignored);
         let sought = sought.flat_map(|(name, values)| values.iter().map(move |value| (name, value)));
         for (name, value) in sought.chain(written.map(|(name, value)| (name, value))) {

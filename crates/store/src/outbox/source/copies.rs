@@ -4,6 +4,10 @@
 //! table gets a copy, and an entry in `consign_copy` keeps the row out of the leader's reads. The leader then *follows*
 //! the copy: it writes its attempts and its failure to the source row, and once the copy is SENT, one transaction marks
 //! the row and deletes the copy and the entry. Following compares states, so it repairs whatever a crash interrupts.
+//!
+//! The *source table* is the application's own outbox, and the *retry table* is an ordinary outbox that takes
+//! its failed events. A row is *kept* if the source table marks sent rows instead of deleting them. In this
+//! file, `layout` describes the source table and `retries` the retry table.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -63,16 +67,19 @@ struct Change {
     error: Option<String>,
 }
 
+/// Renders a statement for the retry table, with the template flags `words`.
 fn on_retry_table(layout: &Layout, retries: &Prepared, file: File, words: &[(&'static str, bool)]) -> Query {
     let words = retries.update_words().chain(words.iter().copied());
     query(&Text::with_words(layout.dialect, file, &retries.names, &retries.shape, words))
         .set("outbox", &layout.name)
 }
 
+/// Returns the rows' event ids as the retry table stores them.
 fn ids<'k>(retries: &Prepared, rows: &'k [Key]) -> Vec<Bind<'k>> {
     retries.ids.bind_all(rows.iter().map(|row| row.id.as_str())).collect()
 }
 
+/// Returns the keys under which `consign_copy` lists the source rows.
 fn row_keys(layout: &Layout, rows: &[Key]) -> Vec<Option<String>> {
     rows.iter().map(|row| layout.key.row_key(&row.id)).collect()
 }
@@ -100,10 +107,13 @@ pub(super) async fn insert(
     }
     let statement = |file, words: &[_]| on_retry_table(layout, retries, file, words);
 
+    // If the application has made a failed row pending again, the new copy replaces its dead letter. In
+    // ordered mode, it also takes over the sequence number, to stay ahead of the later events of its
+    // aggregate.
     let replaced: Vec<Key> = keys.iter().filter(|key| key.has_dead_copy).cloned().collect();
-    let mut places = Vec::new();
+    let mut sequence_numbers = Vec::new();
     if layout.reading.is_ordered {
-        places = statement(sql::COPY_SEQUENCE, &[])
+        sequence_numbers = statement(sql::COPY_SEQUENCE, &[])
             .list("ids", ids(retries, &replaced))
             .fetch_all(session)
             .await?;
@@ -113,11 +123,12 @@ pub(super) async fn insert(
         AppendError::Store(error) => error,
         refusal => StoreError::Data(refusal.to_string()),
     })?;
-    for row in places {
+    for row in sequence_numbers {
         let update = statement(sql::COPY_REORDER, &[]).set("id", row.get::<String>("event_id")?);
         update.set("place", row.get::<i64>("place")?).execute(session).await?;
     }
 
+    // Give the new rows their original age and due time, and the state that `arrival` asks for.
     let token = if let Arrival::Claimed(token) = arrival { Some(hex(token)) } else { None };
     let words = [
         ("claimed", token.is_some()),
@@ -153,15 +164,19 @@ impl Leased {
         let select = select.list("row_keys", listed).set("limit", limit as u64);
         let changed = self.intake.list(select, |row| self.decode_change(&retries, row)).await?;
         let is_done = changed.len() < limit;
+        // Write each group in one transaction. If the database rejects a group, halve it until the row at
+        // fault is alone. Rows that are rejected or locked are *passed by*: recorded, and tried again later.
         let mut groups: VecDeque<_> = changed.chunks(ROWS_MAX).map(<[_]>::to_vec).collect();
-        let mut passed = Vec::new();
+        let mut passed_by = Vec::new();
         while let Some(group) = groups.pop_front() {
             let keys: Vec<Key> = group.iter().map(|(_, key)| key.clone()).collect();
             let reason = match self.follow_group(group.clone()).await {
                 Ok(()) => {
+                    // Remove any record of these rows having been passed by.
                     self.forget(&keys).await?;
                     continue;
                 }
+                // The lease is lost, so the rest is the next leader's work.
                 Err(_) if !self.is_leader().await? => return Ok(true),
                 Err(error) if is_rejection(&error) && group.len() > 1 => {
                     bisect(group, &mut groups);
@@ -173,9 +188,9 @@ impl Leased {
             };
             let reason =
                 format!("the row cannot be given the state of its copy in the retry table: {reason}");
-            passed.extend(keys.into_iter().map(|key| (key, reason.clone())));
+            passed_by.extend(keys.into_iter().map(|key| (key, reason.clone())));
         }
-        self.pass_by(&passed).await?;
+        self.pass_by(&passed_by).await?;
         Ok(is_done)
     }
 
@@ -204,6 +219,7 @@ impl Leased {
         Ok((change, key))
     }
 
+    /// Updates source rows and their entries in one transaction. Fails if this relay is no longer the leader.
     async fn follow_group(&self, group: Vec<(Change, Key)>) -> Result<(), StoreError> {
         let mut changes = BTreeMap::<Change, Vec<Key>>::new();
         for (change, key) in group {
@@ -255,6 +271,8 @@ impl Leased {
         Ok(())
     }
 
+    /// Records in `consign_copy` that the change was written, or removes a finished copy and its entry. Fails
+    /// if a source row that should have left the pending state has not.
     async fn update_copies(
         &self,
         session: &mut Session<'_>,
@@ -277,7 +295,8 @@ impl Leased {
             let deleted = delete.list("ids", ids(retries, rows)).execute(session).await?;
             check_count("deleting the sent copies", deleted, rows.len())?;
         }
-        // A row that is still pending would now be published again.
+        // A row that is still pending would now be published again. `resettable` means that the table has a
+        // marker for failed rows. The read finds only pending rows, and `measured` leaves their payloads out.
         let must_end_pending =
             change.state == State::Sent || change.state == State::Failed && layout.has_flag("resettable");
         if must_end_pending && !layout.fetch_where(session, rows, &[("measured", true)]).await?.is_empty() {

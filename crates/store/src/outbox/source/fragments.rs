@@ -1,6 +1,11 @@
 //! Writes the SQL fragments that depend on the settings of a source table. `intake_macros.sql` lists them.
 //!
 //! A fragment is template text. Its column names and literals were validated, and all other values are bound.
+//!
+//! A source table is the application's own outbox, so its columns and its markers for pending, sent and
+//! failed rows come from the config. For example, a row may be pending while its column `status` is `'new'`,
+//! and `@is_pending` then tests that. In the text, `intake` is the table's alias, `@name` calls a macro, and
+//! `:name` is a parameter. A *pass* is the leader's scan of the pending rows, page by page.
 
 use super::columns::{Columns, is_binary_uuid};
 use super::key::ID_PARTS;
@@ -74,11 +79,13 @@ impl Fragments<'_> {
         fragments
     }
 
+    /// Returns the fragments for keyset pagination over the sort columns, and for the index that supports it.
     fn pass_fragments(&self) -> [(&'static str, String); 8] {
         let sorted = sort_columns(self.table);
         let columns = || sorted.iter().map(|name| qualified(name));
         let aliases = || (0..sorted.len()).map(|place| format!("sort{place}"));
         let pairs = || columns().zip(aliases());
+        // Spells out `(a, b) > (:after0, :after1)` as `a > :after0 OR (a = :after0 AND b > :after1)`.
         let expanded = columns().zip(CURSOR_PARTS).rev().fold(None, |rest, (column, after)| {
             Some(match rest {
                 None => format!("{column} > :{after}"),
@@ -106,6 +113,7 @@ impl Fragments<'_> {
         format!("@{convert}({})", qualified(name))
     }
 
+    /// The event id. The parts of a composite id are joined with colons, after percent-encoding `%` and `:`.
     fn id_value(&self) -> String {
         if self.table.more_id_columns.is_empty() {
             return qualified(&self.table.event_id);
@@ -115,6 +123,8 @@ impl Fragments<'_> {
         parts.reduce(|left, right| format!("@concat({left}, @concat(':', {right}))")).unwrap_or_default()
     }
 
+    /// The condition that a row is one of the bound ids. For a composite id, the template repeats the text
+    /// between `@row` and `@end` for each id.
     fn is_listed(&self) -> String {
         if self.table.more_id_columns.is_empty() {
             return format!("{} IN (:ids)", qualified(&self.table.event_id));
@@ -133,12 +143,14 @@ impl Fragments<'_> {
         }
     }
 
+    /// A column as a timestamp. An integer column holds a Unix time.
     fn time(&self, name: &Identifier) -> String {
         let convert =
             if self.columns[name].kind == ColumnKind::Integer { "unix_time" } else { "stored_time" };
         format!("@{convert}({})", qualified(name))
     }
 
+    /// A JSON object with these keys and columns. Bytes other than UUIDs are written in hexadecimal.
     fn object<'n>(&self, fields: impl Iterator<Item = (&'n str, &'n Identifier)>) -> String {
         let value = |name| match self.columns[name].kind {
             ColumnKind::Bytes if !is_binary_uuid(&self.columns[name]) => self.as_text(name),
@@ -154,6 +166,7 @@ impl Fragments<'_> {
         }
     }
 
+    /// A configured value as an SQL literal that suits the type of the column `name`.
     fn literal(&self, name: &Identifier, value: &ColumnValue) -> String {
         let column = &self.columns[name];
         match value {
@@ -176,6 +189,8 @@ impl Fragments<'_> {
         }
     }
 
+    /// The condition that a column has one of `values`. The current time matches any value but NULL. `spell`
+    /// writes the column's name, with or without the table's alias.
     fn has_value(
         &self,
         name: &Identifier,
@@ -200,6 +215,7 @@ impl Fragments<'_> {
         }
     }
 
+    /// The condition that each column has one of its values, or `otherwise` if there are no columns.
     fn has_values(
         &self,
         conditions: &[(Identifier, Vec<ColumnValue>)],
@@ -225,11 +241,13 @@ impl Fragments<'_> {
         self.table.failed.iter().filter_map(|(name, _)| restored(name)).collect()
     }
 
+    /// The SET list that writes `values`, followed by the ready-made assignments `others`.
     fn assignments(&self, values: &[(Identifier, ColumnValue)], others: Vec<String>) -> String {
         let assigned =
             values.iter().map(|(name, value)| format!("\"{name}\" = {}", self.literal(name, value)));
         let assigned: Vec<String> = assigned.chain(others).collect();
-        // These two identify the event and its place in the order.
+        // These two identify the event and its place in the order. Assigning such a column to itself keeps
+        // `ON UPDATE` from changing it.
         let mut kept: Vec<&Identifier> = self.table.created_at.iter().chain(&self.table.sequence).collect();
         kept.dedup();
         kept.retain(|name| {
@@ -238,6 +256,7 @@ impl Fragments<'_> {
         join(assigned.into_iter().chain(kept.iter().map(|name| format!("\"{name}\" = \"{name}\""))), ", ")
     }
 
+    /// The assignments that mark a row as sent and clear its error.
     fn set_sent(&self) -> String {
         let error = self.table.last_error.iter().filter(|name| self.columns[name].nullable);
         self.assignments(self.table.sent_values(), error.map(|name| format!("\"{name}\" = NULL")).collect())
@@ -251,7 +270,8 @@ impl Fragments<'_> {
         self.assignments(values, attempts.chain(error).collect())
     }
 
-    /// The columns of `@kept_rows` that depend on the settings.
+    /// The select list that presents a source row with the columns of an ordinary outbox, for the queries of
+    /// operators (`@kept_rows`). A column that the table lacks is NULL.
     fn kept_columns(&self) -> String {
         let table = self.table;
         let text =

@@ -1,4 +1,14 @@
 //! A source table as operators see it: its state, and the choice about its existing rows.
+//!
+//! A source table is the application's own outbox, which the leader of its *retry table* publishes. The
+//! terms:
+//!
+//! - An *append-only* table has no sent marker, so its rows are deleted once they are sent.
+//! - *Adoption* records whether the rows that such a table already has are published or deleted. They may
+//!   have been published by another program, so an operator must choose.
+//! - A *receipt* lists rows that were sent and are not deleted yet.
+//! - A row is *passed by* if the leader cannot read, move, mark or delete it. It is recorded in
+//!   `consign_passed_by`, and tried again later.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -32,11 +42,13 @@ pub struct Intake {
     /// The retry table.
     pub(super) outbox: Outbox,
     pub(super) table: Arc<SourceTable>,
+    /// The source table's definition and statements.
     pub(super) layout: Arc<Cached<Layout>>,
     /// Whether the leader's reads have to look for rows that were passed by.
     pub(super) passing: Arc<AtomicBool>,
     /// The number of rows that the leader has tried to delete, counted before each statement.
     pub(super) deletes: Arc<AtomicU64>,
+    /// Decides when a row is read back, to check that the database kept its sent marker.
     pub(super) sent_read_back: Arc<ReadBack>,
     pub(super) is_ordered: bool,
 }
@@ -64,6 +76,7 @@ pub struct IntakeStatus {
     pub rows_met: u64,
     /// The number of rows that stay in the table because they cannot be read, moved, marked or deleted.
     pub passed_by: u64,
+    /// 1 while a leader publishes the table. A higher number counts the leaders that crashed in a row.
     pub(super) open_terms: u64,
 }
 
@@ -109,15 +122,18 @@ impl Intake {
     pub async fn status(&self, waiting_max: u32) -> Result<IntakeStatus, StoreError> {
         let layout = self.layout().await?;
         let waiting_max = u64::from(waiting_max);
+        // Rows with a receipt are still in the table, but are not waiting, so they are subtracted.
         let before = self.state(&layout).await?;
         let rows = self.count(&layout, &[], waiting_max + before.receipted).await?;
-        // A receipt that was cleared meanwhile must not hide other rows.
+        // The leader may have deleted such rows during the count. Read the number again, and subtract the
+        // smaller one, so that no waiting row is hidden.
         let state = if before.receipted > 0 { self.state(&layout).await? } else { before.clone() };
         let waiting = rows.saturating_sub(state.receipted.min(before.receipted)).min(waiting_max);
         Ok(IntakeStatus { waiting, ..state })
     }
 
-    /// Counts the unsent rows, or those in the state that a flag of `@has_state` names.
+    /// Counts up to `limit` rows: the unsent ones, or those in the `state` with the template flag `sent`,
+    /// `failed` or `other`.
     pub(super) async fn count(
         &self,
         layout: &Layout,
@@ -145,6 +161,7 @@ impl Intake {
         self.stranded(&*self.layout().await?, "other").await
     }
 
+    /// Counts the rows whose `state` is `failed` or `other`, and returns an example.
     pub(super) async fn stranded(&self, layout: &Layout, state: &str) -> Result<StrandedRows, StoreError> {
         let select = layout.query(sql::INTAKE_IDS, &[(state, true)]).set("limit", StrandedRows::COUNTED_MAX);
         let ids = self.list(select, |row| layout.key.read_id(row)).await?;
@@ -180,6 +197,7 @@ impl Intake {
     /// Fails if the database would refuse to mark or delete any row, as it does without the privilege.
     pub(crate) async fn probe_writes(&self) -> Result<(), StoreError> {
         let layout = self.layout().await?;
+        // Probe the write for a sent row, and the one for a failed row if the table has such a marker.
         for failed in [false, true].into_iter().take(1 + usize::from(!self.table.failed.is_empty())) {
             let probe =
                 layout.query(sql::INTAKE_PROBE, &[("failed", failed)]).set("attempts", 0).set("error", "");
@@ -200,6 +218,7 @@ impl Intake {
         let layout = self.layout().await?;
         let key = [Key::of(event_id)];
         let receipt = layout.query(sql::RECEIPT_SELECT, &[("naming", true)]).set("after", 0);
+        // A receipt has one line per row: the id, a tab and a checksum.
         let receipt = receipt.set("line", format!("\n{event_id}\t"));
         let is_sent = layout.has_flag("receipts") && self.finds_any_row(receipt).await?;
         Ok(!is_sent && self.finds_any_row(layout.list_query(sql::INTAKE_IDS, &key, &[]).searching()).await?)
@@ -241,7 +260,8 @@ impl Intake {
         recording.await.map(|()| Some(deleted))
     }
 
-    /// One query lists the rows, so that they all existed at the same moment.
+    /// Deletes the rows that the table has now, and returns their number. One query lists them, so that they
+    /// all existed at the same moment.
     async fn delete_existing(&self, layout: &Arc<Layout>) -> Result<u64, StoreError> {
         let select = layout.query(sql::INTAKE_IDS, &[]).set("limit", EXISTING_ROWS_MAX + 1);
         let table = layout.clone();
@@ -280,7 +300,7 @@ impl Intake {
         self.state(layout).await
     }
 
-    /// Row security can make a table look empty.
+    /// Returns false only if the table is certainly empty. Row security can make a table look empty.
     async fn may_have_rows(&self, layout: &Layout) -> Result<bool, StoreError> {
         Ok(self.count(layout, &[], 1).await? > 0
             || self.storage_findings().await?.iter().any(|finding| finding.code == ROW_SECURITY))
@@ -294,6 +314,7 @@ impl Intake {
             .await
     }
 
+    /// Reads what consign's own tables record about the source table. `waiting` is left at zero.
     pub(super) async fn state(&self, layout: &Layout) -> Result<IntakeStatus, StoreError> {
         let state = |row: &Row| {
             let choice =
@@ -314,6 +335,8 @@ impl Intake {
         self.layout.get(self.read_layout(true)).await
     }
 
+    /// Reads the definition without the cache. `is_migrated` is false if consign's own tables may not exist
+    /// yet.
     pub(super) async fn read_layout(&self, is_migrated: bool) -> Result<Layout, StoreError> {
         let table = (*self.table).clone();
         let payload_bytes_max = self.outbox.shared.payload_bytes_max.load(Ordering::Relaxed);

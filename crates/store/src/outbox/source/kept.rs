@@ -1,8 +1,13 @@
 //! Lets the queries of operators see the rows that a source table keeps.
 //!
-//! A *view* is an [`Outbox`] whose table is the derived table `@kept_rows`, so it runs the same statements as any other
-//! outbox. It leaves out the rows that have a copy, so each event is either in the view or in the retry table.
-//! [`KeptRows`] asks both, the retry table first.
+//! A source table is the application's own outbox. If it marks sent rows instead of deleting them, an event
+//! can be in two tables: a row that fails or is replayed gets a *copy* in the *retry table*, an ordinary
+//! outbox.
+//!
+//! The *view* is an [`Outbox`] whose table is a subquery on the source table (`@kept_rows`), so it runs the
+//! same statements as any other outbox. It leaves out the rows that have a copy, so each event is either in
+//! the view or in the retry table. Each method of [`KeptRows`] runs the `Outbox` method of the same name on
+//! both, and merges the results, the retry table first.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,13 +38,14 @@ use crate::sql;
 use crate::table::introspection::{Column, ColumnKind, TableShape};
 use crate::table::mapping::{OutboxMapping, Statuses};
 
-/// Begins a position in the view, as opposed to one in the retry table.
+/// Marks a paging position as one in the view, so that the next page skips the retry table.
 const IN_VIEW: &str = "row:";
 
 type Answer<'a, T> = BoxFuture<'a, Result<T, StoreError>>;
 
 #[derive(Debug)]
 pub(crate) struct KeptRows {
+    /// The source table, and its retry table.
     intake: Intake,
     view: Outbox,
 }
@@ -73,7 +79,8 @@ impl<D: Backend> Outbox<D> {
 }
 
 impl Intake {
-    /// Returns the definition of the view. Only its queries are of use.
+    /// Returns the definition of the view: that of the retry table, with the view's names, columns and ids.
+    /// The view is only read, so the statements for claims and settles in it are never used.
     pub(in crate::outbox) fn read_view_definition(&self) -> Answer<'_, Prepared> {
         Box::pin(async move {
             let layout = self.layout().await?;
@@ -96,6 +103,7 @@ impl Intake {
             async move {
                 let mut found = layout.select(session, &keys, &[("sent", true)]).await?;
                 found.retain(|row| row.event.is_ok());
+                // Replay the events in the requested order, each once, and make them due now.
                 found.sort_by_key(|row| keys.iter().position(|key| key.id == row.key.id));
                 found.dedup_by(|one, other| one.key.id == other.key.id);
                 for row in &mut found {
@@ -142,7 +150,7 @@ fn view_shape(layout: &Layout) -> TableShape {
     TableShape { columns: columns.collect(), ..TableShape::default() }
 }
 
-/// Records a timeout under `name`. Counting the sent rows reads the whole table.
+/// Turns a timeout into `None`, and adds `name` to `gave_up`. Counting the sent rows reads the whole table.
 fn unless_slow<T>(
     result: Result<T, StoreError>,
     name: &'static str,
@@ -162,6 +170,8 @@ impl KeptRows {
         &self.intake.outbox
     }
 
+    /// Adds the source table's rows to the retry table's `status`. A total is unknown if either part timed
+    /// out.
     pub(crate) async fn add_counts(&self, status: &mut OutboxStatus) -> Result<(), StoreError> {
         let layout = self.intake.layout().await?;
         for (name, total) in [("new", &mut status.new), ("sent", &mut status.sent)] {
@@ -212,6 +222,7 @@ impl KeptRows {
         Box::pin(async move {
             let own = self.retries().count(criteria, newest_first).await?;
             let kept = match self.view.count(criteria, newest_first).await {
+                // After a timeout, report the retry table's count as a lower bound.
                 Err(StoreError::Contended(_)) => Count { matched: 0, is_capped: true },
                 kept => kept?,
             };
@@ -285,7 +296,8 @@ impl KeptRows {
         })
     }
 
-    /// Scans the retry table, and then the view. A position in the view has a second element.
+    /// Scans the retry table, and then the view. A position is a list that holds one id, followed by
+    /// `IN_VIEW` once the scan has reached the view.
     pub(crate) async fn walk_rows<T: Send + 'static>(
         &self,
         behind: &walk::Position,
@@ -326,6 +338,8 @@ impl KeptRows {
                 }
                 chosen = page.chosen;
             }
+            // Without timestamps, a start time cannot be applied, the end time is ignored, and every event is
+            // reported with the greatest possible age.
             let table = &self.intake.table;
             let is_dated =
                 table.created_at.is_some() || table.sent_values().iter().any(|(_, it)| it.is_time());

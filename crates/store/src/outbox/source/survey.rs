@@ -35,6 +35,9 @@ pub struct SourceSurvey {
     pub id_bytes: Option<UuidBytes>,
 }
 
+/// The most combinations that `Database::value_counts` returns.
+const COMBINATIONS_MAX: i32 = 64;
+
 /// The combinations of values in some columns, each with its number of rows, the most frequent first. A value is text
 /// of at most 300 characters, and `None` for NULL.
 pub type ValueCounts = Vec<(Vec<Option<String>>, u64)>;
@@ -50,15 +53,17 @@ fn in_time<T>(result: Result<T, StoreError>) -> Result<Option<T>, StoreError> {
 impl Database {
     /// Checks the settings of a source table against the database, and counts its rows.
     pub async fn survey_source(&self, table: &SourceTable) -> Result<SourceSurvey, StoreError> {
+        // An `Intake` runs the queries on a source table. Its retry table is a placeholder that is never
+        // read.
         let intake = Outbox::new(self.clone(), OutboxMapping::default(), "").intake(table.clone());
         let layout = intake.read_layout(false).await?;
-        let all = i64::MAX.unsigned_abs();
+        let no_limit = i64::MAX.unsigned_abs();
         let first = layout.query(sql::INTAKE_READ, &[]).set("limit", 1);
         let first =
             in_time(intake.list(first, |row| layout.decode_row(row)).await)?.and_then(|mut rows| rows.pop());
         let mut survey = SourceSurvey {
-            sent: in_time(intake.count(&layout, &[("sent", true)], all).await)?,
-            pending: in_time(intake.count(&layout, &[], all).await)?,
+            sent: in_time(intake.count(&layout, &[("sent", true)], no_limit).await)?,
+            pending: in_time(intake.count(&layout, &[], no_limit).await)?,
             failed: in_time(intake.stranded(&layout, "failed").await)?,
             unknown: in_time(intake.stranded(&layout, "other").await)?,
             missing_index: intake.missing_index_of(&layout).await?,
@@ -66,10 +71,13 @@ impl Database {
         };
         let reading = self.read(move |session| {
             async move {
+                // A large payload is not read with its row, so fetch it now.
                 let first = match first {
                     Some(row) if row.is_partial => layout.fetch(session, &[row.key]).await?.pop(),
                     first => first,
                 };
+                // Describe the id column as an outbox's, to reuse the check of the byte order of binary
+                // UUIDs.
                 let table = &layout.table;
                 let mapping = OutboxMapping::new(table.table.clone()).with_ids(table.ids.clone());
                 let mapping = mapping.with_column("event_id", table.event_id.clone()).unwrap_or_default();
@@ -113,7 +121,7 @@ impl Database {
         names.define("value_aliases", aliases.join(", "));
         names.define("value_columns", aliased.join(", "));
         let text = Text::new(self.dialect(), sql::INTAKE_VALUES, &names, &TableShape::default());
-        let select = query(&text).set("depth", depth).set("limit", 64).once();
+        let select = query(&text).set("depth", depth).set("limit", COMBINATIONS_MAX).once();
         self.list(select, |row| {
             let bytes = (0..values.len()).map(|place| row.get::<Option<Vec<u8>>>(place));
             let texts =
@@ -176,6 +184,7 @@ impl Intake {
             let explain = layout.query(sql::INTAKE_PLAN, &[]).once();
             plan = self.list(explain, |row| row.get::<String>(row.len() - 1)).await?.join("\n");
         }
+        // These are the words of PostgreSQL's and SQLite's query plans.
         let uses_index = ["Index Scan", "Index Only Scan", " INDEX "].iter().any(|step| plan.contains(step));
         if uses_index && !plan.contains("Seq Scan") {
             return Ok(None);
@@ -185,6 +194,7 @@ impl Intake {
         let index = Identifier::column(&format!("pending_{table:.50}"))
             .map_err(|it| StoreError::Schema(it.to_string()));
         names.insert("new_index", index?);
+        // PostgreSQL's plan for a partitioned table has an Append node.
         let flags = enabled_flags([("partitioned", plan.contains("Append"))]).collect();
         let statement =
             layout.dialect.rendering().names(&names).present(&flags).render("@create_pending_index");

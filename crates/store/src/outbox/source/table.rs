@@ -8,6 +8,7 @@ use crate::table::mapping::Identifier;
 pub(super) const ID_COLUMNS_MAX: usize = 8;
 /// PostgreSQL's functions take at most 100 arguments, and an object needs two for each column.
 const PAYLOAD_COLUMNS_MAX: usize = 48;
+/// Maximum number of values per column in `pending` and `ignored`.
 const VALUES_MAX: usize = 32;
 const TEXT_BYTES_MAX: usize = 255;
 
