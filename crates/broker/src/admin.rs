@@ -105,7 +105,8 @@ pub struct Depth {
     pub messages: u64,
     /// Number of consumers, if the broker reports it.
     pub consumers: Option<u64>,
-    /// The numbers of partitions that are late and that have lost records, if the broker has partitions.
+    /// `[late, lost]`, if the broker has partitions: the number of partitions whose next record has waited
+    /// for more than a minute, and the number whose committed offset is no longer in the log.
     pub partitions: Option<[u64; 2]>,
 }
 

@@ -196,11 +196,15 @@ impl Provider {
     }
 }
 
+/// The requests of one delivery attempt. The caller may look up an earlier call, and then calls `connect` and
+/// `send`. Those are separate steps so that it can commit its in-doubt record between them.
 struct HttpConversation<'p> {
     provider: &'p Provider,
     event: &'p Event,
     deadline: Instant,
+    /// The request and the connection that `connect` has prepared for `send`.
     ready: Option<(Request, Connection)>,
+    /// How long the response to the last lookup had been cached.
     lookup_age: Duration,
     /// Whether an earlier attempt of this request may have reached the provider.
     is_retry: bool,
@@ -234,6 +238,8 @@ impl Conversation for HttpConversation<'_> {
         self.is_retry = true;
     }
 
+    /// Returns `Reply::Undone` if the request certainly had no effect, and `Reply::Open` if it may have had
+    /// one.
     async fn send(&mut self, key: &str) -> Reply {
         let Provider { name, options, host, .. } = self.provider;
         let (request, mut connection) = self.ready.take().expect("`connect` is called before `send`");

@@ -33,6 +33,8 @@ impl Destination for EmbeddedDestination {
         if deadline <= Instant::now() {
             return refused("the publish deadline has already passed");
         }
+        // The writer sets this flag before it inserts the message, and this call sets it at the deadline. If
+        // the call is first, the writer skips the message, so the publish certainly had no effect.
         let decided = Arc::new(AtomicBool::new(false));
         let (answer, answered) = oneshot::channel();
         let command = Command::Publish(PublishCommand {

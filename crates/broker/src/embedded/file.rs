@@ -55,7 +55,8 @@ async fn connect_once(options: &SqliteConnectOptions) -> Result<SqliteConnection
     Ok(connection)
 }
 
-/// Removes STRICT from tables that an earlier release created. Runs in the caller's transaction.
+/// Removes STRICT from tables that an earlier release created, because SQLite before 3.37 cannot read such
+/// tables. Runs in the caller's transaction.
 async fn remove_strict(connection: &mut SqliteConnection) -> Result<(), sqlx::Error> {
     if !sqlx::query_scalar(statement::STRICT_TABLES).fetch_one(&mut *connection).await? {
         return Ok(());

@@ -1,4 +1,7 @@
 //! Consumes from the embedded queue, with leases and adaptive polling.
+//!
+//! The source claims a batch of messages into a buffer, and hands them out one by one. Each receipt holds
+//! permits of two semaphores, which limit the number and the total size of the unacknowledged messages.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -33,17 +36,21 @@ pub struct SourceOptions {
 pub struct EmbeddedSource {
     shared: Arc<Shared>,
     options: SourceOptions,
+    /// One permit for each delivery that may be unacknowledged.
     slots: Arc<Semaphore>,
     /// One permit for each body byte that may be unacknowledged.
     byte_budget: Arc<Semaphore>,
     buffer: VecDeque<Buffered>,
     claim: Option<PendingClaim>,
+    /// Changes when this process makes messages available.
     arrivals: watch::Receiver<u64>,
+    /// The current poll interval.
     idle: Duration,
     stopped: bool,
     failure: SourceFailure,
 }
 
+/// A claimed message that has not been handed out yet.
 #[derive(Debug)]
 struct Buffered {
     leased: Leased,
@@ -145,6 +152,7 @@ impl EmbeddedSource {
         }
     }
 
+    /// Sends a claim for as many messages as the limits allow. Returns `None` if the writer has stopped.
     async fn start_claim(&self) -> Option<PendingClaim> {
         // Wait until at least one byte and one slot are free, then take all free slots.
         drop(self.byte_budget.acquire().await.ok()?);
@@ -167,11 +175,13 @@ impl EmbeddedSource {
         Some(PendingClaim { token, requested_at, slots, answer })
     }
 
+    /// Buffers the claimed messages, and gives each receipt its permits. Returns whether there were any.
     fn accept(&mut self, mut claim: PendingClaim, leased: Vec<Leased>) -> bool {
         let stale_at = claim.requested_at + self.options.lease / 2;
         let found = !leased.is_empty();
         for leased in leased {
             let message = LeasedId { id: leased.id, token: Arc::clone(&claim.token) };
+            // The last message may exceed the budget, and then takes all permits that are left.
             let bytes = leased.body.len().min(self.byte_budget.available_permits());
             let byte_budget = Arc::clone(&self.byte_budget)
                 .try_acquire_many_owned(u32::try_from(bytes).unwrap_or(u32::MAX));

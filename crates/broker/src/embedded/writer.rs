@@ -28,10 +28,21 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub(super) enum Command {
     Publish(PublishCommand),
-    Settle { message: LeasedId, to: SettleTo, answer: oneshot::Sender<Result<bool, QueueError>> },
+    /// Answers `false` if the lease token is no longer valid.
+    Settle {
+        message: LeasedId,
+        to: SettleTo,
+        answer: oneshot::Sender<Result<bool, QueueError>>,
+    },
     Claim(ClaimCommand),
-    Declare { queue: String, topics: Vec<String>, answer: oneshot::Sender<Result<(), QueueError>> },
-    Count { answer: oneshot::Sender<Result<Vec<QueueCounts>, QueueError>> },
+    Declare {
+        queue: String,
+        topics: Vec<String>,
+        answer: oneshot::Sender<Result<(), QueueError>>,
+    },
+    Count {
+        answer: oneshot::Sender<Result<Vec<QueueCounts>, QueueError>>,
+    },
 }
 
 #[derive(Debug)]
@@ -64,6 +75,7 @@ pub(super) struct LeasedId {
     pub token: Arc<str>,
 }
 
+/// What becomes of a leased message.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum SettleTo {
     Acknowledged,

@@ -1,4 +1,9 @@
 //! HTTP/1.1 connections that track whether a request was written, and block writes after its deadline.
+//!
+//! A `Host` checks the provider's addresses, connects directly or through a proxy, and pools idle
+//! connections. Each `Connection` has a `Gate` between hyper and the socket. The gate lets bytes through
+//! only until the request's deadline, and records whether any passed. So a failure can be classified as
+//! "nothing was sent", which is safe to retry, or as "the provider may have the request".
 
 use std::fmt::Display;
 use std::io;
@@ -29,6 +34,7 @@ use super::{Options, Url};
 
 /// Maximum idle time of a pooled connection. Node.js and Apache close idle connections after five seconds.
 const IDLE_MAX: Duration = Duration::from_secs(4);
+/// Maximum size of a response's status line and headers.
 pub(super) const HEAD_BYTES_MAX: usize = 64 << 10;
 const HEADERS_MAX: usize = 1000;
 /// How long to wait for a pooled connection to finish its previous request.
@@ -72,13 +78,16 @@ impl Response {
     }
 }
 
+/// The host of one URL, with the settings for connecting to it and a pool of idle connections.
 #[derive(Debug)]
 pub(super) struct Host {
     url: Url,
     tls: Option<Tls>,
     allowed: Vec<Network>,
     proxy: Option<Selected>,
+    /// Whether the proxy alone resolves host names, so that their addresses are not checked here.
     trusts_proxy: bool,
+    /// The pooled connections, each with the time since which it has been idle.
     idle: Mutex<Vec<(Instant, Connection)>>,
 }
 
@@ -97,16 +106,20 @@ impl Host {
         })
     }
 
+    /// Takes the most recently used connection from the pool, and discards the expired and closed ones.
     pub fn idle(&self) -> Option<Connection> {
         let mut idle = lock(&self.idle);
         idle.retain(|(since, connection)| since.elapsed() < IDLE_MAX && !connection.sender.is_closed());
         idle.pop().map(|(_, connection)| connection)
     }
 
+    /// Returns a connection to the pool.
     pub fn keep(&self, connection: Connection) {
         lock(&self.idle).push((Instant::now(), connection));
     }
 
+    /// Opens a new connection by `until`: resolves the name, checks the addresses, connects to the provider
+    /// or its proxy, and starts TLS. Sends no byte of a request.
     pub async fn connect(&self, until: Instant) -> Result<Connection, Failure> {
         let mut route = self.url.to_string();
         let connecting = async {
@@ -122,6 +135,7 @@ impl Host {
                 }
             }
             let mut stream = consign_socket::connect(addresses.into_iter()).await.map_err(unsent_failure)?;
+            // With TLS, a proxy only provides a tunnel. Without TLS, it reads and forwards each request.
             let (stream, forward): (Box<dyn Stream>, _) = match &self.tls {
                 Some(tls) => {
                     if let Some(proxy) = proxy {
@@ -200,9 +214,12 @@ pub(super) struct Connection {
     _driver: JoinSet<hyper::Result<()>>,
 }
 
+/// The state that a connection shares with its `Gated` stream.
 #[derive(Debug, Default)]
 struct Gate {
+    /// Writes fail from this time on, and always while it is `None`.
     open_until: Option<Instant>,
+    /// Whether any byte of the current request may have been written.
     wrote: bool,
     /// Whether the provider aborted the TLS handshake because of the client certificate.
     turned_away: bool,
@@ -272,11 +289,14 @@ impl Connection {
             }
             false
         };
+        // The grace period applies to the body only if the head also arrived after the deadline.
         let until = if Instant::now() < deadline { deadline } else { deadline + grace };
         response.complete = timeout_at(until, reading).await.unwrap_or(false);
         response.decompress();
         match &self.forward {
+            // The proxy rejected its credentials, so it did not forward the request.
             Some((proxy, _)) if response.status == 407 => Err(unsent_failure(proxy.refusal(407))),
+            // The body may be stored, so drop one that repeats the proxy's credentials.
             Some((proxy, _)) if proxy.is_quoted_in(&response.body) => {
                 Ok(Response { body: Vec::new(), complete: false, ..response })
             }
@@ -299,6 +319,7 @@ impl Connection {
     }
 }
 
+/// Classifies an error of hyper, assuming that the request was sent.
 fn failure(error: &hyper::Error) -> Failure {
     if error.is_parse() {
         return Failure::Unreadable(format!(
@@ -318,6 +339,7 @@ trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
+/// A stream that obeys and updates a `Gate`.
 struct Gated {
     stream: Box<dyn Stream>,
     gate: Arc<Mutex<Gate>>,

@@ -12,6 +12,7 @@ const fn v4(a: u8, b: u8, c: u8, d: u8, bits: u32) -> Network {
     Network(IpAddr::V4(Ipv4Addr::new(a, b, c, d)), bits)
 }
 
+/// Builds a network from the first two groups of its address and its prefix length.
 const fn v6(first: u16, second: u16, bits: u32) -> Network {
     Network(IpAddr::V6(Ipv6Addr::new(first, second, 0, 0, 0, 0, 0, 0)), bits)
 }
@@ -28,6 +29,7 @@ const NEVER: [Network; 5] = [
 /// NAT64's well-known prefix: the last 32 bits are the IPv4 address that is reached (RFC 6052, section 2.1).
 const NAT64: Network = v6(0x64, 0xff9b, 96);
 
+/// All of IPv4, and IPv6's global unicast range. An address is public if it is here and not in `SPECIAL`.
 const PUBLIC: [Network; 2] = [v4(0, 0, 0, 0, 0), v6(0x2000, 0, 3)];
 
 /// IANA's special-purpose address registries (RFC 6890).
@@ -53,6 +55,7 @@ const SPECIAL: [Network; 17] = [
 
 impl Network {
     fn contains(self, address: IpAddr) -> bool {
+        // The number of leading bits that both addresses share must reach the prefix length.
         let common = match (self.0, address) {
             (IpAddr::V4(own), IpAddr::V4(other)) => (own.to_bits() ^ other.to_bits()).leading_zeros(),
             (IpAddr::V6(own), IpAddr::V6(other)) => (own.to_bits() ^ other.to_bits()).leading_zeros(),

@@ -26,7 +26,8 @@ pub struct Proxies {
     pub trusted: bool,
 }
 
-/// An unusable variable fails each connection, so that no request bypasses the proxy.
+/// The proxy that a variable names, or the reason why the variable is unusable. That error fails each
+/// connection, so that no request bypasses the proxy.
 pub(super) type Selected = Result<Proxy, String>;
 
 impl Proxies {
@@ -42,6 +43,7 @@ impl Proxies {
         Self { https, http, no_proxy: read("no_proxy").unwrap_or_default().0.into(), trusted: false }
     }
 
+    /// Returns the proxy for `url`, or `None` if none is set or `no_proxy` excludes the host.
     pub(super) fn select(&self, url: &Url) -> Option<Selected> {
         // The matcher only evaluates the list: it would ignore a malformed proxy, and apply `*` only to names.
         let matcher = Matcher::builder().all("placeholder").no(&self.no_proxy).build();
@@ -52,6 +54,7 @@ impl Proxies {
 
 #[derive(Clone, Debug)]
 pub(super) struct Proxy {
+    /// The environment variable that named this proxy, for error messages.
     variable: String,
     pub address: (String, u16),
     /// Marked as sensitive, which hides it from `Debug`.
@@ -99,6 +102,7 @@ impl Proxy {
             head.push(stream.read_u8().await.map_err(closed)?);
         }
         let is_http = head.starts_with(b"HTTP/1.") && head.len() < HEAD_BYTES_MAX;
+        // The status code follows the nine bytes of "HTTP/1.x ".
         match head.get(9..12).filter(|_| is_http).and_then(|digits| str::from_utf8(digits).ok()?.parse().ok())
         {
             Some(200..300) => Ok(()),

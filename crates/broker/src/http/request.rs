@@ -61,7 +61,7 @@ pub(super) fn post(options: &Options, name: &DestinationName, event: &Event) -> 
     *request.method_mut() = Method::POST;
     media.map_or(Ok(()), |media| set(&mut request, CONTENT_TYPE.as_str(), media))?;
     request.headers_mut().insert(CONTENT_LENGTH, bytes.into());
-    // `seal` replaces this header if the destination configures one of the same name.
+    // `authorize_and_sign` replaces this header if the destination configures one of the same name.
     let event_type = utf8_percent_encode(&event.event_type, TYPE_ESCAPES).to_string();
     if event_type.len() <= TYPE_BYTES_MAX {
         set(&mut request, "consign-event-type", &event_type)?;
@@ -119,6 +119,7 @@ pub(super) fn lookup(
     Ok(request)
 }
 
+/// Builds a GET request with the URL, the credentials and the headers that all requests share.
 fn get(url: &Url, credentials: &Credentials, event: &Event, key: &str) -> Result<Request, String> {
     let mut request = Request::default();
     *request.uri_mut() = url.target(event, key)?;
@@ -142,6 +143,7 @@ fn set(request: &mut Request, name: &str, value: &str) -> Result<(), String> {
     Ok(())
 }
 
+/// Encodes a flat JSON object as form fields, without the null ones.
 fn form(payload: &[u8]) -> Result<Bytes, String> {
     const FIX: &str = "encode = \"form\" needs a flat object, with keys such as \"metadata[order]\"";
     let fields = match Json::parse(payload) {

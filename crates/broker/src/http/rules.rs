@@ -1,4 +1,12 @@
 //! Interprets a provider's response by the configured rules or, if none matches, by its status code.
+//!
+//! The result is a `Reply`, which tells the relay what the call did:
+//!
+//! - `Decided`: the provider gave a final answer.
+//! - `Invalid`: the provider rejected the request as invalid, and did nothing.
+//! - `Undone`: the call certainly had no effect.
+//! - `Open`: the call may have had an effect.
+//! - `Stuck`: the provider stored a failure under the idempotency key, and will replay it to every retry.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -68,11 +76,13 @@ pub struct Lookup {
 }
 
 impl Condition {
+    /// Returns whether the only pointer is the empty one, so that a plain-text body can match too.
     fn is_about_whole_body(&self) -> bool {
         matches!(&self.values[..], [(pointer, _)] if pointer.is_empty())
     }
 
-    /// Returns `None` if the result depends on a body that is incomplete or not JSON.
+    /// Returns whether the response meets the condition, or `None` if that depends on a body that is
+    /// incomplete or not JSON.
     fn holds(&self, status: u16, body: Option<&Json>) -> Option<bool> {
         if !self.statuses.iter().any(|statuses| statuses.contains(&status)) {
             return Some(false);
@@ -98,6 +108,7 @@ impl Response {
         self.complete.then(|| Json::parse(&self.body).ok())?
     }
 
+    /// Returns a complete body as one JSON string, without a byte-order mark and surrounding whitespace.
     fn text(&self) -> Option<Json> {
         self.complete.then(|| Json::Text(String::from_utf8_lossy(unmarked(&self.body)).trim().into()))
     }
@@ -106,6 +117,8 @@ impl Response {
     fn shown_body(&self, options: &Options) -> &[u8] {
         let body = &self.body[..options.answer_bytes.min(self.body.len())];
         let values = options.credentials.headers.values();
+        // The secret is the last word of a header, as in "Bearer TOKEN". Very short words would match by
+        // chance.
         let mut secrets = values.filter_map(|value| value.as_bytes().rsplit(u8::is_ascii_whitespace).next());
         let repeats =
             |secret: &[u8]| secret.len() > 3 && body.windows(secret.len()).any(|part| part == secret);
@@ -122,6 +135,7 @@ impl Response {
         Some(asked).filter(|asked| !asked.is_zero())
     }
 
+    /// Builds the record of this response, with at most `bytes_max` bytes of its body.
     fn answer(&self, verdict: Verdict, learnt_by: LearntBy, bytes_max: usize) -> Answer {
         Answer {
             status: Some(self.status),
@@ -148,6 +162,8 @@ fn matching<'o>(
     json: Option<&Json>,
 ) -> Result<Option<&'o AnswerRule>, &'static str> {
     let status = response.status;
+    // Set once a rule cannot be evaluated. That rule might have matched, so later rules no longer count,
+    // unless they match the body as plain text.
     let mut undecided = false;
     for rule in &options.answers {
         let condition = &rule.condition;
@@ -164,7 +180,7 @@ fn matching<'o>(
         }
     }
     // If a rule sets a condition for success, the default must not confirm responses that fail the condition.
-    let demands_more = |rule: &AnswerRule| {
+    let has_success_condition = |rule: &AnswerRule| {
         let covers = |statuses: &RangeInclusive<u16>| {
             statuses.contains(&status) || status == SEE_OTHER && *statuses.start() < 300
         };
@@ -174,7 +190,7 @@ fn matching<'o>(
     };
     if undecided {
         Err(", and an `answer` rule needs a complete JSON body")
-    } else if is_success(status) && options.answers.iter().any(demands_more) {
+    } else if is_success(status) && options.answers.iter().any(has_success_condition) {
         Err(", which does not meet the `when` condition for success")
     } else {
         Ok(None)
@@ -187,15 +203,16 @@ fn is_success(status: u16) -> bool {
 
 /// Interprets the response to the first attempt of a request.
 pub(super) fn reply(options: &Options, response: &Response) -> Reply {
-    read(options, response, false)
+    interpret(options, response, false)
 }
 
 /// Interprets the response when an earlier attempt may have reached the provider.
 pub(super) fn reply_to_retry(options: &Options, response: &Response) -> Reply {
-    read(options, response, true)
+    interpret(options, response, true)
 }
 
-fn read(options: &Options, response: &Response, is_retry: bool) -> Reply {
+/// Finds the response's meaning by the first matching rule, or else by its status code, and builds the reply.
+fn interpret(options: &Options, response: &Response, is_retry: bool) -> Reply {
     let status = response.status;
     let body = response.json();
     let retry_after = response.retry_after();
@@ -261,17 +278,22 @@ fn read(options: &Options, response: &Response, is_retry: bool) -> Reply {
 }
 
 impl Lookup {
+    /// Interprets the response to a lookup. Returns the answer if the provider executed the call, and `None`
+    /// if it has no record of the call. Fails if the response shows neither beyond doubt.
     pub(super) fn read(&self, response: &Response, bytes_max: usize) -> Result<Option<Answer>, Outcome> {
         let body = response.json();
         let holds = |condition: &Condition| condition.holds(response.status, body.as_ref());
         let reference = self.reference.as_deref().and_then(|pointer| response.reference(pointer).ok());
-        let named = if self.reference.is_none() || reference.is_some() {
+        // Whether the response has the provider's id, if one is required. As with `holds`, `None` means that
+        // the body cannot be read.
+        let has_required_id = if self.reference.is_none() || reference.is_some() {
             Some(true)
         } else {
             body.as_ref().map(|_| false)
         };
-        let found = holds(&self.found).and_then(|holds| if holds { named } else { Some(false) });
+        let found = holds(&self.found).and_then(|holds| if holds { has_required_id } else { Some(false) });
         match (found, holds(&self.absent)) {
+            // If `absent` may match too, only the provider's id proves that the call was executed.
             (Some(true), absent) if absent == Some(false) || reference.is_some() => Ok(Some(Answer {
                 reference,
                 follow_up: self.event.clone(),

@@ -19,7 +19,8 @@ use super::connection::read_token;
 use super::{ConnectOptions, KafkaError};
 
 const TIMEOUT: Duration = Duration::from_secs(15);
-/// A name with several addresses may refuse the first connection and accept the next.
+/// A request gives up once all brokers have been reported down this often. One report is not enough: a name
+/// with several addresses may refuse the first connection and accept the next.
 const REFUSALS_MAX: usize = 3;
 const UNREACHABLE_FIX: &str =
     "start the cluster, or correct url: a TLS port needs kafkas://, and a SASL port needs a user";
@@ -28,8 +29,8 @@ const TLS_FILES_FIX: &str = "tls_ca_file, tls_client_cert_file and tls_client_ke
     decrypt a key with `openssl pkey -in FILE`";
 const CLIENT_CERTIFICATE_FIX: &str = "the broker wants a client certificate that it trusts: set \
     tls_client_cert_file and tls_client_key_file, or renew them";
-/// librdkafka reads records only with a group's name. A client with this one never uses the group, so it needs no
-/// permission for it.
+/// A placeholder group for reading records, because librdkafka requires a group's name for that. The client
+/// never uses the group, so it needs no permission for it.
 pub(super) const NO_GROUP: &str = "consign.trace";
 
 /// Inspects and changes a cluster. It never joins a consumer group, and only `Topology::apply` creates topics.
@@ -51,10 +52,12 @@ pub(super) struct Session {
     pub connect: ConnectOptions,
 }
 
-/// The connection errors of a client. A failed request itself only reports a transport failure.
+/// The client context that collects connection errors. They give the real cause when a request fails, because
+/// the request itself reports only a transport failure.
 #[derive(Debug)]
 pub(super) struct Failures {
     errors: Mutex<Vec<(Code, String)>>,
+    /// False for `NO_GROUP`, whose authorization errors are ignored.
     uses_group: bool,
 }
 
@@ -65,7 +68,7 @@ impl ClientContext for Failures {
         read_token(file)
     }
 
-    /// The finding reports the same failures.
+    /// Discards librdkafka's log, because the finding reports the same failures.
     fn log(&self, _: RDKafkaLogLevel, _: &str, _: &str) {}
 
     fn error(&self, error: rdkafka::error::KafkaError, reason: &str) {
@@ -216,9 +219,11 @@ impl Session {
                 Ok(answer) => return Ok(answer),
                 Err(error) => error,
             };
+            // Polling runs the callback that collects the connection errors.
             while self.consumer.poll(PAUSE).is_some() && !self.remaining().is_zero() {}
             let failures = lock(&self.consumer.context().errors);
             let find = |wanted: &dyn Fn(Code) -> bool| failures.iter().rfind(|(code, _)| wanted(*code));
+            // Give up at once on errors that a retry cannot fix: permissions, certificates and the login.
             let mut codes = failures.iter().map(|(code, _)| *code).chain(error.rdkafka_error_code());
             if let Some(code) = codes.find(|code| is_denial(*code)) {
                 return Err(denial_finding(&cluster(&self.connect), code));
@@ -241,6 +246,7 @@ impl Session {
                     ..unreachable_finding(&self.connect, reason.clone())
                 });
             }
+            // Otherwise retry with a longer timeout, unless the cluster is down or the time is up.
             let refusals = failures.iter().filter(|(code, _)| *code == Code::AllBrokersDown).count();
             if refusals >= REFUSALS_MAX || self.remaining().is_zero() {
                 let cause = find(&|code| code != Code::AllBrokersDown).map(|(_, reason)| reason.clone());

@@ -79,6 +79,7 @@ impl Administration {
         self.admin.clone().within(TIMEOUT)
     }
 
+    /// Returns the group's lag in its topic. A group that is not in the topology has no partitions.
     async fn read_lag(&self, admin: &Admin, group: &str) -> Result<Lag, KafkaError> {
         match self.topology.groups.iter().find(|it| it.name == group) {
             Some(known) => admin.lag(group, &known.topic).await,
@@ -189,6 +190,8 @@ impl DepthCounter for Administration {
     }
 }
 
+/// Formats a group's lag for `consign status`, with notes on lost records and on partitions whose next record
+/// has waited for longer than `LATE`.
 fn lag_document(Lag { partitions, total, .. }: &Lag) -> Value {
     let losses = partitions.iter().filter_map(PartitionLag::loss);
     let mut notes: Vec<String> =

@@ -161,7 +161,7 @@ impl Admin {
         partition: i32,
         offset: i64,
     ) -> Result<(), KafkaError> {
-        let offsets = list(topic, [(partition, Offset::Offset(offset))]);
+        let offsets = partition_list(topic, [(partition, Offset::Offset(offset))]);
         let answer = self.run(group, move |session| {
             session.request(|timeout| {
                 // A commit has no timeout, so first see that the group's coordinator answers.
@@ -190,7 +190,7 @@ pub(super) fn partitions(metadata: &Metadata) -> Result<Vec<i32>, Finding> {
     Ok(ids)
 }
 
-fn list(topic: &str, offsets: impl IntoIterator<Item = (i32, Offset)>) -> TopicPartitionList {
+fn partition_list(topic: &str, offsets: impl IntoIterator<Item = (i32, Offset)>) -> TopicPartitionList {
     let mut list = TopicPartitionList::new();
     for (partition, offset) in offsets {
         // This fails only for a negative offset, and then leaves the partition without one.
@@ -199,8 +199,8 @@ fn list(topic: &str, offsets: impl IntoIterator<Item = (i32, Offset)>) -> TopicP
     list
 }
 
-/// Returns the actual offsets in a list, by partition.
-fn numbers(list: &TopicPartitionList) -> Result<BTreeMap<i32, i64>, Error> {
+/// Returns the numeric offsets in a response, by partition. Partitions without one are left out.
+fn offsets_by_partition(list: &TopicPartitionList) -> Result<BTreeMap<i32, i64>, Error> {
     let mut numbers = BTreeMap::new();
     for element in list.elements() {
         element.error()?;
@@ -211,8 +211,9 @@ fn numbers(list: &TopicPartitionList) -> Result<BTreeMap<i32, i64>, Error> {
     Ok(numbers)
 }
 
-/// Returns the request for the first offset at or after a time.
-fn at(time: Option<SystemTime>) -> Offset {
+/// Returns the value with which `Session::offsets` asks for the first offset at or after a time. librdkafka
+/// takes the time, in milliseconds, in place of an offset.
+fn offset_at_time(time: Option<SystemTime>) -> Offset {
     let since = time.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
     Offset::Offset(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
 }
@@ -220,26 +221,32 @@ fn at(time: Option<SystemTime>) -> Offset {
 impl Session {
     /// Returns the beginning, the end or the offset at a time, for all partitions in one request per broker.
     fn offsets(&self, topic: &str, partitions: &[i32], place: Offset) -> Result<BTreeMap<i32, i64>, Finding> {
-        let wanted = list(topic, partitions.iter().map(|partition| (*partition, place)));
-        self.request(|timeout| numbers(&self.consumer.offsets_for_times(wanted.clone(), timeout)?))
+        let wanted = partition_list(topic, partitions.iter().map(|partition| (*partition, place)));
+        self.request(|timeout| {
+            offsets_by_partition(&self.consumer.offsets_for_times(wanted.clone(), timeout)?)
+        })
     }
 
+    /// Returns the position of this session's group in each partition. A partition is marked as late if its
+    /// next unread record is older than `late`.
     pub(super) fn lag(&self, topic: &str, late: Duration) -> Result<Vec<PartitionLag>, Finding> {
         let ids = partitions(&self.metadata(Some(topic))?)?;
         if ids.is_empty() {
             return Ok(Vec::new());
         }
-        // All three only grow, so in this order a running group never appears to be outside the partition.
+        // The first, committed and end offsets only grow. Reading them in this order means that a running
+        // group never appears to be outside the partition.
         let first = self.offsets(topic, &ids, Offset::Beginning)?;
-        let wanted = list(topic, ids.iter().map(|id| (*id, Offset::Invalid)));
-        let committed =
-            self.request(|timeout| numbers(&self.consumer.committed_offsets(wanted.clone(), timeout)?))?;
+        let wanted = partition_list(topic, ids.iter().map(|id| (*id, Offset::Invalid)));
+        let committed = self.request(|timeout| {
+            offsets_by_partition(&self.consumer.committed_offsets(wanted.clone(), timeout)?)
+        })?;
         let end = self.offsets(topic, &ids, Offset::End)?;
         #[expect(
             clippy::disallowed_methods,
             reason = "records are dated by wall clocks, and this only informs"
         )]
-        let recent = self.offsets(topic, &ids, at(SystemTime::now().checked_sub(late)))?;
+        let recent = self.offsets(topic, &ids, offset_at_time(SystemTime::now().checked_sub(late)))?;
         let lags = ids.into_iter().map(|partition| {
             let [first, end] = [&first, &end].map(|offsets| offsets.get(&partition).copied().unwrap_or(0));
             let lag = PartitionLag {
@@ -250,6 +257,7 @@ impl Session {
                 is_late: false,
             };
             PartitionLag {
+                // Records before the offset in `recent` are older than `late`.
                 is_late: lag.next() < end.min(recent.get(&partition).copied().unwrap_or(end)),
                 ..lag
             }
@@ -263,7 +271,8 @@ impl Session {
             return Ok(None);
         }
         let first = self.offsets(topic, &ids, Offset::Beginning)?;
-        // The last offset may be the marker of a transaction.
+        // Read the last two offsets of each partition, because the last one may be the marker of a
+        // transaction.
         let tail = |(id, end): (i32, i64)| (id, first.get(&id).copied().unwrap_or(0).max(end - 2)..end);
         let tails = self.offsets(topic, &ids, Offset::End)?.into_iter().map(tail);
         let mut newest: Option<(Option<i64>, Message)> = None;
@@ -277,12 +286,13 @@ impl Session {
         Ok(newest.map(|(_, record)| record))
     }
 
+    /// Searches ever wider periods around `sent`, until it finds the event or reaches a limit.
     fn find(&self, topic: &str, event_id: &str, sent: SystemTime) -> Result<Search, Finding> {
         let ids = partitions(&self.metadata(Some(topic))?)?;
         let mut records = 0;
         for window in WINDOWS.into_iter().filter(|_| !ids.is_empty()) {
-            let from = self.offsets(topic, &ids, at(sent.checked_sub(window)))?;
-            let to = self.offsets(topic, &ids, at(sent.checked_add(window)))?;
+            let from = self.offsets(topic, &ids, offset_at_time(sent.checked_sub(window)))?;
+            let to = self.offsets(topic, &ids, offset_at_time(sent.checked_add(window)))?;
             let ranges =
                 from.into_iter().map(|(id, from)| (id, from..to.get(&id).copied().unwrap_or(i64::MAX)));
             let read = self.read(topic, ranges.collect(), |record| {
@@ -299,7 +309,9 @@ impl Session {
         Ok(Search::Absent { within: WINDOWS[WINDOWS.len() - 1] })
     }
 
-    /// Passes the records in the ranges to `visit`. Breaks with its first answer, or with `None` at the deadline.
+    /// Passes the records in the offset range of each partition to `visit`, until that returns `Some`. The
+    /// result is `Break(Some(_))` in that case, `Break(None)` at the deadline, and `Continue` after the last
+    /// record.
     fn read<T>(
         &self,
         topic: &str,
@@ -307,8 +319,10 @@ impl Session {
         mut visit: impl FnMut(&BorrowedMessage<'_>) -> Option<T>,
     ) -> Result<ControlFlow<Option<T>>, Finding> {
         ranges.retain(|_, range| !range.is_empty());
-        let starts =
-            list(topic, ranges.iter().map(|(partition, range)| (*partition, Offset::Offset(range.start))));
+        let starts = partition_list(
+            topic,
+            ranges.iter().map(|(partition, range)| (*partition, Offset::Offset(range.start))),
+        );
         self.request(|_| self.consumer.assign(&starts))?;
         let mut flow = ControlFlow::Continue(());
         while !ranges.is_empty() && flow.is_continue() {
@@ -320,8 +334,9 @@ impl Session {
                         flow = visit(&record).map_or(flow, |answer| ControlFlow::Break(Some(answer)));
                     } else if ranges.remove(&partition).is_some() {
                         // Otherwise this partition's later records would use up the time.
-                        let _ =
-                            self.consumer.incremental_unassign(&list(topic, [(partition, Offset::Invalid)]));
+                        let _ = self
+                            .consumer
+                            .incremental_unassign(&partition_list(topic, [(partition, Offset::Invalid)]));
                     }
                 }
                 Some(Err(Error::PartitionEOF(partition))) => drop(ranges.remove(&partition)),

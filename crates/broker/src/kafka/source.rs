@@ -81,6 +81,7 @@ impl SourceOptions {
         }
     }
 
+    /// Returns whether `event_types` excludes the message.
     fn skips(&self, message: &Message) -> bool {
         let named = self.type_header.as_deref().and_then(|name| message.text_header(name));
         let Some(found) = named.as_deref().or(message.message_type.as_deref()) else { return false };
@@ -91,10 +92,13 @@ impl SourceOptions {
     }
 }
 
+/// The life cycle of a source, which only moves forward.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     Open,
+    /// No more records are handed out, but acknowledgements are still committed.
     Stopped,
+    /// The thread commits for the last time, and leaves the group.
     Closed,
 }
 
@@ -108,12 +112,14 @@ struct State {
 #[derive(Debug)]
 struct Shared {
     options: SourceOptions,
+    /// The zero point of the monotonic clock.
     origin: Instant,
     state: Mutex<State>,
     /// Wakes the thread when there is room for records, when a revocation may end, or when the source closes.
     changed: Condvar,
     /// Wakes `next`.
     arrived: Notify,
+    /// How often the consumer has found that records were lost before it read them.
     lost_ranges: Arc<AtomicU64>,
     failure: SourceFailure,
 }
@@ -127,6 +133,7 @@ impl Shared {
         Monotonic::new(self.origin.elapsed())
     }
 
+    /// Blocks the calling thread while `condition` holds, for at most `limit`.
     fn wait_while(&self, limit: Duration, condition: impl Fn(&State) -> bool) {
         drop(self.changed.wait_timeout_while(self.state(), limit, |state| condition(state)));
     }
@@ -241,6 +248,7 @@ impl Drop for KafkaSource {
 #[derive(Debug)]
 pub struct KafkaReceipt {
     shared: Arc<Shared>,
+    /// `None` once the record is settled.
     ticket: Option<Ticket>,
 }
 
@@ -249,6 +257,8 @@ impl KafkaReceipt {
     fn settle(&mut self, retry: Option<Duration>) -> Result<(), ReceiptLost> {
         let Some(ticket) = self.ticket.take() else { return Ok(()) };
         let mut state = self.shared.state();
+        // The thread may be waiting for room for more records, or for the last tickets of a revoked
+        // partition.
         let awaited = state.offsets.is_full() || state.offsets.is_stale(&ticket);
         let result = match retry {
             None => state.offsets.finish(ticket),

@@ -157,6 +157,7 @@ impl Topology {
 
     /// Returns the findings about the cluster and its topics, and the topics that exist.
     fn check_topics(&self, session: &Session) -> Result<(Vec<Finding>, BTreeMap<String, Found>), Finding> {
+        // Check the declared topics, and the topics and dead-letter topics of the groups.
         let read = self.groups.iter().flat_map(|group| group.dead_letter_topics.iter().chain([&group.topic]));
         let names: BTreeSet<&str> =
             self.topics.iter().map(|topic| &topic.name).chain(read).map(String::as_str).collect();
@@ -176,6 +177,7 @@ impl Topology {
                 Err(denied) => findings.push(denied),
             }
         }
+        // Read the settings of all existing topics and of one broker in a single request.
         let broker = brokers.brokers().first().map(|broker| ResourceSpecifier::Broker(broker.id()));
         let wanted: Vec<_> = topics.keys().map(|name| ResourceSpecifier::Topic(name)).chain(broker).collect();
         let described =

@@ -35,6 +35,7 @@ impl Backoff {
         self.previous = Self::FLOOR;
     }
 
+    /// Returns the next delay.
     pub fn pause(&mut self) -> Duration {
         self.pause_at(fraction())
     }
@@ -46,6 +47,7 @@ impl Backoff {
     }
 }
 
+/// Returns a random number from 0 up to, but not including, 1.
 fn fraction() -> f64 {
     let mut bits = [0; 4];
     getrandom::fill(&mut bits).expect("the system's random number generator failed");
@@ -123,6 +125,7 @@ impl ConnectionWatch {
     }
 }
 
+/// The supervisor's task, which opens a new connection whenever the last one has ended.
 struct Reconnector {
     options: ConnectOptions,
     connections: watch::Sender<Option<Connection>>,
@@ -204,6 +207,8 @@ impl Reconnector {
         self.set_readiness(Readiness::Unavailable(reason));
     }
 
+    /// Publishes the readiness if it has changed. A mere change of the reason for being unavailable is not
+    /// logged.
     fn set_readiness(&self, now: Readiness) {
         self.readiness.send_if_modified(|known| {
             let differs = *known != now;
@@ -225,6 +230,7 @@ impl Reconnector {
     }
 }
 
+/// Formats an error with its chain of sources.
 pub(super) fn with_causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();

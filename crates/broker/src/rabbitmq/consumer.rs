@@ -1,4 +1,13 @@
 //! Consumes from one RabbitMQ queue.
+//!
+//! `next` drives a state machine. Any failure leads back to `Closed`, with a backoff:
+//!
+//! ```text
+//! Closed ─► Opening ─► Open ◄─► Probing
+//! ```
+//!
+//! `Probing` exists because AMQP does not tell a consumer the type of its queue, and streams are not
+//! supported.
 
 use std::num::NonZeroU16;
 use std::sync::Arc;
@@ -40,7 +49,7 @@ pub struct RabbitMqSource {
     /// The last failure that was logged, so that a missing queue produces only one warning.
     last_logged: String,
     /// Whether the broker has confirmed that the queue is not a stream.
-    no_stream: bool,
+    is_known_non_stream: bool,
     /// Set by [`Source::stop`]. Retried deliveries are then requeued only when the source closes.
     stopped: Arc<AtomicBool>,
     /// Reading pauses while this many body bytes are unacknowledged.
@@ -60,6 +69,7 @@ enum QueueType {
 
 #[derive(Debug)]
 enum State {
+    /// There is no consumer. The next attempt to open one starts at `until`.
     Closed {
         until: Instant,
     },
@@ -93,7 +103,7 @@ impl RabbitMqSource {
             state: State::Closed { until: Instant::now() },
             backoff: Backoff::new(),
             last_logged: String::new(),
-            no_stream: false,
+            is_known_non_stream: false,
             stopped: Arc::default(),
             bytes_max: usize::MAX,
             failure,
@@ -138,7 +148,7 @@ impl RabbitMqSource {
         let State::Probing { consumer, since, held, .. } = self.take_state() else { return None };
         self.state = match queue_type {
             QueueType::Other => {
-                self.no_stream = true;
+                self.is_known_non_stream = true;
                 self.record_recovery();
                 self.state = State::Open { consumer, since };
                 return Some(self.delivery(*held));
@@ -178,6 +188,7 @@ impl RabbitMqSource {
         }
     }
 
+    /// Backs off after the broker has ended a consumer that was opened at `since`.
     fn handle_end(&mut self, end: Option<&ConsumerEnd>, since: Instant) -> State {
         const HEALTHY_AFTER: Duration = Duration::from_secs(10);
         if since.elapsed() > HEALTHY_AFTER {
@@ -192,6 +203,7 @@ impl RabbitMqSource {
         }
     }
 
+    /// Reports a failure, and returns the state that waits for the next attempt.
     fn back_off(&mut self, reason: &str) -> State {
         self.failure.set(Some(reason.to_owned()));
         if reason == self.last_logged {
@@ -256,7 +268,7 @@ impl Source for RabbitMqSource {
                         continue;
                     };
                     match next {
-                        Some(held) if !self.no_stream && looks_like_a_stream(&held) => {
+                        Some(held) if !self.is_known_non_stream && looks_like_a_stream(&held) => {
                             self.start_probing(held)
                         }
                         Some(delivery) => {

@@ -51,9 +51,12 @@ pub(super) fn outcome(
 /// Returns whether a frame from the client made the broker close the connection. 541 (internal error) occurs
 /// with header types that the broker cannot read. 320 (closed by an operator or a shutdown) does not count.
 pub(super) fn caused_by_request(end: &CloseReason) -> bool {
+    // Frame error, syntax error, invalid command, unexpected frame, not implemented, and internal error.
     end.by == ClosedBy::Server && matches!(end.code, 501 | 502 | 503 | 505 | 540 | 541)
 }
 
+/// Classifies a close by its AMQP reply code: 403 is access refused, 404 not found, 406 precondition failed,
+/// and 506 resource error. The message can be blamed only if it was the only one in flight.
 fn outcome_of_close(code: u16, text: String, sharing: InFlight) -> Outcome {
     let reason = format!("{code} {text}");
     match (sharing, code) {

@@ -13,8 +13,9 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 const HISTORY_HEADERS: [&str; 5] =
     ["x-death", "x-first-death-", "x-last-death-", "x-delivery-count", "x-acquired-count"];
 
-/// See [`BrokerAdmin::requeue_dead_letters`](crate::admin::BrokerAdmin::requeue_dead_letters). A message that cannot
-/// be moved returns to `dead_queue` when the connection closes.
+/// Moves up to `limit` messages from `dead_queue` to `queue`, and counts them in `moved`. Each is
+/// acknowledged only after the broker has confirmed its copy. A message that cannot be moved returns to
+/// `dead_queue` when the connection closes.
 pub(super) async fn move_messages(
     connection: &Connection,
     dead_queue: &str,

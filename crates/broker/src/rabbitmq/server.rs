@@ -5,6 +5,7 @@ use consign_amqp::ServerInfo;
 #[derive(Clone, Debug)]
 pub(super) struct Server {
     pub product: String,
+    /// The version as the broker reports it.
     pub text: String,
     /// The major and minor version. A part that cannot be parsed is 0.
     version: (u32, u32),

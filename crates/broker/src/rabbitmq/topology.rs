@@ -80,6 +80,7 @@ impl Topology {
 
     /// Returns the errors that apply on every broker version, without connecting to a broker.
     pub fn errors(&self) -> Vec<Finding> {
+        // An error that both the newest and the oldest supported version have is taken to apply to all.
         let newest = rules::judge(self, &Server::rabbitmq(u32::MAX, 0));
         let mut everywhere = rules::judge(self, &Server::rabbitmq(3, 10));
         everywhere.retain(|finding| {
@@ -157,6 +158,8 @@ impl Topology {
         findings
     }
 
+    /// Adds a finding for each exchange and queue that says whether it exists as declared. Fails if the
+    /// broker becomes unavailable.
     async fn compare(
         &self,
         broker: &mut Broker,
@@ -291,6 +294,7 @@ async fn apply_queue(broker: &mut Broker, queue: &Queue, server: &Server) -> Res
     Ok(())
 }
 
+/// Describes an exchange of which only the existence is checked, so its type does not matter.
 fn external_exchange(name: &str) -> Exchange {
     Exchange { external: true, ..Exchange::durable(name, ExchangeKind::Topic) }
 }
@@ -326,6 +330,8 @@ const MISSING_EXTERNAL_FIX: &str =
 /// The fix for a queue that is exclusive to another connection.
 const EXCLUSIVE_QUEUE_FIX: &str = "ask its owner to declare it without exclusive, or use a queue of your own";
 
+/// Turns the comparison of a queue or exchange into a finding. `external` means that it is declared
+/// elsewhere.
 fn compared_finding(object_type: &str, name: &str, external: bool, compared: Compared) -> Finding {
     let subject = format!("{object_type} {name:?}");
     let (missing, differs, same) = match object_type {

@@ -1,4 +1,11 @@
 //! The client's callbacks, which run on the member's thread while it polls: rebalances, commits and the log.
+//!
+//! The callbacks record what they learn in a `Session`, on which the member's loop acts. Most problems are
+//! solved by setting `rejoin`: the loop then replaces the client with a new one, which starts at the
+//! committed offsets.
+//!
+//! Kafka gives a topic a new id when it is deleted and created again. Each commit carries that id as
+//! metadata, so that an offset of the old topic is never applied to the new one.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -19,7 +26,9 @@ use crate::kafka::connection::{ClientLog, read_token};
 
 /// How long a revocation waits for the transactions in progress. The new owner skips a later one as a duplicate.
 const REVOKE_WAIT: Duration = Duration::from_secs(2);
+/// Timeout for reading the committed offsets of newly assigned partitions.
 const COMMITTED_WAIT: Duration = Duration::from_secs(15);
+/// Timeout for reading the oldest offsets of the partitions that have no committed offset.
 const FIRST_OFFSETS_WAIT: Duration = Duration::from_secs(3);
 /// A join may have to wait until the session of a crashed member has timed out, and for this much longer.
 const JOIN_MARGIN: Duration = Duration::from_secs(5);
@@ -30,7 +39,7 @@ const TOPIC_ID_PREFIX: &str = "consign-topic-id=";
 /// The id that a broker before Kafka 2.8 gives to every topic.
 const NO_TOPIC_ID: &str = "AAAAAAAAAAAAAAAAAAAAAA";
 
-/// What is known about one client.
+/// The state of one client, from joining the group until leaving it.
 #[derive(Debug, Default)]
 pub(super) struct Session {
     /// The id of the topic that the positions refer to.
@@ -47,17 +56,20 @@ pub(super) struct Session {
     pub paused: Option<bool>,
     /// librdkafka has stopped a partition. Its error names none, so all of them must be compared with the log.
     pub out_of_range: bool,
-    /// Number of those errors, less the number of partitions that were found outside the log.
+    /// The number of out-of-range errors, minus the number of partitions that were found outside the log. If
+    /// it stays positive, a log was rewritten under the consumer.
     pub unexplained_errors: i32,
     /// The partitions whose position is outside the log, each with the log's first offset.
     pub lost: BTreeMap<i32, i64>,
 }
 
+/// The context of one client, which receives librdkafka's callbacks.
 #[derive(Debug)]
 pub(super) struct Group {
     pub shared: Arc<Shared>,
     session: Mutex<Session>,
     log: ClientLog,
+    /// Identifies the credentials with which the client was created, to notice when they are renewed.
     credentials_hash: u64,
 }
 
@@ -116,8 +128,8 @@ impl Group {
             }
             self.shared.state().offsets.assign(entry.partition(), start);
         }
-        // This makes the first offsets part of the next commit. Records that retention deletes from a partition
-        // without a commit would not count as lost.
+        // Make the oldest offsets part of the next commit. Without a committed offset, the consumer could not
+        // notice that retention has deleted unread records.
         for first in first_offsets(client, uncommitted) {
             starts.set_partition_offset(
                 &self.shared.options.topic,
@@ -139,11 +151,14 @@ impl Group {
         }
     }
 
+    /// Stops handing out the partitions' records, waits briefly for the deliveries in progress, and commits
+    /// the final offsets if this member still owns the partitions.
     fn revoke(&self, client: &BaseConsumer<Self>, partitions: &[i32]) {
         // Another member may already own a lost partition, and the broker would still accept a commit for it.
         let owned = !client.assignment_lost();
         let mut session = self.session();
-        // The stopped partition may be among these, and could then not be identified.
+        // An out-of-range error that is still unexplained may concern one of these partitions, which can then
+        // no longer be checked. A new client finds the partition again.
         session.rejoin |= session.out_of_range;
         session.lost.retain(|partition, _| !partitions.contains(partition));
         drop(session);
@@ -259,6 +274,7 @@ impl ClientContext for Group {
         read_token(file)
     }
 
+    /// Reports the source as failing once the client has been unable to read for too long.
     fn stats(&self, statistics: Statistics) {
         let mut session = self.session();
         let Some(obstacle) = blocking_reason(&statistics, &self.shared.options.topic, &session) else {

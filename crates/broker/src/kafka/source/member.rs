@@ -1,4 +1,8 @@
 //! The thread that polls the client. It never waits for the consumer for long, so the member stays in its group.
+//!
+//! `Member::run` uses one client after another. With each, `consume` polls for records, commits the finished
+//! offsets and checks for lost records, until the source closes or the session's `rejoin` flag asks for a new
+//! client.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -35,6 +39,7 @@ pub(super) struct Member {
 }
 
 impl Member {
+    /// Creates a client. `topic_id` is the topic's id as the previous client knew it.
     pub(super) fn new(shared: &Arc<Shared>, topic_id: Option<String>) -> Result<Self, KafkaError> {
         let SourceOptions { connect, group, session_timeout, fetch_bytes, .. } = &shared.options;
         let millis = |span: Duration| span.as_millis().to_string();
@@ -112,12 +117,16 @@ impl Member {
         session.blocked_since.is_none() && session.joined_at.is_some_and(|at| at.elapsed() >= RECOVERED_AFTER)
     }
 
+    /// Subscribes, and polls until this client must end.
     fn consume(&self) -> KafkaResult<()> {
         self.client.subscribe(&[&self.shared.options.topic])?;
         let mut committed_at = Instant::now();
         // The consumer is woken once after a burst of records, because each wake-up costs a context switch.
         let mut in_burst = false;
         while let Some(intake) = self.next_intake() {
+            // `Wait` means that the limit on unfinished records was just reached, so the loop does not poll.
+            // If that lasts, it becomes `Pause`: the partitions are paused, and polling keeps the member in
+            // its group.
             let mut received = false;
             if intake != Intake::Wait {
                 self.set_paused(intake == Intake::Pause)?;
@@ -177,6 +186,7 @@ impl Member {
         Ok(false)
     }
 
+    /// Queues a record for delivery, or moves past it if its event type is not wanted.
     fn receive(&self, record: &BorrowedMessage<'_>) {
         // The next client reads this record again.
         if self.group().session().rejoin {
@@ -195,6 +205,8 @@ impl Member {
         self.shared.state().offsets.receive(position, message.body.len() + headers, Arc::new(message));
     }
 
+    /// Pauses or resumes the assigned partitions. Those that were stopped because of lost records stay
+    /// paused.
     fn set_paused(&self, paused: bool) -> KafkaResult<()> {
         if self.group().session().paused.replace(paused) == Some(paused) {
             return Ok(());
@@ -213,8 +225,10 @@ impl Member {
         }
     }
 
+    /// Commits the offsets that have changed since the last commit.
     fn commit(&self) -> KafkaResult<()> {
-        // The client's position also passes the markers of transactions. It is valid while no record was discarded.
+        // librdkafka's position also moves past transaction markers, which are never delivered as records. It
+        // is not usable during a rejoin, because `receive` then discards records.
         if !self.group().session().rejoin {
             for entry in self.client.position()?.elements() {
                 if let Offset::Offset(offset) = entry.offset() {
@@ -237,6 +251,7 @@ impl Member {
         ) {
             return Ok(());
         }
+        // Compare each partition's position with the first and the end offset of its log.
         let positions = self.shared.state().offsets.positions();
         let mut all_checked = true;
         for (partition, position) in positions {
@@ -274,6 +289,7 @@ impl Member {
             session.unexplained_errors -= 1;
         }
         let mut session = self.group().session();
+        // If a partition could not be checked, the next call tries again.
         session.out_of_range = !all_checked;
         if session.unexplained_errors <= 0 {
             // librdkafka cannot restart a single stopped partition of a subscription.
@@ -295,6 +311,7 @@ impl Member {
     fn leave(self) -> Option<String> {
         let shared = Arc::clone(&self.shared);
         let group = Arc::clone(self.client.context());
+        // Move each stopped partition to its oldest record, so that the last commit skips the lost range.
         if shared.options.on_lost_records == OnLostRecords::Continue {
             for (partition, first) in &group.session().lost {
                 let mut state = shared.state();

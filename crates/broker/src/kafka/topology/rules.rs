@@ -34,6 +34,7 @@ impl Found {
         self.settings.get(name)?.parse().ok()
     }
 
+    /// Returns whether a setting contains `word`. `cleanup.policy` can list several words.
     fn has(&self, name: &str, word: &str) -> bool {
         self.settings.get(name).is_some_and(|value| value.contains(word))
     }
@@ -80,6 +81,7 @@ pub(super) fn missing_topic_finding(name: &str, is_declared: bool) -> Finding {
     Finding::error("topic-missing", format!("topic {name:?}"), "the topic does not exist", fix)
 }
 
+/// Returns an error if the topic does not have the configured number of partitions.
 pub(super) fn partition_count(topic: &Topic, found: usize) -> Option<Finding> {
     let name = &topic.name;
     let wanted = topic.partitions as usize;
@@ -90,6 +92,8 @@ pub(super) fn partition_count(topic: &Topic, found: usize) -> Option<Finding> {
     (found != wanted).then(|| Finding::error("topic-differs", format!("topic {name:?}"), text, fix))
 }
 
+/// Checks a topic's availability, durability and retention. `declared` is `None` if the topic is only
+/// consumed.
 pub(super) fn topic(name: &str, declared: Option<&Topic>, found: &Found) -> Vec<Finding> {
     let subject = format!("topic {name:?}");
     let error = |code, text: &str, fix: &str| Finding::error(code, &subject, text, fix);
@@ -152,6 +156,7 @@ pub(super) fn topic(name: &str, declared: Option<&Topic>, found: &Found) -> Vec<
     findings
 }
 
+/// Reports the number of brokers, and warns if they create topics automatically.
 pub(super) fn broker(subject: &str, brokers: usize, settings: &Settings) -> Vec<Finding> {
     let mut findings = vec![Finding::fine("broker", subject, format!("brokers that answer: {brokers}"))];
     if settings.get("auto.create.topics.enable").is_some_and(|value| value == "true") {
@@ -171,6 +176,7 @@ pub(super) fn broker(subject: &str, brokers: usize, settings: &Settings) -> Vec<
 pub(super) fn group(group: &Group, found: &Found, topics: &BTreeMap<String, Found>) -> Vec<Finding> {
     let subject = format!("group {:?}", group.name);
     let topic = &group.topic;
+    // A record that outlives its marker would be processed twice if the group read it again.
     let outlived = |kept: &Duration| {
         !found.settings.is_empty() && found.retention().is_none_or(|records| records > *kept)
     };

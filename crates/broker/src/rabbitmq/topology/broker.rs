@@ -24,6 +24,7 @@ const BUILT_IN_EXCHANGE: &str = "amq.direct";
 /// The prefix of a binding's description in errors.
 pub(super) const BINDING: &str = "the binding";
 
+/// How a queue or exchange on the broker compares with its declaration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Compared {
     Same,
@@ -32,12 +33,14 @@ pub(super) enum Compared {
     Refused { code: u16, text: String },
 }
 
+/// A connection for declarations.
 pub(super) struct Broker {
     options: ConnectOptions,
     connection: Connection,
     channel: Option<Channel>,
 }
 
+/// The AMQP reply code and text with which the broker rejected a call.
 pub(super) type Refusal = (u16, String);
 /// The result of a call. The outer error means that the broker is unavailable.
 pub(super) type Answer<T> = Result<Result<T, Refusal>, TopologyError>;
@@ -176,8 +179,8 @@ pub(super) fn unreachable(error: &ConnectError) -> TopologyError {
     TopologyError::Unavailable(with_causes(error))
 }
 
-/// Code 404 does not always mean missing: the broker also returns it for a crashed queue or one whose node is
-/// down (`priv_absent` in `rabbit_amqqueue.erl`).
+/// Interprets the answer to a declaration. Code 404 does not always mean missing: the broker also returns it
+/// for a crashed queue or one whose node is down (`priv_absent` in `rabbit_amqqueue.erl`).
 fn compare_refusal(answer: Result<(), Refusal>) -> Compared {
     let Err((code, text)) = answer else { return Compared::Same };
     match Difference::read(&text) {

@@ -49,6 +49,7 @@ pub(super) fn version_mismatch(
     None
 }
 
+/// What happens to a message that exceeds the delivery limit. The first two variants describe where it goes.
 enum OverLimit {
     /// The message goes to a queue in the topology.
     Routed(String),
@@ -73,8 +74,8 @@ pub(super) fn judge(queue: &Queue, topology: &Topology, server: &Server, finding
         return;
     };
     let over_limit = over_limit(queue, topology, server);
-    let returned = format!("a message requeued more than {limit} times ({})", origin(queue));
-    let counted = counted(server);
+    let returned = format!("a message requeued more than {limit} times ({})", describe_limit_origin(queue));
+    let counted = describe_what_counts(server);
     findings.push(match &over_limit {
         OverLimit::Routed(place) => {
             Finding::fine("delivery-limit", queue.subject(), format!("{returned} goes to {place}; {counted}"))
@@ -137,11 +138,11 @@ fn effective_limit(queue: &Queue, server: &Server) -> Option<i64> {
     queue.declared_delivery_limit(server).or(by_default).filter(|limit| *limit >= 0)
 }
 
-fn origin(queue: &Queue) -> &'static str {
+fn describe_limit_origin(queue: &Queue) -> &'static str {
     if queue.delivery_limit.is_some() { "its delivery_limit" } else { "the default since RabbitMQ 4.0" }
 }
 
-fn counted(server: &Server) -> &'static str {
+fn describe_what_counts(server: &Server) -> &'static str {
     if server.nack_leaves_no_trace() {
         "rejects and lost connections count, nacks do not"
     } else {
@@ -149,6 +150,7 @@ fn counted(server: &Server) -> &'static str {
     }
 }
 
+/// Returns whether `queue` is the dead-letter queue of another queue in the topology.
 fn holds_dead_letters(queue: &Queue, topology: &Topology) -> bool {
     topology.queues.iter().any(|other| match other.dead_letter_exchange.as_deref() {
         Some("") => other.dead_letter_key.as_ref() == Some(&queue.name),
@@ -160,6 +162,7 @@ fn holds_dead_letters(queue: &Queue, topology: &Topology) -> bool {
     })
 }
 
+/// Follows the queue's dead-letter settings to find where a message goes when it exceeds the limit.
 fn over_limit(queue: &Queue, topology: &Topology, server: &Server) -> OverLimit {
     let Some(exchange) = &queue.dead_letter_exchange else {
         let unlimited =
@@ -180,6 +183,7 @@ fn over_limit(queue: &Queue, topology: &Topology, server: &Server) -> OverLimit 
             ),
         };
     };
+    // The default exchange routes to the queue whose name is the routing key.
     if exchange.is_empty() {
         let Some(key) = &queue.dead_letter_key else {
             return OverLimit::Unknown("the queue named by the message's routing key".to_owned());

@@ -4,6 +4,8 @@ use consign_core::finding::Finding;
 
 use super::argument;
 
+/// An argument whose value in the topology (`wanted`) is not that on the broker (`found`). An absent argument
+/// has the value `none`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Difference {
     pub argument: String,
@@ -36,6 +38,7 @@ impl Difference {
     }
 }
 
+/// Returns advice for a mismatch, usually the config change that adopts the value `found` on the broker.
 pub(super) fn fix(argument: &str, found: &str) -> String {
     const OR_EXTERNAL: &str = "or set declared_elsewhere = true if another application creates it";
     match (argument, found) {
@@ -66,6 +69,7 @@ pub(super) fn with_redeclare(change: &str) -> String {
     format!("{change}; if the queue exists, delete it when it is empty and run consign topology apply")
 }
 
+/// Returns the line of TOML that sets a queue argument to `found`.
 fn config_line(argument: &str, found: &str) -> String {
     // The broker distinguishes `false` from an absent argument, and only `arguments` can express `false`.
     let known = argument::known(argument).filter(|_| found != "false");

@@ -10,6 +10,8 @@ use super::{
 };
 use crate::rabbitmq::server::Server;
 
+/// Returns the findings about the server and about every exchange and queue that consign declares. Does no
+/// I/O.
 pub(super) fn judge(topology: &Topology, server: &Server) -> Vec<Finding> {
     let mut findings = vec![judge_server(server)];
     for exchange in topology.exchanges.iter().filter(|exchange| !exchange.external) {
@@ -158,6 +160,7 @@ fn judge_replication(queue: &Queue, server: &Server, findings: &mut Vec<Finding>
     });
 }
 
+/// Reports the ways in which the queue's dead letters can be lost.
 fn judge_dead_letters(queue: &Queue, topology: &Topology, findings: &mut Vec<Finding>) {
     let Some(exchange) = &queue.dead_letter_exchange else { return };
     let owned = topology.exchanges.iter().any(|known| known.name == *exchange && !known.external);

@@ -1,4 +1,9 @@
 //! The background task of a source. It keeps long polls running and sends settlements to the broker.
+//!
+//! The tracker decides what to do with each message, and this task makes the calls. It runs three kinds of
+//! them concurrently: receives, calls that settle or extend a message, and a periodic count of the *targets*. A target
+//! is a broker with readable queues of the topic. Each receive polls only one target, so their number sets
+//! the concurrency.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -51,7 +56,7 @@ pub(super) struct Shared {
     /// Notified when a message may be ready.
     arrived: Notify,
     /// Notified when the background task has new work.
-    decided: Notify,
+    work_added: Notify,
     closing: watch::Sender<bool>,
     pub ordered: bool,
     pub broker_retries: bool,
@@ -67,7 +72,7 @@ impl Shared {
             tracker: Mutex::new(Tracker::new(limits)),
             origin: Instant::now(),
             arrived: Notify::new(),
-            decided: Notify::new(),
+            work_added: Notify::new(),
             closing: watch::Sender::new(false),
             ordered,
             broker_retries: options.broker_retries,
@@ -91,7 +96,7 @@ impl Shared {
     /// Waits for the next message. Cancel safe.
     pub async fn next(&self) -> (Ticket, consign_core::delivery::Message) {
         if self.tracker().record_demand() {
-            self.decided.notify_one();
+            self.work_added.notify_one();
         }
         loop {
             let next = self.tracker().next(self.now());
@@ -105,7 +110,7 @@ impl Shared {
     /// Records the result of a delivery. Returns `false` if its handle has expired.
     pub fn settle(&self, ticket: Ticket, settlement: Settlement) -> bool {
         let settled = self.tracker().settle(ticket, settlement, self.now());
-        self.decided.notify_one();
+        self.work_added.notify_one();
         // In an ordered group, the next message may now be ready.
         self.arrived.notify_one();
         settled.is_ok()
@@ -113,21 +118,23 @@ impl Shared {
 
     pub fn stop(&self) {
         self.tracker().stop(self.now());
-        self.decided.notify_one();
+        self.work_added.notify_one();
     }
 
     /// Tells the background task to finish once all receipts are settled.
     pub fn close(&self) {
         self.stop();
         self.closing.send_replace(true);
-        self.decided.notify_one();
+        self.work_added.notify_one();
     }
 }
 
 /// The results of one call, and the time at which it was sent.
 type Answered = (Vec<(Ticket, Request, Result<Answer<Handle>, HandleKept>)>, Instant);
 
+/// A finished receive call.
 struct Receive {
+    /// The number of prefetch slots that were reserved for it.
     slots: usize,
     requested: Instant,
     result: Result<Vec<Received>, CallError>,
@@ -141,11 +148,14 @@ pub(super) struct Driver {
     receiving: JoinSet<Receive>,
     calling: JoinSet<Answered>,
     counting: JoinSet<Result<usize, CallError>>,
+    /// The number of targets at the last count.
     targets: usize,
-    count_at: Instant,
-    receive_at: Instant,
+    next_count_at: Instant,
+    /// No receive starts before this time, which a failed receive postpones.
+    next_receive_at: Instant,
     /// When to query the group's settings again, while they do not match the options.
-    group_at: Option<Instant>,
+    next_settings_query_at: Option<Instant>,
+    /// The backoff after the next failed receive.
     pause: Duration,
     /// Why receiving fails. Each reason is logged once, so that a missing topic produces only one warning.
     receive_failure: Option<String>,
@@ -167,9 +177,9 @@ impl Driver {
             calling: JoinSet::new(),
             counting: JoinSet::new(),
             targets: 1,
-            count_at: now,
-            receive_at: now,
-            group_at: None,
+            next_count_at: now,
+            next_receive_at: now,
+            next_settings_query_at: None,
             pause: PAUSE_MIN,
             receive_failure: None,
             ack_failure: None,
@@ -181,7 +191,7 @@ impl Driver {
     pub async fn run(mut self) {
         let shared = Arc::clone(&self.shared);
         loop {
-            self.start();
+            self.start_due_work();
             self.report_failure();
             if self.is_finished() {
                 break;
@@ -192,7 +202,7 @@ impl Driver {
                 Some(answered) = self.calling.join_next() => self.handle_answer(answered),
                 Some(counted) = self.counting.join_next() => self.handle_count(&counted),
                 Ok(()) = self.settings.changed() => {}
-                () = shared.decided.notified() => {}
+                () = shared.work_added.notified() => {}
                 () = sleep_until(wake_at) => {}
             }
             // A retry may have become due, or a message may have arrived.
@@ -201,7 +211,7 @@ impl Driver {
         self.consumer.close().await;
     }
 
-    fn start(&mut self) {
+    fn start_due_work(&mut self) {
         if !*self.shared.closing.borrow() {
             self.count_targets();
             self.start_receives();
@@ -215,6 +225,8 @@ impl Driver {
         self.shared.failure.set(self.receive_failure.as_ref().or(ack_failure).cloned());
     }
 
+    /// Returns whether the task may end. `CLOSE_WAIT` starts only when the consumer has settled its last
+    /// delivery.
     fn is_finished(&mut self) -> bool {
         if !*self.shared.closing.borrow() {
             return false;
@@ -230,19 +242,20 @@ impl Driver {
         Instant::now() >= end_by
     }
 
+    /// Returns the earliest time at which the loop has work without being notified.
     fn wake_at(&self) -> Instant {
         let far = Instant::now() + TARGETS_INTERVAL;
         let held = self.shared.tracker().next_deadline();
         let held = held.map(|moment| self.shared.origin + moment.since_origin());
         let in_future = |at: &Instant| *at > Instant::now();
-        let receive = Some(self.receive_at).filter(in_future);
-        let group = self.group_at.filter(in_future);
+        let receive = Some(self.next_receive_at).filter(in_future);
+        let group = self.next_settings_query_at.filter(in_future);
         [held, receive, group, self.end_by].into_iter().flatten().fold(far, Instant::min)
     }
 
     fn count_targets(&mut self) {
-        if Instant::now() >= self.count_at && self.counting.is_empty() {
-            self.count_at = Instant::now() + TARGETS_INTERVAL;
+        if Instant::now() >= self.next_count_at && self.counting.is_empty() {
+            self.next_count_at = Instant::now() + TARGETS_INTERVAL;
             let consumer = self.consumer.clone();
             self.counting.spawn(async move { consumer.lanes(Instant::now() + CALL_WAIT).await });
         }
@@ -256,7 +269,7 @@ impl Driver {
 
     /// Keeps one receive pending per target, within the prefetch limit.
     fn start_receives(&mut self) {
-        if Instant::now() < self.receive_at || !self.may_receive() {
+        if Instant::now() < self.next_receive_at || !self.may_receive() {
             return;
         }
         let concurrency = self.targets.clamp(RECEIVES_MIN, RECEIVES_MAX);
@@ -283,7 +296,7 @@ impl Driver {
         let fifo_on_broker = self.settings.borrow_and_update().and_then(|settings| settings.fifo);
         let differs = match (self.options.ordered, fifo_on_broker) {
             (true, Some(true)) | (false, Some(false) | None) => {
-                self.group_at = None;
+                self.next_settings_query_at = None;
                 return true;
             }
             (true, None) if self.shared.origin.elapsed() < SETTINGS_WAIT => return false,
@@ -303,9 +316,9 @@ impl Driver {
         self.log_failure(differs);
         // The proxy does not announce new or changed groups, so poll for the settings.
         let now = Instant::now();
-        if self.group_at.is_none_or(|at| at <= now) {
+        if self.next_settings_query_at.is_none_or(|at| at <= now) {
             self.consumer.ask_for_settings();
-            self.group_at = Some(now + GROUP_INTERVAL);
+            self.next_settings_query_at = Some(now + GROUP_INTERVAL);
         }
         false
     }
@@ -326,7 +339,7 @@ impl Driver {
             }
             Some(error) => {
                 self.log_failure(&format!("{error}; {CONNECT_ADVICE}"));
-                self.receive_at = Instant::now() + self.pause;
+                self.next_receive_at = Instant::now() + self.pause;
                 self.pause = (self.pause * 2).min(PAUSE_MAX);
             }
         }
@@ -342,6 +355,7 @@ impl Driver {
         }
     }
 
+    /// Starts the settlements and extensions that are due. Acknowledgements share one call.
     fn start_calls(&mut self) {
         while self.calling.len() < CALLS_MAX {
             let now = self.shared.now();
@@ -361,6 +375,7 @@ impl Driver {
         }
     }
 
+    /// Passes the results of a settlement or extension call to the tracker.
     fn handle_answer(&mut self, answered: Result<Answered, JoinError>) {
         let Some((answers, sent)) = task_result(answered) else { return };
         let sent = self.shared.moment(sent);
@@ -401,6 +416,7 @@ async fn acknowledge(consumer: Consumer, calls: Vec<Call<Handle>>) -> Answered {
     (answers.collect(), sent)
 }
 
+/// Settles or extends one message.
 async fn one_call(consumer: Consumer, call: Call<Handle>, max_attempts: Option<u32>) -> Answered {
     let Call { ticket, handle, request, attempt } = call;
     let sent = Instant::now();

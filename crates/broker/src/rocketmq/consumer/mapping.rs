@@ -34,6 +34,7 @@ pub(super) fn arrival(received: Received) -> Arrival<Handle> {
     Arrival { message: wire.message(), group, handle }
 }
 
+/// The fields of a received message that make up a `Message`.
 #[derive(Debug, Default)]
 struct Wire {
     topic: String,
@@ -58,6 +59,8 @@ impl Wire {
             trace_context,
             delivery_attempt,
         } = self;
+        // consign's producer uses these properties for what RocketMQ's own fields cannot express: an empty
+        // body, and an id or type that is not usable as the message id or tag.
         if properties.remove(EMPTY).is_some() {
             body = Bytes::new();
         }

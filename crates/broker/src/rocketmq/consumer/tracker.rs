@@ -48,9 +48,11 @@ pub(super) struct Limits {
     pub ordered: bool,
 }
 
+/// Identifies one received message within the tracker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Ticket(u64);
 
+/// A received message. `H` is the broker's receipt handle, which every call about the message needs.
 #[derive(Debug)]
 pub(super) struct Arrival<H> {
     pub message: Message,
@@ -96,6 +98,7 @@ pub(super) struct Call<H> {
     pub attempt: u32,
 }
 
+/// The result of a call. The variants that leave a usable handle return it.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Answer<H> {
     Done,
@@ -212,6 +215,8 @@ impl<H> Tracker<H> {
         }
     }
 
+    /// Starts tracking a message. It is ready at once, unless an earlier message of its message group is
+    /// unsettled.
     fn hold(&mut self, arrival: Arrival<H>, visibility: Visibility, now: Monotonic) {
         let ticket = Ticket(self.next_ticket);
         self.next_ticket += 1;
@@ -302,6 +307,7 @@ impl<H> Tracker<H> {
         }
     }
 
+    /// Returns whether no message is tracked and no receive is pending.
     pub fn idle(&self) -> bool {
         self.entries.is_empty() && self.reserved == 0
     }
@@ -310,6 +316,7 @@ impl<H> Tracker<H> {
         self.entries.values().any(|entry| entry.stage == Stage::Delivered)
     }
 
+    /// Handles the timers that are due, and returns up to `limit` calls to make.
     pub fn calls(&mut self, limit: usize, now: Monotonic) -> Vec<Call<H>> {
         while let Some(&(due, ticket)) = self.timers.first() {
             if due > now {
@@ -332,6 +339,7 @@ impl<H> Tracker<H> {
         self.timers.first().map(|(due, _)| *due)
     }
 
+    /// Records the answer to a call that was sent at `sent`.
     pub fn answered(
         &mut self,
         ticket: Ticket,
@@ -346,6 +354,7 @@ impl<H> Tracker<H> {
         }
     }
 
+    /// Handles the answer to a settlement: forgets the message, or schedules another try.
     fn settled(&mut self, ticket: Ticket, requested: Settlement, answer: Answer<H>, now: Monotonic) {
         let Some(entry) = self.entries.get_mut(&ticket) else { return };
         let Stage::Settling { settlement, tries, not_before } = &mut entry.stage else { return };
@@ -373,6 +382,7 @@ impl<H> Tracker<H> {
         self.timers.insert((due, ticket));
     }
 
+    /// Handles the answer to an extension.
     fn extended(
         &mut self,
         ticket: Ticket,
@@ -393,6 +403,7 @@ impl<H> Tracker<H> {
             }
             Answer::Expired | Answer::Done => entry.visibility.expire(now),
         }
+        // A settlement may have been waiting for the handle, so the message is queued for a call too.
         self.schedule_timers(ticket);
         self.pending.push_back(ticket);
     }
@@ -423,6 +434,7 @@ impl<H> Tracker<H> {
         }
     }
 
+    /// Returns the call that a message needs now, if any, and moves its handle into that call.
     fn call(&mut self, ticket: Ticket, now: Monotonic) -> Option<Call<H>> {
         let entry = self.entries.get_mut(&ticket)?;
         let request = match entry.stage {
@@ -455,6 +467,7 @@ impl<H> Tracker<H> {
         }
     }
 
+    /// Queues the immediate return of an unprocessed message to the broker. Does not release its successors.
     fn release(&mut self, ticket: Ticket, now: Monotonic) {
         self.leave_group(ticket);
         if let Some(entry) = self.entries.get_mut(&ticket) {

@@ -5,6 +5,7 @@ use consign_rocketmq::{CallError, Code, Receipt};
 
 use super::accepted::StoredStatus;
 
+/// `accepted` lists the "stored, but not yet durable" statuses that the config counts as success.
 pub(super) fn outcome(result: Result<Receipt, CallError>, accepted: &[StoredStatus]) -> Outcome {
     match result {
         Ok(receipt) => Outcome::Confirmed(Proof::Stored {
@@ -87,7 +88,7 @@ fn classify_by_text(code: Code, message: &str) -> Outcome {
     const NOT_REACHED: [&str; 2] = ["RemotingConnectException", "RemotingTooMuchRequestException"];
     let mentions = |words: &[&str]| words.iter().any(|words| message.contains(words));
     let no_topic = message.contains("topic[") && message.contains("not exist");
-    // "timer message illegal" is the broker's own delay limit; see the comment in `answered`.
+    // "timer message illegal" is the broker's own delay limit; like `ILLEGAL_DELIVERY_TIME`, it is temporary.
     if no_topic || message.contains("timer message illegal") {
         unroutable(code, message)
     } else if mentions(&MESSAGE_ERRORS) {

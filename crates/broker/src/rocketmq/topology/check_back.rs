@@ -60,6 +60,7 @@ impl std::fmt::Display for Budget {
     }
 }
 
+/// Compares a broker's settings with what the application's transactions need.
 pub(super) fn judge(broker: &str, settings: &BrokerSettings, transactions: &Transactions) -> Vec<Finding> {
     let subject = format!("broker {broker:?}");
     let budget = Budget::of(settings);
@@ -73,6 +74,7 @@ pub(super) fn judge(broker: &str, settings: &BrokerSettings, transactions: &Tran
     findings
 }
 
+/// Returns an error if the broker rejects all transactional messages.
 pub(super) fn rejection(broker: &str, settings: &BrokerSettings) -> Option<Finding> {
     (settings.flag("rejectTransactionMessage") == Some(true)).then(|| {
         Finding::error(
@@ -84,6 +86,8 @@ pub(super) fn rejection(broker: &str, settings: &BrokerSettings) -> Option<Findi
     })
 }
 
+/// Checks that the last transaction check comes at least `OUTAGE_MIN` after the longest local transaction
+/// ends.
 fn judge_duration(subject: &str, budget: &Budget, longest: Duration) -> Finding {
     let last = budget.last_check();
     let seconds = longest.as_secs_f64();
@@ -196,6 +200,7 @@ fn judge_index(subject: &str, settings: &BrokerSettings, send_again: Duration) -
     })
 }
 
+/// Returns the number of intervals that cover `duration`, rounded up.
 fn rounds(duration: Duration, interval: Duration) -> u128 {
     duration.as_millis().div_ceil(interval.as_millis().max(1))
 }

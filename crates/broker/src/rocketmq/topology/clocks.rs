@@ -37,6 +37,7 @@ pub(super) async fn check(
         let topics = topology.topics.iter().filter(|topic| topic.kind == TopicKind::Transaction);
         topics.into_iter().any(|topic| message.real_topic() == Some(&topic.name))
     };
+    // For each producer's host, how old its newest message appeared when the broker stored it.
     let mut behind = BTreeMap::new();
     for message in pulled.messages.iter().filter(ours).filter(|message| is_first_copy(message)) {
         let from = message.property("__BORNHOST").unwrap_or("unknown");

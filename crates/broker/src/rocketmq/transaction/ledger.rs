@@ -21,6 +21,7 @@ use crate::rocketmq::message_index::{IndexRetention, retention};
 #[derive(Clone, Debug)]
 pub struct RocketMqLedger {
     admin: Admin,
+    /// The names of all brokers that have had a master since this process started.
     seen: Arc<Mutex<BTreeSet<String>>>,
 }
 
@@ -119,6 +120,7 @@ impl Ledger for RocketMqLedger {
         answers
     }
 
+    /// Searches the topic to which brokers move the half messages that they have stopped checking.
     async fn given_up(&self, key: &TransactionKey) -> Result<Option<TransactionMessage>, LedgerError> {
         for (broker, _) in self.masters().await? {
             let copies = self.admin.copies(&broker.address, DISCARDED_TOPIC, key.as_str()).await;

@@ -20,7 +20,9 @@ pub enum Part<'a> {
 
 /// What the bytes of a key or value show about their converter.
 enum Shape<'a> {
+    /// `{"schema": …, "payload": …}`, with the text of the schema.
     WithSchema(&'a str),
+    /// A JSON string.
     Quoted,
     Other,
 }
@@ -41,6 +43,7 @@ impl<'a> Shape<'a> {
 impl DebeziumFormat {
     /// Returns whether records would differ from Debezium's, unless the format is told the column's `actual` type.
     pub fn needs_type(&self, part: Part<'_>, actual: ColumnType) -> bool {
+        // Convert a sample event with the configured type and with the actual type, and compare the records.
         let mut corrected = self.clone();
         let mut event = Event {
             id: EventId::stored("1"),
@@ -80,6 +83,7 @@ impl DebeziumFormat {
     pub fn differences(&self, record: &Message) -> Vec<(String, String)> {
         let key = record.key().filter(|key| *key != "null").and_then(|key| {
             let key_type = self.key_type();
+            // Any sample value shows whether the key's type is written without quotes.
             let is_bare = !key_type.json(Some("7")).starts_with('"');
             compare("key", key.as_bytes(), self.key_converter, is_bare, Some(key_type))
         });
@@ -97,7 +101,12 @@ impl DebeziumFormat {
     }
 }
 
-/// `unquoted` means that the JSON converter writes no string. `column` gives the schema, if that is constant.
+/// Compares the `bytes` of a record's `part` ("key" or "value") with what `converter` would write. Returns
+/// the difference and its fix, or `None` if no difference is visible.
+///
+/// `unquoted` means that the JSON converter would write a number, boolean or object instead of a string.
+/// `column` gives the expected schema, or is `None` if the schema depends on the payload and cannot be
+/// compared.
 fn compare(
     part: &str,
     bytes: &[u8],

@@ -109,6 +109,8 @@ impl ColumnType {
         }
     }
 
+    /// Returns the Kafka Connect type, and the name of Debezium's logical type (after `io.debezium.`) if
+    /// there is one.
     fn connect_type(self) -> (&'static str, Option<&'static str>) {
         match self.kind {
             ColumnKind::Text => ("string", None),
@@ -132,6 +134,7 @@ impl FromStr for ColumnType {
     type Err = KafkaError;
 
     fn from_str(text: &str) -> Result<Self, KafkaError> {
+        // There are few types, so compare the text with the name of each one.
         let times =
             (0..=6).flat_map(|digits| [ColumnKind::Timestamp(digits), ColumnKind::TimestampTz(digits)]);
         let kinds = NAMES.into_iter().map(|(_, kind)| kind).chain(times);

@@ -12,6 +12,8 @@ const TRIES: u32 = 2;
 /// The longest invisible time that a proxy allows by default.
 const INVISIBLE_MAX: Duration = Duration::from_hours(12);
 
+/// The period for which the broker hides a received message from other consumers. The broker starts its timer
+/// at some point between a request and its answer, so both times are kept.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Visibility {
     /// The earliest time at which the broker's timer may have started.
@@ -22,8 +24,10 @@ pub(super) struct Visibility {
     received: Monotonic,
     duration: Duration,
     extensions: u32,
+    /// The number of failed attempts at the next extension.
     tries: u32,
-    /// When to request an extension.
+    /// When to request an extension: first after three quarters of the duration. `None` if no more are
+    /// requested.
     renew: Option<Monotonic>,
 }
 
@@ -55,6 +59,7 @@ impl Visibility {
         self.renew.is_some_and(|renew| renew <= now) && self.certainly_held(now)
     }
 
+    /// Returns the duration to request in the next extension.
     pub fn extension(&self) -> Duration {
         (self.duration * 2).min(INVISIBLE_MAX)
     }
@@ -75,6 +80,7 @@ impl Visibility {
         self.renew = (self.tries < TRIES && !left.is_zero()).then(|| now.plus(left / 2));
     }
 
+    /// Records that the broker has reported the handle as expired.
     pub fn expire(&mut self, now: Monotonic) {
         let duration = Duration::ZERO;
         *self = Self { from: now, answered: now, duration, renew: None, ..*self };
