@@ -63,6 +63,7 @@ pub(crate) struct Reply {
 
 pub(crate) type ReplySender = oneshot::Sender<Result<Reply, ChannelError>>;
 
+/// A synchronous method: its encoded frame, the methods that may answer it, and where to send the answer.
 #[derive(Debug)]
 pub(crate) struct Call {
     pub(crate) key: ChannelKey,
@@ -128,6 +129,7 @@ impl ChannelLease {
         })
     }
 
+    /// Sends an encoded method, and waits for one of the replies in `expects`.
     pub(crate) async fn call(
         &self,
         frame: Bytes,

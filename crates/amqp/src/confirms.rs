@@ -38,6 +38,8 @@ struct Outstanding<W> {
     returned: Option<(u16, String)>,
 }
 
+/// The unconfirmed publishes of one channel, by delivery tag. `W` is the waiter that is told a publish's
+/// result.
 #[derive(Debug)]
 pub(crate) struct Confirms<W> {
     last_tag: u64,
@@ -95,6 +97,8 @@ impl<W> Confirms<W> {
         self.confirm(tag, multiple, false, settle)
     }
 
+    /// Applies an ack (`positive`) or a nack to `tag` or, with `multiple`, to all tags up to it. Calls
+    /// `settle` for each of those publishes that still has a waiter.
     fn confirm(
         &mut self,
         tag: u64,

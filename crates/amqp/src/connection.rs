@@ -144,6 +144,7 @@ impl Connection {
     /// Opens a channel in confirm mode.
     pub async fn open_publisher(&self) -> Result<Publisher, ChannelError> {
         let lease = self.lease_channel().await?;
+        // The zero byte leaves `no-wait` unset, so that the broker replies.
         let select = fixed_method(lease.id.number, method::CONFIRM_SELECT, &[0]);
         lease.call(select, &[method::CONFIRM_SELECT_OK], None).await?;
         Ok(Publisher::new(lease))

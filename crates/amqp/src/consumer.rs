@@ -60,6 +60,7 @@ impl Consumer {
     ) -> Result<Self, ChannelError> {
         let channel = lease.id.number;
         let mut qos = bytes::BytesMut::with_capacity(7);
+        // A prefetch size of 0 sets no limit in bytes.
         qos.put_u32(0);
         qos.put_u16(options.prefetch.get());
         // global = false applies the limit per consumer. RabbitMQ 4.3 rejects a global limit.
@@ -70,6 +71,7 @@ impl Consumer {
             channel,
             id: method::BASIC_CONSUME,
             names: &[("queue", queue), ("consumer_tag", &options.consumer_tag)],
+            // no-local, no-ack, exclusive, no-wait
             flags: Some(&[false, false, options.exclusive, false]),
             arguments: Some(&options.arguments),
         };

@@ -1,4 +1,7 @@
 //! Splits the incoming byte stream into frames.
+//!
+//! A frame has a seven-byte header (type: 1 byte, channel: 2, payload length: 4), the payload and an end
+//! byte.
 
 use bytes::{Buf, Bytes, BytesMut};
 

@@ -80,6 +80,7 @@ method_ids! {
     CONFIRM_SELECT_OK = 85, 11;
 }
 
+/// The arguments of `basic.deliver` or `basic.get-ok`, which identify a delivery and say how it was routed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Origin {
     pub(crate) consumer_tag: String,
@@ -89,6 +90,7 @@ pub(crate) struct Origin {
     pub(crate) routing_key: String,
 }
 
+/// A method from the server, with the arguments that the client needs.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Incoming {
     Start {
@@ -157,6 +159,7 @@ impl Incoming {
         let mut reader = Reader::new(payload);
         let id = MethodId { class: reader.u16()?, method: reader.u16()? };
         let reader = &mut reader;
+        // A method's class is the first number in `method_ids!`.
         match id.class {
             10 => Self::decode_connection(id, reader),
             20 => Self::decode_channel(id, reader),

@@ -1,4 +1,7 @@
 //! The basic content properties of a message.
+//!
+//! On the wire, a 16-bit word of flags says which properties are present. Their values follow in the order of
+//! the flags, from the highest bit down.
 
 use bytes::{BufMut, Bytes, BytesMut};
 

@@ -1,4 +1,7 @@
 //! Encodes the frames that the client sends.
+//!
+//! A frame consists of its type, its channel, the payload's length, the payload and an end byte. The payload
+//! of a method frame is a class id, a method id and the method's arguments.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
@@ -22,6 +25,7 @@ const COPY_LIMIT: usize = 16 * 1024;
 
 type Written = Result<(), TooLong>;
 
+/// Encodes a method whose arguments `write` appends.
 pub(crate) fn method_frame(
     channel: u16,
     id: MethodId,
@@ -36,10 +40,12 @@ pub(crate) fn method_frame(
     Ok(buffer.freeze())
 }
 
+/// Encodes a method without arguments.
 pub(crate) fn bare_method(channel: u16, id: MethodId) -> Bytes {
     fixed_method(channel, id, &[])
 }
 
+/// Encodes a method whose arguments are already encoded.
 pub(crate) fn fixed_method(channel: u16, id: MethodId, arguments: &[u8]) -> Bytes {
     method_frame(channel, id, |buffer| {
         buffer.put_slice(arguments);
@@ -48,6 +54,7 @@ pub(crate) fn fixed_method(channel: u16, id: MethodId, arguments: &[u8]) -> Byte
     .expect("no argument of this method has a length limit")
 }
 
+/// Appends a frame with the payload that `write` appends, and then fills in its length.
 fn put_frame(
     buffer: &mut BytesMut,
     kind: u8,
@@ -78,6 +85,7 @@ pub(crate) fn close(channel: u16, id: MethodId, code: u16, text: &str) -> Bytes 
     method_frame(channel, id, |buffer| {
         buffer.put_u16(code);
         put_short(buffer, "a reply text", truncate(text))?;
+        // The class and method that caused the close: none.
         buffer.put_u32(0);
         Ok(())
     })
@@ -109,6 +117,7 @@ pub(crate) fn put_ack(buffer: &mut BytesMut, channel: u16, tag: u64, multiple: b
     .expect("no argument of this method has a length limit");
 }
 
+/// Encodes `basic.nack` or `basic.reject`, as `id` says, for one delivery.
 pub(crate) fn give_back(channel: u16, id: MethodId, tag: u64, requeue: bool) -> Bytes {
     let mut arguments = BytesMut::with_capacity(9);
     arguments.put_u64(tag);
@@ -117,6 +126,7 @@ pub(crate) fn give_back(channel: u16, id: MethodId, tag: u64, requeue: bool) -> 
     fixed_method(channel, id, &arguments)
 }
 
+/// Encodes a `basic.nack` that requeues all unsettled deliveries up to `tag`.
 pub(crate) fn requeue_up_to(channel: u16, tag: u64) -> Bytes {
     const MULTIPLE: u8 = 1;
     const REQUEUE: u8 = 1 << 1;
@@ -195,15 +205,18 @@ pub(crate) fn publish(
     put_frame(&mut head, FRAME_METHOD, channel, |buffer| {
         buffer.put_u16(method::BASIC_PUBLISH.class);
         buffer.put_u16(method::BASIC_PUBLISH.method);
+        // A reserved field.
         buffer.put_u16(0);
         put_short(buffer, "exchange", exchange)?;
         put_short(buffer, "routing_key", routing_key)?;
+        // The flags: `mandatory` is set, and `immediate` is not.
         buffer.put_u8(1);
         Ok(())
     })?;
     let header_at = head.len();
     put_frame(&mut head, FRAME_HEADER, channel, |buffer| {
         buffer.put_u16(method::BASIC_PUBLISH.class);
+        // The unused weight field.
         buffer.put_u16(0);
         buffer.put_u64(body.len() as u64);
         properties.encode(buffer)
@@ -224,7 +237,9 @@ pub(crate) fn publish(
     Ok(chain_body(channel, payload_max, head, body))
 }
 
-/// Splits a body into frames without copying it.
+/// Splits a body into frames without copying it. Slices of the body alternate with *separators*, each of
+/// which holds the end byte of one frame and the header of the next. The first frame's header is appended to
+/// `head`.
 fn chain_body(channel: u16, payload_max: usize, mut head: BytesMut, body: &Bytes) -> Frames {
     let parts = body.len().div_ceil(payload_max);
     let mut rest = Vec::with_capacity(parts * 2);

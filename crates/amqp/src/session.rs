@@ -173,7 +173,7 @@ impl Session {
     fn expire_publishes(&mut self, now: Instant) {
         let mut unwritten = HashSet::new();
         let blocked = self.blocked.borrow().is_some();
-        let mut exhausted = None;
+        let mut stuck_channel = None;
         while let Some((serial, due)) = self.deadlines.pop_expired(now) {
             let Some(tag) = due.tag else {
                 unwritten.insert(serial);
@@ -185,15 +185,16 @@ impl Session {
             if let Some(waiter) = confirms.on_deadline(tag) {
                 drop(waiter.reply.send(Verdict::TimedOut { blocked }));
             }
+            // A channel with too many timed-out publishes is stuck, and is closed below.
             if let Err(violation) = confirms.check_tombstones() {
-                exhausted = Some((due.channel, violation));
+                stuck_channel = Some((due.channel, violation));
             }
         }
         if !unwritten.is_empty() {
             let reason = "the deadline passed before the message could be written";
             self.refuse_queued(reason, |queued| unwritten.contains(&queued.due.1));
         }
-        if let Some((number, violation)) = exhausted {
+        if let Some((number, violation)) = stuck_channel {
             self.abort_channel(number, &violation.to_string());
         }
     }
@@ -396,6 +397,8 @@ impl Session {
         }
     }
 
+    /// Fails everything that is pending on a channel, and sends `channel.close`. The channel's number stays
+    /// in use until the server confirms the close.
     fn close_channel(&mut self, number: u16, code: u16, text: &str) {
         self.flush_acks_of(number);
         self.end_channel(number, &ChannelError::Closed { code, text: text.to_owned() });
@@ -410,6 +413,8 @@ impl Session {
         self.close_channel(number, 505, &format!("the client aborted the channel: {text}"));
     }
 
+    /// Fails the unwritten and unconfirmed publishes and the pending calls of a channel, without sending
+    /// anything.
     fn end_channel(&mut self, number: u16, reason: &ChannelError) {
         self.refuse_queued(&reason.to_string(), |queued| queued.key.number == number);
         if let Some(channel) = self.channels.get_mut(&number) {

@@ -44,6 +44,7 @@ pub(super) struct Driver<S> {
     stuck: bool,
     /// Whether bytes may be buffered in a layer above the socket, such as TLS.
     unflushed: bool,
+    /// Whether all handles were dropped, so that no more commands can arrive.
     orphaned: bool,
 }
 

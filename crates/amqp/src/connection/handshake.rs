@@ -111,6 +111,7 @@ where
 fn open(virtual_host: &str) -> Result<Bytes, TooLong> {
     method_frame(0, method::CONNECTION_OPEN, |buffer| {
         put_short(buffer, "virtual host", virtual_host)?;
+        // Two reserved fields: an empty short string and an unset bit.
         buffer.put_u16(0);
         Ok(())
     })

@@ -14,6 +14,7 @@ const COPY_LIMIT: usize = 16 * 1024;
 /// Maximum memory reserved up front for a body, regardless of the size in its header.
 const RESERVE_MAX: u64 = 1024 * 1024;
 
+/// A message that is being received: its method has arrived, and its header and body frames follow.
 #[derive(Debug)]
 pub(crate) struct Assembly {
     method: Incoming,
@@ -22,6 +23,7 @@ pub(crate) struct Assembly {
     header: Option<Header>,
 }
 
+/// The content header, and the part of the body that has arrived.
 #[derive(Debug)]
 struct Header {
     properties: Bytes,
@@ -50,6 +52,8 @@ impl Assembly {
         if self.header.is_some() {
             return Err(Fatal::unexpected("a second content header for one message"));
         }
+        // The header has a class (2 bytes), a weight (2), the body size (8), and at least the property flags
+        // (2).
         if payload.len() < 14 {
             return Err(Fatal::syntax("a content header ends too early"));
         }

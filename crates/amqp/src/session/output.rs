@@ -22,10 +22,12 @@ pub(crate) struct Queued {
     pub(crate) reply: oneshot::Sender<Verdict>,
 }
 
+/// Frames that are queued, and cancelled, as one unit. Their bytes are in `Output::chunks`.
 #[derive(Debug)]
 struct Entry {
-    /// The number of remaining chunks. `left` is their total size in bytes.
+    /// The number of chunks that are not completely written.
     chunks: usize,
+    /// The number of bytes that are not written.
     left: usize,
     /// Set for a publish until its first byte is written.
     publish: Option<Queued>,
@@ -94,6 +96,7 @@ impl Output {
         }
     }
 
+    /// Removes and returns the publishes that match `unwanted` and of which no byte was written.
     pub(crate) fn cancel_unwritten(&mut self, unwanted: impl Fn(&Queued) -> bool) -> Vec<Queued> {
         let mut taken = Vec::new();
         let wanted = |entry: &Entry| !entry.publish.as_ref().is_some_and(&unwanted);
