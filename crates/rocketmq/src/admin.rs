@@ -2,6 +2,11 @@
 //!
 //! [`Admin`] manages topics, groups and offsets, and reads broker settings and stored messages. Every call
 //! has a deadline and opens its own connection, which only batch calls reuse. Calls are safe to retry.
+//!
+//! The private methods build on each other. `send` returns any response, `call` also turns a failure code
+//! into an error, and `ask` also parses the JSON body. The variants that end in `_over` use an existing
+//! connection. Their parameter `call` describes the request in errors, where it follows the words "the
+//! request".
 
 mod broker;
 mod command;

@@ -80,11 +80,13 @@ struct Inner {
     session: Session,
     group: messages::Resource,
     subscriptions: Vec<Subscription>,
+    /// Counts the polls, to choose their targets round-robin.
     turn: AtomicUsize,
     /// The ids of receive attempts whose response was lost, by topic and broker.
     lost_attempts: Mutex<BTreeMap<(String, String), Vec<String>>>,
 }
 
+/// What one poll reads: a subscribed topic on one broker.
 enum PollTarget {
     Broker(Subscription, Broker),
     /// The topic has no route yet.
@@ -202,6 +204,7 @@ impl Consumer {
         }
     }
 
+    /// Makes one long poll of the next target, through the first of its broker's proxies that can be reached.
     async fn poll(&self, max: u32, invisible: Duration, wait: Duration) -> Result<Vec<Received>, CallError> {
         let shared = self.inner.session.shared();
         let deadline = Instant::now() + wait.max(POLL_MIN) + shared.options.request_timeout;
@@ -256,6 +259,7 @@ impl Consumer {
 }
 
 impl Inner {
+    /// Chooses the next topic and broker round-robin. Returns `None` if no topic has a readable queue.
     fn next_target(&self) -> Option<PollTarget> {
         let mut lanes = Vec::new();
         for subscription in &self.subscriptions {
@@ -320,6 +324,7 @@ struct Attempt<'a> {
     inner: &'a Inner,
     target: (String, String),
     id: String,
+    /// True until a response is recorded. Dropping a lost attempt saves its id for the next poll.
     lost: bool,
 }
 

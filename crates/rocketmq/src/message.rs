@@ -53,6 +53,7 @@ pub struct Message {
     pub check_after: Option<Duration>,
 }
 
+/// Whether a message is sent as an ordinary one, or as the half message of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     Whole,

@@ -138,6 +138,7 @@ impl Producer {
             Ok(Receipt { offset, ..build_receipt(id, entry, &link) })
         };
         match entries.as_slice() {
+            // One entry stands for the whole batch, and has the offset of its first message.
             [entry] => ids.into_iter().zip(0..).map(|(id, index)| result(entry, id, index)).collect(),
             entries if entries.len() == count => {
                 ids.into_iter().zip(entries).map(|(id, entry)| result(entry, id, 0)).collect()

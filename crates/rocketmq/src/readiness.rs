@@ -22,8 +22,10 @@ pub enum Readiness {
     Closed,
 }
 
+/// The client's registration with each proxy, and the overall readiness that follows from them.
 #[derive(Default)]
 pub(crate) struct Proxies {
+    /// `Ok` if the proxy has accepted the client's settings, or else the reason why it is not connected.
     proxies: watch::Sender<BTreeMap<Address, Result<(), String>>>,
     readiness: watch::Sender<Readiness>,
 }
@@ -73,6 +75,7 @@ impl Proxies {
         self.update_readiness(Some(format!("{address} no longer appears in any route")));
     }
 
+    /// Records a failed route lookup, which affects the readiness only while no proxy is connected.
     pub(crate) fn no_route(&self, topic: &str, error: &CallError) {
         self.update_readiness(Some(format!("topic {topic} has no route: {error}")));
     }
@@ -81,6 +84,8 @@ impl Proxies {
         self.readiness.send_replace(Readiness::Closed);
     }
 
+    /// Sets `Connected` if any proxy is registered, or else `NotConnected` if there is a `reason`. `Closed`
+    /// is final.
     fn update_readiness(&self, reason: Option<String>) {
         let known = self.proxies.borrow().values().any(Result::is_ok);
         let next = match (known, reason) {

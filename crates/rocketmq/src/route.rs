@@ -26,6 +26,7 @@ pub(crate) struct Route {
     writable: Vec<Broker>,
     readable: Vec<Broker>,
     accepts: Vec<TopicKind>,
+    /// Counts the sends, to choose their brokers round-robin.
     turn: AtomicUsize,
 }
 
@@ -70,6 +71,7 @@ impl Route {
         Self { writable, readable, accepts, turn: AtomicUsize::new(0) }
     }
 
+    /// Replaces the proxies of every broker with `addresses`.
     pub(crate) fn lead_to(&mut self, addresses: &[Address]) {
         for broker in self.writable.iter_mut().chain(&mut self.readable) {
             broker.addresses = addresses.to_vec();
@@ -118,6 +120,7 @@ impl Route {
     }
 }
 
+/// Converts a broker of the response. Returns `None` if it has no valid proxy address.
 fn broker(broker: messages::Broker) -> Option<Broker> {
     let addresses = broker.endpoints.into_iter().flat_map(|endpoints| endpoints.addresses);
     let addresses: Vec<Address> = addresses

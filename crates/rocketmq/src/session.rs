@@ -1,4 +1,8 @@
 //! The state common to producers and consumers: proxy connections, cached routes and registration tasks.
+//!
+//! A client asks its *access points*, the configured addresses, for each topic's *route*, which lists the
+//! topic's brokers and the proxies in front of them. It then registers with each of those proxies, through a
+//! telemetry stream and heartbeats. A `Link` is the connection to one proxy.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -24,9 +28,12 @@ mod telemetry;
 
 pub(crate) use telemetry::Recovered;
 
+/// The interval between refreshes of a configured topic's route.
 const ROUTES_EVERY: Duration = Duration::from_secs(30);
+/// The interval between lookups of a route after a failure.
 const ROUTES_MISSING_EVERY: Duration = Duration::from_secs(1);
 
+/// How long a failed route lookup is cached, so that callers fail fast.
 const FAILURE_TTL: Duration = Duration::from_millis(250);
 
 /// A lock held during a topic's route lookup. It stores the most recent failure.
@@ -207,6 +214,7 @@ impl Shared {
         lock(&self.routes).remove(topic);
     }
 
+    /// Returns the configured addresses in the protocol's format.
     pub(crate) fn access_point(&self) -> Endpoints {
         let scheme = match self.options.addresses.first().map(|address| address.host.parse()) {
             Some(Ok(std::net::IpAddr::V4(_))) => AddressScheme::IPv4,
@@ -230,6 +238,7 @@ async fn keep_routes(shared: Arc<Shared>) {
     let mut tasks = JoinSet::new();
     let mut ticks = interval(ROUTES_MISSING_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    // When each topic's route was last looked up successfully.
     let mut asked: BTreeMap<String, Instant> = BTreeMap::new();
     loop {
         ticks.tick().await;
@@ -243,6 +252,7 @@ async fn keep_routes(shared: Arc<Shared>) {
                 Err(error) => shared.proxies.no_route(topic, &error),
             }
         }
+        // Keep one registration task for each proxy that a route names, and stop the others.
         let mut wanted: BTreeSet<Address> =
             lock(&shared.routes).values().flat_map(|route| route.addresses()).collect();
         // A producer without configured topics may have no routes yet, so it registers with the access
@@ -263,6 +273,7 @@ async fn keep_routes(shared: Arc<Shared>) {
                 tasks.spawn(telemetry::keep_registered(shared.clone(), shared.link(address)))
             });
         }
+        // Free the results of the stopped tasks.
         while tasks.try_join_next().is_some() {}
     }
 }

@@ -121,6 +121,7 @@ impl Admin {
             let page: GroupTable = parse_body(address, CALL, &answer)?;
             let known = groups.len();
             groups.extend(page.subscription_group_table);
+            // A broker without pages reports no total. A page that adds no group also ends the loop.
             let all = answer.fields.get("totalGroupNum").and_then(|total| total.parse().ok()).unwrap_or(0);
             if groups.len() >= all || groups.len() == known {
                 return Ok(groups);

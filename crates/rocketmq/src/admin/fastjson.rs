@@ -13,9 +13,11 @@ fn quote_keys(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 16);
     // A key may follow `{`, or `,` inside an object.
     let mut name_follows = false;
+    // The opening brackets of the enclosing objects and arrays.
     let mut nested: Vec<char> = Vec::new();
     let mut rest = text;
     while let Some(next) = rest.chars().next() {
+        // Consume a whole string, a whole unquoted key, or else one character.
         let taken = match next {
             '"' => string_length(rest),
             '0'..='9' | '-' if name_follows => bare_length(rest),
@@ -59,6 +61,7 @@ fn string_length(text: &str) -> usize {
     text.len()
 }
 
+/// Returns the length of the unquoted key at the start of `text`.
 fn bare_length(text: &str) -> usize {
     text.find(|next: char| next == ':' || next.is_whitespace()).unwrap_or(text.len())
 }

@@ -26,6 +26,7 @@ pub struct Handle {
     pub(super) given: Instant,
 }
 
+/// Where a delivery came from, and so where the calls that settle it must go.
 #[derive(Debug, PartialEq, Eq, Hash)]
 pub(super) struct Origin {
     pub(super) topic: Resource,

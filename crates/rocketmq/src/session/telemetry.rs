@@ -38,16 +38,17 @@ pub(crate) struct Recovered {
 
 /// Keeps the client registered with one proxy until the future is dropped.
 pub(super) async fn keep_registered(shared: Arc<Shared>, link: Arc<Link>) {
-    let known = Notify::new();
-    tokio::join!(keep_stream(&shared, &link, &known), send_heartbeats(&shared, &link, &known));
+    // Notified each time the proxy accepts the settings, which triggers a heartbeat at once.
+    let registered = Notify::new();
+    tokio::join!(keep_stream(&shared, &link, &registered), send_heartbeats(&shared, &link, &registered));
 }
 
 /// Reopens the telemetry stream whenever it ends (apache/rocketmq-clients#903).
-async fn keep_stream(shared: &Shared, link: &Arc<Link>, known: &Notify) {
+async fn keep_stream(shared: &Shared, link: &Arc<Link>, registered: &Notify) {
     let mut pause = BACKOFF;
     loop {
         let opened = Instant::now();
-        let ended = run_stream(shared, link, known).await;
+        let ended = run_stream(shared, link, registered).await;
         let reason = match ended {
             Ok(()) => format!("{}: the proxy ended the telemetry stream", link.address()),
             Err(error) => error.to_string(),
@@ -62,7 +63,9 @@ async fn keep_stream(shared: &Shared, link: &Arc<Link>, known: &Notify) {
     }
 }
 
-async fn run_stream(shared: &Shared, link: &Arc<Link>, known: &Notify) -> Result<(), CallError> {
+/// Opens the stream, sends the client's settings and waits for the proxy to accept them. Then handles the
+/// proxy's commands, and resends the settings when needed. Returns `Ok` if the proxy ends the stream.
+async fn run_stream(shared: &Shared, link: &Arc<Link>, registered: &Notify) -> Result<(), CallError> {
     let deadline = Instant::now() + shared.options.connection_timeout + shared.options.request_timeout;
     let (commands, outgoing) = mpsc::channel(4);
     // The server sends its response headers only after the first command.
@@ -76,7 +79,7 @@ async fn run_stream(shared: &Shared, link: &Arc<Link>, known: &Notify) -> Result
     let Some(answer) = answer else { return Ok(()) };
     handle_command(shared, link, answer)?;
     shared.proxies.mark_registered(link.address());
-    known.notify_one();
+    registered.notify_one();
     let mut repeat = interval(SETTINGS_EVERY);
     repeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
     repeat.reset();
@@ -126,13 +129,13 @@ fn handle_command(shared: &Shared, link: &Arc<Link>, command: TelemetryCommand) 
     Ok(())
 }
 
-async fn send_heartbeats(shared: &Shared, link: &Link, known: &Notify) {
+async fn send_heartbeats(shared: &Shared, link: &Link, registered: &Notify) {
     let mut ticks = interval(HEARTBEAT_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // The proxy cannot attribute a heartbeat until it has the client's settings.
     ticks.reset();
     loop {
-        tokio::select! { () = known.notified() => ticks.reset(), _ = ticks.tick() => {} }
+        tokio::select! { () = registered.notified() => ticks.reset(), _ = ticks.tick() => {} }
         let request = HeartbeatRequest {
             group: shared.role.group.clone(),
             client_type: shared.role.client_type.into(),

@@ -26,6 +26,8 @@ impl Departure {
     }
 }
 
+/// The transport that tonic uses for one call. It sends the request on an HTTP/2 connection, and updates the
+/// call's `Departure`.
 pub(super) struct Carrier {
     sender: SendRequest<Body>,
     departure: Departure,
