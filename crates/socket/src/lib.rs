@@ -31,7 +31,9 @@ pub async fn connect(mut candidates: impl Iterator<Item = SocketAddr>) -> io::Re
             Ok(Some(Ok(Ok(stream)))) => return Ok(stream),
             Ok(Some(Ok(Err(error)))) => last = error,
             Ok(Some(Err(error))) => last = io::Error::other(error),
+            // Every address has been tried, and every attempt has failed.
             Ok(None) => return Err(last),
+            // No attempt has finished yet, so start the next one.
             Err(_) => {}
         }
     }
