@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use crate::{lock, unix_time};
 
 pub const SESSION_COOKIE: &str = "consign_session";
+/// How long a sign-in lasts.
 pub const SESSION: Duration = Duration::from_hours(12);
 /// Maximum number of wrong tokens per client address, and the period in which they are counted.
 pub const GUESSES: (u32, Duration) = (10, Duration::from_mins(1));
@@ -40,21 +41,27 @@ pub struct Visitor {
 pub enum AuthMethod {
     /// Browsers never add this header automatically, so the request cannot be a cross-site forgery.
     Bearer,
+    /// The session cookie that the sign-in page sets.
     Cookie,
+    /// Headers from the configured authenticating proxy.
     Proxy,
     /// The config requires no authentication.
     Open,
 }
 
+/// Why a request is not authenticated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
+    /// The credentials are missing, wrong or expired.
     Unknown,
     TooManyGuesses,
 }
 
+/// Applies the access rules of `[dashboard]`, and limits how fast a client can guess tokens.
 pub struct Gate {
     pub settings: DashboardConfig,
-    /// The start of the current period, and the number of wrong tokens per address.
+    /// The start of the current period, and the number of wrong tokens per address. The key `None` is the
+    /// counter that all untracked addresses share.
     guesses: Mutex<(Instant, HashMap<Option<IpAddr>, u32>)>,
 }
 
@@ -63,6 +70,8 @@ impl Gate {
         Self { settings, guesses: Mutex::new((Instant::now(), HashMap::new())) }
     }
 
+    /// Authenticates a request by the proxy's headers, a bearer token or a session cookie, in this order. If
+    /// the config has neither tokens nor a proxy, every request is accepted.
     pub fn identify_visitor(&self, peer: IpAddr, headers: &HeaderMap) -> Result<Visitor, Refusal> {
         let DashboardConfig { tokens, proxy, url, .. } = &self.settings;
         if tokens.is_empty() && proxy.is_none() {
@@ -78,9 +87,9 @@ impl Gate {
         {
             let mut groups =
                 single_header(headers, &proxy.groups).unwrap_or_default().split(',').map(str::trim);
-            let acts = groups
+            let is_operator = groups
                 .any(|group| !group.is_empty() && proxy.operators.iter().any(|operators| operators == group));
-            let permission = if acts { Permission::Operator } else { Permission::Viewer };
+            let permission = if is_operator { Permission::Operator } else { Permission::Viewer };
             return Ok(Visitor { name: user.into(), permission, by: AuthMethod::Proxy });
         }
         let shown = single_header(headers, AUTHORIZATION.as_str()).and_then(|shown| shown.split_once(' '));
@@ -119,6 +128,8 @@ impl Gate {
         })
     }
 
+    /// Returns the token that signed a session cookie, unless the session has expired. The cookie has the form
+    /// `EXPIRY.SIGNATURE`.
     fn session_token(&self, shown: &str) -> Option<&Token> {
         let until = shown
             .split_once('.')?
@@ -178,6 +189,7 @@ impl Gate {
             .map(|host| format!("http://{host}"));
         let origin = headers.get(ORIGIN).map(|origin| public.iter().chain(&direct).any(|own| own == origin));
         let site = headers.get("sec-fetch-site").map(|site| site == "same-origin");
+        // At least one of the two headers must be present, and each that is present must match.
         origin.into_iter().chain(site).reduce(|one, other| one && other).unwrap_or(false)
     }
 
@@ -222,6 +234,7 @@ fn single_header<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     str::from_utf8(all.next().filter(|_| all.next().is_none())?.as_bytes()).ok()
 }
 
+/// Returns a `Host` value without its port.
 fn name(host: &str) -> &str {
     host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(host, |(name, _)| name)
 }

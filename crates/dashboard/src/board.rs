@@ -30,6 +30,7 @@ pub struct Process {
     pub name: String,
     pub command: String,
     pub version: String,
+    /// The reasons why the process is not ready.
     pub unready: Vec<String>,
     /// Gauges and recent histogram means, keyed by the metric name and label values joined with spaces.
     levels: BTreeMap<String, f64>,
@@ -46,6 +47,7 @@ pub struct Figures {
     causes: BTreeMap<String, String>,
 }
 
+/// The latest report of this process and of each other process.
 pub struct Board {
     own: Mutex<Process>,
     /// The other processes, or the error from reading them. `None` before the first read.
@@ -83,6 +85,7 @@ impl Board {
                 *all.entry(series).or_default() += rate;
             }
             for (series, level) in levels {
+                // `ACCEPTING` is 1 while a destination is healthy, so its worst value is the lowest.
                 let worse = if series.starts_with(ACCEPTING.name) { f64::min } else { f64::max };
                 all.entry(series).and_modify(|known| *known = worse(*known, level)).or_insert(level);
             }
@@ -111,11 +114,13 @@ fn escape_label(label: &str) -> String {
     label.replace(' ', "\u{a0}")
 }
 
+/// Returns the first label and the value of each series of `metric` whose labels start with `labels`.
 fn matching_series<'f, T>(
     all: &'f BTreeMap<String, T>,
     metric: Metric,
     labels: &'f [&str],
 ) -> impl Iterator<Item = (&'f str, &'f T)> {
+    // `!` follows the space in ASCII, so this range has exactly the keys that start with the name and a space.
     all.range(format!("{} ", metric.name)..format!("{}!", metric.name)).filter_map(move |(series, found)| {
         let mut values = series.split(' ').skip(1).peekable();
         let first = *values.peek()?;
@@ -170,7 +175,8 @@ pub async fn count(dashboard: Arc<Dashboard>) {
 }
 
 impl Process {
-    /// An open circuit lets only one probe fail in up to half a minute, so a rate over two seconds would mostly be zero.
+    /// Replaces the rates of failed publishes with their average since `oldest`. An open circuit lets only one
+    /// probe fail in up to half a minute, so a rate over two seconds would mostly be zero.
     fn average_failures(&mut self, oldest: &Snapshot, now: &Snapshot, between: Duration) {
         let mut averaged = Self::default();
         averaged.update(oldest, now, between, Vec::new());
@@ -180,8 +186,10 @@ impl Process {
         }));
     }
 
+    /// Computes the rates and levels from two snapshots that were taken `between` apart.
     fn update(&mut self, before: &Snapshot, now: &Snapshot, between: Duration, unready: Vec<String>) {
         self.unready = unready;
+        // A gauge that is now unknown, or a histogram without new samples, must not keep its old value.
         self.levels.clear();
         for (series, value) in &now.0 {
             let name = series_key(series);
@@ -206,13 +214,13 @@ impl Process {
 /// privilege, appear on the pages instead of in the log.
 pub async fn exchange_reports(dashboard: Arc<Dashboard>) {
     loop {
-        let others = read_other_processes(&dashboard).await.map_err(|error| format!("{error:#}"));
+        let others = write_own_report_and_read_others(&dashboard).await.map_err(|error| format!("{error:#}"));
         *lock(&dashboard.board.others) = Some(others);
         sleep(EXCHANGE_EVERY).await;
     }
 }
 
-async fn read_other_processes(dashboard: &Dashboard) -> anyhow::Result<Vec<Process>> {
+async fn write_own_report_and_read_others(dashboard: &Dashboard) -> anyhow::Result<Vec<Process>> {
     let home = &dashboard.store().await?.home;
     let id = &dashboard.id;
     let facts = serde_json::to_string(&*lock(&dashboard.board.own))?;
@@ -224,6 +232,7 @@ async fn read_other_processes(dashboard: &Dashboard) -> anyhow::Result<Vec<Proce
     Ok(others.filter_map(|(_, facts)| serde_json::from_str(&facts).ok()).collect())
 }
 
+/// Makes this process's report expire now. Does nothing unless the last exchange could read the table.
 pub async fn deregister_process(dashboard: &Dashboard) -> anyhow::Result<()> {
     if matches!(*lock(&dashboard.board.others), Some(Ok(_))) {
         dashboard.store().await?.home.hold(&dashboard.id, &dashboard.id, "", Duration::ZERO).await?;

@@ -12,19 +12,23 @@ use tokio::time::{Instant, sleep};
 
 use crate::{Dashboard, lock};
 
+/// The numbers of dead letters in the first steps. Each later step has `STEP` of them.
 const FIRST_STEPS: [usize; 2] = [1, 10];
 const STEP: usize = 50;
 /// Time allowed for the dead letters of one step to be processed.
 const STEP_TIMEOUT: Duration = Duration::from_mins(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
+/// One requeue or discard, shared between its background task and the page that shows its progress.
 pub struct Task {
     pub id: String,
     pub verb: Verb,
     pub letters: Vec<LetterId>,
+    /// Set when an operator asks the task to stop.
     pub is_stopped: AtomicBool,
     /// The description or error for each dead letter handled so far.
     pub lines: Mutex<Vec<(LetterId, Result<String, String>)>>,
+    /// `None` while the task is running.
     pub end: Mutex<Option<End>>,
 }
 
@@ -63,6 +67,7 @@ impl Task {
         task
     }
 
+    /// Handles the dead letters step by step, and returns why it ended.
     async fn process_batches(&self, dashboard: &Dashboard, audit: Audit) -> anyhow::Result<End> {
         let decider = Decider { store: dashboard.store().await?, config: &dashboard.config, audit };
         let inbox = decider.store.inbox(decider.config)?;
@@ -73,6 +78,7 @@ impl Task {
                 return Ok(End::Stopped);
             }
             let step = self.take_still_dead(&decider, &mut rest, sizes.next().unwrap_or(STEP)).await?;
+            // Refuse dead letters whose markers may have been purged, because they could be applied twice.
             if self.verb != Verb::Discard
                 && !step.is_empty()
                 && let Some(refusal) =
@@ -89,6 +95,7 @@ impl Task {
                     lock(&self.lines).push((id.clone(), result.map_err(|error| format!("{error:#}"))));
                 }
             }
+            // Wait until every requeued dead letter of this step has succeeded.
             let deadline = Instant::now() + STEP_TIMEOUT;
             for id in requeued {
                 loop {

@@ -18,6 +18,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at};
 
 use crate::{Dashboard, lock, unix_time};
 
+/// Interval between samples, which is also the length of the table's shortest slots.
 pub const STEP: Duration = Duration::from_secs(10);
 /// After a late step, the next step runs no statement unless this much time has passed.
 const PAUSE_MIN: Duration = Duration::from_secs(9);
@@ -32,6 +33,7 @@ pub struct History {
     pub slots: Mutex<Vec<Slot>>,
     /// The errors of the last read and of the last write.
     pub errors: Mutex<[Option<String>; 2]>,
+    /// When a user last requested the charts. The table is read more often while they are watched.
     pub watched: Mutex<Option<Instant>>,
     samples: tokio::sync::Mutex<Samples>,
 }
@@ -40,14 +42,17 @@ pub struct History {
 struct Samples {
     /// The counts since the process started, at the time of the last sample.
     totals: Numbers,
+    /// The samples that are not in the table yet, each with the time at which it was taken.
     unwritten: VecDeque<(Instant, Numbers)>,
 }
 
+/// Takes a sample in every step, and then either writes the pending samples or reads the table. Only a process
+/// that serves the dashboard reads.
 pub async fn record_periodically(dashboard: Arc<Dashboard>) {
     let history = &dashboard.history;
-    let serves = dashboard.config.dashboard.is_some();
+    let serves_pages = dashboard.config.dashboard.is_some();
     let mut last_statement = Instant::now();
-    if serves {
+    if serves_pages {
         read(&dashboard).await;
     }
     // The database's clock assigns samples to slots. Sampling in the middle of a slot keeps timer jitter from
@@ -56,6 +61,7 @@ pub async fn record_periodically(dashboard: Arc<Dashboard>) {
     let now = unix_time();
     let first = Duration::from_secs(now.as_secs().next_multiple_of(STEP.as_secs())) + phase;
     let wait = first.saturating_sub(now);
+    // Start one step earlier if that moment is still ahead.
     let mut steps = interval_at(Instant::now() + wait.checked_sub(STEP).unwrap_or(wait), STEP);
     steps.set_missed_tick_behavior(MissedTickBehavior::Skip);
     loop {
@@ -67,7 +73,9 @@ pub async fn record_periodically(dashboard: Arc<Dashboard>) {
         }
         last_statement = Instant::now();
         let is_watched = lock(&history.watched).is_some_and(|at| at.elapsed() < WATCHED_FOR);
-        // Processes read in the same steps, so that no reader misses a sample that another reader has postponed.
+        // Read once a minute while the charts are not watched. Otherwise read in every step, or in every second
+        // step if there are samples to write. Processes read in the same steps, so that no reader misses a
+        // sample that another reader has postponed.
         let read_every = if !is_watched {
             6
         } else if samples.unwritten.is_empty() {
@@ -75,7 +83,7 @@ pub async fn record_periodically(dashboard: Arc<Dashboard>) {
         } else {
             2
         };
-        if serves && (unix_time().as_secs() / STEP.as_secs()).is_multiple_of(read_every) {
+        if serves_pages && (unix_time().as_secs() / STEP.as_secs()).is_multiple_of(read_every) {
             read(&dashboard).await;
         } else {
             samples.write(&dashboard).await;
@@ -90,6 +98,7 @@ pub async fn flush(dashboard: &Dashboard) {
     samples.write(dashboard).await;
 }
 
+/// Replaces the copy of the table. After an error, the old copy stays.
 async fn read(dashboard: &Dashboard) {
     let read = async { anyhow::Ok(dashboard.store().await?.home.history().await?) }.await;
     lock(&dashboard.history.errors)[0] = read.as_ref().err().map(|error| format!("{error:#}"));
@@ -100,6 +109,7 @@ async fn read(dashboard: &Dashboard) {
 }
 
 impl Samples {
+    /// Queues a sample: the increase of each count since the last sample, and the current backlog.
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the gauges hold counts")]
     fn take_sample(&mut self, dashboard: &Dashboard) {
         let before = std::mem::replace(
@@ -120,6 +130,7 @@ impl Samples {
         self.unwritten.extend((!sample.is_empty()).then(|| (Instant::now(), sample)));
     }
 
+    /// Adds the queued samples to the table in one statement, and logs only the first of consecutive errors.
     async fn write(&mut self, dashboard: &Dashboard) {
         if self.unwritten.is_empty() {
             return;
@@ -150,12 +161,14 @@ fn sum_by_column(config: &Config, snapshot: &Snapshot) -> Numbers {
         let only_pushes_to = |destination: &str| !config.sole_pushers(destination).is_empty();
         let consumer = config.push_consumers().find(|it| Some(it.consumer.name()) == label("consumer"));
         let is_push = label("destination").is_some_and(only_pushes_to);
-        let is_stored =
+        let is_push_consumer =
             consumer.and_then(ConsumerConfig::push_to).is_some_and(|to| only_pushes_to(to.as_str()));
+        // The last label of these counters is the outcome or result.
         match (value, labels.last().map_or("", |(_, last)| last.as_str())) {
             (Value::Counter(count), "confirmed") if *metric == PUBLISHES && is_push => add("applied", *count),
             (Value::Counter(count), _) if *metric == PUBLISHES && is_push => add("apply_failed", *count),
-            (Value::Counter(_), "applied") if is_stored => {}
+            // Such a consumer has only stored the message. Its push is counted above.
+            (Value::Counter(_), "applied") if is_push_consumer => {}
             (Value::Histogram(..), _) if is_push => {}
             (Value::Counter(count), "confirmed") if *metric == PUBLISHES => add("published", *count),
             (Value::Counter(count), _) if *metric == PUBLISHES => add("publish_failed", *count),

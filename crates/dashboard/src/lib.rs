@@ -126,6 +126,7 @@ impl Dashboard {
         }
     }
 
+    /// Stores a reloaded config, for the sampler and the doctor page.
     pub fn reloaded(&self, config: &Config) {
         *lock(&self.latest) = Arc::new(config.clone());
     }
@@ -166,6 +167,7 @@ impl Dashboard {
         self.stores.values().all(|up| up.get().is_some())
     }
 
+    /// Records whether the database or broker `place` answered, in its gauge, the readiness and the outages.
     fn set_available(&self, place: &str, answered: bool) {
         self.stores.get(place).iter().for_each(|up| up.set(Some(f64::from(answered))));
         self.health.report(place, (!answered).then_some("is unavailable"));

@@ -119,6 +119,7 @@ impl Site {
         }
     }
 
+    /// Routes a GET. Pages that are served from memory return at once, and the others wait for a slot.
     async fn show(&self, visit: &Visit<'_>) -> Reply {
         if let Some(file) = frame::serve_asset(visit.page) {
             return file;
@@ -151,6 +152,7 @@ impl Site {
         self.with_slot(visit, page).await
     }
 
+    /// Routes a POST, after checking its user, its origin and the user's permission.
     async fn perform_action(&self, visit: &Visit<'_>, is_same_origin: bool) -> Reply {
         let forbidden =
             |english, chinese| frame::failure(visit, &visit.failure(StatusCode::FORBIDDEN, english, chinese));
@@ -188,6 +190,7 @@ impl Site {
         self.with_slot(visit, action).await
     }
 
+    /// Runs a page that queries a database, within `PAGES_MAX` and `PAGE_WITHIN`, and renders its failure.
     async fn with_slot(&self, visit: &Visit<'_>, page: BoxFuture<'_, Answer>) -> Reply {
         let answer = timeout(PAGE_WITHIN, async {
             let _slot = self.slots.acquire().await;

@@ -11,13 +11,15 @@ use tokio::task::JoinSet;
 use crate::{Dashboard, Part};
 
 impl Dashboard {
-    /// Starts following the pauses of the parts that this process watches. It adds no statement to a relay's.
+    /// Spawns the tasks that copy the pauses of this process's destinations and consumers into gauges. They
+    /// read the pauses that `store` already polls, and run no query of their own.
     pub fn follow_pauses(self: &Arc<Self>, store: &Store, part: Part, tasks: &mut JoinSet<()>) {
         let kinds = [
             (part.watches_outboxes, Pausable::Destination, DESTINATION_PAUSED),
             (part.watches_inbox, Pausable::Consumer, CONSUMER_PAUSED),
         ];
         for (_, kind, metric) in kinds.into_iter().filter(|(is_watched, ..)| *is_watched) {
+            // Each database that stores pauses of this kind has its own list.
             let places = store.pause_places(&self.config, kind);
             let places: Vec<_> = places.into_iter().map(|(outbox, _)| store.pauses(outbox)).collect();
             let dashboard = Arc::clone(self);
@@ -25,15 +27,18 @@ impl Dashboard {
                 let Self { config, registry, health, .. } = &*dashboard;
                 loop {
                     for name in pause::names(config, kind) {
+                        // A consumer is also stopped by the pause of another consumer on its queue.
                         let together = pause::together(config, kind, name);
                         let pauses = places
                             .iter()
                             .flat_map(|place| together.iter().filter_map(|it| place.of(kind, it)));
                         let oldest = pauses.max_by_key(|pause| pause.age);
+                        // At least 1, because 0 means that nothing is paused.
                         let seconds = oldest.as_ref().map(|pause| pause.age.as_secs_f64().max(1.0));
                         if seconds.is_some() && kind == Pausable::Consumer {
                             health.ignore_while_paused(format!("queue of {name}"));
                         }
+                        // The gauge stays unknown until a database has answered.
                         let running = places.iter().any(consign::pause::Pauses::are_known).then_some(0.0);
                         let gauge = registry.gauge(metric, &[(kind.word(), name)]);
                         gauge.set(seconds.or(running));

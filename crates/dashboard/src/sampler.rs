@@ -1,4 +1,8 @@
 //! Polls databases and brokers for metrics that a process cannot count itself. Scrapes share the results.
+//!
+//! Each database and broker has one task, which runs its list of `Poll`s. A query returns its numbers in the
+//! order of its poll's gauges, so `poll_stores` and `poll_brokers` must agree with `Query::read_gauges` on that
+//! order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,8 +32,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::health::Health;
 use super::{Dashboard, HOME, lock, real, store_of};
 
-/// Minimum delay between polls, and its minimum multiple of the query time. A query thus uses at most about 1
-/// % of a connection.
+/// Minimum delay between polls, and its minimum multiple of the query time. A query thus uses at most about 1%
+/// of a connection.
 const DELAY: (Duration, u32) = (Duration::from_secs(5), 100);
 /// The shorter delay while a part is not ready, because a deployment may be waiting for readiness.
 const DELAY_UNREADY: (Duration, u32) = (Duration::from_secs(1), 1);
@@ -39,6 +43,10 @@ const SAMPLED_MAX: u32 = 1_000;
 
 /// The kinds of open records in a consumer's database.
 const KINDS: [&str; 3] = ["dead", "conflict", "parked"];
+/// Maximum number of waiting rows that are counted in a source table.
+const SOURCE_ROWS_MAX: u32 = 100_000;
+/// A queue's messages, consumers, lagging partitions and partitions with lost records.
+const GAUGES_PER_QUEUE: usize = 4;
 
 /// A periodic query and the gauges that receive its results.
 struct Poll {
@@ -63,23 +71,24 @@ impl Pace {
 }
 
 enum Query {
-    /// The string is the outbox name.
+    /// Reads the age of the oldest event that is due. The string is the outbox name.
     OldestPending(Outbox, String),
     /// Counts events by status, and then the rows of a source table by state. The config is set if the outbox
     /// holds pushes, whose dead letters belong to their consumers.
     Unsent(Outbox, Option<Box<(Intake, SourceTable)>>, Option<Arc<Config>>),
     /// Counts the named outbox's unrouted events, then its failing events per destination.
     Stuck(Outbox, String, Arc<Dashboard>),
-    /// The string is the provider name.
+    /// Counts the HTTP calls that are in doubt, and those executed twice. The string is the provider name.
     Effects(Outbox, String, Arc<Config>),
+    /// Counts the partitions without a relay, and the aggregates that a DEAD event blocks.
     Order(OrderedOutbox),
-    /// The strings are consumer names.
+    /// Counts the dead letters, conflicts and parked messages of the named consumers.
     Open(Inbox, Vec<String>, Arc<Config>),
-    /// The pairs are consumer and queue names.
+    /// Asks a broker about its queues. The pairs are consumer and queue names.
     Queues(Box<dyn Counter>, Vec<(String, String)>),
 }
 
-/// Why a query failed.
+/// Why a query failed. Only `Unavailable` counts as an outage.
 enum QueryError {
     Unavailable,
     /// A table is missing or incompatible.
@@ -98,6 +107,7 @@ impl From<StoreError> for QueryError {
     }
 }
 
+/// Spawns one polling task per database. `outboxes` are the open outboxes, in the order of the config.
 pub fn poll_stores(
     config: &Config,
     outboxes: &[(String, RelayOutbox)],
@@ -113,6 +123,8 @@ pub fn poll_stores(
         let of_store = polls.entry(store_of(outbox)).or_default();
         let oldest = Query::OldestPending(opened.table().clone(), name.clone());
         of_store.push(Poll::new(oldest, vec![gauge(OLDEST_PENDING, &[own])]));
+        // A source table has four more gauges: its unsent rows, those that wait for `consign adopt`, those that
+        // the relay skips because it cannot read or change them, and those that another program deleted.
         let intake = outbox.append_only.clone().map(|it| Box::new((opened.table().intake(it.clone()), it)));
         let states =
             ["waiting", "not_adopted", "passed_by", "deleted_by_others"].iter().filter(|_| intake.is_some());
@@ -239,22 +251,26 @@ pub fn poll_other_queues(
                 let mut pace = Pace::default();
                 loop {
                     let started = Instant::now();
-                    let mut answers = true;
+                    let mut is_available = true;
                     for (gauges, queue, due) in queues.iter_mut().filter(|(.., due)| *due <= started) {
                         let counted = counter.count(queue).await;
                         // A broker logs each request for a queue that is missing or forbidden.
                         if matches!(counted, Ok(None)) {
                             *due = started + Duration::from_mins(1);
                         }
-                        answers &= counted.is_ok();
+                        is_available &= counted.is_ok();
                         let depth = counted.ok().flatten().map(|depth| real(depth.messages));
                         for gauge in gauges {
                             gauge.set(depth);
                         }
                     }
                     // Timeouts must not delay the first poll after an outage.
-                    sleep(if answers { pace.next_poll_delay(started.elapsed(), DELAY) } else { DELAY.0 })
-                        .await;
+                    sleep(if is_available {
+                        pace.next_poll_delay(started.elapsed(), DELAY)
+                    } else {
+                        DELAY.0
+                    })
+                    .await;
                 }
             });
         }
@@ -265,14 +281,16 @@ pub fn poll_other_queues(
 /// Returns the consumer names, plus the names under which shared queues store unhandled messages.
 fn list_consumer_names(config: &Config) -> Vec<String> {
     let names = config.consumers.iter().map(|consumer| consumer.consumer.name().to_owned());
-    let choosing = config.consumers.iter().filter(|consumer| !consumer.events.is_empty());
-    let mut names: Vec<String> =
-        names.chain(choosing.map(|consumer| unhandled_name(&consumer.source, &consumer.queue))).collect();
+    let filtering_by_type = config.consumers.iter().filter(|consumer| !consumer.events.is_empty());
+    let mut names: Vec<String> = names
+        .chain(filtering_by_type.map(|consumer| unhandled_name(&consumer.source, &consumer.queue)))
+        .collect();
     names.sort_unstable();
     names.dedup();
     names
 }
 
+/// Spawns the task that polls the database or broker named `place`.
 fn start(place: String, polls: Vec<Poll>, dashboard: &Arc<Dashboard>, tasks: &mut JoinSet<()>) {
     let dashboard = Arc::clone(dashboard);
     tasks.spawn(async move {
@@ -284,18 +302,18 @@ fn start(place: String, polls: Vec<Poll>, dashboard: &Arc<Dashboard>, tasks: &mu
 /// Polls one database or broker, one query at a time.
 async fn poll_periodically(place: &str, mut polls: Vec<Poll>, dashboard: &Dashboard) {
     loop {
-        let mut answers = true;
+        let mut is_available = true;
         for poll in polls.iter_mut().filter(|poll| poll.due <= Instant::now()) {
-            answers = poll.run(&dashboard.health).await;
-            if !answers {
+            is_available = poll.run(&dashboard.health).await;
+            if !is_available {
                 break;
             }
         }
-        if !answers {
+        if !is_available {
             // Clear the stale values, and repeat all queries as soon as the server is back.
             polls.iter_mut().for_each(Poll::clear);
         }
-        dashboard.set_available(place, answers);
+        dashboard.set_available(place, is_available);
         let due = polls.iter().map(|poll| poll.due).min();
         sleep_until(due.expect("every sampler has at least one query")).await;
     }
@@ -338,6 +356,7 @@ impl Query {
                 if let (Some(config), 1..) = (pushes, dead) {
                     dead = push::count(config, outbox, "DEAD").await?.events;
                 }
+                // `gauges[2]` counts the DEAD events. Its cause is the error of the oldest one.
                 if needs_cause(&gauges[2], dead) {
                     let oldest = outbox.dead(&oldest_dead(None)).await.unwrap_or_default().pop();
                     gauges[2].explain(oldest.and_then(|event| event.last_error));
@@ -345,7 +364,7 @@ impl Query {
                 let Some((intake, table)) = append_only.as_deref() else {
                     return Ok([new, sending, dead].map(number).into());
                 };
-                let rows = intake.status(100_000).await?;
+                let rows = intake.status(SOURCE_ROWS_MAX).await?;
                 let deleted = outbox.deleted_by_others(table).await?;
                 let not_adopted =
                     if rows.adopted.is_none() && table.is_append_only() { rows.waiting } else { 0 };
@@ -353,6 +372,8 @@ impl Query {
                     .map(number)
                     .into()
             }
+            // Besides the counts, this stores the groups for the events page, and explains the outbox's age
+            // gauge.
             Self::Stuck(outbox, name, dashboard) => {
                 let config = dashboard.latest_config();
                 let stuck = stuck::events(&config, outbox, SAMPLED_MAX).await;
@@ -409,7 +430,7 @@ impl Query {
             Self::Queues(_, consumers) => {
                 let numbers = answer.as_deref().unwrap_or_default();
                 let mut is_ready = true;
-                for ((consumer, _), numbers) in consumers.iter().zip(numbers.chunks(4)) {
+                for ((consumer, _), numbers) in consumers.iter().zip(numbers.chunks(GAUGES_PER_QUEUE)) {
                     let problem = match numbers {
                         [None, ..] => Some("does not exist"),
                         [_, Some(readers), ..] if *readers < 1.0 => Some("has no consumer"),

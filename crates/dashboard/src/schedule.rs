@@ -19,6 +19,7 @@ const LEASE: Duration = Duration::from_mins(1);
 /// Interval for reading the history and renewing the lease.
 const POLL_INTERVAL: Duration = Duration::from_secs(15);
 
+/// Lets the pages request a reconciliation and see its state.
 #[derive(Default)]
 pub struct Schedule {
     request: Notify,
@@ -56,15 +57,16 @@ pub async fn run_periodically(dashboard: Arc<Dashboard>) {
     let schedule = &dashboard.schedule;
     let every = dashboard.config.reconcile.every;
     let mut checks = reconcile::checks(&dashboard.config);
-    // A run that cannot be recorded stays due, so `ran` keeps it from being repeated immediately.
+    // A run that cannot be recorded stays due, so `last_run` keeps it from being repeated immediately.
     let mut is_requested = false;
-    let mut ran = None::<Instant>;
+    let mut last_run = None::<Instant>;
     loop {
         let due = find_due_checks(&dashboard, &checks).await;
-        let is_time = every.is_some_and(|every| ran.is_none_or(|ran| ran.elapsed() >= every));
+        let is_time = every.is_some_and(|every| last_run.is_none_or(|at| at.elapsed() >= every));
         if is_requested || is_time && !due.is_ok_and(|due| due.is_empty()) {
             checks = reconcile::checks(&dashboard.config);
-            let state = match Box::pin(run_with_lease(&dashboard, &checks, is_requested, &mut ran)).await {
+            let state = match Box::pin(run_with_lease(&dashboard, &checks, is_requested, &mut last_run)).await
+            {
                 Ok(()) => RunState::Idle,
                 Err(error) => RunState::Failed(format!("{error:#}")),
             };
@@ -107,11 +109,13 @@ async fn find_due_checks(dashboard: &Dashboard, checks: &[String]) -> anyhow::Re
     Ok(due)
 }
 
+/// Takes the lease, and runs all `checks` if an operator requested it, or else those that are due. Sets
+/// `last_run` if any ran. If another process holds the lease, only a requested run is an error.
 async fn run_with_lease(
     dashboard: &Dashboard,
     checks: &[String],
     is_requested: bool,
-    ran: &mut Option<Instant>,
+    last_run: &mut Option<Instant>,
 ) -> anyhow::Result<()> {
     let home = &dashboard.store().await?.home;
     if !home.hold(LEASE_SUBJECT, &dashboard.id, "", LEASE).await? {
@@ -126,8 +130,9 @@ async fn run_with_lease(
             ended = run(dashboard, home, chosen) => ended,
             () = renew_lease(dashboard, home) => Err(anyhow::anyhow!("another process has taken over the reconciliation lease")),
         };
-        *ran = Some(Instant::now());
+        *last_run = Some(Instant::now());
     }
+    // Release the lease, and update the metrics with the new results.
     home.hold(LEASE_SUBJECT, &dashboard.id, "", Duration::ZERO).await?;
     find_due_checks(dashboard, checks).await?;
     ended
@@ -143,6 +148,7 @@ async fn renew_lease(dashboard: &Dashboard, home: &Database) {
     }
 }
 
+/// Runs the checks, records them in `home`, and logs their results.
 async fn run(dashboard: &Dashboard, home: &Database, checks: Vec<String>) -> anyhow::Result<()> {
     let on_progress = |line| *lock(&dashboard.schedule.state) = RunState::Running(line);
     let reconciler = Reconciler::open(

@@ -28,11 +28,13 @@ pub async fn render_pauses(visit: &Visit<'_>) -> Markup {
     html! { section #pauses { h2 { (visit.say("Pause and resume", "暂停与恢复")) } (content) } }
 }
 
+/// Renders one row per destination and consumer: its name, its state and its button.
 fn pause_table(visit: &Visit<'_>, pauses: &[Pause]) -> Markup {
     let mut rows = Vec::new();
     for &kind in Pausable::ALL {
         let mut names = pause::names(visit.config, kind);
         let paused = || pauses.iter().filter(|pause| pause.kind == kind);
+        // A paused name that has left the config is listed too, so that it can be resumed.
         let unknown: Vec<&str> =
             paused().map(|pause| &*pause.name).filter(|name| !names.contains(name)).collect();
         names.extend(unknown);
@@ -78,6 +80,7 @@ fn pause_table(visit: &Visit<'_>, pauses: &[Pause]) -> Markup {
     }
 }
 
+/// Handles the form of a Pause or Resume button.
 pub async fn set_paused(visit: &Visit<'_>) -> Answer {
     let subject = Pausable::ALL.iter().find_map(|kind| Some((*kind, visit.field(kind.word())?)));
     let (Some((kind, name)), Some(action @ ("pause" | "resume"))) = (subject, visit.field("action")) else {
@@ -128,6 +131,7 @@ pub async fn retry_matching(
     })
 }
 
+/// Handles the forms of `retry_one` and `retry_matching`.
 pub async fn retry(visit: &Visit<'_>) -> Answer {
     let chosen = visit.outbox()?;
     let audit = visit.audit();

@@ -7,6 +7,7 @@ use super::parts::{ROWS, date, event_link, search_link, table, tabs, text};
 use super::visit::{Answer, Visit};
 use crate::HOME;
 
+/// Renders one page of the log of `[store]`, or of the database of the outbox that the request names.
 pub async fn show(visit: &Visit<'_>) -> Answer {
     let outbox = visit.field("outbox").map(|_| visit.outbox()).transpose()?;
     let store = visit.store(outbox).await?;
@@ -22,6 +23,8 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
             date(line.at.as_str()),
             text(line.by.actor.as_str()),
             text(line.action.as_str()),
+            // Link the subject to its page. The first word of the action, as in `dead_delivery_try`, gives the
+            // kind of subject, and the first number in the subject is the id of a dead delivery or conflict.
             match (
                 line.action.split('_').next(),
                 subject.split([':', ' ']).find_map(|word| word.parse::<i64>().ok()),
@@ -38,6 +41,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         ]
     });
     let here = visit.field("outbox").unwrap_or_default();
+    // One tab per database, as its label and its value of the parameter `outbox`.
     let elsewhere = visit.config.outboxes.iter().filter(|outbox| outbox.database.is_some());
     let databases: Vec<_> =
         std::iter::once((HOME, "")).chain(elsewhere.map(|outbox| (&*outbox.name, &*outbox.name))).collect();

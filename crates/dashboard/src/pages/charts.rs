@@ -1,4 +1,7 @@
 //! The overview's totals and charts, from the copy of the history in memory. `assets/charts.js` draws the lines.
+//!
+//! The history is a table of *slots*. A slot holds the numbers of all processes for one *step* of time: 10
+//! seconds, 5 minutes or an hour. Each slot becomes one point of a chart.
 
 use std::time::Duration;
 
@@ -15,8 +18,13 @@ use crate::history::STEP;
 use crate::reply::Reply;
 use crate::{lock, real};
 
-/// A value of the parameter `range`, its length and step in seconds, and its name in English and in Chinese.
+/// A time range that the user can select: its value in the parameter `range`, its length in seconds, its step
+/// in seconds, and its label in English and in Chinese.
 type Range = (&'static str, u64, u64, [&'static str; 2]);
+
+/// A longer step gets its point once this many seconds of it have passed, so that a chart of hours does not lag
+/// an hour behind. A shorter step gets its point when it is complete.
+const PARTIAL_STEP_SECONDS_MIN: u64 = 60;
 
 const RANGES: [Range; 5] = [
     ("5m", 300, 10, ["5 min", "5 分钟"]),
@@ -29,13 +37,16 @@ const RANGES: [Range; 5] = [
 /// How a line's values are computed from the columns of a slot.
 #[derive(Clone, Copy)]
 enum Line {
+    /// A count, divided by the seconds that the slot covers.
     Rate(&'static str),
+    /// A value that is shown as stored, such as the highest backlog of the step.
     Level(&'static str),
-    /// A sum of milliseconds, and the number of durations in it.
+    /// A mean duration in seconds, from a column that sums milliseconds and a column that counts the durations.
     Mean(&'static str, &'static str),
 }
 
-/// Each chart has a unit, two lines, and a title and the names of the lines in English and in Chinese.
+/// A chart's unit for `charts.js`, its two lines, and its texts. The texts are `[title, first line, second
+/// line]`, in English and then in Chinese.
 type Chart = (&'static str, [Line; 2], [[&'static str; 3]; 2]);
 
 #[rustfmt::skip]
@@ -46,6 +57,7 @@ const CHARTS: [Chart; 4] = [
     ("seconds", [Line::Mean("publish_millis", "publish_timed"), Line::Mean("apply_millis", "apply_timed")], [["Mean latency from INSERT", "to publish", "to apply"], ["自写入起的平均延迟", "至发布", "至处理"]]),
 ];
 
+/// The columns whose sum over the range is shown above the charts, each with its English and Chinese label.
 const TOTALS: [(&str, [&str; 2]); 5] = [
     ("published", ["Published", "已发布"]),
     ("publish_failed", ["Failed publishes", "发布失败"]),
@@ -56,16 +68,20 @@ const TOTALS: [(&str, [&str; 2]); 5] = [
 
 /// The slots of the requested range, which is an hour unless the request names another one.
 struct Window {
+    /// The range's value in the parameter `range`.
     name: &'static str,
+    /// The length of each slot, in seconds.
     step: u64,
+    /// Oldest first. A step in which no process recorded anything has no slot.
     slots: Vec<Slot>,
+    /// The database's Unix time when the history was last read, in seconds.
     now: u64,
 }
 
 impl Window {
     fn of(visit: &Visit<'_>) -> Self {
         let (name, length, step, _) =
-            *RANGES.iter().find(|it| visit.field("range") == Some(it.0)).unwrap_or(&RANGES[1]);
+            *RANGES.iter().find(|(name, ..)| visit.field("range") == Some(*name)).unwrap_or(&RANGES[1]);
         let all = lock(&visit.site.dashboard.history.slots);
         let now = all.first().map_or(0, |slot| slot.read_at.as_secs());
         let times = now.saturating_sub(length) + 1..=now;
@@ -74,11 +90,12 @@ impl Window {
         Self { name, step, slots: slots.cloned().collect(), now }
     }
 
-    /// Returns the start of each step since the first slot, without a step that has only just begun.
+    /// Returns the times of the points: the start of each step since the first slot, except for a step that has
+    /// only just begun.
     fn step_times(&self) -> impl Iterator<Item = u64> {
         let first = self.slots.first().map(|slot| slot.began.as_secs());
         let times = std::iter::successors(first, |time| Some(time + self.step));
-        times.take_while(|time| time + self.step.min(60) <= self.now)
+        times.take_while(|time| time + self.step.min(PARTIAL_STEP_SECONDS_MIN) <= self.now)
     }
 
     /// Returns a line's value at each of the times; `None` where no process has recorded one.
@@ -89,8 +106,9 @@ impl Window {
             let number = |column| numbers.get(column).copied().map(real);
             match line {
                 Line::Rate(column) => {
-                    let sampled = (self.now - time).next_multiple_of(STEP.as_secs());
-                    Some(number(column)? / real(self.step.min(sampled)))
+                    // The newest step may be incomplete, so divide by the time that its samples cover so far.
+                    let sampled_seconds = (self.now - time).next_multiple_of(STEP.as_secs());
+                    Some(number(column)? / real(self.step.min(sampled_seconds)))
                 }
                 Line::Level(column) => number(column),
                 Line::Mean(millis, count) => {
@@ -102,8 +120,9 @@ impl Window {
     }
 }
 
-/// Returns the times and the two lines of each chart as JSON.
+/// Returns the times and the two lines of each chart as JSON. `charts.js` polls this.
 pub fn serve_points(visit: &Visit<'_>) -> Reply {
+    // The background task reads the history table more often while a user watches the charts.
     *lock(&visit.site.dashboard.history.watched) = Some(Instant::now());
     let window = Window::of(visit);
     let charts = CHARTS.map(|(_, lines, _)| lines.map(|line| window.line_values(line)));
@@ -112,15 +131,20 @@ pub fn serve_points(visit: &Visit<'_>) -> Reply {
     Reply::new(StatusCode::OK, "application/json", points.to_string())
 }
 
+/// Renders the overview's history: the range tabs, the totals and the charts, below a warning if the history
+/// table cannot be read or written.
 pub fn render_section(visit: &Visit<'_>) -> Markup {
     let history = &visit.site.dashboard.history;
+    // Opening the overview, whose path is empty, counts as watching the charts. The route `live` also calls
+    // this function, only to collect the values, and does not count.
     if visit.page.is_empty() {
         *lock(&history.watched) = Some(Instant::now());
     }
     let window = Window::of(visit);
-    let [unread, unwritten] = lock(&history.errors).clone();
-    let is_shown = unread.is_none() || !window.slots.is_empty();
-    let problem = match (&unread, &unwritten) {
+    let [read_error, write_error] = lock(&history.errors).clone();
+    // After a failed read, keep showing the last copy if it has any data.
+    let is_shown = read_error.is_none() || !window.slots.is_empty();
+    let problem = match (&read_error, &write_error) {
         (Some(error), _) => {
             Some((visit.say("The charts need the history table: ", "图表需要历史表："), error))
         }
@@ -153,7 +177,7 @@ pub fn render_section(visit: &Visit<'_>) -> Markup {
     }
 }
 
-/// Renders the place for a chart, and a legend that is also its text alternative.
+/// Renders the place for `CHARTS[number]`, and a legend that is also its text alternative.
 fn render_chart(visit: &Visit<'_>, window: &Window, number: usize) -> Markup {
     let (unit, lines, [english, chinese]) = CHARTS[number];
     let [title, names @ ..] = visit.say(english, chinese);

@@ -32,19 +32,21 @@ pub async fn list(visit: &Visit<'_>) -> Answer {
     render_list(visit, &html! {}).await
 }
 
-async fn render_list(visit: &Visit<'_>, news: &Markup) -> Answer {
+/// Renders the DEAD events of all outboxes and the dead deliveries of all consumers, grouped by cause.
+async fn render_list(visit: &Visit<'_>, notice_on_top: &Markup) -> Answer {
     let config = visit.config;
     let fields = filter::active_fields(visit);
     // Each letter has the time that the filter compares. `further` has a link for each table with more rows.
     let mut letters = Vec::new();
     let mut further = Vec::new();
     let mut notes = notes_on_queues(config, None);
-    // A later page continues in one table.
+    // The first page reads every table, and a later page continues in one: in an outbox from `position`, or in
+    // the dead deliveries from the id `after`.
     let position = filter::read_position(visit)?;
     let after = visit.field("after").and_then(|id| id.parse().ok());
     let link = |more: &[(&str, &str)]| visit.link("dead", &[&*fields, more].concat());
-    let is_continued = |name: &str| visit.field("outbox").is_none_or(|only| only == name) && after.is_none();
-    for outbox in config.outboxes.iter().filter(|outbox| is_continued(&outbox.name)) {
+    let reads_outbox = |name: &str| visit.field("outbox").is_none_or(|only| only == name) && after.is_none();
+    for outbox in config.outboxes.iter().filter(|outbox| reads_outbox(&outbox.name)) {
         let criteria = filter::read_criteria(visit, Some(outbox), "DEAD").await?;
         let page =
             visit.store(None).await?.outbox(outbox)?.find(&criteria, false, position.as_ref(), SHOWN).await;
@@ -75,6 +77,7 @@ async fn render_list(visit: &Visit<'_>, news: &Markup) -> Answer {
             (Letter::Delivery(dead), Some(time))
         }));
     }
+    // Group by owner, type and reason. The largest groups are shown, and the others are collapsed.
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for dated @ (letter, _) in &letters {
         groups
@@ -90,11 +93,12 @@ async fn render_list(visit: &Visit<'_>, news: &Markup) -> Answer {
     groups.sort_by_key(|group| std::cmp::Reverse(group.len()));
     let (largest, others) = groups.split_at(groups.len().min(LONG));
     let count = Count { matched: letters.len() as u64, is_capped: !further.is_empty() };
+    // These cannot be requeued, because their HTTP call may have been executed.
     let withheld = super::effects::find_withheld(visit, &letters).await?;
     let queued = render_queue_notices(visit);
     let is_unfiltered = fields.is_empty() && position.is_none() && after.is_none();
     let content = html! {
-        (news)
+        (notice_on_top)
         (task::render_running_tasks(visit))
         @for notice in &queued { (notice) }
         @if count.matched > 0 || count.is_capped || !is_unfiltered {
@@ -146,6 +150,7 @@ fn note_missing_table<T: Default>(
     page: Result<T, StoreError>,
     notes: &mut Vec<String>,
 ) -> Result<T, Failure> {
+    // `of_half` ignores a missing table if the config does not use that side, outbox or inbox.
     of_half(is_used, page.map_err(Into::into)).or_else(|error| {
         let Some(missing) = missing_schema(&error) else { return Err(error.into()) };
         notes.push(format!("some dead letters are not listed: {missing}"));
@@ -166,6 +171,7 @@ fn reason_pattern(reason: &str) -> Vec<&str> {
     reason.split(|character: char| character.is_ascii_digit()).filter(|words| !words.is_empty()).collect()
 }
 
+/// Renders one group as a form, with a checkbox for each dead letter. Each comes with the time to show.
 fn render_group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withheld: &[LetterId]) -> Markup {
     let first = &letters[0].0;
     let list = |letters: &[&(Letter, Option<String>)]| {
@@ -207,12 +213,14 @@ fn render_group(visit: &Visit<'_>, letters: &[&(Letter, Option<String>)], withhe
     }
 }
 
+/// Renders the actions on a single dead letter, for its own page.
 pub fn render_form(visit: &Visit<'_>, id: &LetterId) -> Markup {
     html! {
         form method="post" action=(visit.link("dead", &[])) { input type="hidden" name="id" value=(form_value(id)); (render_buttons(visit, id, 1)) }
     }
 }
 
+/// Renders the actions on a group of `letters` dead letters, which are all of the same kind as `first`.
 fn render_buttons(visit: &Visit<'_>, first: &LetterId, letters: usize) -> Markup {
     let requeue = if letters > 1 {
         visit.say("Requeue in steps", "分批重新入队")
@@ -224,8 +232,9 @@ fn render_buttons(visit: &Visit<'_>, first: &LetterId, letters: usize) -> Markup
         ("requeue", requeue),
         ("discard", visit.say("Discard", "丢弃")),
     ];
-    // Events get no dry run, because a publish cannot be rolled back.
+    // Requeueing a single dead letter needs no note.
     let noted = &["requeue", "discard"][usize::from(letters == 1)..];
+    // Events get no dry run, which is the first button, because a publish cannot be rolled back.
     actions_with_note(visit, &all[usize::from(matches!(first, LetterId::Event { .. }))..], noted)
 }
 
@@ -260,6 +269,7 @@ pub async fn show_delivery(visit: &Visit<'_>) -> Answer {
     Ok(frame::page(visit, &id.to_string(), &content))
 }
 
+/// Handles the form of a group or of a single dead letter. A requeue or discard runs as a background task.
 pub async fn act(visit: &Visit<'_>) -> Answer {
     let ids: Vec<LetterId> = visit
         .fields("id")

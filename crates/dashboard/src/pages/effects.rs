@@ -105,7 +105,7 @@ pub async fn find_withheld(
     Ok(found)
 }
 
-/// Renders the end of the form of a group of [`find_withheld`] dead letters.
+/// Renders what replaces the usual buttons if no dead letter of a group can be requeued.
 pub fn render_withheld_notice(visit: &Visit<'_>) -> Markup {
     html! {
         p {
@@ -140,6 +140,7 @@ pub async fn render_decisions(
     let link = visit.link("effects", &[("outbox", &outbox.name), ("id", id)]);
     let follow_ups =
         in_doubt.map(|record| effects::follow_ups(config, &record.destination)).unwrap_or_default();
+    // Requeue comes first, so that it can be left out if the relay would refuse to send the call again.
     let buttons = [
         ("requeue", visit.say("Requeue", "重新入队")),
         ("renew", visit.say("Send as a new call", "作为新调用发送")),
@@ -172,6 +173,8 @@ pub async fn render_decisions(
     }))
 }
 
+/// Handles an operator's decision. `done` records that an in-doubt call was executed, and `undone` that a
+/// duplicate call was dealt with. `renew` requeues with a new idempotency key.
 pub async fn act(visit: &Visit<'_>) -> Answer {
     let config = visit.config;
     let chosen = visit.outbox()?;

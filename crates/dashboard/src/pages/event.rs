@@ -20,6 +20,7 @@ use crate::reply::Reply;
 /// Rows searched per status. Lower than for `consign trace`, because a page runs two searches.
 pub const DEPTH: u32 = 4000;
 
+/// Renders the trace, followed by the payload and the actions of each outbox row that has this id.
 pub async fn show(visit: &Visit<'_>) -> Answer {
     let id = requested_id(visit)?;
     let places = open_places(visit).await;
@@ -50,6 +51,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     Ok(frame::page(visit, id, &content))
 }
 
+/// Handles the Replay button of a SENT event.
 pub async fn replay(visit: &Visit<'_>) -> Answer {
     let id = requested_id(visit)?;
     let outbox = visit.outbox()?;

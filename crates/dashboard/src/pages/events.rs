@@ -21,6 +21,7 @@ pub const EVENTS: u32 = 25;
 /// Maximum number of characters shown of an error.
 const REASON_SHOWN: usize = 160;
 
+/// Renders one page of an outbox's events, with a tab and a count for each status.
 pub async fn show(visit: &Visit<'_>) -> Answer {
     let outbox = visit.outbox()?;
     let store = visit.store(Some(outbox)).await?.outbox(outbox)?;
@@ -29,6 +30,8 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     let count = |status| counts.iter().find(|(counted, _)| *counted == status).map(|(_, count)| *count);
     let stuck = stuck_events(visit, &outbox.name);
     let matched = |it| count(it).unwrap_or_default().matched;
+    // Unless the request names a status, open the first preferred tab that has matches, or else one whose count
+    // stopped early. NEW comes before SENT only if events are stuck or more than a page of them waits.
     let needs_attention = !stuck.0.is_empty() || matched("NEW") > EVENTS.into();
     let preferred =
         [if needs_attention { "NEW" } else { "SENT" }, "NEW", "DEAD", "SENT", "SENDING", "DISCARDED"];
@@ -43,6 +46,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     let order = if newest { "newest" } else { "oldest" };
     let after = filter::read_position(visit)?;
     let page = store.find(&criteria, newest, after.as_ref(), EVENTS).await;
+    // A service that does not produce events need not have an outbox table.
     let page = of_half(visit.config.produces(), page.map_err(Into::into))?;
     let fields = filter::active_fields(visit);
     let link = |outbox: &str, status: &str, more: &[(&str, &str)]| {
@@ -54,6 +58,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         ("newest", visit.say("Newest first", "最新在前")),
         ("oldest", visit.say("Oldest first", "最早在前")),
     ];
+    // Submitting the filter keeps the outbox, and the status only if the user chose it.
     let kept = [("outbox", &*outbox.name), ("status", visit.field("status").map_or("", |_| status))];
     let retry = super::act::retry_matching(visit, outbox, status).await?;
     let content = html! {
@@ -115,7 +120,7 @@ pub fn list(visit: &Visit<'_>, outbox: &str, events: &[FoundEvent], shows_status
     // A search also lists the outboxes of other services, which have no page here.
     let is_own = visit.config.outboxes.iter().any(|own| own.name == outbox);
     let rows = events.iter().map(|FoundEvent { event, due_at, age, .. }| {
-        let only = |name, value: &str| {
+        let filter_link = |name, value: &str| {
             let fields = [("outbox", outbox), ("status", &*event.status), (name, value)];
             html! { a.filtering href=[is_own.then(|| visit.link("events", &fields))] { (text(value)) } }
         };
@@ -124,8 +129,8 @@ pub fn list(visit: &Visit<'_>, outbox: &str, events: &[FoundEvent], shows_status
         let destination = named.or(routed.as_ref().map(DestinationName::as_str));
         [
             html! { (event_link(visit, Some(&event.event_id))) @if shows_status { " " span.step { (text(&*event.status)) } } },
-            only("type", &event.event_type),
-            destination.map_or_else(|| text(None), |name| only("destination", name)),
+            filter_link("type", &event.event_type),
+            destination.map_or_else(|| text(None), |name| filter_link("destination", name)),
             search_link(visit, event.aggregate_id.as_deref()),
             date(due_at.as_deref()),
             html! { span.date { (text(age.map(|age| format_duration(age.as_secs_f64())).as_deref())) } },

@@ -38,7 +38,7 @@ pub fn failure(visit: &Visit<'_>, failure: &Failure) -> Reply {
 }
 
 pub fn render_document(visit: &Visit<'_>, title: &str, content: &Markup) -> String {
-    let is_in = visit.visitor.is_ok();
+    let is_signed_in = visit.visitor.is_ok();
     let document = html! {
         (DOCTYPE)
         html lang=(visit.say("en", "zh-CN")) data-theme=(visit.theme) {
@@ -48,18 +48,18 @@ pub fn render_document(visit: &Visit<'_>, title: &str, content: &Markup) -> Stri
                 title { (text(title)) " · consign" }
                 link rel="stylesheet" href=(visit.link("style.css", &[]));
                 link rel="icon" href=(visit.link("icon.svg", &[]));
-                @if is_in { script defer src=(visit.link("script.js", &[])) {} }
+                @if is_signed_in { script defer src=(visit.link("script.js", &[])) {} }
             }
             body data-page=(visit.page) data-live-from=(visit.link("live", &[])) {
                 a.skip href="#main" { (visit.say("Skip to the content", "跳到正文")) }
                 (render_top_bar(visit))
-                @if is_in { (render_navigation(visit)) }
+                @if is_signed_in { (render_navigation(visit)) }
                 main #main {
-                    @if is_in { (render_outages(visit)) }
+                    @if is_signed_in { (render_outages(visit)) }
                     h1 { (text(title)) }
                     (content)
                 }
-                @if is_in { (render_footer(visit)) }
+                @if is_signed_in { (render_footer(visit)) }
             }
         }
     };
@@ -69,6 +69,7 @@ pub fn render_document(visit: &Visit<'_>, title: &str, content: &Markup) -> Stri
 fn render_top_bar(visit: &Visit<'_>) -> Markup {
     let sought =
         visit.say("Event id or its start, type, key, aggregate", "事件 ID 或其开头、类型、业务键、聚合");
+    // The link shows the current theme, and switches to the next one.
     let (next, theme) = match visit.theme {
         "light" => ("system", visit.say("Light", "浅色")),
         "dark" => ("light", visit.say("Dark", "深色")),
@@ -100,6 +101,7 @@ fn render_top_bar(visit: &Visit<'_>) -> Markup {
 fn render_navigation(visit: &Visit<'_>) -> Markup {
     let figures = visit.site.dashboard.board.figures();
     let open = |metric, kind| figures.sum(metric, &["*", kind]).unwrap_or(0.0);
+    // Each page has a path, a keyboard shortcut, a label, and the number of open problems to show beside it.
     let pages = [
         ("", "o", visit.say("Overview", "总览"), 0.0),
         ("events", "e", visit.say("Events", "事件"), 0.0),

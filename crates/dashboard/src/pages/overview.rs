@@ -19,6 +19,7 @@ pub fn show(visit: &Visit<'_>) -> Reply {
     let dashboard = &visit.site.dashboard;
     let figures = dashboard.board.figures();
     let problems = alerts::render_alerts(visit, &figures);
+    // Without any numbers, or during an outage, the absence of alerts proves nothing.
     let is_known = figures.sum(EVENTS, &[]).or(figures.sum(INBOX_OPEN, &[])).is_some()
         && lock(&dashboard.outages).is_empty();
     let content = html! {
@@ -103,6 +104,7 @@ fn render_consumers(visit: &Visit<'_>, figures: &Figures) -> Markup {
     render_card(visit, 2, words, consumers)
 }
 
+/// Formats a rate, with one decimal below 10. A positive rate is never rounded to zero.
 pub fn format_rate(per_second: f64) -> String {
     if per_second > 0.0 && per_second < 10.0 {
         format!("{:.1}", per_second.max(0.1))
@@ -116,6 +118,8 @@ pub fn format_mean(seconds: Option<f64>) -> String {
     seconds.map_or_else(|| "–".into(), format_duration)
 }
 
+/// Renders the card of one step on an event's path, with three labelled figures for each outbox, destination or
+/// consumer in `parts`. `number` counts the cards from 0.
 fn render_card<'n>(
     visit: &Visit<'_>,
     number: usize,

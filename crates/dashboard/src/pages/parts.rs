@@ -65,6 +65,8 @@ pub fn prose_with_links(visit: &Visit<'_>, message: &str) -> Markup {
     })
 }
 
+/// Renders `message`, turning each command or config key in backticks into inline code. `link` returns the
+/// address that a piece of code links to, if any.
 fn with_code(message: &str, link: &dyn Fn(&str) -> Option<String>) -> Markup {
     let is_word =
         |word: &str| !word.is_empty() && word.bytes().all(|it| it.is_ascii_lowercase() || it == b'_');
@@ -99,6 +101,7 @@ pub fn date<'t>(stored: impl Into<Option<&'t str>>) -> Markup {
 /// Formats a whole number with thousands separators.
 pub fn format_number(number: f64) -> String {
     let mut digits = format!("{number:.0}");
+    // Insert from the right, so that the remaining positions stay valid.
     for at in (1..digits.len().saturating_sub(2)).rev().step_by(3) {
         digits.insert(at, ',');
     }

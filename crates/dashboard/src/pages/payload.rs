@@ -52,7 +52,10 @@ pub fn masked_fields<'p>(visit: &Visit<'_>, payload: &'p [u8]) -> Option<Members
     flatten(payload, &visit.site.gate.settings.redact).filter(|_| visit.sees_payloads())
 }
 
+/// Lists the leaves of a JSON payload, and masks the fields that `redact` names. For example, `{"a":[1]}` gives
+/// `/a/0` with the text `1`. Returns `None` if the payload is not JSON or exceeds a limit.
 fn flatten<'p>(payload: &'p [u8], redact: &[String]) -> Option<Members<'p>> {
+    // Returns `None` if the payload is too large.
     BYTES_MAX.checked_sub(payload.len())?;
     let whole: &RawValue = serde_json::from_slice(unmarked(payload)).ok()?;
     // A pushed payload that its column cannot hold is a base64 string, in which no name can be found.
@@ -60,6 +63,7 @@ fn flatten<'p>(payload: &'p [u8], redact: &[String]) -> Option<Members<'p>> {
         return None;
     }
     let mut members = Members::new();
+    // The values that are still to be visited, each with its JSON pointer and depth.
     let mut open = vec![(String::new(), whole.get(), 0)];
     // Limit the total size, because a long key above a long array is repeated in every item's pointer.
     let mut budget = 4 * BYTES_MAX;

@@ -20,6 +20,7 @@ use crate::reply::Reply;
 /// The results of one kind of search, which may be empty, and whether older events were left out.
 type Section = Result<(Markup, bool), Failure>;
 
+/// Redirects if the text identifies one record. Otherwise renders the results of every kind of search.
 pub async fn show(visit: &Visit<'_>) -> Answer {
     let Some(sought) = filter::read_parameter(visit, "q")?.map(str::trim).filter(|sought| !sought.is_empty())
     else {
@@ -30,6 +31,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
     {
         return Ok(Reply::see_other(&visit.link(&format!("{page}/{number}"), &[])));
     }
+    // Trace the text as an event id or a business key. A single event gets its own page.
     let places = open_places(visit).await;
     let tracer = Tracer { places: &places, contents: visit.contents(), depth: DEPTH };
     let mut report = tracer.id_or_key(sought).await;
@@ -45,6 +47,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
         report.facts.retain(|fact| fact.evidence == Evidence::Unknown);
         report.unknown.retain(|gap| gap.reason != Reason::NotSearched);
     }
+    // Also search for the text as an aggregate id, an event type and the start of an id.
     let aggregates = places.outboxes().map(|(name, store)| search_aggregate(visit, name, store, sought));
     let others = visit.config.outboxes.iter().map(|outbox| search_type_or_prefix(visit, outbox, sought));
     let (aggregates, others) = join(join_all(aggregates), join_all(others)).await;
@@ -70,6 +73,7 @@ pub async fn show(visit: &Visit<'_>) -> Answer {
 /// Lists the newest events of an aggregate. Tracing each of them would take too long.
 async fn search_aggregate(visit: &Visit<'_>, name: &str, store: &Outbox, sought: &str) -> Section {
     let searched = store.search(Sought::Aggregate(sought), DEPTH, EVENTS).await;
+    // A missing outbox table counts as no result.
     let searched = of_half(false, searched.map_err(Into::into))?;
     let found =
         if searched.events.is_empty() { Vec::new() } else { store.find_by_ids(&searched.events).await? };
@@ -106,6 +110,7 @@ async fn search_type_or_prefix(visit: &Visit<'_>, outbox: &OutboxConfig, sought:
     let after =
         filter::read_parameter(visit, "after")?.filter(|_| visit.field("outbox") == Some(&outbox.name));
     let page = store.find_by_prefix(sought, after, EVENTS).await;
+    // A service that does not produce events need not have an outbox table.
     let page = of_half(visit.config.produces(), page.map_err(Into::into))?;
     let name = html! { @if visit.config.outboxes.len() > 1 { " · " (outbox.name) } };
     let section = html! {
