@@ -26,6 +26,7 @@ pub struct Open {
     pub kind: &'static str,
     /// The idempotency key to look up at the provider.
     pub key: String,
+    /// The provider's own ids for the executions that are known.
     pub references: Vec<String>,
     /// The call's state and the next step, phrased to follow a subject such as "the HTTP call".
     pub text: String,
@@ -38,6 +39,7 @@ impl Open {
         open.doubles.iter().map(Self::doubled).chain(doubts).collect()
     }
 
+    /// Describes a call that the provider executed twice.
     pub fn doubled(result: &ResultRecord) -> Self {
         let references: Vec<String> =
             result.answer.reference.iter().chain(&result.second_reference).cloned().collect();
@@ -59,6 +61,7 @@ impl Open {
     /// Describes an in-doubt call. `status` is the event's status, if the caller has read it.
     pub(crate) fn doubtful(config: &Config, record: &InDoubtRecord, status: Option<&str>) -> Option<Self> {
         let doubt = record.doubt.as_ref()?;
+        // A response that arrived after the relay had stopped waiting.
         let heard = doubt.heard.as_ref();
         let next = match find_provider(config, &record.destination) {
             _ if heard.is_some() => "its response arrived late, and the next attempt records it",
@@ -91,6 +94,7 @@ fn find_provider<'c>(config: &'c Config, name: &str) -> Option<&'c Options> {
     config.destinations.get(&DestinationName::new(name))?.provider()
 }
 
+/// Returns instructions for the operator, or `None` if a relay can resolve the in-doubt call by itself.
 fn operator_action(config: &Config, record: &InDoubtRecord) -> Option<String> {
     let options = find_provider(config, &record.destination)?;
     let doubt = record.doubt.as_ref()?;
@@ -125,6 +129,7 @@ pub async fn withheld(
             return operator_action(config, records.doubts.get(id.as_str())?);
         };
         let options = find_provider(config, &result.destination)?;
+        // The call has succeeded, so it may be sent again only if a duplicate is still safe.
         (!options.terms().bears_copy(result.since, options.limits.deadline)).then(|| {
             format!(
                 "was already executed at {}, which would execute it again: write a new event if you want \
@@ -164,6 +169,7 @@ pub async fn resolve(
     let options = find_provider(config, destination.as_str()).with_context(|| {
         format!("the event goes to {destination}, which is not an HTTP provider: requeue or discard it")
     })?;
+    // Choose the follow-up event: the one that the operator named, or else the only one that means success.
     let follow_up = match follow_up {
         Some(named) => {
             let known = options
@@ -190,6 +196,7 @@ pub async fn resolve(
         follow_up: follow_up.clone(),
         ..Answer::bare(Verdict::Confirmed, LearntBy::Person)
     };
+    // A result under this id may belong to an earlier event. `effects_of` returns only this event's own.
     let records = outbox.effects(std::slice::from_ref(id)).await?;
     ensure!(
         records.done(id.as_str()).is_none() || outbox.effects_of(&event).await?.done(id.as_str()).is_some(),
@@ -216,5 +223,6 @@ fn success_event_types(options: &Options) -> Vec<&String> {
     let mut events: Vec<&String> = rules.filter_map(|rule| rule.event.as_ref()).collect();
     events.sort();
     events.dedup();
+    // If the lookup has a follow-up event, it is the only candidate.
     options.lookup.as_ref().and_then(|lookup| lookup.event.as_ref()).map_or(events, |event| vec![event])
 }

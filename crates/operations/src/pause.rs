@@ -65,10 +65,12 @@ pub async fn set(
     if !known.contains(&name) && (paused || !is_paused(name)) {
         bail!("there is no {word} {name:?} to pause or resume: this config has {known:?}");
     }
+    // If one of several databases fails, the others are still changed before the error is returned.
     let mut changed = false;
     let mut failure = Ok(());
-    // A consumer stores messages much faster than its handler takes them, so the stored ones must wait too.
-    // A named destination may have a pause of its own, which resuming the consumer must not end.
+    // A consumer with `push_to` stores messages much faster than its handler takes them, so the stored ones
+    // must wait too: the destination that its URL creates is paused with it. A named destination is left as it
+    // is, because it may have a pause of its own, which resuming the consumer must not end.
     let pushes = config.own_endpoint(name).filter(|_| kind == Pausable::Consumer);
     for (kind, name) in
         std::iter::once((kind, name)).chain(pushes.map(|to| (Pausable::Destination, to.as_str())))
@@ -88,6 +90,7 @@ pub async fn set(
         }
     }
     failure?;
+    // The rest only builds the text, which says when the change takes effect and what else it affects.
     let others: Vec<&str> = together(config, kind, name).into_iter().filter(|other| *other != name).collect();
     let consumer =
         config.consumers.iter().find(|it| kind == Pausable::Consumer && it.consumer.name() == name);

@@ -64,7 +64,9 @@ pub struct Reconciler<'r> {
 }
 
 enum Check<'c> {
+    /// The comparison of a consumer's markers with the sent events.
     Effects(&'c Receiver),
+    /// A `[[reconcile.check]]` of the config.
     Declared(&'c DeclaredCheck),
     /// The HTTP calls to a destination.
     Provider(&'c str),
@@ -124,6 +126,7 @@ impl<'r> Reconciler<'r> {
     pub async fn run(&self, history: &Database) -> anyhow::Result<Vec<Checked>> {
         let neighbours: Vec<_> =
             self.places.neighbours.values().flatten().map(|config| &config.written).collect();
+        // Everything that affects the results. An interrupted run can be resumed only with the same plan.
         let plan = (
             (env!("CARGO_PKG_VERSION"), sorted::FORMAT),
             &self.config.written,
@@ -136,6 +139,7 @@ impl<'r> Reconciler<'r> {
         let mut all = Vec::new();
         for (number, name) in self.options.checks.iter().enumerate() {
             let finished = format!("outcome-{number}");
+            // The interrupted run has already finished this check.
             if let Some(outcome) = folder.read(&finished)? {
                 all.push(Checked { name: name.clone(), outcome: Ok(outcome) });
                 continue;
@@ -157,12 +161,14 @@ impl<'r> Reconciler<'r> {
             }
             all.push(Checked { name: name.clone(), outcome });
         }
+        // After a failed check, the folder stays, so that a resumed run repeats only what is unfinished.
         if all.iter().all(|checked| checked.outcome.is_ok()) {
             folder.remove()?;
         }
         Ok(all)
     }
 
+    /// Runs the check `name`, with `folder` for its sorted keys.
     async fn compare(&self, name: &str, folder: &Folder) -> anyhow::Result<Outcome> {
         match self.check(name)? {
             Check::Effects(receiver) if receiver.consumer.push_to().is_some() => {
@@ -175,6 +181,7 @@ impl<'r> Reconciler<'r> {
         }
     }
 
+    /// Finds the check with this name.
     fn check(&self, name: &str) -> anyhow::Result<Check<'_>> {
         let declared =
             self.config.reconcile.checks.iter().find(|check| check.name == name).map(Check::Declared);

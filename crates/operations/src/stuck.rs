@@ -127,6 +127,7 @@ pub async fn events(config: &Config, outbox: &Outbox, limit: u32) -> Result<Grou
         events.into_iter().filter_map(|event| stuck_event(config, event, keeps_errors)).collect();
     let pauses =
         if members.is_empty() { Vec::new() } else { outbox.database().pauses().await.unwrap_or_default() };
+    // Blame the pause for the events of a paused destination, unless they have failed.
     for member in &mut members {
         let Some(name) = &member.target else { continue };
         if pauses.iter().any(|pause| pause.is(Pausable::Destination, name)) && member.cause != Cause::Failed {
@@ -166,10 +167,14 @@ pub async fn messages(inbox: &Inbox, limit: u32) -> Result<Groups, StoreError> {
 }
 
 /// Returns `None` for an event that is progressing normally or that its producer has scheduled.
+///
+/// Otherwise returns a group of this one event. `keeps_errors` says whether the table has the column
+/// `last_error`. Without it, the cause is inferred from the attempts and the due time.
 fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Option<Group> {
     let route = reach::destination(config, &event.event_type, event.destination.as_deref());
     // The error stored by a relay whose routes differ from this config's, for example before a reload.
     let no_rule = NoRoute::NoRule { event_type: event.event_type.clone() }.to_string();
+    // How long the event has been claimable, if that is longer than the grace period.
     let overdue = match event.due {
         Due::Since(overdue) if !event.leased => Some(overdue).filter(|overdue| *overdue >= GRACE),
         Due::Since(_) | Due::In(_) => None,
@@ -181,6 +186,7 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
         (Err(no_route), error) if config.produces() || error.is_none() && overdue.is_some() => {
             (Cause::NoRoute, no_route.to_string())
         }
+        // A relay put the event back without trying it, for example behind an earlier event of its aggregate.
         (_, Some(error)) if FailureReason::parse(&error).is_postponement() => {
             (age >= GRACE).then_some((Cause::Queued, error))?
         }
@@ -195,6 +201,7 @@ fn stuck_event(config: &Config, event: WaitingEvent, keeps_errors: bool) -> Opti
             );
             (age >= GRACE).then_some((Cause::Unrecorded, error))?
         }
+        // Nothing failed, so the event is stuck only if it is overdue. Its age then counts from its due time.
         (_, None) => {
             age = overdue?;
             let error = if event.claimed {

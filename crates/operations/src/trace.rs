@@ -78,6 +78,7 @@ impl Tracer<'_> {
         report
     }
 
+    /// Reports one event's whole path: its row, its publish attempts, and then its HTTP call or each consumer.
     async fn follow(self, report: &mut Report, found: &Found<'_>) {
         let Found { sender, store, traced } = found;
         let config = &sender.config;
@@ -90,6 +91,7 @@ impl Tracer<'_> {
             Some(Ok(route)) => route.destination.as_str(),
             Some(Err(_)) | None => "broker",
         };
+        // `copies` says whether the event has reached the broker: certainly, perhaps, or not at all.
         let mut copies = judge::broker(&mut lines, destination, traced, &attempts);
         if config.has_leader(&sender.outbox) && traced.status == "NEW" {
             let why = "in exclusive mode, the leader updates a row only after the publish has ended";
@@ -97,11 +99,13 @@ impl Tracer<'_> {
             copies = if copies == Copies::None { Copies::Perhaps } else { copies };
         }
         let (Ok(event), Some(route)) = (&traced.event, &route) else { return };
+        // Report a missing route, unless a stored error has already named it.
         if let (Err(no_route), Copies::None, true) = (route, copies, config.produces())
             && !lines.mention(&no_route.to_string())
         {
             lines.fact((Handoff::Broker, destination), Evidence::Missing, None, no_route.to_string());
         }
+        // An HTTP call has no queue and no consumers, so the trace ends with its result.
         if config.providers().any(|(name, _)| name.as_str() == destination) {
             // A result that an earlier event left under the same id proves nothing about an unsent event.
             let records = if traced.status == "SENT" {
@@ -124,35 +128,37 @@ impl Tracer<'_> {
             }
             Ok(_) | Err(_) => None,
         };
-        let mut asked = Vec::new();
+        // Query all consumers that may receive the event, concurrently.
+        let mut consumer_traces = Vec::new();
         for receiver in &self.places.receivers {
             let is_old = traced.age >= markers_kept(&receiver.config);
             let journey = Journey { event_id, copies, is_old, contents: self.contents };
             match reach::reaches_consumer(config, event, receiver) {
                 Reach::Misses => {}
-                reach => asked.push(effect(self.places, receiver, reach, event, journey, position)),
+                reach => consumer_traces.push(effect(self.places, receiver, reach, event, journey, position)),
             }
         }
-        let effects = join_all(asked).await;
+        let effects = join_all(consumer_traces).await;
         if let (Ok(route), Copies::Out | Copies::Perhaps) = (route, copies) {
-            self.undeclared(config, &mut lines, event, route);
+            self.report_unconsumed_queues(config, &mut lines, event, route);
             if effects.is_empty() {
                 let why = "no consumer in this config receives the event";
                 lines.unknown((Handoff::Effect, route.destination.as_str()), Reason::Undeclared, why);
             }
         }
-        self.unread(&mut lines);
+        self.report_unreadable_configs(&mut lines);
         let (effects, pushed): (Vec<_>, Vec<_>) = effects.into_iter().unzip();
         for effect in effects {
             report.add(effect);
         }
+        // A consumer with `push_to` stores the message as a new event, which has a path of its own.
         for id in pushed.iter().flatten() {
             search::pushed(self, report, id).await;
         }
     }
 
     /// Reports the queues that receive the event but have no known consumer.
-    fn undeclared(self, config: &Config, lines: &mut Lines<'_>, event: &Event, route: &Route) {
+    fn report_unconsumed_queues(self, config: &Config, lines: &mut Lines<'_>, event: &Event, route: &Route) {
         let is_read = |queue: &String| {
             let mut receivers = self.places.receivers.iter();
             receivers.any(|receiver| {
@@ -166,7 +172,7 @@ impl Tracer<'_> {
     }
 
     /// Reports the neighbours whose config cannot be read.
-    fn unread(self, lines: &mut Lines<'_>) {
+    fn report_unreadable_configs(self, lines: &mut Lines<'_>) {
         for (name, config) in &self.places.neighbours {
             if let Err(failure) = config {
                 lines.unknown((Handoff::Effect, name), failure.reason, &failure.text);

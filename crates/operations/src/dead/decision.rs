@@ -24,6 +24,7 @@ const MAYBE_SENT: &str = "; an earlier publish may already have reached its cons
 const MAYBE_READ: &str =
     "; if the event was due, the leader may already have read it and will still publish it";
 
+/// What an operator does with a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verb {
     Requeue,
@@ -41,6 +42,7 @@ impl Verb {
         }
     }
 
+    /// Describes what happens to the dead letter next.
     const fn meaning(self, id: &LetterId) -> &'static str {
         match (self, id) {
             (Self::Requeue, LetterId::Event { .. }) => "a relay will publish it again with the same event id",
@@ -52,6 +54,7 @@ impl Verb {
         }
     }
 
+    /// Returns the statuses of the events that this verb can change.
     const fn statuses(self) -> &'static [&'static str] {
         match self {
             Self::Requeue | Self::Renew => &["DEAD"],
@@ -79,8 +82,8 @@ impl Decider<'_> {
     ) -> anyhow::Result<Vec<anyhow::Result<String>>> {
         let withheld = self.find_withheld(verb, batch).await?;
         let why_withheld = |id: &LetterId| withheld.get(&event_id(id)?);
-        let free: Vec<LetterId> = batch.iter().filter(|id| why_withheld(id).is_none()).cloned().collect();
-        let decided = self.execute(verb, &free).await?;
+        let allowed: Vec<LetterId> = batch.iter().filter(|id| why_withheld(id).is_none()).cloned().collect();
+        let decided = self.execute(verb, &allowed).await?;
         let maybe_sent = self.find_maybe_sent(batch).await;
         let mut results = Vec::with_capacity(batch.len());
         for id in batch {
@@ -105,6 +108,8 @@ impl Decider<'_> {
         Ok(results)
     }
 
+    /// Returns the events that must not be requeued because their HTTP call may have been executed, each with
+    /// the reason. Only a plain requeue of events is ever withheld.
     async fn find_withheld(
         &self,
         verb: Verb,

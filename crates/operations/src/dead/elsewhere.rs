@@ -41,6 +41,7 @@ pub fn notes(config: &Config, consumer: Option<&str>) -> Vec<String> {
 /// holds ordinary messages, and is left out.
 pub fn dead_letter_queues(config: &Config, consumer: &ConsumerConfig) -> Vec<String> {
     let Some(route) = &consumer.dead_letter else { return Vec::new() };
+    // A queue that receives even this meaningless key is bound to every key.
     let mut unrelated = route.clone();
     unrelated.key = "\0".into();
     let catch_all = reach::queues(config, &unrelated, "");

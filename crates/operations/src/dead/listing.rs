@@ -53,10 +53,12 @@ pub struct Listing {
     pub letters: Vec<Letter>,
     /// Notes about dead letters that the list cannot include.
     pub notes: Vec<String>,
+    /// Whether more dead letters match than the limit allowed.
     pub more: bool,
 }
 
 impl Filters {
+    /// Returns whether any filter is set.
     pub const fn any(&self) -> bool {
         self.side.is_some()
             || self.letter_type.is_some()
@@ -99,14 +101,17 @@ impl Filters {
         let mut failed = None;
         let mut answered = false;
         for side in self.sides() {
-            let asked = self.only_side().is_some();
+            // `of_half` turns a missing table into an empty list, unless the user selected that side or the
+            // config uses it.
+            let is_selected = self.only_side().is_some();
             let letters = match side {
                 Side::Outbox => {
-                    of_half(asked || config.produces(), self.list_events(store, config, limit).await)
+                    of_half(is_selected || config.produces(), self.list_events(store, config, limit).await)
                 }
-                Side::Inbox => {
-                    of_half(asked || config.consumes(), self.list_deliveries(store, config, limit).await)
-                }
+                Side::Inbox => of_half(
+                    is_selected || config.consumes(),
+                    self.list_deliveries(store, config, limit).await,
+                ),
             };
             match letters {
                 Ok(letters) => {
@@ -121,6 +126,7 @@ impl Filters {
                 }
             }
         }
+        // Notes are enough only if one side could be listed.
         if let (Some(error), false) = (failed, answered) {
             return Err(error);
         }
@@ -149,6 +155,7 @@ impl Filters {
         Ok(letters)
     }
 
+    /// Lists the consumers' dead letters. A dead push is an outbox row, but belongs to its consumer.
     async fn list_deliveries(
         &self,
         store: &Store,
@@ -192,6 +199,7 @@ impl Filters {
         self.letter_type.is_some() || self.reason.is_some() || self.older_than.is_some()
     }
 
+    /// Returns whether the filters admit the dead letters of this consumer.
     fn includes(&self, consumer: &str) -> bool {
         self.only_side() != Some(Side::Outbox)
             && self.consumer.as_ref().is_none_or(|wanted| wanted == consumer)

@@ -1,5 +1,12 @@
 //! The built-in check of a consumer: every sent event has a marker with the same content, and every marker
 //! has an event. The scans only find candidates, which are then rechecked with the rules of `trace`.
+//!
+//! 1. Scan the markers (the right side) and the events (the left side), and sort both by business key.
+//! 2. Merge the two sides, and write each key on which they disagree to a file of candidates.
+//! 3. Look up each candidate again, and report those that still disagree.
+//!
+//! An entry's `Weight` says whether a missing counterpart is reported (`Due`), counted as skipped (`Undecided`)
+//! or ignored (`Excused`, `Unsent`).
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -27,16 +34,18 @@ use crate::trace::judge::{ConsumerState, state_of};
 /// Number of candidates rechecked together. Their payloads are held in memory.
 const BATCH: u32 = 256;
 
+/// Checks the consumer `receiver` against all outboxes. `folder` keeps the work, so that a run can resume.
 pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -> anyhow::Result<Outcome> {
     let name = &receiver.name;
     // Markers may lack an event if it was a transaction message, or is in an unreadable config's outbox.
-    let is_fed = run.config.reconcile.fed_by_others.contains(name)
+    let has_other_producers = run.config.reconcile.fed_by_others.contains(name)
         || run.config.transaction.is_some()
         || run.places.neighbours.values().any(Result::is_err);
     let senders: Vec<_> =
         run.places.senders.iter().enumerate().filter(|(_, sender)| sender.config.publishes()).collect();
     let grace = run.options.grace;
-    let kept = if is_fed { Some(Duration::ZERO) } else { events_kept(&senders) };
+    // A retention of zero excuses every marker without an event.
+    let kept = if has_other_producers { Some(Duration::ZERO) } else { events_kept(&senders) };
     let markers = [markers(receiver, Window { grace, kept }).await?];
     let window = Window { grace, kept: receiver.config.inbox.retention };
     let since = run.config.reconcile.since.get(name).copied();
@@ -50,6 +59,8 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
     let mut outcome = compare(left, right, folder).await?;
     consign_failpoint::pass("reconcile.after_compare");
     recheck(run, receiver, folder, &mut outcome).await?;
+    // Messages of which the consumer has no record may still be in its queue. The broker is asked about the
+    // first, and its answer is applied to all.
     let is_nowhere = |found: &Discrepancy| found.place == Some(Place::Nowhere);
     let first = outcome.named.iter().find(|found| is_nowhere(found)).and_then(Discrepancy::event_id);
     if let Some(first) = first
@@ -63,12 +74,15 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
     Ok(outcome)
 }
 
+/// Returns the query for these columns of the consumer's markers.
 fn marker_rows(receiver: &Receiver, columns: Vec<String>) -> Rows {
     let table = &receiver.config.inbox;
     let only = (table.actual("consumer_name").to_owned(), receiver.consumer.consumer.name().to_owned());
     Rows { table: table.table.clone(), only: Some(only), columns, ..Rows::default() }
 }
 
+/// Returns the scan of the consumer's markers. Its columns are the consumer name, the business key, the event
+/// id if the table has one, and then the compared values.
 async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Segment> {
     let inbox = receiver.inbox.clone()?;
     let table = &receiver.config.inbox;
@@ -108,6 +122,8 @@ async fn markers(receiver: &Receiver, window: Window) -> anyhow::Result<Segment>
     Ok(Segment::Rows(table, Box::new(entry)))
 }
 
+/// Returns the scan of one outbox, which skips events that the consumer does not receive. `number` is the
+/// outbox's index in `Places::senders`. Events created before `since`, in Unix microseconds, need no marker.
 fn events(
     (number, sender): (usize, &Sender),
     receiver: &Receiver,
@@ -191,6 +207,7 @@ async fn compare(mut events: Sorted, mut markers: Sorted, folder: &Folder) -> an
                 Entry { value: Err("the key has more than one marker".into()), ..second },
             )?;
         }
+        // The strictest weight of the key's events, or `None` if it has no event.
         let mut heaviest = None;
         while let Some(event) = events.next_of(&key).await? {
             heaviest = heaviest.max(Some(event.weight));
@@ -219,6 +236,7 @@ async fn recheck(
 ) -> anyhow::Result<()> {
     let mut candidates = folder.lines("suspects")?;
     let mut seen = 0;
+    // The key of the last discrepancy. Candidates are sorted by key.
     let mut counted = None;
     loop {
         let asked = Instant::now();
@@ -231,6 +249,7 @@ async fn recheck(
         let mut verdicts_of = verdicts_of(run, receiver, &batch).await?;
         for candidate in batch {
             let (kind, place, detail) = match (candidate.kind, verdicts_of.remove(&candidate.origin)) {
+                // The scan has already described a flaw of this marker.
                 (Kind::Extra, _) if !candidate.detail.is_empty() => {
                     (Kind::Extra, None, candidate.detail.clone())
                 }
@@ -268,6 +287,7 @@ async fn verdicts_of(
         if ids.is_empty() {
             continue;
         }
+        // Read the events again, parse them as the consumer would, and look them up in its tables.
         let mut rows = sender.store.clone()?.revisit_rows(&ids).await?;
         rows.retain(|row| row.walked.is_sent);
         let read: Vec<_> = rows.iter().map(|row| receiver.read(&row.walked.event)).collect();
@@ -319,6 +339,7 @@ async fn read_exactly(
     for (operation, marker) in markers {
         let row = rows.iter().find(|row| row.cells[0].text() == Some(&operation.key));
         for (place, &name) in names.iter().enumerate() {
+            // Match the exact value against the consumer's cast. Cell 0 is the business key.
             match (row.map(|row| &row.cells[1 + place]), marker.columns.get_mut(name)) {
                 (Some(Cell::Null), Some(cast)) => *cast = None,
                 (None | Some(Cell::Hex(_)), _) | (_, Some(None)) => drop(marker.columns.remove(name)),

@@ -15,6 +15,7 @@ pub fn name(destination: &DestinationName) -> String {
     format!("effects:{destination}")
 }
 
+/// Counts and lists the unresolved calls to `destination` from this service's own outboxes.
 pub async fn check(run: &Reconciler<'_>, destination: &str) -> anyhow::Result<Outcome> {
     let mut outcome = Outcome::default();
     for (number, sender) in

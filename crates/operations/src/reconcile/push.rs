@@ -16,6 +16,8 @@ use super::{Reconciler, effects, key};
 use crate::dead::LetterId;
 use crate::places::Receiver;
 
+/// Checks the markers against the sent events, if any outbox is known, and then reports each push that is past
+/// the grace period and neither accepted nor discarded.
 pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -> anyhow::Result<Outcome> {
     let has_events = run.places.senders.iter().any(|sender| sender.config.publishes());
     let mut outcome =
@@ -25,6 +27,7 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
     let outbox = sender.store.clone().with_context(|| format!("outbox {}", sender.name))?;
     let consumer = receiver.consumer.consumer.name().to_owned();
     let window = Window { grace: run.options.grace, kept: None };
+    // An accepted push is `Excused`, a recent one `Undecided`, and any other `Due`.
     let entry = move |OutboxRow { walked, .. }| {
         let event = walked.event;
         (event.pushed_by() == Some(&consumer)).then(|| Entry {
@@ -38,8 +41,10 @@ pub async fn check(run: &Reconciler<'_>, receiver: &Receiver, folder: &Folder) -
     let segment = [Segment::Events(outbox.clone(), Arc::new(entry))];
     let mut pushes =
         run.walk(&format!("{}, pushes", receiver.name), &segment, folder.inner("pushes")?).await?;
+    // There is only one side here, so the reader is passed as its own counterpart.
     while let Some(key) = pushes.next_key(&pushes) {
         while let Some(Entry { key, weight, origin, .. }) = pushes.next_of(&key).await? {
+            // If the markers were not checked, the totals are all pushes (left) and the accepted ones (right).
             outcome.counts.left += u64::from(!has_events);
             outcome.counts.right += u64::from(!has_events && weight == Weight::Excused);
             outcome.counts.unjudged += u64::from(weight == Weight::Undecided);

@@ -1,4 +1,7 @@
 //! Scans one side of a check in rate-limited pages, and writes sorted pieces.
+//!
+//! A *side* is one of the two sets of rows that a check compares. It may not fit in memory, so its entries go
+//! to disk in *pieces*: sorted, numbered files. A checkpoint after each piece lets an interrupted scan resume.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -19,6 +22,7 @@ use crate::places::Sender;
 
 /// Bounds of the page size. Row sizes are unknown, so pages start small and grow while queries stay fast.
 const ROWS: Range<u32> = 16..4096;
+/// The page size doubles after a query that is faster than this, and halves otherwise.
 const QUICK: Duration = Duration::from_millis(100);
 /// Bounds of the size of a piece. The first pieces are small, so that a run killed early keeps some progress.
 const PIECE_BYTES: Range<usize> = 64 << 10..8 << 20;
@@ -40,6 +44,9 @@ pub struct Window {
 }
 
 impl Window {
+    /// Decides what a missing counterpart means for a row of this age: nothing if it may have been purged,
+    /// undecided within the grace period, and otherwise a discrepancy.
+    ///
     /// Relies on only half of the retention, because a delayed row can be much newer than its counterpart.
     pub fn weigh(self, age: Option<Duration>) -> Weight {
         if self.kept.is_some_and(|kept| age.is_none_or(|age| age >= kept / 2)) {
@@ -65,9 +72,13 @@ pub fn events_kept(senders: &[(usize, &Sender)]) -> Option<Duration> {
 /// The checkpoint of a scan. All earlier rows are in its pieces.
 #[derive(Default, Serialize, Deserialize)]
 struct Bookmark {
+    /// The index of the table that is being scanned.
     segment: usize,
+    /// The position of the last row that was read in that table.
     behind: Position,
+    /// The number of rows read so far, for the progress line.
     rows: u64,
+    /// The numbers of the pieces on disk.
     pieces: Range<u32>,
 }
 
@@ -89,6 +100,7 @@ impl Reconciler<'_> {
             mark.rows += u64::from(page.rows);
             (mark.segment, mark.behind) =
                 if is_last { (mark.segment + 1, Position::new()) } else { (mark.segment, page.end) };
+            // Write a piece, and only then the checkpoint that includes it.
             if is_last || bytes >= piece_bytes {
                 let to = folder.clone();
                 let piece = mark.pieces.end;

@@ -7,6 +7,9 @@ const NAMING: [&str; 9] =
 const ANSWERING: [&str; 3] = ["answered", "status", "http"];
 
 /// Returns the pattern of `error`, which concerns the event or message `id`.
+///
+/// Each token that looks like a value becomes `?`: a quoted text, the id, or a word with a digit, `:`, `@` or
+/// `=`. For example, `no account 42 in table "points"` becomes `no account ? in table "points"`.
 pub fn of(error: &str, id: Option<&str>) -> String {
     let mut pattern = String::new();
     let mut rest = error;

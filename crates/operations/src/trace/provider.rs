@@ -61,6 +61,8 @@ pub fn report(
             lines.fact(here, evidence, None, format!("the call {}", Open::doubled(result).text));
         }
     }
+    // A push to a handler that deduplicates is simply retried, so an unknown outcome is not reported as a
+    // doubt.
     let is_push = push::retries_safely(config, destination);
     match records
         .doubt(id)

@@ -244,6 +244,7 @@ impl<'r> Lines<'r> {
         Self { event: event.into(), report }
     }
 
+    /// Adds a line about the step `handoff` at `place`.
     pub fn fact(
         &mut self,
         (handoff, place): (Handoff, &str),
@@ -267,6 +268,7 @@ impl<'r> Lines<'r> {
         self.gap(format!("the {} at {place}", handoff.word()), reason, why);
     }
 
+    /// Removes the event's gaps with this reason, because later evidence has made them irrelevant.
     pub fn withdraw(&mut self, reason: Reason) {
         self.report.unknown.retain(|gap| gap.event != self.event || gap.reason != reason);
     }
@@ -279,6 +281,7 @@ impl<'r> Lines<'r> {
         }
     }
 
+    /// Returns whether a fact about the event already contains `text`.
     pub fn mention(&self, text: &str) -> bool {
         self.report.facts.iter().any(|fact| fact.event == self.event && fact.text.contains(text))
     }

@@ -17,17 +17,20 @@ use crate::places::{Answer, QueryError, Receiver, Sender, query};
 /// Maximum number of events traced per aggregate or key, newest first.
 const EVENTS_MAX: u32 = 20;
 
+/// Traces the newest events of an aggregate.
 pub async fn by_aggregate(tracer: Tracer<'_>, report: &mut Report, aggregate: &str) {
-    let (events, about) = searched(tracer, Sought::Aggregate(aggregate)).await;
-    report.add(about);
+    let (events, search_notes) = search_outboxes(tracer, Sought::Aggregate(aggregate)).await;
+    report.add(search_notes);
     for event_id in &events {
         let followed = by_id(tracer, report, event_id).await;
         if followed != Ok(true) {
-            rowless(report, event_id, followed, aggregate, std::iter::empty());
+            report_without_row(report, event_id, followed, aggregate, std::iter::empty());
         }
     }
 }
 
+/// Traces the event with the id `text`. If there is none, treats `text` as a business key, and traces every
+/// event that a marker, a conflict or an outbox row connects with it.
 pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
     // Also accept the forms that `consign dead list` prints: outbox:EVENT_ID and outbox/NAME:EVENT_ID.
     let letter = text.split_once(':').filter(|(side, _)| side.split('/').next() == Some("outbox"));
@@ -39,7 +42,7 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
     let queries =
         tracer.places.receivers.iter().map(|receiver| async move { (receiver, receiver.key(text).await) });
     let results = join_all(queries).await;
-    let (found, about) = searched(tracer, Sought::Key(text)).await;
+    let (found, search_notes) = search_outboxes(tracer, Sought::Key(text)).await;
     let keys = || results.iter().filter_map(|(receiver, answer)| Some((*receiver, answer.as_ref().ok()?)));
     let mut events: Vec<&String> = Vec::new();
     for event_id in keys().flat_map(|(_, key)| key.event_id.iter().chain(&key.conflicting)).chain(&found) {
@@ -50,20 +53,20 @@ pub async fn by_id_or_key(tracer: Tracer<'_>, report: &mut Report, text: &str) {
     for event_id in &events {
         let followed = by_id(tracer, report, event_id).await;
         if followed != Ok(true) {
-            rowless(report, event_id, followed, text, keys());
+            report_without_row(report, event_id, followed, text, keys());
         }
     }
-    let nameless = keys().filter(|(_, key)| key.applied && key.event_id.is_none());
-    for (receiver, key) in nameless {
+    let markers_without_event_id = keys().filter(|(_, key)| key.applied && key.event_id.is_none());
+    for (receiver, key) in markers_without_event_id {
         let (evidence, verb) = push::meaning_of_marker(receiver);
         let what = format!("the key was {verb}, but the marker does not store the event id");
         let here = (Handoff::Effect, receiver.name.as_str());
         Lines::of(text, report).fact(here, evidence, key.applied_at.as_ref(), what);
     }
     if report.facts.is_empty() {
-        report.add(about);
+        report.add(search_notes);
         not_found(report, text, &results);
-        tracer.unread(&mut Lines::of(text, report));
+        tracer.report_unreadable_configs(&mut Lines::of(text, report));
     }
 }
 
@@ -122,6 +125,7 @@ async fn by_waiting_row(tracer: Tracer<'_>, report: &mut Report, id: &str) -> bo
             if !intake.is_waiting(id).await? {
                 return Ok::<_, StoreError>(None);
             }
+            // The relay skips ("passes by") a row that it cannot read, move or delete.
             Ok(Some(match intake.passed_by(Some(id), 1).await?.pop() {
                 Some(row) => {
                     format!("the relay passes the row by: {}", row.reason)
@@ -196,7 +200,7 @@ async fn by_remaining_records(tracer: Tracer<'_>, report: &mut Report, id: &Even
 }
 
 /// Reports an event that appears only in markers and conflicts.
-fn rowless<'k>(
+fn report_without_row<'k>(
     report: &mut Report,
     event_id: &str,
     followed: Answer<bool>,
@@ -228,7 +232,10 @@ fn rowless<'k>(
 }
 
 /// Searches all outboxes. Returns the event ids, and a report on failures and limits of the search.
-async fn searched(Tracer { places, depth, .. }: Tracer<'_>, sought: Sought<'_>) -> (Vec<String>, Report) {
+async fn search_outboxes(
+    Tracer { places, depth, .. }: Tracer<'_>,
+    sought: Sought<'_>,
+) -> (Vec<String>, Report) {
     let (name, column, what) = match sought {
         Sought::Aggregate(id) => (id, "aggregate_id", "aggregate_id"),
         Sought::Key(key) => (key, "business_key", "event_id or business_key"),
