@@ -1,6 +1,10 @@
 //! Runs a consumer: reads deliveries, processes them in batched transactions, commits, then acknowledges.
 //!
 //! The engine in `consign-core` makes the decisions. This module adds the tasks, timers and logging.
+//!
+//! One loop takes deliveries from the broker and from the table of parked messages. It queues each in the
+//! *lane* of one worker, and spawns a task for each batch. A batch that is not full *lingers* briefly for more
+//! deliveries.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -155,6 +159,8 @@ where
         let wake = Arc::<Wake>::default();
         // Retry held messages now: this process may run a fixed release that can handle them.
         wake.release();
+        // The workers stop the consumer through `halt`, and suspend its intake through `resting`. They see a
+        // shutdown only through `stopped`, after the source has stopped.
         let (halt, halted) = watch::channel(None);
         let (source_stopped, stopped) = crate::shutdown::shutdown();
         let (resting, rest) = watch::channel(false);
@@ -208,6 +214,7 @@ where
     }
 }
 
+/// Stores the consumer's problems for `status` and `doctor`, until `stop` is requested.
 async fn report_problems<S: InboxStore>(consumer: String, progress: Progress, store: Arc<S>, stop: Shutdown) {
     let store = &*store;
     let write = |reporter: String, problem, duration| async move {
@@ -216,11 +223,14 @@ async fn report_problems<S: InboxStore>(consumer: String, progress: Progress, st
     crate::problems::report(|| progress.problems(&consumer), write, stop).await;
 }
 
+/// The deliveries that wait for a worker. Each came from the broker or from the table of parked messages.
 type Held<Q, S, H> = WorkerQueues<AnyReceipt<<Q as Source>::Receipt, S>, H>;
 
-/// The result of a worker task: its worker queue, its report and its duration.
+/// The result of a worker task: its lane, its report and its duration. A message that could not be parsed has
+/// no lane.
 type Finished = (Option<usize>, Report, Duration);
 
+/// The state of a consumer's main loop.
 struct Running<Q: Source, S: InboxStore, C: Interpret<S::Transaction>, D, F> {
     worker: Arc<Worker<S, D, F, Process>>,
     consumer: Arc<C>,
@@ -245,6 +255,8 @@ where
     D: Destination + 'static,
     F: DuplicateFilter + 'static,
 {
+    /// Takes deliveries and starts batches until the source has ended and all started work is finished. Then
+    /// returns the unprocessed deliveries, and closes the source.
     async fn run(
         mut self,
         mut source: Q,
@@ -253,15 +265,18 @@ where
         mut halted: watch::Receiver<Option<String>>,
     ) -> ConsumerEnd {
         let mut stopping = false;
+        // Whether the source has returned its last delivery.
         let mut ended = false;
         let mut unstarted = Vec::new();
         while !ended || !self.working.is_empty() || !self.lanes.idle() {
             let full = self.lanes.full() || *self.rest.borrow_and_update();
             let linger_until = self.linger_until();
-            // A paused consumer takes only an occasional delivery, as a probe.
+            // A consumer pauses itself when all its messages fail. It then takes only an occasional delivery,
+            // as a probe, and only while no other is in progress.
             let probe_at = self.worker.next_probe_at().filter(|_| !stopping);
             let probe_at = probe_at.map(|moment| self.worker.surroundings.clock.instant(moment));
             let idle = self.working.is_empty() && self.lanes.idle();
+            // Whether the consumer wants another delivery now.
             let wanted = !full && probe_at.is_none_or(|moment| idle && moment <= Instant::now());
             let limit = if probe_at.is_some() { 1 } else { self.worker.settings.batch };
             // Not biased: a parked delivery may stay due while it waits for a message still at the broker.
@@ -285,6 +300,7 @@ where
                 (delivery, until) = parked.next(limit), if !stopping && (wanted || !full && parked.holds_some()) => {
                     self.accept_parked(delivery, until);
                 }
+                // These three branches only wake the loop, so that it evaluates its conditions again.
                 () = sleep_until(probe_at.unwrap_or_else(Instant::now)), if idle && !wanted && probe_at.is_some() => {}
                 () = sleep_until(linger_until.unwrap_or_else(Instant::now)), if linger_until.is_some() => {}
                 Ok(()) = self.rest.changed() => {}
@@ -330,6 +346,7 @@ where
         Some(since + self.worker.settings.linger)
     }
 
+    /// Starts every batch that is ready. A partial batch is ready once it has lingered, or during a shutdown.
     fn dispatch(&mut self, stopping: bool) {
         let lingered = self.linger_until().is_some_and(|until| until <= Instant::now());
         while let Some(batch) = self.lanes.take(lingered || stopping) {
@@ -356,6 +373,7 @@ where
         self.interpret(AnyReceipt::from_broker(delivery), None);
     }
 
+    /// Queues a parked delivery whose lease ends at `until`.
     fn accept_parked(&mut self, parked: ParkedDelivery, until: Monotonic) {
         let (delivery, wait) = AnyReceipt::from_parked(Arc::clone(&self.store), parked, until);
         self.interpret(delivery, Some(wait));

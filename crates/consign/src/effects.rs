@@ -44,6 +44,8 @@ impl Effects {
     /// Makes the call in its own task, so that a response is recorded even after the relay stops waiting.
     async fn attempt(self, attempt: Attempt, deadline: Instant, relay: oneshot::Sender<Outcome>) {
         let outcome = attempt.run(&mut self.provider.talk(&attempt.event, deadline), &self.doubts).await;
+        // `send` returns the outcome if the relay has stopped waiting. No settle will store the provider's
+        // response then, so add it to the in-doubt record, where the next attempt finds it.
         if let Err(Outcome::Confirmed(Proof::Answered(ending)) | Outcome::Declined { ending, .. }) =
             relay.send(outcome)
             && let Err(error) = self.doubts.hear(Arc::clone(&ending)).await
@@ -62,6 +64,8 @@ impl Destination for Effects {
     async fn publish(&self, _: PublishMode, Publish { event, route, deadline }: Publish) -> Outcome {
         let options = self.provider.options();
         let deadline = self.clock.instant(deadline);
+        // The relays of several outboxes share the provider's request slots. Waiting for one may use only a
+        // third of the call's time.
         let Ok(_turn) = timeout(options.limits.deadline / 3, self.provider.turn()).await else {
             return Outcome::Refused { reason: FailureReason::ConcurrencyUsed.into(), retry_after: None };
         };
@@ -72,6 +76,8 @@ impl Destination for Effects {
         if let Ok(outcome) = timeout_at(deadline + DEADLINE_GRACE, &mut outcome).await {
             return outcome.unwrap_or(Outcome::Unknown(UnknownReason::Abandoned));
         }
+        // Close before the last look, so that an outcome is either received here or recorded by the call's
+        // task.
         outcome.close();
         outcome.try_recv().unwrap_or(Outcome::Unknown(UnknownReason::ConfirmTimedOut))
     }

@@ -68,6 +68,7 @@ impl Counter {
 }
 
 /// A value that can rise and fall. It is unknown until first set.
+// The fields are the bits of an `f64`, which is NaN while the value is unknown, and the text from `explain`.
 #[derive(Debug)]
 pub struct Gauge(AtomicU64, Mutex<Option<String>>);
 

@@ -55,21 +55,25 @@ pub async fn keep<O: Partitioned, D: Destination>(
     lease: Duration,
     mut shutdown: Shutdown,
 ) {
+    // Renew at least three times per lease, so that one failed renewal does not lose it.
     let every = (lease / 3).min(RENEW_EVERY_MAX);
-    let mut accepted = Instant::now();
-    let mut takes_part = true;
-    let mut rests_until = accepted;
+    let mut last_available = Instant::now();
+    let mut is_participating = true;
+    let mut idle_renewal_at = last_available;
     loop {
         if destinations.is_empty() || destinations.iter().any(|destination| accepts(&**destination)) {
-            accepted = Instant::now();
+            last_available = Instant::now();
         }
-        let rests = store.is_idle() && Instant::now() < rests_until;
-        if accepted.elapsed() < lease && !rests {
-            takes_part = true;
+        // While no event is due, a successful renewal lasts until `idle_renewal_at`.
+        let skips_renewal = store.is_idle() && Instant::now() < idle_renewal_at;
+        if last_available.elapsed() < lease && !skips_renewal {
+            is_participating = true;
             let asked = Instant::now();
             let held = store.hold(lease).await;
-            rests_until = if held.is_ok() { asked + (lease / 3).min(IDLE_RENEW_EVERY_MAX) } else { asked };
+            idle_renewal_at =
+                if held.is_ok() { asked + (lease / 3).min(IDLE_RENEW_EVERY_MAX) } else { asked };
             match held {
+                // The outbox is not partitioned, so there is nothing to renew.
                 Ok(None) => return,
                 Ok(Some(holdings)) if holdings.taken > 0 || holdings.gone > 0 => tracing::info!(
                     outbox,
@@ -82,8 +86,8 @@ pub async fn keep<O: Partitioned, D: Destination>(
                 Ok(Some(_)) => {}
                 Err(error) => tracing::warn!(outbox, %error, "cannot renew partition leases; retrying"),
             }
-        } else if accepted.elapsed() >= lease && takes_part {
-            takes_part = false;
+        } else if last_available.elapsed() >= lease && is_participating {
+            is_participating = false;
             tracing::warn!(outbox, "all destinations are down; releasing partitions to other relays");
             release(&outbox, &*store).await;
         }

@@ -64,6 +64,7 @@ impl Pauses {
     }
 }
 
+/// Polls the pauses forever. `known` is `None` until the database has answered once.
 async fn check(database: &Database, known: &watch::Sender<Option<Vec<Pause>>>) {
     let mut warned = false;
     loop {
@@ -82,6 +83,7 @@ async fn check(database: &Database, known: &watch::Sender<Option<Vec<Pause>>>) {
                          process; create the table, and grant SELECT on it"
                     );
                 }
+                // A missing table must not block the process, so unknown pauses count as none.
                 known.send_modify(|pauses| _ = pauses.get_or_insert_default());
                 interval = CHECK_WITHOUT_TABLE;
             }

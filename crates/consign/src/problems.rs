@@ -16,6 +16,9 @@ const REPORT_LIFETIME: Duration = Duration::from_secs(15);
 
 /// Writes the `current` problems until shutdown, and withdraws each when it ends. Without a problem, this never
 /// uses the database.
+///
+/// `write` stores a problem under this reporter's random id, for the given lifetime. A lifetime of zero
+/// withdraws it.
 pub(crate) async fn report<F>(
     current: impl Fn() -> Vec<Problem>,
     write: impl Fn(String, Problem, Duration) -> F,

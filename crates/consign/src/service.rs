@@ -55,6 +55,7 @@ pub struct Consign<DB: Supported> {
     broker: Option<Broker>,
     #[cfg(feature = "http")]
     providers: Vec<providers::HttpDestination>,
+    /// Whether to create the broker's topology at startup.
     declares: bool,
     /// `None` selects the defaults for the broker.
     relay: Option<RelaySettings>,
@@ -328,12 +329,14 @@ impl<DB: Supported> Consign<DB> {
         let Self { pool, name, tables, broker, declares, subscriptions, consumers, filter, .. } = self;
         let clock = ProcessClock::start();
         let (trigger, shutdown) = shutdown();
+        // Open the tables, waiting for the database.
         let is_unavailable =
             |error: &StartError| matches!(error, StartError::Store(error) if is_unavailable(error));
         let open = || tables.open(&pool, &options, !subscriptions.is_empty());
         let (outbox, inbox) = retry_while_unavailable("store", shutdown.clone(), is_unavailable, open)
             .await?
             .expect(NO_SHUTDOWN_YET);
+        // Open the broker. A service that only makes HTTP calls has none.
         let mut destinations = BTreeMap::new();
         let mut routes = RouteTable::default();
         let mut queues = Vec::new();
@@ -348,6 +351,7 @@ impl<DB: Supported> Consign<DB> {
             queues = readers(&subscriptions, broker_name, &opened);
         }
 
+        // Describe the relay and the consumers, and start them.
         let table = outbox.table().clone();
         let pauses = Pauses::watch(table.database().clone().into());
         let relay = RelaySpec::new(options, outbox, destinations, routes, pauses.clone());
@@ -446,6 +450,7 @@ const KAFKA_WINDOW: usize = 1000;
 
 const NO_SHUTDOWN_YET: &str = "shutdown cannot be requested before `start` returns";
 
+/// Returns routes that send every event to `destination`, with the route key template `key`.
 fn to_one(destination: DestinationName, key: &str) -> RouteTable {
     let key = Template::parse(key).expect("the key is a constant, or a validated topic name");
     let rule = Rule { event_type: "*".into(), destination: destination.clone(), key, retry: None };

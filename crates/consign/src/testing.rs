@@ -77,6 +77,7 @@ impl<DB: Supported> Scenario<DB> {
         let (inbox, name) = service.open_inbox().await?;
         let messages: Vec<_> =
             events.into_iter().enumerate().map(|(number, event)| message(number, event, name)).collect();
+        // Each delivery is an event's number and the number of its copy. Copy 0 is the original.
         let mut order: Vec<_> =
             (0..=duplicates).flat_map(|copy| (0..messages.len()).map(move |number| (number, copy))).collect();
         if let Some(seed) = seed {
@@ -110,6 +111,7 @@ impl<DB: Supported> Scenario<DB> {
                     }
                 }
             }
+            // No delivery of this round succeeded, or none was left.
             if pending.len() == tried {
                 report.failures.extend(failures);
                 report.failures.sort();

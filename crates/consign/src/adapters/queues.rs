@@ -69,6 +69,7 @@ pub async fn consume<S: InboxStore + Parking + Clone + 'static>(
     let mut running = Vec::new();
     let mut stop = shutdown.clone();
     tokio::select! {
+        // Nothing may be consumed before the pauses have been read once.
         () = pauses.until(|_| true) => {}
         () = stop.requested() => return Ok(running),
     }
@@ -82,6 +83,7 @@ pub async fn consume<S: InboxStore + Parking + Clone + 'static>(
     Ok(running)
 }
 
+/// The consumers of one queue, which are started, paused and stopped together.
 struct Queue<S> {
     consumers: Vec<(Reader, Start)>,
     store: S,
@@ -101,6 +103,8 @@ impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
         self.names().any(|name| pauses.iter().any(|pause| pause.is(Pausable::Consumer, name)))
     }
 
+    /// Opens a source for each consumer. Consumers with event types get parts of one shared source, whose
+    /// prefetch is the sum of theirs.
     async fn open(&self) -> Result<Opened<S>, OpenError> {
         let mut sources = Vec::new();
         let mut shared = None;
@@ -133,6 +137,8 @@ impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
         }
     }
 
+    /// Runs the consumers, and starts them again after each pause. Returns their totals over all runs after a
+    /// shutdown, or when they end by themselves. `opened` is `None` if the queue starts paused.
     async fn run(
         self,
         mut opened: Option<Opened<S>>,
@@ -148,6 +154,7 @@ impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
                 opened = reopening => opened,
                 () = stop.requested() => return ends,
             };
+            // Each run has its own shutdown signal, so that a pause stops only this queue.
             let (trigger, stopping) = shutdown();
             let consumers = self.consumers.iter().zip(sources);
             let consumers = consumers
@@ -155,6 +162,7 @@ impl<S: InboxStore + Parking + Clone + 'static> Queue<S> {
             let shared =
                 OptionFuture::from(shared.map(|queue| tokio::spawn(queue.run(stopping.clone())).map(joined)));
             let mut running = pin!(join(join_all(consumers), shared));
+            // `ended` is `None` if the consumers are still running. Only a pause is followed by another run.
             let (ended, is_last) = tokio::select! {
                 ended = &mut running => (Some(ended), true),
                 () = stop.requested() => (None, true),

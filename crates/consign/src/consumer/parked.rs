@@ -19,6 +19,7 @@ const LEASE: Duration = Duration::from_mins(1);
 const IDLE_MIN: Duration = Duration::from_millis(50);
 /// Maximum polling interval, and so the longest delay for a delivery that another process parked.
 const IDLE_MAX: Duration = Duration::from_secs(1);
+/// Polling interval while the table of parked deliveries is missing.
 const IDLE_WITHOUT_TABLE: Duration = Duration::from_secs(30);
 
 /// A query for due deliveries, spawned so that it cannot be cancelled.
@@ -44,18 +45,21 @@ impl Wake {
     }
 }
 
+/// Polls for one consumer's parked deliveries that are due, and leases them.
 #[derive(Debug)]
 pub(super) struct ParkedSource<S> {
     store: Arc<S>,
     consumer: String,
     /// Leased deliveries, each with the time at which its lease expires.
     ready: VecDeque<(ParkedDelivery, Monotonic)>,
+    /// The current polling interval.
     idle: Duration,
     next_at: Instant,
     wake: Arc<Wake>,
     clock: ProcessClock,
     /// The query in progress. Stored here so that dropping the future of `next` loses no leased row.
     query: Option<(Query, Monotonic)>,
+    /// Whether the missing table has been logged.
     warned: bool,
 }
 
@@ -75,6 +79,7 @@ impl<S: Parking + 'static> ParkedSource<S> {
         }
     }
 
+    /// Returns whether leased deliveries are waiting to be taken.
     pub(super) fn holds_some(&self) -> bool {
         !self.ready.is_empty()
     }
@@ -127,6 +132,7 @@ impl<S: Parking + 'static> ParkedSource<S> {
         })
     }
 
+    /// Queues the deliveries of a poll, which are leased `until`, and schedules the next poll.
     fn handle_poll(&mut self, polled: Result<Vec<ParkedDelivery>, StoreError>, until: Monotonic) {
         let pause = match polled {
             Ok(due) if due.is_empty() => {

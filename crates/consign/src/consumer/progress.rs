@@ -27,6 +27,7 @@ struct State {
     busy_since: Option<Instant>,
     /// The failures since a delivery was last completed.
     failing: Option<Failing>,
+    /// The source's current error, if it cannot read from the broker.
     source: SourceFailure,
     /// The id of a recent record whose position was used in a business key, and when it arrived.
     position_key: Option<(String, Instant)>,
@@ -58,6 +59,8 @@ impl Progress {
             return Some(format!("cannot read from the broker: {}", one_line(&error)));
         }
         let busy = state.busy_since.map(|since| since.elapsed()).filter(|busy| *busy >= BUSY_FOR);
+        // Blame the failures if the consumer has been busy for too long, or if they have lasted and still
+        // recur.
         let failing = state.failing.as_ref().filter(|failing| {
             busy.is_some()
                 || failing.last - failing.first >= FAILING_FOR
@@ -104,6 +107,7 @@ impl Progress {
         if completed {
             state.failing = None;
         }
+        // Restart the busy period, unless batches keep running and failing without a break.
         if completed || state.failing.is_none() || !running {
             state.busy_since = running.then(Instant::now);
         }

@@ -152,6 +152,7 @@ where
     /// Dispatches deliveries until shutdown or until a consumer stops, then waits for all consumers to close.
     pub async fn run(mut self, mut shutdown: Shutdown) {
         let wake = Arc::<Wake>::default();
+        // Unhandled messages are parked with `patience` as their delay, so one that is due has waited in vain.
         let mut overdue = ParkedSource::new(Arc::clone(&self.store), &self.policy.name, wake, self.clock);
         let mut adopting = interval(ADOPT_EVERY);
         adopting.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -183,6 +184,7 @@ where
                     None => break,
                 },
                 (parked, until) = overdue.next(OVERDUE_MAX), if !stopping => {
+                    // A message that an operator has requeued waits for a consumer again.
                     let requeued = parked.reason == ParkReason::Requeued;
                     let (unhandled, _) = AnyReceipt::<Q::Receipt, S>::from_parked(Arc::clone(&self.store), parked, until);
                     working.push(if requeued { self.park(unhandled, shutdown.clone()) } else { self.dead_letter(unhandled) });
@@ -207,6 +209,8 @@ where
         self.stage.send_replace(Stage::Closed);
     }
 
+    /// Returns the index of the consumer that handles the message. A tombstone has no event type, so it can be
+    /// assigned only if there is a single consumer.
     fn subscriber(&self, message: &Message) -> Option<usize> {
         let Some(event_type) = &message.message_type else {
             return (self.format.takes_tombstones && message.is_tombstone() && self.subscribers.len() == 1)
@@ -310,6 +314,7 @@ async fn capacity<R>(subscriber: Option<&Subscriber<R>>) -> Option<mpsc::Permit<
     }
 }
 
+/// Wraps an unhandled message as a failed delivery, with the reason.
 fn refused<R: Receipt>(unhandled: Delivery<R>) -> Failed<R> {
     let reason = match &unhandled.message.message_type {
         Some(event_type) => format!("no consumer of this queue handles events of type {event_type:?}"),
@@ -372,6 +377,7 @@ impl<R: Receipt + 'static> Source for SharedSource<R> {
 
     async fn close(self) {
         let Self { deliveries, mut stage, unfinished, .. } = self;
+        // This tells the queue that the consumer has finished. The queue closes its source once all have.
         drop((deliveries, unfinished));
         let _ = stage.wait_for(|stage| *stage == Stage::Closed).await;
     }

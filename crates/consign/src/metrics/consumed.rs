@@ -13,6 +13,7 @@ use super::spans::{BEGUN, Span, Spans, Step, TraceContext};
 use super::{Counter, Histogram, Registry};
 use crate::consumer::{ConsumerTotals, Observation, Observe, Progress};
 
+/// The values of the label `result`, in the order in which `finished` lists the totals.
 const RESULTS: [&str; 7] = ["applied", "duplicate", "conflict", "stale", "parked", "returned", "dead"];
 
 /// An observer that records the metrics of one consumer.
@@ -87,6 +88,7 @@ impl Observe for MeasuredConsumer {
     fn finished(&self, totals: &ConsumerTotals, took: Duration) {
         let ConsumerTotals { applied, duplicates, conflicts, stale, parked, retried, dead, .. } = *totals;
         let totals = [applied, duplicates, conflicts, stale, parked, retried, dead];
+        // The totals are cumulative, so add only their increase since the last batch.
         let counted = std::mem::replace(&mut self.run().1, totals);
         for ((result, total), counted) in self.results.iter().zip(totals).zip(counted) {
             result.add(total.saturating_sub(counted));

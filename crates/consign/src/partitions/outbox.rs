@@ -37,7 +37,7 @@ pub enum RelayOutbox<D = Database> {
 macro_rules! of_leader {
     ($exclusive:ident . $($call:tt)*) => {
         match $exclusive.append_only() {
-            Some(both) => both.$($call)*,
+            Some(source) => source.$($call)*,
             None => $exclusive.$($call)*,
         }
     };
@@ -89,6 +89,7 @@ impl<D: Backend> RelayOutbox<D> {
         }
         let Self::Ordered(ordered, relay) = self else { return Ok(self) };
         let wanted = ordered.settings().partitions;
+        // This disables partitions if their tables are missing.
         let ordered = ordered.as_shared().await?;
         if ordered.settings().partitions < wanted {
             tracing::warn!(
@@ -114,8 +115,8 @@ impl<D: Backend> RelayOutbox<D> {
             let findings = ordered.ordered_findings().await?;
             faults.extend(findings.into_iter().filter(|finding| finding.severity == Severity::Error));
         }
-        if let Some(both) = self.with_intake() {
-            let findings = self.table().append_only_findings(both.table()).await?;
+        if let Some(source) = self.source_outbox() {
+            let findings = self.table().append_only_findings(source.table()).await?;
             faults.extend(findings.into_iter().filter(|finding| finding.severity != Severity::Fine));
         }
         Ok(faults)
@@ -137,7 +138,8 @@ impl<D: Backend> RelayOutbox<D> {
         }
     }
 
-    /// Never returns. It checks more often during a problem, so that `status` soon shows the fix.
+    /// Keeps `problem` set while row-level security may hide rows from the relay. Never returns. It checks more
+    /// often during a problem, so that `status` soon shows the fix.
     async fn watch_row_security(&self, problem: &watch::Sender<Option<Problem>>) {
         const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
         loop {
@@ -156,16 +158,16 @@ impl<D: Backend> RelayOutbox<D> {
     /// watches for other programs that delete its rows.
     pub async fn report_faults(&self, outbox: &str, stop: Shutdown) {
         let deletes = async {
-            let Some(both) = self.with_intake() else { return };
+            let Some(source) = self.source_outbox() else { return };
             let mut watch = DeleteWatch::default();
             let mut stop = stop.clone();
             let mut last_logged = None::<Instant>;
             loop {
-                match watch.look(both).await {
+                match watch.look(source).await {
                     Ok(rows @ 1..) if last_logged.is_none_or(|at| at.elapsed() >= Duration::from_mins(1)) => {
                         last_logged = Some(Instant::now());
                         tracing::error!(
-                            outbox, table = %both.table().table, rows,
+                            outbox, table = %source.table().table, rows,
                             "another program deletes rows of the append-only table, and events that it deletes \
                              before the relay reads them are lost; run `consign doctor`"
                         );
@@ -183,11 +185,14 @@ impl<D: Backend> RelayOutbox<D> {
         tokio::join!(faults::report(outbox, || self.faults(), stop.clone()), deletes);
     }
 
+    /// Returns the ordered outbox through which events are claimed: in ordered mode, or for an ordered source
+    /// table.
     fn ordered_claims(&self) -> Option<&OrderedOutbox<D>> {
-        if let Self::Ordered(ordered, _) = self { Some(ordered) } else { self.with_intake()?.ordered() }
+        if let Self::Ordered(ordered, _) = self { Some(ordered) } else { self.source_outbox()?.ordered() }
     }
 
-    fn with_intake(&self) -> Option<&SourceOutbox<D>> {
+    /// Returns the leader's store for a source table and its retry table, if the relay has a source table.
+    fn source_outbox(&self) -> Option<&SourceOutbox<D>> {
         if let Self::Exclusive(exclusive) = self { exclusive.append_only() } else { None }
     }
 

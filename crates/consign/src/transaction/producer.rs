@@ -37,10 +37,14 @@ impl<M, H> Clone for TransactionProducer<M, H> {
 struct Shared<M, H> {
     markers: M,
     broker: Arc<H>,
+    /// The maximum transaction duration and the retention of markers.
     spans: Spans,
     clock: ProcessClock,
+    /// Estimates the database's time.
     dates: Dates,
+    /// A random id of this producer, which is part of each transaction key.
     identity: [u8; 8],
+    /// The counter in the next transaction key. It starts at a random value.
     number: AtomicU32,
 }
 
@@ -190,6 +194,7 @@ where
         }
     }
 
+    /// Tells the broker to commit or roll back the half message, and logs a failure.
     async fn end(&self, key: &TransactionKey, (half, end): Ended<H::Half>) -> Result<(), EndLost> {
         let result = self.shared.broker.end(half, end).await;
         if let Err(error) = &result {
@@ -323,6 +328,7 @@ where
         }
     }
 
+    /// Reports the result of a COMMIT to the broker, unless it is unknown, and converts it for the caller.
     async fn ended(self, committed: Result<(), CommitError>) -> Result<CommitSent, CommitFailed> {
         let key = self.local.key().clone();
         let told = match self.local.ended(&committed) {

@@ -1,5 +1,9 @@
 //! Background work for transactional messages: answers the broker's check-backs, resends committed messages
 //! that are missing from their topic, and purges old markers.
+//!
+//! The broker hides a *half message* from consumers until its producer reports the commit. If no report
+//! arrives, the broker asks with a *check-back*, here called an *orphan*. The answer comes from the *marker*, a
+//! row that the producer inserted in its transaction.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -114,9 +118,9 @@ where
     pub async fn run(self, shutdown: Shutdown) -> ServiceTotals {
         let counters = Counters::default();
         tokio::join!(
-            self.answer(&counters, shutdown.clone()),
-            self.confirm(&counters, shutdown.clone()),
-            self.forget(&counters, shutdown),
+            self.answer_check_backs(&counters, shutdown.clone()),
+            self.verify_periodically(&counters, shutdown.clone()),
+            self.purge_periodically(&counters, shutdown),
         );
         let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         ServiceTotals {
@@ -132,7 +136,7 @@ where
         }
     }
 
-    async fn answer(&self, counters: &Counters, mut shutdown: Shutdown) {
+    async fn answer_check_backs(&self, counters: &Counters, mut shutdown: Shutdown) {
         let mut checks = FuturesUnordered::new();
         let capacity = self.settings.checks_at_once.max(1);
         loop {
@@ -148,6 +152,7 @@ where
         while checks.next().await.is_some() {}
     }
 
+    /// Answers one check-back from the markers.
     async fn check(&self, orphan: H::Orphan, counters: &Counters) {
         let question = orphan.question();
         let key = question.key.clone();
@@ -192,7 +197,8 @@ where
         }
     }
 
-    async fn confirm(&self, counters: &Counters, mut shutdown: Shutdown) {
+    /// Verifies that committed messages are in their topics. Each round continues until a batch is not full.
+    async fn verify_periodically(&self, counters: &Counters, mut shutdown: Shutdown) {
         let Some(ledger) = &self.ledger else { return };
         let ServiceSettings { repair_every, repair_pause, repair_rows, .. } = self.settings;
         loop {
@@ -300,7 +306,7 @@ where
         None
     }
 
-    async fn forget(&self, counters: &Counters, mut shutdown: Shutdown) {
+    async fn purge_periodically(&self, counters: &Counters, mut shutdown: Shutdown) {
         let ServiceSettings { forget_every, forget_rows, spans, .. } = self.settings;
         loop {
             tokio::select! {
