@@ -16,6 +16,10 @@
 //! | `sql/` | its macros, its DDL, and the statements that are not portable |
 //!
 //! Code outside this folder never names a database. It asks the dialect for a capability.
+//!
+//! Most work is one closure that runs as one transaction. A *multi-step transaction* instead stays open while
+//! a handler runs. Its *guard savepoint*, `consign_unit`, disappears if the handler ends the transaction, so
+//! the commit can detect that.
 
 use std::any::Any;
 use std::fmt;
@@ -55,6 +59,7 @@ pub mod sqlite;
 pub(crate) mod unit;
 mod value;
 
+/// Generates [`Database`] and the dispatch to each driver, from lines of `Variant = module if "feature";`.
 macro_rules! drivers {
     ($($(#[$doc:meta])* $variant:ident = $module:ident if $feature:literal;)*) => {
         /// A database of any supported kind. Clones share the same connections.
@@ -127,6 +132,7 @@ pub trait SqlxBackend: Backend {
     /// sqlx's type for this database, such as `sqlx::Postgres`.
     type Sqlx: sqlx::Database;
 
+    /// Wraps one of the application's connections, so that consign's statements can run on it.
     #[doc(hidden)]
     fn session<'c>(&'c self, connection: &'c mut <Self::Sqlx as sqlx::Database>::Connection) -> Session<'c>;
 
@@ -158,16 +164,19 @@ pub(crate) trait Driver: Send + Sync {
     /// Begins a multi-step transaction, and returns whether its guard savepoint is already set.
     fn begin(&self) -> BoxFuture<'_, Result<(Live, bool), StoreError>>;
 
+    /// Opens a connection outside the pools, for long work such as a migration.
     fn dedicated(&self) -> BoxFuture<'_, Result<Dedicated, StoreError>>;
 
     /// Returns a handle with a separate pool for idempotent API requests. A server ends a transaction that is
     /// idle for `silent`, which releases the locks of a hung process.
     fn for_requests(&self, connections: u32, silent: Duration) -> Database;
 
+    /// Runs the server checks of `consign doctor`. `process_micros` is this process's Unix time.
     fn findings(&self, process_micros: i64) -> BoxFuture<'_, Result<Vec<Finding>, StoreError>>;
 
     fn close(&self) -> BoxFuture<'_, ()>;
 
+    /// Decides whether a failed COMMIT was certainly rolled back, or has an unknown result.
     fn classify_commit(&self, error: &sqlx::Error) -> CommitError;
 
     /// Replaces the current connections if `error` shows that they are of no further use.
@@ -220,15 +229,17 @@ pub(crate) struct Bound<'q> {
     persistent: bool,
 }
 
+/// The value of one placeholder.
 #[derive(Clone, Copy)]
 enum Argument<'q> {
     Value(&'q Bind<'static>),
-    /// Occurs only if the dialect has arrays.
+    /// A whole list, for `= ANY (?)`. Occurs only if the dialect has arrays.
     Array(&'q [Bind<'static>]),
     /// The values of one column in the rows of a SELECT. Occurs only if the dialect has arrays.
     Column(&'q [Bind<'static>]),
 }
 
+/// The result of a statement that returns no rows.
 pub(crate) struct Done {
     /// The number of changed rows.
     rows: u64,

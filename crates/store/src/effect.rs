@@ -2,6 +2,9 @@
 //!
 //! A call is recorded as in doubt before its first byte is sent. The settle replaces that record with the
 //! call's result.
+//!
+//! In names, an *effect* is such a call, and a *doubt* is a call whose outcome is unknown. A provider's
+//! *reference* is its own id for what it did, such as a payment id.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -110,6 +113,7 @@ impl InDoubtRecord {
             event_id: row.get("event_id")?,
             destination: row.get("destination")?,
             key: row.get("effect_key")?,
+            // A row that only assigns an idempotency key has no start time.
             doubt: duration(row, "since_micros")?.map(in_doubt).transpose()?,
             second_reference: row.get("second_reference")?,
         })
@@ -135,6 +139,7 @@ fn duration(row: &Row, column: &str) -> Result<Option<Duration>, sqlx::Error> {
     Ok(row.get::<Option<i64>>(column)?.map(|micros| Duration::from_micros(count(micros))))
 }
 
+/// Decodes the provider's answer, whose columns are the same in both tables.
 fn answer(row: &Row) -> Result<Answer, sqlx::Error> {
     let outcome: String = row.get("outcome")?;
     let learnt_by: String = row.get("learnt_by")?;

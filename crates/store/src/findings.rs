@@ -94,6 +94,7 @@ pub(crate) fn inbox<'a>(
     })
 }
 
+/// Checks an outbox table. Stops at a missing table or required column, which all other checks need.
 async fn outbox_findings(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
@@ -116,12 +117,12 @@ async fn outbox_findings(
         )]);
     }
     let indexed = catalog::has_pending_index(session, mapping).await?;
-    let own = session.outbox(mapping, &shape, indexed).await?;
+    let driver_findings = session.outbox(mapping, &shape, indexed).await?;
     let portable = match portable_findings(session, mapping, &shape, is_view, indexed).await {
-        Err(error) if is_explained(&error, &own) => Vec::new(),
+        Err(error) if is_explained(&error, &driver_findings) => Vec::new(),
         result => result?,
     };
-    Ok(dotted.into_iter().chain(portable).chain(own).collect())
+    Ok(dotted.into_iter().chain(portable).chain(driver_findings).collect())
 }
 
 /// Returns whether queries failed for a reason that one of the findings reports, such as a missing privilege.
@@ -133,6 +134,7 @@ pub(crate) fn has_error(findings: &[Finding]) -> bool {
     findings.iter().any(|finding| finding.severity == Severity::Error)
 }
 
+/// Runs the outbox checks that are the same for every database.
 async fn portable_findings(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
@@ -174,19 +176,19 @@ async fn portable_findings(
     findings.extend(mutable_columns::columns(session, mapping, shape).await?);
     findings.extend(headers::unreadable_header_findings(session, mapping, shape).await?);
     findings.extend(systemic_failures::findings(session, mapping, shape).await?);
-    findings.extend(rows(session, mapping, shape).await?);
+    findings.extend(unclaimable_row_findings(session, mapping, shape).await?);
     Ok(findings)
 }
 
 /// Reports the rows that no relay can claim.
-async fn rows(
+async fn unclaimable_row_findings(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
     shape: &TableShape,
 ) -> Result<Vec<Finding>, UnitError> {
     let table = mapping.table().as_str();
-    let untaken = match unclaimable::find(session, mapping, shape).await {
-        Ok(untaken) => untaken,
+    let unclaimable_rows = match unclaimable::find(session, mapping, shape).await {
+        Ok(unclaimable_rows) => unclaimable_rows,
         // Without the index, scanning a large table exceeds the statement timeout.
         Err(error) if matches!(error.meaning(), StoreError::Contended(_)) => {
             let text = "the search for rows that no relay can claim timed out";
@@ -194,14 +196,14 @@ async fn rows(
         }
         Err(error) => return Err(error),
     };
-    if untaken.is_empty() {
+    if unclaimable_rows.is_empty() {
         return Ok(vec![Finding::fine(
             "outbox-rows",
             table,
             "every waiting row has a valid status, due time and id",
         )]);
     }
-    Ok(untaken.into_iter().map(|rows| rows.finding).collect())
+    Ok(unclaimable_rows.into_iter().map(|rows| rows.finding).collect())
 }
 
 /// Runs a query that samples the outbox. Returns no rows on a timeout, which `outbox-rows` reports.
@@ -225,6 +227,8 @@ pub(crate) fn missing_columns_fix(lacking: &[&str], is_view: bool) -> String {
     if is_view { VIEW } else { MIGRATE }.into()
 }
 
+/// Checks the marker table, then consign's own inbox tables, then the messages that are parked after
+/// failures.
 async fn inbox_findings(
     session: &mut Session<'_>,
     mapping: &MarkerMapping,

@@ -52,9 +52,13 @@ pub struct Inbox<D = Database> {
 pub(crate) struct Shared {
     database: Database,
     mapping: MarkerMapping,
+    /// The outbox from which a conflict record reads the payload of the applied event.
     outbox: Option<OutboxMapping>,
+    /// The outbox that stores the messages of `push_to` consumers, which the relay delivers over HTTP.
     pushes: Option<Outbox>,
+    /// The marker table's definition and statements, read on first use.
     prepared: Cached<Prepared>,
+    /// For each consumer, the time before which its markers may have been purged.
     cutoffs: Cutoffs,
 }
 
@@ -194,6 +198,7 @@ impl<D: Backend> InboxStore for Inbox<D> {
         self.store().report_problem(reporter, problem, duration).await
     }
 
+    /// Exchanges systemic failures, which affect all messages of a consumer, with its other processes.
     async fn share_trouble(
         &self,
         consumer: &str,

@@ -2,7 +2,7 @@
 //! transaction.
 //!
 //! The open transaction acts as the lock on the request's token. The database ends it if the process crashes
-//! or hangs.
+//! or hangs. The *token* is the client's idempotency key, and the *marker* is the row that records its use.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -131,6 +131,7 @@ impl<D: Backend> Once<D> {
         }
     }
 
+    /// Makes one attempt to insert the marker. A lock error means that the original request is still running.
     async fn try_begin(self, call: Call) -> Result<Begun<D>, StoreError> {
         let database = &self.requests.database;
         let (mut live, _) = database.clone().begin().await?;
@@ -179,7 +180,8 @@ impl<D: Backend> Once<D> {
 }
 
 impl Requests {
-    /// Inserts the marker. Returns the stored response or a rejection if the request must not run.
+    /// Inserts the marker. Returns `None` if the request may run. Otherwise returns the stored response of
+    /// the original request, or the reason for a refusal.
     async fn mark(
         &self,
         session: &mut Session<'_>,
@@ -197,6 +199,7 @@ impl Requests {
         if !self.settings.dated_tokens {
             return Ok(None);
         }
+        // A token that is older than `markers_kept` may have lost its marker, and would run again.
         let now = count(query(&session.own(TRANSACTION_NOW)).fetch_one(session).await?.get(0)?);
         Ok(call.check_date(Duration::from_micros(now), self.settings.markers_kept).err().map(Err))
     }
@@ -208,6 +211,8 @@ fn bind_key(text: &Text, call: &Call) -> Query {
     query(text).set("caller", caller).set("token", call.token())
 }
 
+/// Returns the response that a marker stores. Refuses if the token was used for a different request, or if
+/// the response has been purged.
 fn earlier_answer(marker: &Row, call: &Call) -> Result<Result<Answer, Refusal>, sqlx::Error> {
     let bytes = |column| marker.get::<Option<Vec<u8>>>(column).map(Option::unwrap_or_default);
     if bytes("fingerprint")? != call.fingerprint().0 {
@@ -223,6 +228,7 @@ fn earlier_answer(marker: &Row, call: &Call) -> Result<Result<Answer, Refusal>, 
 pub fn meaning(error: &(dyn std::error::Error + 'static)) -> Option<StoreError> {
     std::iter::successors(Some(error), |error| error.source()).find_map(|cause| match cause.downcast_ref() {
         Some(AppendError::Store(error)) => Some(error.clone()),
+        // The cause may also be a `StoreError` or a `sqlx::Error`.
         _ => cause.downcast_ref().cloned().or_else(|| cause.downcast_ref().map(store_error)),
     })
 }

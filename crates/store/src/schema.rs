@@ -1,4 +1,9 @@
 //! Migrations: creates missing tables, and adds missing columns and indexes to existing ones.
+//!
+//! A migration compares the catalog with the tables that a [`Schema`] asks for, and renders a SQL file for
+//! each difference. An `extend_*.sql` file has a conditional line for each column and index. It is rendered
+//! with the set `present`: the names that need not be added, and any other template flags. The driver then
+//! turns the statements into steps that run online where possible.
 
 use std::collections::BTreeSet;
 
@@ -49,6 +54,7 @@ pub(crate) const STATUS_LENGTH: usize = 16;
 /// The columns that hold the application's own data, which a migration cannot add.
 pub(crate) const OUTBOX_CONTENT: [&str; 3] = ["event_id", "event_type", "payload"];
 
+/// The columns that each of consign's own tables has gained since its first release.
 const ATTEMPT_ADDED: [&str; 1] = ["started_at"];
 
 pub(crate) const CONFLICT_ADDED: [&str; 6] =
@@ -226,6 +232,7 @@ impl Tables {
         database.read(move |session| async move { self.migration(session).await }.boxed()).await
     }
 
+    /// Takes the migration lock on `session`, then plans and runs the steps. Returns the statements that ran.
     fn migrate<'a>(
         self,
         database: &'a Database,
@@ -235,6 +242,7 @@ impl Tables {
         Box::pin(async move {
             session.lock_schema().await?;
             let statements = if session.features().await?.separate_lock {
+                // The lock occupies this session's transaction, so plan and run on other connections.
                 let steps = self.plan(database).await?.steps;
                 let mut connection = database.open_dedicated().await?;
                 let result = steps::run(&mut connection.session(), steps, rebuilds).await;
@@ -271,6 +279,7 @@ impl Tables {
         })
     }
 
+    /// Returns the scripts that create or extend each selected table, or none if all are up to date.
     async fn missing_statements(&self, session: &mut Session<'_>) -> Result<Vec<String>, UnitError> {
         let mut statements = Vec::new();
         if let Some(mapping) = &self.outbox {
@@ -278,8 +287,9 @@ impl Tables {
                 source::check_distinct(session, &source.table, mapping.table()).await?;
             }
             statements.extend(self.missing_outbox(session, mapping).await?);
-            let started = (ATTEMPT_ADDED.as_slice(), CREATE_CONSIGN_ATTEMPT, EXTEND_CONSIGN_ATTEMPT);
-            statements.extend(record_table(session, "consign_attempt", started).await?);
+            let attempt = (ATTEMPT_ADDED.as_slice(), CREATE_CONSIGN_ATTEMPT, EXTEND_CONSIGN_ATTEMPT);
+            statements.extend(record_table(session, "consign_attempt", attempt).await?);
+            // Relays on a server divide an outbox's partitions among themselves through these tables.
             if !session.dialect().locks_all {
                 statements.extend(own_table(session, "consign_partition", CREATE_CONSIGN_PARTITION).await?);
                 statements.extend(own_table(session, "consign_relay", CREATE_CONSIGN_RELAY).await?);
@@ -293,6 +303,7 @@ impl Tables {
             statements.extend(missing_comparison(session, mapping, &self.comparison).await?);
             let conflict = (CONFLICT_ADDED.as_slice(), CREATE_CONSIGN_CONFLICT, EXTEND_CONSIGN_CONFLICT);
             statements.extend(record_table(session, "consign_conflict", conflict).await?);
+            // `longblob` is not a column: it counts as present if the payload column is wide enough.
             let added = [&DEAD_DELIVERY_ADDED[..], &["longblob"]].concat();
             let dead = (added.as_slice(), CREATE_CONSIGN_DEAD_DELIVERY, EXTEND_CONSIGN_DEAD_DELIVERY);
             statements.extend(record_table(session, "consign_dead_delivery", dead).await?);
@@ -323,6 +334,7 @@ impl Tables {
         Ok(statements)
     }
 
+    /// Returns the statements that create the bookkeeping tables for publishing the application's own table.
     async fn missing_source_tables(&self, session: &mut Session<'_>) -> Result<Vec<String>, UnitError> {
         let dialect = session.dialect();
         let keeps_rows = self.source.as_ref().is_some_and(SourceTable::keeps_rows);
@@ -343,6 +355,8 @@ impl Tables {
         Ok(statements)
     }
 
+    /// Returns the script that creates the outbox, or adds what it lacks. Fails if it lacks a column that a
+    /// migration cannot add.
     async fn missing_outbox(
         &self,
         session: &mut Session<'_>,
@@ -364,6 +378,7 @@ impl Tables {
         };
         let table = mapping.table();
         let lacking = shape.missing(&OUTBOX_REQUIRED);
+        // A view cannot be altered, and only the application can supply the columns with its own data.
         let is_view = catalog::is_view(session, table).await?;
         if is_view && lacking.is_empty() {
             return Ok(Vec::new());
@@ -373,10 +388,12 @@ impl Tables {
             let remedy = missing_columns_fix(&lacking, is_view);
             return Err(StoreError::Schema(format!("{table} exists and lacks {columns}: {remedy}")).into());
         }
+        // Collect the flags for `extend_outbox_event.sql`, starting with what already exists.
         let mut present = shape.present();
         if catalog::has_pending_index(session, mapping).await? {
             present.insert("idx_pending".into());
         }
+        // The flag that adds the index for ordered claims, if that is needed and possible.
         let index = match index_word(&shape) {
             Some(word) if self.ordered && aggregate_index(session, mapping, &shape).await?.is_none() => {
                 Some(word)
@@ -384,6 +401,8 @@ impl Tables {
             _ => None,
         };
         present.extend(index.map(str::to_owned));
+        // `visible` keeps the new columns from being hidden, where a hidden timestamp would get NULL instead of
+        // the current time. `untyped` omits `aggregate_type` from an index that would be too long.
         let visible =
             server.skips_invisible_clocks && !shape.missing(&["available_at", "created_at"]).is_empty();
         present.extend(enabled_flags([("untyped", !index_holds_type(&shape)), ("visible", visible)]));
@@ -393,12 +412,13 @@ impl Tables {
         // columns, add consign's own only when other columns are added anyway, and only those that pay off.
         let gains_columns =
             !lacking.is_empty() || OUTBOX_OPTIONAL.iter().any(|&column| !present.contains(column));
+        // These columns record a successful attempt in the row, reserve space, and save the producer's delay.
         let own = [&INLINE_COLUMNS[..], &[PADDING_COLUMN, DELAY_COLUMN]].concat();
         let pays_off =
             |column: &str| column == DELAY_COLUMN || server.short_inserts && column != PADDING_COLUMN;
         let is_wanted = |column: &str| server.invisible_columns || gains_columns && pays_off(column);
-        let is_done = |column: &&str| !is_wanted(column) || shape.others.contains_key(*column);
-        present.extend(own.iter().copied().filter(is_done).map(str::to_owned));
+        let need_not_add = |column: &&str| !is_wanted(column) || shape.others.contains_key(*column);
+        present.extend(own.iter().copied().filter(need_not_add).map(str::to_owned));
         let mut wanted = own.iter().chain(&["idx_pending"]);
         if index.is_none() && !gains_columns && wanted.all(|&column| present.contains(column)) {
             return Ok(Vec::new());
@@ -409,7 +429,8 @@ impl Tables {
             if indexes.iter().all(|index| !index.name.eq_ignore_ascii_case(called)) {
                 continue;
             }
-            // Another index has this name, and the application may need it.
+            // Another index has this name, and the application may need it. Either give the new index another
+            // name, or set the flag that renames the existing one.
             if server.global_index_names {
                 let next = Identifier::column(&format!("{called}_next"));
                 names.insert(name, next.map_err(|error| StoreError::Schema(error.to_string()))?);
@@ -436,6 +457,8 @@ fn with_index_names(server: Features, mapping: &OutboxMapping) -> Names {
     names
 }
 
+/// Returns the statement that creates the marker table or adds its optional columns; `None` if it is
+/// complete.
 async fn missing_markers(
     session: &mut Session<'_>,
     mapping: &MarkerMapping,
@@ -450,6 +473,7 @@ async fn missing_markers(
     Ok((!complete).then(|| render(dialect, EXTEND_CONSUMED_OPERATION, names, &shape.present())))
 }
 
+/// Returns a statement for each comparison column that the marker table lacks.
 async fn missing_comparison(
     session: &mut Session<'_>,
     mapping: &MarkerMapping,
@@ -489,10 +513,13 @@ async fn record_table(
     if !session.features().await?.copies_tables || present.contains("id") || !added.contains(&"id") {
         return Ok(Some(extension));
     }
+    // This database cannot add an auto-increment id. Create a second table, which the extension fills and
+    // renames.
     let next = Identifier::table(&format!("{table}_next")).expect("the constant is a valid table name");
     Ok(Some(format!("{};\n{extension}", create_as(&Names::from([(table, next)])))))
 }
 
+/// Returns the statement in `file` that creates `table`, unless the table exists.
 async fn own_table(session: &mut Session<'_>, table: &str, file: File) -> Result<Option<String>, UnitError> {
     let table = Identifier::table(table).expect("the constant is a valid table name");
     let exists = catalog::exists(session, &table).await?;

@@ -54,7 +54,9 @@ pub struct Rendering<'a> {
     quote: char,
     macros: Option<&'a Macros>,
     names: Option<&'a Names>,
+    /// The columns and flags for which `-- ?` conditions hold.
     present: Option<&'a BTreeSet<String>>,
+    /// The names for each `-- *` list.
     lists: BTreeMap<&'a str, Vec<&'a Identifier>>,
     rows: usize,
     placeholders: usize,
@@ -71,6 +73,7 @@ pub(crate) enum Part {
     Value(String),
     /// `IN (:name)`. The name is empty for `IN (?)`.
     List(String),
+    /// The lines between `-- @row` and `-- @end`, which are repeated with `joiner` between them.
     Row {
         section: Draft,
         joiner: String,
@@ -180,7 +183,10 @@ impl<'a> Rendering<'a> {
         out
     }
 
+    /// Renders `text` into `out`. Here and below, `item` is set within a `-- *` line: it has the list's name
+    /// and the current name from that list.
     fn lines(&self, text: &str, item: Option<(&str, &Identifier)>, out: &mut Draft) {
+        // The row section that is open, and its joiner.
         let mut row: Option<(Draft, String)> = None;
         for line in text.lines() {
             let trimmed = line.trim();
@@ -201,6 +207,7 @@ impl<'a> Rendering<'a> {
         }
     }
 
+    /// Renders one line as its directive says: not at all, once, or once for each name of a list.
     fn line(&self, line: &str, item: Option<(&str, &Identifier)>, out: &mut Draft) {
         let trimmed = line.trim_start();
         if let Some((condition, rest)) = directive(trimmed, "-- ?") {
@@ -230,7 +237,8 @@ impl<'a> Rendering<'a> {
             .all(|word| word.strip_prefix('!').map_or_else(|| has(word), |column| !has(column)))
     }
 
-    /// Copies one line. No string, comment or macro call in a template spans lines.
+    /// Copies one line up to its `--` comment, and replaces parameters, macros, names and statuses. No
+    /// string, comment or macro call in a template spans lines.
     fn tokens(&self, line: &str, item: Option<(&str, &Identifier)>, out: &mut Draft) {
         let is_quote = |next: char| next == self.quote || next == '"' && self.macros.is_some();
         let mut rest = line;
@@ -239,6 +247,9 @@ impl<'a> Rendering<'a> {
                 rest = after;
                 continue;
             }
+            // Measure the next token. A quoted text, a block comment, `::` and `@@` are taken whole, so that
+            // nothing in them is read as a parameter or macro. An optimizer hint (`/*+`) may contain names,
+            // so it is scanned.
             let length = if is_quote(next) || next == '\'' {
                 1 + rest[1..].find(next).map_or(rest.len() - 1, |at| at + 1)
             } else if rest.starts_with("/*") && (self.macros.is_none() || !rest.starts_with("/*+")) {
@@ -293,7 +304,8 @@ impl<'a> Rendering<'a> {
         Some(rest)
     }
 
-    /// Expands the macro or the derived table at the start of `text`. Returns its body and the rest of the text.
+    /// Expands the macro at the start of `text`, or the outbox's name if `names` replaces that table with a
+    /// subquery. Returns the replacement and the rest of the text.
     fn expand<'t>(&self, text: &'t str) -> Option<(String, &'t str)> {
         let fragment = |name| self.names?.fragment(name).map(str::to_owned);
         if let Some(rest) = text.strip_prefix("\"outbox_event\"") {
@@ -304,6 +316,7 @@ impl<'a> Rendering<'a> {
         fragment(name).map(|body| (body, rest)).or_else(|| self.macros?.expand(call))
     }
 
+    /// Appends the actual name for the standard name `name`, in the dialect's quotes.
     fn identifier(&self, name: &str, item: Option<(&str, &Identifier)>, out: &mut String) {
         let replaced = item
             .and_then(|(list, item)| (list == name).then_some(item))
@@ -326,6 +339,7 @@ impl<'a> Rendering<'a> {
     }
 }
 
+/// Splits a line such as `-- ? sent_at: SQL` into the text between `mark` and the colon, and the SQL.
 fn directive<'l>(line: &'l str, mark: &str) -> Option<(&'l str, &'l str)> {
     let (name, rest) = line.strip_prefix(mark)?.split_once(':')?;
     Some((name.trim(), rest))

@@ -1,4 +1,8 @@
-//! Markers that record whether the local transaction behind a transaction message committed.
+//! The types behind the *transaction messages* of RocketMQ, which the broker hides until it learns whether
+//! the producer's database transaction committed.
+//!
+//! A *marker* is the row in `consign_transaction` that records the answer. It stays *unconfirmed* until a
+//! check finds its message in the topic. The module `markers` has the statements.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -61,6 +65,7 @@ impl Default for MarkerKeeping {
     }
 }
 
+/// The values that a new marker stores of its message. Headers and payload are `None` without a copy.
 #[derive(Debug)]
 pub(crate) struct MarkerRow<'a> {
     pub headers: Option<String>,
@@ -81,6 +86,7 @@ impl<'a> MarkerRow<'a> {
     }
 }
 
+/// The row of an unconfirmed marker, before it is parsed.
 #[derive(Debug)]
 pub(crate) struct StoredTransaction {
     pub key: String,
@@ -91,11 +97,13 @@ pub(crate) struct StoredTransaction {
     pub headers: Option<Vec<u8>>,
     pub payload: Option<Vec<u8>>,
     pub digest: Option<String>,
+    /// How often the topic has been checked for the message.
     pub attempts: i64,
     pub age_micros: i64,
 }
 
-/// Counts a check for each row, and groups the keys, in lock order, by the delay until their next check.
+/// Counts one more check for each row, and groups the keys by the backoff until their next check, so that
+/// each group needs one UPDATE. The keys are sorted, which avoids deadlocks.
 pub(crate) fn put_off(page: &mut [StoredTransaction], pause: Pause) -> BTreeMap<Duration, Vec<String>> {
     let mut keys: BTreeMap<Duration, Vec<String>> = BTreeMap::new();
     for row in page {

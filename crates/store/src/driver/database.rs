@@ -1,4 +1,7 @@
 //! Runs work on a database of any driver.
+//!
+//! A *unit* is a closure that runs statements on one connection. `transact` and `read` run it in a separate
+//! task, so that cancelling the caller never interrupts a transaction.
 
 use std::time::Duration;
 
@@ -82,11 +85,12 @@ impl Database {
         Ok(found.take())
     }
 
+    /// The non-generic part of [`Self::transact`], which is compiled only once.
     fn transact_erased(&self, purpose: Purpose, work: Work) -> BoxFuture<'static, Result<(), StoreError>> {
-        let ended = || Err(StoreError::CommitUnknown("the async runtime shut down".into()));
+        let shutdown_error = || Err(StoreError::CommitUnknown("the async runtime shut down".into()));
         let database = self.clone();
         let task = run_uncancelled(async move { database.driver().transact(purpose, work).await });
-        Box::pin(async move { task.await.unwrap_or_else(ended) })
+        Box::pin(async move { task.await.unwrap_or_else(shutdown_error) })
     }
 
     /// Runs read-only queries in a separate task. The queries never wait for a writer.
@@ -100,13 +104,15 @@ impl Database {
         Ok(found.take())
     }
 
+    /// The non-generic part of [`Self::read`], which is compiled only once.
     fn read_erased(&self, work: Work) -> BoxFuture<'static, Result<(), StoreError>> {
-        let ended = || Err(StoreError::Unavailable("the async runtime shut down".into()));
+        let shutdown_error = || Err(StoreError::Unavailable("the async runtime shut down".into()));
         let database = self.clone();
         let task = run_uncancelled(async move { database.driver().read(work).await });
-        Box::pin(async move { task.await.unwrap_or_else(ended) })
+        Box::pin(async move { task.await.unwrap_or_else(shutdown_error) })
     }
 
+    /// Runs one read-only query, and decodes each row with `read`.
     pub(crate) async fn list<T>(
         &self,
         select: Query,
@@ -124,11 +130,13 @@ impl Database {
         )
     }
 
+    /// Opens a connection outside the pools, for long work such as a migration.
     pub(crate) async fn open_dedicated(&self) -> Result<Dedicated, StoreError> {
         self.driver().dedicated().await
     }
 
-    /// Begins a multi-step transaction, and returns whether its guard savepoint is already set.
+    /// Begins a transaction that stays open while a handler runs. The flag says whether the savepoint that
+    /// detects a handler's own COMMIT or ROLLBACK is already set.
     pub(crate) async fn begin(self) -> Result<(Live, bool), StoreError> {
         self.driver().begin().await
     }

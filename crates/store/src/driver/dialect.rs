@@ -42,6 +42,7 @@ pub(crate) struct Definition {
     pub(crate) quote: char,
     /// The driver's own SQL files.
     pub(super) files: Files,
+    /// The SQL macros, such as `@now`, parsed on first use.
     pub(super) macros: OnceLock<Macros>,
     /// Spells the placeholder with this number, which counts from 1.
     pub(crate) placeholder: fn(usize) -> String,
@@ -66,12 +67,14 @@ pub(crate) struct Definition {
     pub(crate) returns_ids: bool,
     /// Whether `Database::read` can also write, and commits each statement by itself.
     pub(crate) autocommits: bool,
-    /// Whether a DELETE costs so much that a backlog in an append-only table gains from postponing it.
+    /// Whether a DELETE is slow enough to postpone while an append-only table has a backlog. The relay then
+    /// inserts one *receipt* row that lists the sent rows, and deletes them later.
     pub(crate) receipts: bool,
 
     // Consumers.
+    /// Whether the database enforces the declared type of a column.
     pub(crate) typing: Typing,
-    /// The column type that does not keep the text of a JSON value.
+    /// The JSON column type that reformats its values, such as `jsonb`; `None` if there is none.
     pub(crate) rewritten_json: Option<&'static str>,
     /// The type and the collation that the server reports for a JSON column that it stores as checked text.
     pub(crate) json_as_text: Option<(&'static str, &'static str)>,
@@ -83,6 +86,7 @@ pub(crate) struct Definition {
     pub(crate) stores_exactly: fn(ValueType, &Column) -> bool,
     /// The column type to recommend for the timestamps of markers.
     pub(crate) marker_time_type: &'static str,
+    /// Runs a handler's statement for a batch of messages, in the fastest safe way for this database.
     pub(crate) execute_each: ExecuteEach,
     /// Returns whether a contention error was caused by another session.
     pub(super) is_lock_wait: fn(&dyn DatabaseError) -> bool,
@@ -92,6 +96,7 @@ pub(crate) struct Definition {
     // Operator commands.
     /// Returns whether an error shows that a value is not valid for the type that it is compared with.
     pub(super) is_unfit_value: fn(&dyn DatabaseError) -> bool,
+    /// How `consign reconcile` pages through a table and reads its types.
     pub(crate) scanning: Scanning,
 
     // Tables and migrations.

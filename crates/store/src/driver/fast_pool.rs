@@ -31,6 +31,7 @@ pub(super) struct FastPool<S: Server> {
 struct Idle<S: Server> {
     connection: Link<S>,
     opened: Instant,
+    /// When the connection was last returned to the pool.
     since: Instant,
 }
 

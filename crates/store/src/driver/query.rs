@@ -31,6 +31,7 @@ pub(crate) struct Query {
     has_columns: bool,
 }
 
+/// A named parameter, as [`Query::set`], [`Query::list`] or [`Query::cases`] sets it.
 enum Parameter {
     Value(Bind<'static>),
     List(Vec<Bind<'static>>),
@@ -231,6 +232,7 @@ impl Query {
             packet::weight(lists.len(), lists.iter().map(|(values, _)| values[item].bytes()).sum())
         };
         let weights: Vec<usize> = (0..length).map(weigh).collect();
+        // An `IN` list is padded up to a power of two. Rows must not repeat, so their number is rounded down.
         let items_that_fit =
             if lists.iter().any(|&(_, is_whole)| is_whole) { packet::list } else { packet::rows };
         let mut end = 0;
@@ -268,6 +270,7 @@ impl Query {
         row: Option<usize>,
         out: &mut Bound<'q>,
     ) -> Result<(), sqlx::Error> {
+        // An index past the end repeats the last value, which pads a list and reuses a single value in each row.
         let at =
             |values: &'q [Bind<'static>], item: usize| Argument::Value(&values[item.min(values.len() - 1)]);
         for part in &draft.0 {
@@ -293,6 +296,7 @@ impl Query {
                     out.arguments.extend((0..padded).map(|item| at(values, item)));
                 }
                 Part::Row { section, joiner } => {
+                    // The section repeats once for each item of its longest parameter.
                     let mut rows = 1;
                     for part in &section.0 {
                         if let Part::Value(name) = part {

@@ -24,7 +24,7 @@ use crate::table::mapping::{Identifier, OutboxMapping};
 #[derive(Clone, Debug)]
 pub(super) struct Call {
     /// The attempt: its event id, destination, token and time limit.
-    pub copy: Departure,
+    pub departure: Departure,
     pub request: Option<Fingerprint>,
 }
 
@@ -47,24 +47,25 @@ pub(super) async fn depart(
         let is_shared = known.others.contains_key(call.id());
         departed.push(
             if is_shared || call.conflict(&known, tables).is_some() || call.was_corrected(&known) {
-                depart_reused(session, tables, call).await?
+                record_call_with_reused_id(session, tables, call).await?
             } else {
-                Ok(read_call_history(&known.records, &call.copy)?)
+                Ok(read_call_history(&known.records, &call.departure)?)
             },
         );
     }
     Ok(departed)
 }
 
+/// Inserts an in-doubt record for each call that has none.
 async fn insert(session: &mut Session<'_>, tables: Tables<'_>, calls: &[Call]) -> Result<(), sqlx::Error> {
     // An upsert cannot change a row twice, and only the first call with an id would be recorded anyway.
     let distinct_calls = || calls.chunk_by(|one, other| one.id() == other.id()).map(|same| &same[0]);
     let insert = tables
         .query(session, IN_DOUBT_INSERT)
         .list("id", distinct_calls().map(Call::id))
-        .list("destination", distinct_calls().map(|call| call.copy.destination.as_str()))
-        .list("token", distinct_calls().map(|call| &call.copy.token))
-        .list("within", distinct_calls().map(|call| micros(call.copy.within)))
+        .list("destination", distinct_calls().map(|call| call.departure.destination.as_str()))
+        .list("token", distinct_calls().map(|call| &call.departure.token))
+        .list("within", distinct_calls().map(|call| micros(call.departure.within)))
         .list("digest", distinct_calls().map(|call| call.request.as_ref().map(|request| &request.digest)));
     insert.execute(session).await.map(drop)
 }
@@ -79,39 +80,47 @@ async fn insert_and_read(
     tables.read(session, &[call.id()], false).await
 }
 
-/// Handles a call whose id has records of another outbox or of another request.
-async fn depart_reused(
+/// Handles a call whose id has records of another outbox or of another request. The call is refused, gets a
+/// new idempotency key, or continues with the records that it has.
+async fn record_call_with_reused_id(
     session: &mut Session<'_>,
     tables: Tables<'_>,
     call: &Call,
 ) -> Result<Departed, UnitError> {
     let id = call.id();
     let mut known = insert_and_read(session, tables, call).await?;
+    // The "other outbox" may be this one under an earlier name.
     if call.is_first(&known) && adopt(session, tables, call, &known).await? {
         known = insert_and_read(session, tables, call).await?;
     }
-    let other = known.others.get(id).and_then(|others| others.first()).map(|other| other.outbox.clone());
+    let other_outbox =
+        known.others.get(id).and_then(|others| others.first()).map(|origin| origin.outbox.clone());
     let conflict = call.conflict(&known, tables);
     // The key derives from the id, so the provider would treat this call as a duplicate of the other request.
     let needs_new_key =
-        conflict.is_some() || call.was_corrected(&known) || other.is_some() && call.is_first(&known);
-    let rejection = match &other {
+        conflict.is_some() || call.was_corrected(&known) || other_outbox.is_some() && call.is_first(&known);
+    // Unmigrated tables have one record per id, so they cannot serve two outboxes. A conflict within this
+    // outbox refuses the call unless a duplicate is harmless.
+    let rejection = match &other_outbox {
         Some(outbox) if !tables.migrated => Some(IdConflict::OtherOutbox(outbox.clone())),
         Some(_) | None => conflict.filter(|_| call.request.as_ref().is_some_and(|request| !request.harmless)),
     };
     if let Some(conflict) = rejection {
-        if call.owns_doubt(&known) {
+        // No request will be sent, so remove the record that this attempt inserted.
+        if call.inserted_in_doubt_record(&known) {
             tables.delete(session, Table::InDoubt, &[id]).await?;
         }
         return Ok(Err(conflict));
     }
-    if other.is_some() && !known.records.doubts.contains_key(id) {
+    // The insert added no record, because a unique index on the id still holds the other outbox's.
+    if other_outbox.is_some() && !known.records.doubts.contains_key(id) {
         tables.allow_shared_ids(session).await?;
     }
     if needs_new_key {
         tables.renew(session, id).await?;
     }
-    Ok(Ok(read_call_history(&insert_and_read(session, tables, call).await?.records, &call.copy)?))
+    // The steps above may have removed or prevented this call's record, so insert it again.
+    Ok(Ok(read_call_history(&insert_and_read(session, tables, call).await?.records, &call.departure)?))
 }
 
 /// Takes over the records that this outbox wrote under a former name, so that they keep protecting their
@@ -156,27 +165,27 @@ async fn is_former_name(
         }
     }
     // A table that this account cannot see also appears to be missing, so the record must match the call too.
-    let matches_call = record.destination == call.copy.destination.as_str()
+    let matches_call = record.destination == call.departure.destination.as_str()
         && !call.request.as_ref().is_some_and(|request| record.differs_from(request));
     Ok(matches_call && !catalog::exists(session, &recorded_table).await?)
 }
 
 impl Call {
     fn id(&self) -> &str {
-        self.copy.id.as_str()
+        self.departure.id.as_str()
     }
 
     /// Returns whether the in-doubt record was inserted for this attempt, and not for an earlier one.
-    fn owns_doubt(&self, known: &Known) -> bool {
+    fn inserted_in_doubt_record(&self, known: &Known) -> bool {
         let doubt = known.records.doubts.get(self.id()).and_then(|record| record.doubt.as_ref());
-        doubt.is_some_and(|doubt| doubt.token == self.copy.token)
+        doubt.is_some_and(|doubt| doubt.token == self.departure.token)
     }
 
     /// Returns whether the event id has no result, earlier in-doubt call or assigned key in this outbox.
     fn is_first(&self, known: &Known) -> bool {
         let doubt = known.records.doubts.get(self.id());
         !known.records.results.contains_key(self.id())
-            && doubt.is_none_or(|doubt| doubt.key.is_none() && self.owns_doubt(known))
+            && doubt.is_none_or(|doubt| doubt.key.is_none() && self.inserted_in_doubt_record(known))
     }
 
     /// Returns the conflict if a result or an in-doubt record with this id belongs to a different request.
@@ -188,22 +197,22 @@ impl Call {
 
     /// Returns whether the provider rejected a different request with this id, and no call is in doubt.
     fn was_corrected(&self, known: &Known) -> bool {
-        self.owns_doubt(known)
+        self.inserted_in_doubt_record(known)
             && self.request.as_ref().is_some_and(|request| known.rejected_another(self.id(), request))
     }
 }
 
 /// Returns the idempotency key, and whether an earlier attempt succeeded or is still in doubt.
-fn read_call_history(records: &EffectRecords, copy: &Departure) -> Result<(String, Past), StoreError> {
-    let id = copy.id.as_str();
-    let destination = copy.destination.as_str();
+fn read_call_history(records: &EffectRecords, departure: &Departure) -> Result<(String, Past), StoreError> {
+    let id = departure.id.as_str();
+    let destination = departure.destination.as_str();
     let past = match (records.done(id), records.doubt(id)) {
         (Some(result), _) if result.destination == destination => {
             Past::Done(result.answer.clone(), result.since)
         }
         // Another destination confirmed the call, so this provider has never seen its idempotency key.
         (Some(result), _) => Past::Done(result.answer.clone(), std::time::Duration::MAX),
-        (None, Some(doubt)) if doubt.token == copy.token => Past::Clear,
+        (None, Some(doubt)) if doubt.token == departure.token => Past::Clear,
         (None, Some(doubt)) => Past::Doubted(doubt.clone()),
         (None, None) => {
             return Err(StoreError::Mismatch(format!(
@@ -211,5 +220,5 @@ fn read_call_history(records: &EffectRecords, copy: &Departure) -> Result<(Strin
             )));
         }
     };
-    Ok((records.key(&copy.id), past))
+    Ok((records.key(&departure.id), past))
 }

@@ -53,7 +53,7 @@ async fn run_writer(outbox: Outbox, mut waiting: mpsc::Receiver<QueuedCall>) {
     let mut batch = Vec::new();
     while waiting.recv_many(&mut batch, BATCH_MAX).await > 0 {
         // Change rows in key order to avoid deadlocks.
-        batch.sort_by(|one, other| one.0.copy.id.cmp(&other.0.copy.id));
+        batch.sort_by(|(one, _), (other, _)| one.departure.id.cmp(&other.departure.id));
         let (calls, replies): (Vec<_>, Vec<_>) = batch.drain(..).unzip();
         let calls = Arc::from(calls);
         let mut departed = commit(&outbox, Arc::clone(&calls)).await;
@@ -99,7 +99,7 @@ impl InDoubtTable {
     ) -> Result<Departed, StoreError> {
         let (reply, answer) = oneshot::channel();
         // If the writer task has ended, the reply channel is dropped and the wait below fails.
-        drop(self.departures.send((Call { copy: departure.clone(), request }, reply)).await);
+        drop(self.departures.send((Call { departure: departure.clone(), request }, reply)).await);
         answer.await.unwrap_or_else(|_| Err(StoreError::CommitUnknown("the async runtime shut down".into())))
     }
 
@@ -136,12 +136,14 @@ impl InDoubtLog for InDoubtTable {
         self.enqueue(departure, Some(request.clone())).await
     }
 
+    /// Returns false if another attempt has started or an answer has arrived, so that no retry may be sent.
     async fn depart_again(&self, departure: &Departure, previous_token: &str) -> Result<bool, StoreError> {
         let update =
             query(&Text::own(self.outbox.dialect(), IN_DOUBT_RETRY)).set("within", micros(departure.within));
         self.update_record(update.set("next_token", &departure.token), departure, previous_token).await
     }
 
+    /// `cleared` means that no call can have taken effect, so the event is no longer in doubt.
     async fn land(&self, departure: &Departure, cleared: bool) -> Result<(), StoreError> {
         let update =
             query(&Text::own_where(self.outbox.dialect(), IN_DOUBT_ATTEMPT_ENDED, [("cleared", cleared)]));

@@ -63,6 +63,7 @@ impl<D: Backend> Outbox<D> {
             .await
     }
 
+    /// Reads all records with these ids, including those of other outboxes.
     async fn known(&self, ids: Vec<EventId>) -> Result<Known, StoreError> {
         let prepared = self.prepared().await?;
         let reading = self.store().read(move |session| {
@@ -144,6 +145,8 @@ impl<D: Backend> Outbox<D> {
     }
 }
 
+/// Deletes one page of old results whose events no longer exist, and returns whether it found any. Pages
+/// whose events all still exist are skipped.
 async fn purge(session: &mut Session<'_>, prepared: &Prepared, before: &str) -> Result<bool, UnitError> {
     let Prepared { names, shape, ids, .. } = prepared;
     let events = Text::new(session.dialect(), EVENTS_STANDING, names, shape);
@@ -186,7 +189,9 @@ fn texts(ids: &[EventId]) -> Vec<&str> {
 pub(crate) enum CallUpdate {
     /// The outcome no longer matters, so the in-doubt records are deleted.
     Discarded,
+    /// The calls start again with new idempotency keys, and their earlier records are deleted.
     Renewed,
+    /// The operator obtained the provider's response, which is stored as the result.
     Resolved(Box<Ending>),
 }
 
@@ -211,6 +216,7 @@ impl CallUpdate {
             }
             Self::Resolved(_) | Self::Discarded => {}
             Self::Renewed => {
+                // Renewing inserts in-doubt records, whose ids another outbox may also use.
                 if !tables.read(session, &ids, true).await.map_err(with_migration_advice)?.others.is_empty() {
                     tables.allow_shared_ids(session).await?;
                 }

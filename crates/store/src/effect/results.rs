@@ -2,7 +2,8 @@
 //!
 //! A response that makes its event SENT or DEAD is stored as the call's *result*, which replaces the in-doubt
 //! record. Its follow-up event, which tells the application about the result, is appended to the outbox. Any
-//! other conclusive response is only saved in the in-doubt record.
+//! other response is only saved in the in-doubt record, and only if it is *conclusive*: it also covers all
+//! earlier calls. An `Ending` is a response together with its event.
 //!
 //! A response may carry the provider's *reference*, such as a payment id. Two different references for one
 //! event show that the provider executed the call twice.
@@ -100,6 +101,7 @@ pub(super) async fn save_response(
     Ok(())
 }
 
+/// Returns the digest of the request; `None` if the tables do not have that column yet.
 fn digest(tables: Tables<'_>, ending: &Ending) -> Option<String> {
     tables.migrated.then(|| Fingerprint::new(&ending.event, ending.harmless).digest)
 }
@@ -125,7 +127,8 @@ async fn flag_if_duplicate(
     Ok(())
 }
 
-/// Records the results of the events that this transaction finished.
+/// Records the results of the events that this transaction finished, deletes their in-doubt records, and
+/// appends their follow-up events.
 pub(super) async fn record(
     session: &mut Session<'_>,
     tables: Tables<'_>,
@@ -134,11 +137,12 @@ pub(super) async fn record(
 ) -> Result<(), UnitError> {
     let ids: Vec<&str> = endings.iter().map(|ending| ending.event.id.as_str()).collect();
     let known = tables.read(session, &ids, true).await?.records;
-    let mut new = Vec::new();
+    let mut new_results = Vec::new();
     let mut replaced_results = Vec::new();
     let mut resolved_doubts = Vec::new();
     let mut follow_ups = Vec::new();
     for (&ending, &id) in endings.iter().zip(&ids) {
+        // An inconclusive response leaves an earlier call in doubt.
         if ending.conclusive || known.doubt(id).is_none() {
             resolved_doubts.push(id);
         }
@@ -155,12 +159,12 @@ pub(super) async fn record(
             follow_ups.extend(detail.follow_up(ending, &tables.prepared.shape.columns["payload"]));
         }
         replaced_results.extend(rejected.map(|_| id));
-        new.push(ending);
+        new_results.push(ending);
     }
     tables.delete(session, Table::Results, &replaced_results).await?;
-    insert_results(session, tables, &new, &known).await?;
+    insert_results(session, tables, &new_results, &known).await?;
     // Compare each new result with the references that other attempts saved in the in-doubt record.
-    for ending in new {
+    for ending in new_results {
         let Some(record) = known.doubts.get(ending.event.id.as_str()) else { continue };
         let heard = record.doubt.as_ref().and_then(|doubt| doubt.heard.as_ref()?.done_as());
         for late in [heard, record.second_reference.as_deref()] {
@@ -200,6 +204,8 @@ async fn append_follow_ups(
     let is_only_event = events.len() == 1;
     match (Appending { prepared }).run(session, events).await {
         Ok(_) => Ok(()),
+        // The id of a follow-up event is deterministic, so this one was appended before. With several events,
+        // the others may be missing.
         Err(AppendError::Duplicate(_)) if is_only_event => Ok(()),
         Err(AppendError::Store(error @ (StoreError::Unavailable(_) | StoreError::Contended(_)))) => {
             Err(error.into())

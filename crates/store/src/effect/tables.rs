@@ -60,6 +60,7 @@ pub(crate) async fn migration(session: &mut Session<'_>) -> Result<Vec<String>, 
     {
         let create = session.own(file).sql();
         let name = Identifier::table(table.name()).expect("the constant is a valid table name");
+        // The files that extend a table are written for the result table, so substitute this table's name.
         let names = Names::from([(Table::Results.name(), name)]);
         let render = |file| dialect.rendering().names(&names).render(dialect.template(file));
         // Only a database that cannot alter the table in place has a statement to restore its rows.
@@ -101,6 +102,7 @@ pub(super) struct Tables<'p> {
     pub prepared: &'p Prepared,
     /// The name of the outbox's table, as the config spells it.
     pub outbox: &'p str,
+    /// Whether both tables have the current layout.
     pub migrated: bool,
 }
 
@@ -182,7 +184,8 @@ impl<'p> Tables<'p> {
         query(&session.own_where(file, [("digest", self.migrated)])).set("outbox", self.outbox)
     }
 
-    /// Reads the records of `ids`. Results come last, so that a concurrent settle cannot hide a call.
+    /// Reads the records of `ids`, and locks them if `locked` is set. A settle replaces an in-doubt record
+    /// with a result, so results are read last: a concurrent settle then cannot hide a call.
     pub(super) async fn read(
         self,
         session: &mut Session<'_>,
@@ -239,7 +242,8 @@ impl<'p> Tables<'p> {
         insert.set("key", Uuid::new_v4().to_string()).execute(session).await.map(drop)
     }
 
-    /// Allows several outboxes to have an in-doubt record with the same event id.
+    /// Allows several outboxes to have an in-doubt record with the same event id, by dropping the unique
+    /// index on the id alone. The statement is empty for a database that has no such index.
     pub(super) async fn allow_shared_ids(self, session: &mut Session<'_>) -> Result<(), sqlx::Error> {
         let statement = session.own(IN_DOUBT_SHARE_IDS).sql();
         if self.migrated && !statement.is_empty() {

@@ -32,6 +32,7 @@ struct Changing<'s> {
     fix: String,
 }
 
+/// Warns about each column that changes on UPDATE, with the consequence for its events.
 pub(super) async fn columns(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
@@ -72,6 +73,8 @@ pub(crate) async fn order(
     Ok(changing.into_iter().map(finding).collect())
 }
 
+/// Finds the three causes of a change: an `ON UPDATE` clause, a generated column whose source changes, and a
+/// trigger that assigns the column.
 async fn find_changing_columns<'s>(
     session: &mut Session<'_>,
     mapping: &OutboxMapping,
@@ -79,21 +82,25 @@ async fn find_changing_columns<'s>(
 ) -> Result<Vec<Changing<'s>>, UnitError> {
     let table = mapping.table();
     let automatic = catalog::automatic_columns(session, table).await?;
+    // The name of each UPDATE trigger, and the columns that it assigns.
     let mut triggers: Vec<(String, Vec<String>)> = Vec::new();
     for row in catalog::introspect_table(session, INTROSPECT_UPDATE_TRIGGERS, table).await? {
         triggers.push((row.get("name")?, columns_assigned_by(&row.get::<String>("body")?, table.local())));
     }
-    let of_relays = WRITTEN_BY_RELAYS.iter().filter_map(|column| shape.column(column));
-    let mut moving: Vec<String> = of_relays.map(|column| column.name.to_ascii_lowercase()).collect();
-    moving.extend(automatic.on_update.iter().chain(triggers.iter().flat_map(|(_, set)| set)).cloned());
+    let written_by_relays = WRITTEN_BY_RELAYS.iter().filter_map(|column| shape.column(column));
+    let mut changing_on_update: Vec<String> =
+        written_by_relays.map(|column| column.name.to_ascii_lowercase()).collect();
+    changing_on_update
+        .extend(automatic.on_update.iter().chain(triggers.iter().flat_map(|(_, set)| set)).cloned());
 
     let mut found = Vec::new();
     // Applications may maintain these columns themselves, and relays do not need them to stay constant.
     let harmless = ["status", "attempts", "last_outcome", "last_error", "sent_at"];
-    for (contract, column) in shape.columns.iter().filter(|(name, _)| !harmless.contains(&name.as_str())) {
+    for (standard_name, column) in shape.columns.iter().filter(|(name, _)| !harmless.contains(&name.as_str()))
+    {
         let name = column.name.to_ascii_lowercase();
         let mut add =
-            |by_relays, cause, fix| found.push(Changing { column: contract, by_relays, cause, fix });
+            |by_relays, cause, fix| found.push(Changing { column: standard_name, by_relays, cause, fix });
         if automatic.on_update.contains(&name) {
             let cause =
                 "the column has ON UPDATE, so it changes whenever a program other than consign updates the \
@@ -102,10 +109,12 @@ async fn find_changing_columns<'s>(
             add(false, cause, session.without_on_update(table, column));
         }
         let expression = automatic.generated.iter().find(|(generated, _)| *generated == name);
-        let source = |(_, sql): &(String, String)| tokens(sql).into_iter().find(|word| moving.contains(word));
+        let source = |(_, sql): &(String, String)| {
+            tokens(sql).into_iter().find(|word| changing_on_update.contains(word))
+        };
         if let Some(source) = expression.and_then(source) {
             let fix = format!(
-                "map {contract} to a column that only the producer writes, in `columns` of this outbox"
+                "map {standard_name} to a column that only the producer writes, in `columns` of this outbox"
             );
             add(
                 true,
@@ -132,6 +141,7 @@ fn columns_assigned_by(body: &str, table: &str) -> Vec<String> {
     for statement in tokens.split(|token| token == ";") {
         let Some(set) = statement.iter().position(|token| token == "set") else { continue };
         let own_table = statement[..set].ends_with(&table);
+        // Split the SET list at the commas outside parentheses.
         let mut depth = 0;
         let list = statement[set + 1..].split(|token| {
             depth += i32::from(token == "(") - i32::from(token == ")");

@@ -1,4 +1,5 @@
-//! What the drivers' checks of the status column share.
+//! Reads the values that a status column allows, from its ENUM type or its CHECK constraint. The `doctor`
+//! checks of the drivers share this code.
 
 use crate::table::introspection::Column;
 use crate::table::mapping::STATUSES;
@@ -21,10 +22,12 @@ pub(crate) fn checked(definition: &str, column: &str) -> Option<Vec<String>> {
     let lower = definition.to_ascii_lowercase();
     lower.match_indices("check").find_map(|(at, word)| {
         let tokens = parenthesized(definition[at + word.len()..].trim_start())?;
+        // The condition must be the column's name and one list. PostgreSQL prints `IN (…)` as `= ANY (…)`.
         let (name, rest) = tokens.split_first()?;
         let is_list =
             rest.iter().any(|token| matches!(token, Token::Word(word) if word == "in" || word == "any"));
-        // The other words that a list may contain, apart from the names of types and character sets.
+        // These words make the condition more than a plain list. Other words, such as type names, are
+        // ignored.
         let is_logic =
             |word: &str| ["and", "or", "not", "all", "is", "like", "between", "case"].contains(&word);
         let is_plain = !rest.iter().any(|token| matches!(token, Token::Word(word) if is_logic(word)));

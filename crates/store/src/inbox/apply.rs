@@ -17,10 +17,11 @@ use crate::inbox::{Inbox, record};
 use crate::operators::record::draft::ConflictDraft;
 use crate::table::diagnostic::explain_unexpected_key;
 
-const BEGIN: &str = "SAVEPOINT consign_operation";
-const KEEP: &str = "RELEASE SAVEPOINT consign_operation";
-const UNDO: &str = "ROLLBACK TO SAVEPOINT consign_operation";
-const DISCARD: &str = "ROLLBACK TO SAVEPOINT consign_operation; RELEASE SAVEPOINT consign_operation";
+const SET_SAVEPOINT: &str = "SAVEPOINT consign_operation";
+const RELEASE_SAVEPOINT: &str = "RELEASE SAVEPOINT consign_operation";
+const ROLL_BACK_TO_SAVEPOINT: &str = "ROLLBACK TO SAVEPOINT consign_operation";
+const ROLL_BACK_AND_RELEASE: &str =
+    "ROLLBACK TO SAVEPOINT consign_operation; RELEASE SAVEPOINT consign_operation";
 
 impl<D: SqlxBackend> Inbox<D> {
     /// Records an operation's marker in the caller's transaction, for applications that run their own
@@ -74,7 +75,7 @@ impl<D: SqlxBackend> Inbox<D> {
     ) -> Result<Processed, ProcessError> {
         let prepared = self.prepared().await.map_err(ProcessError::Store)?;
         // The message is never the cause here: the caller's transaction may be aborted already.
-        let begun = session.begin_operation(BEGIN).await;
+        let begun = session.begin_operation(SET_SAVEPOINT).await;
         begun.map_err(|error| ProcessError::Store(self.store().classify(&error)))?;
         let result = match insert_marker(session, &prepared, operation).await {
             Ok(Insertion::Inserted) => match apply_guard(session, &prepared, operation).await {
@@ -87,7 +88,12 @@ impl<D: SqlxBackend> Inbox<D> {
                 .map_err(NotApplied::Unit),
             Err(error) => Err(error.into()),
         };
-        let end = if matches!(result, Ok(Processed::Stale) | Err(_)) { DISCARD } else { KEEP };
+        // End the savepoint in every case. The writes that stay are a new marker or a conflict record.
+        let end = if matches!(result, Ok(Processed::Stale) | Err(_)) {
+            ROLL_BACK_AND_RELEASE
+        } else {
+            RELEASE_SAVEPOINT
+        };
         let ended = session.run(end).await.map_err(|error| self.process_error(error));
         match result {
             Ok(processed) => ended.map(|()| processed),
@@ -133,7 +139,7 @@ impl<D: SqlxBackend> Inbox<D> {
         key_error: StoreError,
     ) -> Result<Processed, UnitError> {
         // A trigger may have written rows, although the marker was not inserted.
-        session.run(UNDO).await?;
+        session.run(ROLL_BACK_TO_SAVEPOINT).await?;
         let Some(existing) = prepared.prepare_read(&[operation])?.run_latest(session).await?.pop().flatten()
         else {
             // An INSERT that skips a taken key does not lock the existing marker.
@@ -187,7 +193,8 @@ async fn insert_marker(
     Ok(insert.insert_new(session).await?)
 }
 
-/// Checks the operation's guard, and saves the progress of its aggregate.
+/// Checks the operation's guard, and saves the progress of its aggregate. A guard orders the messages of
+/// an aggregate by version or state, and reports an outdated message as stale.
 async fn apply_guard(
     session: &mut Session<'_>,
     prepared: &Prepared,

@@ -37,6 +37,8 @@ impl<D: Backend> Inbox<D> {
     ) -> Result<Page<DeadDeliveryRecord, i64>, StoreError> {
         let store = self.store();
         let dialect = self.store().dialect();
+        // A filter could read the whole table, so first find the id of the last row that this page may
+        // examine. `None` means no bound: there is no filter, or fewer rows remain.
         let mut edge = None;
         if *criteria != Criteria::new(criteria.status) {
             let select = query(&Text::own(dialect, DEAD_DELIVERY_EDGE)).set("after_id", after);
@@ -45,13 +47,23 @@ impl<D: Backend> Inbox<D> {
         let flags = [("unresolved", true), ("after_id", true), ("edge_id", edge.is_some())];
         let text = Text::own_where(dialect, DEAD_DELIVERY_SELECT, flags.into_iter().chain(criteria.flags()));
         let select = criteria.bind(query(&text)).set("after_id", after).set("edge_id", edge);
+        // One extra row shows whether another page follows.
         let select = select.set("bytes_max", 0).set("limit", limit.saturating_add(1)).once();
-        Ok(Page::new(store.list(select, record).await?, limit, edge, |last| Some(last.id)))
+        Ok(Page::new(store.list(select, decode_dead_letter).await?, limit, edge, |last| Some(last.id)))
     }
 
     /// Returns one dead letter with its full payload.
     pub async fn dead_delivery(&self, id: i64) -> Result<Option<DeadDeliveryRecord>, StoreError> {
-        let reading = self.store().read(move |session| async move { Ok(find(session, DEAD_DELIVERY_SELECT, id).await?.as_ref().map(record).transpose()?) }.boxed());
+        let reading = self.store().read(move |session| {
+            async move {
+                Ok(find(session, DEAD_DELIVERY_SELECT, id)
+                    .await?
+                    .as_ref()
+                    .map(decode_dead_letter)
+                    .transpose()?)
+            }
+            .boxed()
+        });
         reading.await
     }
 
@@ -65,7 +77,7 @@ impl<D: Backend> Inbox<D> {
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let Some(row) = find(session, DEAD_DELIVERY_LOCK, id).await? else { return Ok(false) };
-                let mut dead = record(&row)?;
+                let mut dead = decode_dead_letter(&row)?;
                 if dead.resolved_at.is_some() {
                     return Ok(false);
                 }
@@ -86,7 +98,8 @@ impl<D: Backend> Inbox<D> {
         let unit = self.store().transact(Purpose::General, move |session| {
             async move {
                 let Some(row) = find(session, DEAD_DELIVERY_LOCK, id).await? else { return Ok(false) };
-                resolve(session, &record(&row)?, "discarded", &audit, "dead_delivery_discard").await
+                resolve(session, &decode_dead_letter(&row)?, "discarded", &audit, "dead_delivery_discard")
+                    .await
             }
             .boxed()
         });
@@ -110,7 +123,7 @@ async fn list(session: &mut Session<'_>, filter: &DeadFilter) -> Result<Vec<Dead
         .fetch_all(session)
         .await
         .map_err(with_migration_advice)?;
-    Ok(rows.iter().map(record).collect::<Result<_, _>>()?)
+    Ok(rows.iter().map(decode_dead_letter).collect::<Result<_, _>>()?)
 }
 
 /// Reads one dead letter with its full payload, by the statement `file`.
@@ -130,7 +143,7 @@ fn require_exact_id(parked: &ParkedDraft, row: &Row) -> Result<(), UnitError> {
     Ok(())
 }
 
-fn record(row: &Row) -> Result<DeadDeliveryRecord, sqlx::Error> {
+fn decode_dead_letter(row: &Row) -> Result<DeadDeliveryRecord, sqlx::Error> {
     let attempts: Option<i64> = row.get("attempts")?;
     Ok(DeadDeliveryRecord {
         id: row.get("id")?,
@@ -152,6 +165,7 @@ fn record(row: &Row) -> Result<DeadDeliveryRecord, sqlx::Error> {
     })
 }
 
+/// Marks the dead letter as resolved and writes the audit row. Returns false if it was resolved already.
 async fn resolve(
     session: &mut Session<'_>,
     dead: &DeadDeliveryRecord,

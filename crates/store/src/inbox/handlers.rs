@@ -35,7 +35,8 @@ pub(crate) trait Handlers: Statements + Send {
         async { Ok(()) }.boxed()
     }
 
-    /// Sets the guard savepoint, if the driver did not set it when the transaction began.
+    /// Sets the savepoint that detects a handler's own COMMIT or ROLLBACK, if the driver did not set it when
+    /// the transaction began.
     fn watch(&mut self) -> Pending<'_, ()> {
         async { Ok(self.script("SAVEPOINT consign_unit").await?) }.boxed()
     }

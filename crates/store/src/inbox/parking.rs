@@ -32,7 +32,7 @@ use crate::sql::{
 use crate::statement::text::Text;
 use crate::table::headers;
 
-/// Maximum number of held messages that one statement releases.
+/// The LIMIT in `parked_release.sql`. If that many messages were released, more may remain.
 const RELEASED_MAX: u64 = 1000;
 
 /// Maximum number of messages that one call leases, because their payloads are all in memory.
@@ -101,6 +101,7 @@ impl<D: Backend> Parking for Inbox<D> {
         unit.await
     }
 
+    /// Deletes a parked message. Returns false if it is no longer leased under this token.
     async fn unpark(&self, id: i64, lease_token: &str) -> Result<bool, StoreError> {
         let token = lease_token.to_owned();
         let unit = self.store().transact(Purpose::General, move |session| {
@@ -126,6 +127,8 @@ impl<D: Backend> Parking for Inbox<D> {
         unit.await
     }
 
+    /// Makes *held* messages due now: those that failed while no other message succeeded. Returns whether
+    /// more may remain.
     async fn release(&self, consumer: &str) -> Result<bool, StoreError> {
         let name = consumer.to_owned();
         let unit = self.store().transact(Purpose::General, move |session| {
@@ -138,6 +141,8 @@ impl<D: Backend> Parking for Inbox<D> {
         unit.await
     }
 
+    /// Moves the messages of these types that were parked under the name `unhandled`, because no consumer
+    /// handled them, to `consumer`.
     async fn adopt(&self, unhandled: &str, consumer: &str, event_types: &[String]) -> Result<(), StoreError> {
         if event_types.is_empty() {
             return Ok(());

@@ -1,4 +1,5 @@
-//! Stores the latest version and state that a consumer has applied for each aggregate, for its guards.
+//! Stores a consumer's *progress*: the latest version and state that it has applied for each aggregate. A
+//! guard compares a message with that progress to detect one that is outdated or too early.
 
 use std::collections::HashMap;
 
@@ -43,7 +44,7 @@ impl ProgressTexts {
         Self { select: own(PROGRESS_SELECT), insert: own(PROGRESS_INSERT), update: own(PROGRESS_UPDATE) }
     }
 
-    /// Locks and reads the progress rows, in the order of `wanted`.
+    /// Locks and reads the progress rows, in the order of `wanted`. An aggregate without a row has `None`.
     pub(super) async fn lock(
         &self,
         session: &mut Session<'_>,

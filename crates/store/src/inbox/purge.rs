@@ -1,4 +1,7 @@
 //! Purges markers that are older than the retention period, page by page in key order.
+//!
+//! Once its marker is gone, a duplicate looks like a new message. So the purge first records a *cut-off* for
+//! the consumer, which then does not apply messages that are older than it.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -184,6 +187,7 @@ impl<D: Backend> Inbox<D> {
                         break;
                     }
                 }
+                // More markers may follow if the page was full, or if the loop stopped early.
                 page.more = rows.len() as u64 == u64::from(limit) || page.examined < rows.len() as u64;
                 Ok(page)
             }
@@ -207,6 +211,8 @@ impl<D: Backend> Inbox<D> {
         }
     }
 
+    /// Deletes the markers in one transaction, with one statement per consumer, or per marker if
+    /// `one_by_one`.
     async fn delete(
         &self,
         statements: &Statements,

@@ -80,7 +80,8 @@ fn bind_message(record: Query, message: &MessageDraft) -> Query {
         .set("headers", &message.headers)
 }
 
-/// Runs reads whose failure must leave the transaction usable.
+/// Runs reads whose failure must leave the transaction usable. Where an error aborts the transaction, they
+/// run under a savepoint.
 pub(super) async fn attempt<T, W>(session: &mut Session<'_>, work: W) -> Result<T, UnitError>
 where
     W: for<'s, 'c> FnOnce(&'s mut Session<'c>) -> BoxFuture<'s, Result<T, UnitError>>,
@@ -153,6 +154,8 @@ pub(super) fn record_dead_letter<'a>(
             return insert_dead_letter(session, draft).await;
         };
         let largest = usize::try_from(largest).unwrap_or(usize::MAX);
+        // Each part repeats the headers. The lower bound keeps a part from being empty if they are very
+        // large.
         let part_bytes = largest.saturating_sub(draft.message.headers.len()).max(OVERHEAD_BYTES_MAX);
         for part in draft.parts(part_bytes) {
             insert_dead_letter(session, &part).await?;

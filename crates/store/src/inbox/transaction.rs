@@ -1,4 +1,10 @@
 //! An open inbox transaction, which holds the markers and the handler's business writes.
+//!
+//! The transaction runs in *steps*: each borrows the connection in a task of its own, with a time limit.
+//!
+//! A handler could end the transaction itself, for example with COMMIT or with DDL, which would separate its
+//! writes from their markers. So the *guard savepoint* `consign_unit` is set before a handler gets that
+//! chance. It disappears with the transaction, and the commit fails if it is gone.
 
 use std::collections::HashSet;
 use std::error::Error;
@@ -47,15 +53,17 @@ pub struct Transaction<D = Database> {
 
 /// The dialect-independent state of a [`Transaction`].
 pub(crate) struct Open {
+    /// The database transaction. It is `None` during a step, and stays so if the step is cancelled or times
+    /// out.
     live: Option<Live>,
     /// The error that forbids a commit.
     failed: Option<StoreError>,
     /// Whether the guard savepoint is set, which detects a handler that ends the transaction.
     watched: bool,
-    /// Whether the handler had the means to end the transaction.
-    exposed: bool,
+    /// Whether the handler got the sqlx transaction, or ran a statement that can end a transaction.
+    handler_may_have_ended: bool,
     /// Whether the last error response from the database was something other than a lock wait.
-    rejected: AtomicBool,
+    statement_was_rejected: AtomicBool,
     /// The statements that handlers have run in this transaction.
     statements: HashSet<String>,
     prepared: Arc<Prepared>,
@@ -99,13 +107,13 @@ impl<D: Backend> Transaction<D> {
 
     pub(super) async fn begin(prepared: Arc<Prepared>, shared: Arc<Shared>) -> Result<Self, StoreError> {
         let beginning = shared.database.clone().begin();
-        let (live, watched) = run_uncancelled(beginning).await.unwrap_or_else(|| Err(ended_error()))?;
+        let (live, watched) = run_uncancelled(beginning).await.unwrap_or_else(|| Err(shutdown_error()))?;
         let open = Open {
             live: Some(live),
             failed: None,
             watched,
-            exposed: false,
-            rejected: AtomicBool::new(false),
+            handler_may_have_ended: false,
+            statement_was_rejected: AtomicBool::new(false),
             statements: HashSet::new(),
             prepared,
             shared,
@@ -124,6 +132,7 @@ impl Open {
         !self.statements.contains(sql) && self.statements.insert(sql.to_owned())
     }
 
+    /// Returns the database transaction, unless an earlier step failed or was cancelled.
     fn live_transaction(&mut self) -> Result<&mut Live, StoreError> {
         match (&self.failed, &mut self.live) {
             (Some(failed), _) => Err(failed.clone()),
@@ -134,7 +143,7 @@ impl Open {
 
     /// Sets the guard savepoint, which detects whether the transaction has been ended early.
     async fn watch(&mut self) -> Result<(), StoreError> {
-        self.exposed = true;
+        self.handler_may_have_ended = true;
         if !self.watched {
             let set = self.step(|session| session.watch()).await;
             set.map_err(|error| self.classify(&error))?;
@@ -154,6 +163,7 @@ impl Open {
         let limit = self.database().unit_timeout();
         let (work, found) = unit::work(work);
         match run_uncancelled(run_step(live, limit, work)).await {
+            // The outer `None` means that the runtime shut down, and the inner one that the step timed out.
             Some(Some((live, result))) => {
                 self.live = Some(live);
                 result?;
@@ -162,7 +172,7 @@ impl Open {
             Some(None) => {
                 Err(StoreError::Unavailable(format!("a statement took longer than {limit:?}")).into())
             }
-            None => Err(ended_error().into()),
+            None => Err(shutdown_error().into()),
         }
     }
 
@@ -170,8 +180,11 @@ impl Open {
         self.step(move |session| async move { Ok(statement.execute(session).await?) }.boxed()).await
     }
 
-    /// Classifies a taken key among these markers by reading them. The key's name is not enough, because a key
-    /// on column prefixes is also called PRIMARY.
+    /// Finds out why an INSERT of these markers hit a unique key. Returns [`Mark::Taken`] if a marker exists,
+    /// and an error if some other key is the cause. Either way, the transaction can no longer commit.
+    ///
+    /// This reads the markers. The key's name is not enough, because a key on column prefixes is also called
+    /// PRIMARY.
     async fn classify_taken_key(
         &mut self,
         operations: &[&Operation],
@@ -216,14 +229,17 @@ impl Open {
         error
     }
 
+    /// Records whether the database rejected a statement, for [`Open::only_statement_failed`].
     fn note_rejection(&self, error: &(dyn Error + 'static)) {
         if let Some(answer) = handler_error::answer(error) {
-            self.rejected.store(!failure::is_lock_wait(answer), Ordering::Relaxed);
+            self.statement_was_rejected.store(!failure::is_lock_wait(answer), Ordering::Relaxed);
         }
     }
 
+    /// Returns whether the database rejected a statement but left the transaction open. The message may then
+    /// be the cause, whatever the error code says.
     async fn only_statement_failed(&mut self) -> bool {
-        if !self.rejected.load(Ordering::Relaxed) {
+        if !self.statement_was_rejected.load(Ordering::Relaxed) {
             return false;
         }
         // A failed transaction accepts no statements, so clear the failure for this one check.
@@ -233,6 +249,7 @@ impl Open {
         open
     }
 
+    /// Returns the Unix time before which the consumer's markers may have been purged, if there is one.
     async fn purge_cutoff(&mut self, consumer: &str) -> Result<Option<Duration>, StoreError> {
         if let Some(reading) = self.shared.cutoffs.cached_cutoff(consumer) {
             return Ok(reading.cutoff);
@@ -295,6 +312,7 @@ impl Open {
         self.failed.get_or_insert(error).clone()
     }
 
+    /// Inserts the markers, and stops at the first INSERT that finds a key taken.
     fn mark_all<'a>(&'a mut self, operations: &'a [&Operation]) -> BoxFuture<'a, Result<Mark, StoreError>> {
         Box::pin(async move {
             let prepared = Arc::clone(&self.prepared);
@@ -333,7 +351,7 @@ impl Open {
     ) -> BoxFuture<'a, Result<(), StoreError>> {
         Box::pin(async move {
             let saving = self.prepared.progress.build_saves(consumer, advances)?;
-            if self.exposed {
+            if self.handler_may_have_ended {
                 // Progress that is autocommitted without its marker would make the next attempt look stale.
                 self.require_open().await?;
             }
@@ -435,7 +453,7 @@ impl Open {
             match run_uncancelled(async move { tokio::time::timeout(limit, live.rollback()).await }).await {
                 Some(Ok(result)) => result.map_err(|error| self.database().classify(&error.into())),
                 Some(Err(_)) => Err(StoreError::Unavailable("the server did not respond to ROLLBACK".into())),
-                None => Err(ended_error()),
+                None => Err(shutdown_error()),
             }
         })
     }
@@ -528,6 +546,7 @@ fn run_step(
     .boxed()
 }
 
+/// Returns false only for ordinary queries and row changes, judged by the first word.
 fn may_end_transactions(sql: &str) -> bool {
     let word = sql.trim_start().split(|next: char| !next.is_ascii_alphabetic()).next().unwrap_or_default();
     !["INSERT", "UPDATE", "DELETE", "REPLACE", "SELECT", "WITH"]
@@ -548,6 +567,6 @@ fn abandoned_error() -> StoreError {
     StoreError::Unavailable("the transaction was rolled back because one of its steps was cancelled".into())
 }
 
-fn ended_error() -> StoreError {
+fn shutdown_error() -> StoreError {
     StoreError::Unavailable("the async runtime shut down".into())
 }

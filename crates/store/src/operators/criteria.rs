@@ -76,7 +76,8 @@ impl<T, P> Default for Page<T, P> {
 }
 
 impl<T, P> Page<T, P> {
-    /// `items` has more than `limit` entries if more match. `edge` is the last examined row, if others follow.
+    /// Builds a page from a query that asked for one row more than `limit`, which shows whether more match.
+    /// `edge` is the position of the last row that the query could examine; `None` if it reached the end.
     pub(crate) fn new(mut items: Vec<T>, limit: u32, edge: Option<P>, position: fn(&T) -> Option<P>) -> Self {
         if items.len() <= limit as usize {
             return Self { items, is_cut: edge.is_some(), next: edge };

@@ -1,4 +1,8 @@
 //! The numbers behind the dashboard's charts, in `consign_history`. Each method runs one statement.
+//!
+//! The table has a fixed number of *slots*, in three rings: steps of 10 seconds for an hour, 5 minutes for a
+//! day, and an hour for a week. Each process adds its samples to all three, and a new turn of a ring
+//! overwrites the old one.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -37,7 +41,9 @@ pub type Numbers = BTreeMap<&'static str, u64>;
 pub struct Slot {
     /// The length of the step: 10 seconds, 5 minutes or an hour.
     pub step: Duration,
+    /// When the step began.
     pub began: Duration,
+    /// When the slot was read, which gives its age.
     pub read_at: Duration,
     pub numbers: Numbers,
 }

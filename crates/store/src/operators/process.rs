@@ -1,4 +1,8 @@
-//! Leases in `consign_process`: a process holds a subject for a limited time and publishes facts about it.
+//! Leases in `consign_process`. A process holds a *subject*, which is any name, for a limited time, and
+//! stores free text with it, its *facts*.
+//!
+//! The dashboard uses them to list the running processes and to run scheduled work in only one. A [`Problem`]
+//! that a process reports is also a lease, so it disappears unless the process reports it again.
 
 use std::time::Duration;
 
@@ -39,6 +43,8 @@ impl Database {
                 if renew.execute(session).await.map_err(with_migration_advice)? == 1 {
                     return Ok(true);
                 }
+                // Delete the expired leases, so that the INSERT fails only if another process holds a valid
+                // one.
                 query(&session.own(PROCESS_FORGET)).execute(session).await?;
                 Ok(matches!(insert.insert_new(session).await?, Insertion::Inserted))
             }

@@ -1,4 +1,8 @@
 //! Stores the results of `consign reconcile`. Timestamps are text, in UTC.
+//!
+//! A *check* compares the keys of two sides, left and right, such as events and a consumer's markers. Each
+//! run stores its counts. The *discrepancies*, the keys on which the sides disagree, are kept only for the
+//! latest successful run.
 
 use std::collections::HashMap;
 use std::time::Duration;

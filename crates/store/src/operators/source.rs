@@ -1,4 +1,9 @@
-//! The findings of a source table, and the copy trigger as an alternative for an append-only table.
+//! The `doctor` checks for a *source table*: the application's own outbox table, whose failed events go to an
+//! ordinary outbox, the *retry table*.
+//!
+//! The relay marks each sent row of a source table, or deletes it if the table is *append-only*. It never
+//! sees a row that the producer deletes in the same transaction. For such producers, `copy_trigger`
+//! writes a trigger that copies each new row into the outbox.
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -44,6 +49,7 @@ impl<D: Backend> Outbox<D> {
             findings.extend(self.store().storage_findings(&own).await?);
         }
         findings.extend(marker::findings(self.store(), &intake, table).await?);
+        // An operator must *adopt* a table with existing rows, and so decide whether they are published.
         if table.is_append_only() && status.adopted.is_none() && status.waiting > 0 {
             let text =
                 "the table has rows that may already be published, so no relay publishes any of its rows";
@@ -51,6 +57,7 @@ impl<D: Backend> Outbox<D> {
                 "run `consign adopt --existing-rows publish`, or `consign adopt --existing-rows delete`";
             findings.push(Finding::error("append-only-not-adopted", name, text, fix));
         }
+        // The relay passes by (skips) a row that it can neither mark or delete, nor move to the retry table.
         if let Some(row) = intake.passed_by(None, 1).await?.pop() {
             let rows = counted(status.passed_by, "row");
             let id = row.event_id;
@@ -150,10 +157,13 @@ impl<D: Backend> Outbox<D> {
             }
         }
         let sources = self.store().table_columns(table.table.clone()).await?;
+        // Each column of the retry table needs a compatible type, enough length, and NULL if the source
+        // allows it.
         let mut unfit = Vec::new();
         for standard in ["event_id", "aggregate_type", "aggregate_id", "event_type", "payload"] {
             let Some(source) = table.column(standard) else { continue };
-            let Some((source, _)) = sources.iter().find(|it| it.0.name.eq_ignore_ascii_case(source.as_str()))
+            let Some((source, _)) =
+                sources.iter().find(|(column, _)| column.name.eq_ignore_ascii_case(source.as_str()))
             else {
                 continue;
             };
@@ -163,8 +173,8 @@ impl<D: Backend> Outbox<D> {
             let length = if is_text { source.length.unwrap_or(u64::MAX) } else { 36 };
             let length = if standard == "payload" { length } else { length.min(255) };
             let fits = shape.column(standard).is_some_and(|column| {
-                let is_open = [source.kind, ColumnKind::Text, ColumnKind::Bytes].contains(&column.kind);
-                is_open
+                let is_compatible = [source.kind, ColumnKind::Text, ColumnKind::Bytes].contains(&column.kind);
+                is_compatible
                     && column.length.is_none_or(|limit| limit >= length)
                     && (column.nullable || !source.nullable || standard.starts_with("event_"))
             });
@@ -192,6 +202,7 @@ impl<D: Backend> Outbox<D> {
                 .iter()
                 .any(|(it, _)| it.name.eq_ignore_ascii_case(name.as_str()) && it.kind == ColumnKind::Bytes)
         };
+        // Reject what the trigger cannot do. Header names become SQL strings, which limits their characters.
         let refusal = if sources.is_empty() {
             Some("it does not exist: correct [outbox.append_only]")
         } else if !table.has_debezium_layout() {
@@ -202,7 +213,7 @@ impl<D: Backend> Outbox<D> {
             table
                 .header_columns
                 .iter()
-                .any(|it| it.0.contains(['\'', '\\', '$']))
+                .any(|(header, _)| header.contains(['\'', '\\', '$']))
                 .then_some("rename its headers")
         };
         if let Some(why) = refusal {
@@ -213,6 +224,8 @@ impl<D: Backend> Outbox<D> {
             .store()
             .read(|session| async move { catalog::shape(session, OutboxMapping::TABLE, &own).await }.boxed());
         let payload = shape.await?.and_then(|shape| Some(shape.column("payload")?.kind));
+        // Map the names in `copy_trigger.sql`. The table's name is cut so that the whole name has at most 63
+        // bytes. An absent optional column maps to any column, because the flags below omit its lines.
         let trigger = format!("consign_copy_{:.50}", table.table.local());
         names.insert("copy_name", Identifier::joined(table.table.schema(), &trigger));
         for (standard, actual) in [
@@ -236,13 +249,16 @@ impl<D: Backend> Outbox<D> {
             ("text_payload", payload == Some(ColumnKind::Text)),
         ])
         .collect();
+        // Fill in the `{…}` placeholders. `{pairs}` are the arguments that build a JSON object from header
+        // columns.
         let pair = |(header, column): &(String, Identifier)| {
             dialect.rendering().render(&format!("'{header}', @text(NEW.\"{column}\")"))
         };
         let pairs: Vec<String> = table.header_columns.iter().map(pair).collect();
         let sql = dialect.rendering().names(&names).present(&words).render(dialect.template(COPY_TRIGGER));
         let sql = sql.replace("{pairs}", &pairs.join(", "));
-        // A name can contain dollar signs.
+        // Find a dollar quote for the function's body that the SQL does not contain. A name can have dollar
+        // signs.
         let tag = (0..sql.len()).map(|number| format!("$body{number}$")).find(|tag| !sql.contains(tag));
         let empty = headers::EMPTY.map(|text| format!("'{}'", text.to_ascii_lowercase())).join(", ");
         let zone = zone_literal(self.store().driver().time_zone().unwrap_or("UTC"));

@@ -182,6 +182,9 @@ pub const PENDING_MAX: u32 = 1_000;
 pub const UNTAKEN_MAX: u32 = 1_000;
 
 /// Formats a route for operators, filling in the event type and replacing other placeholders with `*`.
+///
+/// `scope` is the destination, the event type and the key template, separated by spaces. For example,
+/// `bus Paid {event_type}.{aggregate_id}` becomes `bus Paid Paid.*`.
 pub fn route_name(scope: &str) -> String {
     let event_type = scope.split_once(' ').and_then(|(_, rest)| rest.rsplit_once(' ')).unwrap_or_default().0;
     let varying = ["{aggregate_type}", "{aggregate_id}", "{business_key}"];

@@ -29,7 +29,7 @@ pub(crate) use cell::Form;
 use cell::StorageClass;
 pub use cell::{Cell, plain_number};
 
-/// Number of columns that precede the table's own in `row_walk.sql`.
+/// Number of result columns that precede the table's own: whether the row matches, and its age in seconds.
 const LEADING_COLUMNS: usize = 2;
 
 /// What a driver declares for table scans. The functions take a column's declared type in lower case.
@@ -136,12 +136,15 @@ pub struct LackingEvent {
 pub struct TableWalk {
     database: Database,
     names: Names,
+    /// The SQL condition from the config, or `TRUE`.
     condition: String,
-    /// The required value of the key's first column, which is then omitted from `choose_key`.
+    /// The required value of the key's first column, which is then omitted from `key`.
     key_prefix: Option<(ScannedColumn, String)>,
     /// The required value of a column that does not begin the key.
     only: Option<(ScannedColumn, String)>,
+    /// The columns of the unique key that orders the scan.
     key: Vec<ScannedColumn>,
+    /// The columns whose values the caller asked for.
     columns: Vec<ScannedColumn>,
 }
 
@@ -158,6 +161,7 @@ impl Database {
     /// Prepares a scan. Fails if the table or a column does not exist, or if the table has no suitable key.
     pub async fn walk(&self, rows: Rows) -> Result<TableWalk, StoreError> {
         let table = Identifier::table(&rows.table).map_err(unusable_table_error)?;
+        // `row_walk.sql` is written for the marker table, so map that name to the table to scan.
         let mut names = Names::from([(MarkerMapping::TABLE, table.clone())]);
         let owned_names = names.clone();
         let owned_table = table.clone();
@@ -190,24 +194,25 @@ impl Database {
                 unusable_table_error(format!("{table} has no column {name}: it has {}", known.join(", ")))
             })
         };
-        let read = |name: &String| {
+        let scanned_column = |name: &String| {
             let Column { name, kind, declared, .. } = column(name)?;
             let form = (dialect.scanning.form)(*kind, &declared.to_ascii_lowercase());
             Ok::<_, StoreError>(ScannedColumn { name: qualified(name), kind: *kind, form })
         };
         if let Some(at) = &rows.at {
-            if read(at)?.kind == ColumnKind::Integer {
+            if scanned_column(at)?.kind == ColumnKind::Integer {
                 return Err(unusable_table_error(format!(
                     "{table}.{at} holds numbers: set `at` to a timestamp column"
                 )));
             }
             names.insert("at", Identifier::column(&column(at)?.name).map_err(unusable_table_error)?);
         }
+        // Page by a unique key, or else by the database's hidden row id.
         let mut key: Vec<ScannedColumn> = match (
             choose_key(dialect, &shape, &indexes),
             dialect.scanning.row_id,
         ) {
-            (Some(key), _) => key.iter().map(read).collect::<Result<_, _>>()?,
+            (Some(key), _) => key.iter().map(scanned_column).collect::<Result<_, _>>()?,
             (None, Some(row_id)) if !is_view => {
                 vec![ScannedColumn { name: qualified(row_id), kind: ColumnKind::Integer, form: Form::Bytes }]
             }
@@ -218,17 +223,20 @@ impl Database {
                 )));
             }
         };
-        let mut only =
-            rows.only.map(|(column, text)| Ok::<_, StoreError>((read(&column)?, text))).transpose()?;
+        let mut only = rows
+            .only
+            .map(|(column, text)| Ok::<_, StoreError>((scanned_column(&column)?, text)))
+            .transpose()?;
+        // If `only` fixes the key's first column, seek to that value and page by the remaining columns.
         let key_prefix = only.take_if(|(column, _)| key.len() > 1 && key[0].name == column.name);
         key.drain(..usize::from(key_prefix.is_some()));
-        let columns = rows.columns.iter().map(read).collect::<Result<_, _>>()?;
+        let columns = rows.columns.iter().map(scanned_column).collect::<Result<_, _>>()?;
         let condition = rows.condition.unwrap_or_else(|| "TRUE".into());
         Ok(TableWalk { database: self.clone(), names, condition, key_prefix, only, key, columns })
     }
 }
 
-/// Chooses a unique key whose sort order matches its comparisons.
+/// Chooses a unique key whose sort order matches its comparisons, and prefers the primary key.
 fn choose_key(dialect: Dialect, shape: &TableShape, indexes: &[Index]) -> Option<Vec<String>> {
     let can_page_by = |column: &Column| {
         let is_ordered = (dialect.scanning.is_ordered)(&column.declared.to_ascii_lowercase());
@@ -271,7 +279,8 @@ impl TableWalk {
             .first()
             .ok_or_else(|| unusable_table_error("the scan has no column to search by"))?;
         // `only` filters the result anyway. As part of the range it lets the database use an index that begins with it.
-        let only = self.only.as_ref().map(|(read, _)| format!("{} = ? AND ", read.name)).unwrap_or_default();
+        let only =
+            self.only.as_ref().map(|(column, _)| format!("{} = ? AND ", column.name)).unwrap_or_default();
         let mut found = Vec::new();
         for list in values.chunks(LIST_MAX) {
             let range = format!("{only}{} IN ({})", column.name, vec!["?"; list.len()].join(", "));
@@ -295,11 +304,11 @@ impl TableWalk {
         rows: u32,
     ) -> Result<Page<TypedRow>, StoreError> {
         let dialect = self.database.dialect();
-        let key = self.key.iter().map(|read| {
-            let form = if read.kind == ColumnKind::Bytes { Form::Bytes } else { Form::Printed };
-            form.select_expressions(dialect, &read.name)
+        let key = self.key.iter().map(|column| {
+            let form = if column.kind == ColumnKind::Bytes { Form::Bytes } else { Form::Printed };
+            form.select_expressions(dialect, &column.name)
         });
-        let columns = self.columns.iter().map(|read| read.form.select_expressions(dialect, &read.name));
+        let columns = self.columns.iter().map(|column| column.form.select_expressions(dialect, &column.name));
         let columns: Vec<String> = key.chain(columns).collect();
         let select = self.select(&columns.join(", "), range, None).bind_all(values).bind(rows).once();
         let found =
@@ -315,14 +324,15 @@ impl TableWalk {
     /// Formats a position for messages, such as `id = 7`.
     pub fn describe(&self, position: &Position) -> String {
         let quote = self.database.dialect().quote;
-        let columns = self.key.iter().zip(position).map(|(read, value)| {
-            let name = read.name.rsplit(quote).nth(1).unwrap_or_default();
-            format!("{name} = {}", read.form.bytes(value.clone()).text().unwrap_or_default())
+        let columns = self.key.iter().zip(position).map(|(column, value)| {
+            let name = column.name.rsplit(quote).nth(1).unwrap_or_default();
+            format!("{name} = {}", column.form.bytes(value.clone()).text().unwrap_or_default())
         });
         columns.collect::<Vec<_>>().join(", ")
     }
 
-    /// Locks a row, and computes the payload of its event.
+    /// Locks a row, and computes the payload of its missing event. Fails if the row no longer matches, is too
+    /// old, or gives a NULL payload.
     pub(crate) async fn payload(
         &self,
         session: &mut Session<'_>,
@@ -330,7 +340,7 @@ impl TableWalk {
     ) -> Result<Vec<u8>, UnitError> {
         let cast = self.database.dialect().rendering().render("@bytes(@text('payload'))");
         let payload = cast.replace("'payload'", &format!("({}\n)", lacking.payload));
-        let same: Vec<String> = self.key.iter().map(|read| format!("{} = ?", read.name)).collect();
+        let same: Vec<String> = self.key.iter().map(|column| format!("{} = ?", column.name)).collect();
         let values = (0..self.key.len()).map(|index| self.bind(&lacking.row, index));
         let values: Vec<_> = values.collect::<Result<_, _>>()?;
         let select = self.select(&payload, &same.join(" AND "), Some("locked")).bind_all(values).bind(1);
@@ -348,7 +358,8 @@ impl TableWalk {
         Err(StoreError::Data(reason.into()).into())
     }
 
-    /// Builds the query, and binds the values that precede those of `range`.
+    /// Builds the query, and binds the values that precede those of `range`. The caller binds those, and then
+    /// the limit. `word` is an extra template flag.
     fn select(&self, columns: &str, range: &str, word: Option<&str>) -> Query {
         let dialect = self.database.dialect();
         let dated = enabled_flags([("dated", self.names.get("at").is_some())]);
@@ -356,7 +367,7 @@ impl TableWalk {
         let template =
             dialect.rendering().names(&self.names).present(&words).render(dialect.template(ROW_WALK));
         let with_equality = |by: &Option<(ScannedColumn, String)>, condition: &str| {
-            let by = by.as_ref().map(|(read, _)| format!("{} = ? AND ", read.name));
+            let by = by.as_ref().map(|(column, _)| format!("{} = ? AND ", column.name));
             // A condition may end with a comment.
             format!("{}({condition}\n)", by.unwrap_or_default())
         };
@@ -375,7 +386,8 @@ impl TableWalk {
             .bind_all(self.only.iter().chain(&self.key_prefix).map(|(_, text)| text))
     }
 
-    /// Returns the condition for rows after a position, and the key column for each placeholder.
+    /// Returns the condition for rows after a position, and the key column for each placeholder. For the key
+    /// `a, b`, that is `(a, b) > (?, ?)` with 0, 1, or `a > ? OR a = ? AND b > ?` with 0, 0, 1.
     fn after_position(&self) -> (String, Vec<usize>) {
         let indexes_in_key = 0..self.key.len();
         if self.database.dialect().scanning.seeks_by_row {
@@ -383,7 +395,7 @@ impl TableWalk {
             return (row, indexes_in_key.collect());
         }
         let step = |last: usize| {
-            let same = self.key[..last].iter().map(|read| format!("{} = ?", read.name));
+            let same = self.key[..last].iter().map(|column| format!("{} = ?", column.name));
             same.chain([format!("{} > ?", self.key[last].name)]).collect::<Vec<_>>().join(" AND ")
         };
         (
@@ -393,20 +405,21 @@ impl TableWalk {
     }
 
     fn key_names(&self) -> String {
-        self.key.iter().map(|read| read.name.as_str()).collect::<Vec<_>>().join(", ")
+        self.key.iter().map(|column| column.name.as_str()).collect::<Vec<_>>().join(", ")
     }
 
     /// Converts one column of a position to a bind value.
     fn bind<'v>(&self, position: &'v Position, index: usize) -> Result<Bind<'v>, StoreError> {
-        let read = &self.key[index];
+        let column = &self.key[index];
         let value = &position[index];
+        // Only a position from SQLite has the extra element with storage classes.
         let Some(class) = position.get(self.key.len()).and_then(|classes| classes.get(index)) else {
-            return Ok(read.bind(value));
+            return Ok(column.bind(value));
         };
         StorageClass::of(*class).bind(value).ok_or_else(|| {
             unusable_table_error(format!(
                 "cannot page by {}, which holds text that is not UTF-8: store such keys as blobs",
-                read.name
+                column.name
             ))
         })
     }
@@ -431,7 +444,7 @@ impl TableWalk {
             return Ok((position, None));
         }
         let cells = self.columns.iter().zip(result_columns);
-        let cells = cells.map(|(read, index)| read.form.read(self.database.dialect(), row, index));
+        let cells = cells.map(|(column, index)| column.form.read(self.database.dialect(), row, index));
         let cells = cells.collect::<Result<_, _>>()?;
         Ok((position.clone(), Some(TypedRow { position, cells, age: age(row, 1)? })))
     }

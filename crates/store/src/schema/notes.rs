@@ -28,10 +28,12 @@ pub(super) async fn table_notes(
     }
     let quote = session.dialect().quote;
     let alter = format!("ALTER TABLE {} ", table.quoted(quote));
-    let own = statements.iter().filter(|sql| sql.contains(&alter));
+    let alterations = statements.iter().filter(|sql| sql.contains(&alter));
     // Count only quoted columns. consign's own are unquoted, and are never the only visible ones added.
-    let adding = || own.clone().flat_map(|sql| sql.split("ADD COLUMN ")).filter(|sql| sql.starts_with(quote));
-    if adding().any(|column| !server.invisible_columns || !column.contains("INVISIBLE")) {
+    let added_columns =
+        || alterations.clone().flat_map(|sql| sql.split("ADD COLUMN ")).filter(|sql| sql.starts_with(quote));
+    // A visible column breaks the application's statements that have no column list.
+    if added_columns().any(|column| !server.invisible_columns || !column.contains("INVISIBLE")) {
         let insert = if server.short_inserts {
             String::new()
         } else {
@@ -41,7 +43,7 @@ pub(super) async fn table_notes(
             "{table} gains visible columns. These statements fail afterwards unless they list their columns: \
              {insert}INSERT INTO ... SELECT * FROM {table}"
         ));
-    } else if adding().next().is_some() {
+    } else if added_columns().next().is_some() {
         notes.push(format!(
             "{table} gains invisible columns, so statements without a column list keep working. SELECT * does not show \
              the new columns: name them to read or copy them"

@@ -1,6 +1,8 @@
-//! The DDL of all of consign's tables, for a migration tool. It needs no connection, so versions replace the catalog.
+//! The DDL of all of consign's tables, as a script for an external migration tool. There is no connection to
+//! inspect, so the caller states which schema version the database has.
 //!
-//! To change the schema, raise [`SCHEMA_VERSION`], and add the table to [`TABLES`] or its change to [`Script::upgrades`].
+//! To change the schema, raise [`SCHEMA_VERSION`], and add the table to [`TABLES`] or its change to
+//! [`Script::upgrades`].
 
 use std::collections::BTreeSet;
 
@@ -47,7 +49,7 @@ const TABLES: [(u32, &str, File); 25] = [
     (4, "consign_copy", sql::CREATE_CONSIGN_COPY),
 ];
 
-/// The tables that a file needs only for source tables, which it has since version 4.
+/// The tables that a SQLite file gained only in version 4, with its support for source tables.
 const ADDED_TO_FILES_IN_4: [&str; 3] = ["consign_partition", "consign_intake", "consign_passed_by"];
 
 /// The statements that bring the tables, under their default names, to [`SCHEMA_VERSION`].
@@ -93,8 +95,8 @@ impl Script {
         let created = TABLES
             .iter()
             .filter(|(added, table, _)| {
-                let is_late = self.dialect.locks_all && ADDED_TO_FILES_IN_4.contains(table);
-                from < if is_late { 4 } else { *added }
+                let is_added_in_4 = self.dialect.locks_all && ADDED_TO_FILES_IN_4.contains(table);
+                from < if is_added_in_4 { 4 } else { *added }
             })
             .map(|(_, table, file)| self.create(table, *file));
         let scripts: Vec<String> = schema.chain(self.upgrades(from)).chain(created).collect();
@@ -115,6 +117,8 @@ impl Script {
     /// Returns the changes to the tables that exist in version `from`.
     fn upgrades(&self, from: u32) -> Vec<String> {
         let mut scripts = Vec::new();
+        // The outbox gains consign's own columns. `present` lists what version `from` already has, and the
+        // file adds the rest.
         if matches!(from, 1 | 2) {
             let inline = INLINE_COLUMNS.iter().chain([&PADDING_COLUMN]).filter(|_| from == 2);
             let present =
@@ -123,6 +127,8 @@ impl Script {
             let names = self.names("outbox_event", "outbox_event");
             scripts.push(render(self.dialect, sql::EXTEND_OUTBOX_EVENT, &names, &present));
         }
+        // The two tables for HTTP calls gain a new key and a digest. One file serves both, under the result
+        // table's name.
         if from == 2 {
             for (_, table, create) in
                 TABLES.iter().filter(|(_, table, _)| table.starts_with("consign_effect_"))

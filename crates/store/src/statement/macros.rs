@@ -1,4 +1,7 @@
 //! The macros of SQL templates, such as `@now` and `@after(time, offset)`. See `sql/macros.sql`.
+//!
+//! A definition is a line such as `-- @define after(time, offset)`, and the lines up to the next definition
+//! are its body. The body refers to a parameter as `{time}`.
 
 use std::collections::HashMap;
 

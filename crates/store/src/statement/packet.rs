@@ -43,7 +43,8 @@ pub(crate) fn rows<T>(items: &[T], weigh: impl Fn(&T) -> usize) -> usize {
     1 << fitting.count().max(1).ilog2()
 }
 
-/// Returns the number of items for the next `IN` list, allowing for padding: at least one, if any remain.
+/// Returns the number of items for the next `IN` list: at least one, if any remain. A list is padded to a
+/// power of two by repeating its last item, and must fit with that padding.
 pub(crate) fn list<T>(items: &[T], weigh: impl Fn(&T) -> usize) -> usize {
     let mut bytes = 0_usize;
     let mut fitting = 1;

@@ -8,6 +8,8 @@ use crate::statement::{Draft, Part, Rendering};
 use crate::table::introspection::TableShape;
 use crate::table::mapping::Names;
 
+/// A statement with its names, macros and optional lines resolved. Only its values and list lengths are
+/// missing. Clones are cheap.
 #[derive(Clone, Debug)]
 pub(crate) struct Text {
     dialect: Dialect,
@@ -20,6 +22,7 @@ impl Text {
         Self::rendered(dialect, &dialect.rendering(), file)
     }
 
+    /// Like [`Self::own`], with template flags. Each of `words` is a flag's name and whether it is set.
     pub(crate) fn own_where<'w>(
         dialect: Dialect,
         file: File,
@@ -33,6 +36,7 @@ impl Text {
         Self::with_words(dialect, file, names, shape, [])
     }
 
+    /// Like [`Self::new`], with template flags, which turn the file's `-- ? flag:` lines on or off.
     pub(crate) fn with_words<'w>(
         dialect: Dialect,
         file: File,
@@ -45,6 +49,7 @@ impl Text {
         Self::rendered(dialect, &dialect.rendering().names(names).present(&present), file)
     }
 
+    /// Renders `file` with options that the caller has prepared.
     pub(crate) fn rendered(dialect: Dialect, rendering: &Rendering<'_>, file: File) -> Self {
         Self { dialect, draft: Arc::new(rendering.draft(dialect.template(file))) }
     }
@@ -73,5 +78,5 @@ impl Text {
 pub(crate) fn enabled_flags<'w>(
     words: impl IntoIterator<Item = (&'w str, bool)>,
 ) -> impl Iterator<Item = String> {
-    words.into_iter().filter(|(_, taken)| *taken).map(|(word, _)| word.to_owned())
+    words.into_iter().filter(|(_, is_set)| *is_set).map(|(word, _)| word.to_owned())
 }

@@ -12,14 +12,14 @@ const REPLACEMENT: char = '?';
 /// Truncates `text` to the length of `column`, and replaces characters that its character set lacks.
 pub fn fitted(text: &str, column: &Column) -> String {
     let limit = column.length.unwrap_or(CHARACTERS_MAX).min(CHARACTERS_MAX);
-    let narrow = |character: char| match column.character_set.as_deref() {
+    let is_storable = |character: char| match column.character_set.as_deref() {
         None | Some("utf8mb4" | "binary" | "utf16" | "utf32") => true,
         Some("utf8mb3" | "utf8" | "ucs2") => character as u32 <= 0xFFFF,
         Some(_) => character.is_ascii(),
     };
     let printable = text
         .chars()
-        .map(|character| if character != '\0' && narrow(character) { character } else { REPLACEMENT });
+        .map(|character| if character != '\0' && is_storable(character) { character } else { REPLACEMENT });
     let mut remaining = limit;
     printable
         .take_while(|character| {

@@ -1,5 +1,7 @@
 //! Stores the payload of a pushed message so that it is read back byte for byte, whatever the column's type.
 //!
+//! A consumer with `push_to` stores each message as an outbox event, which the relay *pushes* over HTTP.
+//!
 //! | The column | `payload` holds | Added header |
 //! |---|---|---|
 //! | keeps the payload | the payload | none |
@@ -24,6 +26,7 @@ pub(crate) fn encode(event: &mut NewEvent, shape: &TableShape, dialect: Dialect)
     if !matches!(column.kind, ColumnKind::Json | ColumnKind::Text) {
         return;
     }
+    // MariaDB reports a JSON column as text with a certain collation, but accepts only JSON in it.
     let is_plain_text = column.kind == ColumnKind::Text
         && dialect.json_as_text.is_none_or(|(declared, collation)| {
             column.declared != declared || column.collation.as_deref() != Some(collation)
@@ -32,11 +35,13 @@ pub(crate) fn encode(event: &mut NewEvent, shape: &TableShape, dialect: Dialect)
     if is_plain_text && std::str::from_utf8(&payload).is_ok_and(|text| !text.contains('\0')) {
         return;
     }
+    // `unmarked` removes a byte-order mark, which a JSON column would reject.
     let is_json = Json::parse(&payload).is_ok() && unmarked(&payload).len() == payload.len();
     if let Some(text) = std::str::from_utf8(&payload).ok().filter(|_| is_json) {
         if dialect.rewritten_json != Some(column.declared.as_str()) {
             return;
         }
+        // The column rewrites JSON, so try to keep the original in a header. If that fails, use base64 below.
         event.headers.push((ORIGINAL.into(), text.into()));
         let written = headers::write(&event.headers).ok().flatten().unwrap_or_default();
         let has_room = shape.column("headers").is_some_and(|column| column.excess(&written).is_none());

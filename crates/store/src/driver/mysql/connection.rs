@@ -29,7 +29,8 @@ const SESSION_UNLIMITED: &str = include_str!("sql/session_unlimited.sql");
 const MIGRATE_LOCK: &str = include_str!("sql/migrate_lock.sql");
 const MIGRATE_UNLOCK: &str = include_str!("sql/migrate_unlock.sql");
 
-/// Commits, but fails first if the transaction that set the guard savepoint has ended.
+/// Commits an inbox transaction. The RELEASE fails first if the handler has ended the transaction, because
+/// the savepoint `consign_unit` then no longer exists.
 const COMMIT_WATCHED: &str = "RELEASE SAVEPOINT consign_unit; COMMIT; SET autocommit = 1";
 
 /// Connection settings for a MySQL or MariaDB server.
@@ -120,10 +121,10 @@ pub struct Database {
     pools: Arc<Pools<Sessions>>,
     time_zone: Option<String>,
     /// Whether the options explicitly disable encryption, rather than leaving it to the URL.
-    plain: bool,
+    tls_disabled_on_purpose: bool,
 }
 
-/// How connections are used.
+/// MySQL's way to set up connections and begin transactions, for the shared [`Pools`].
 struct Sessions {
     /// For idempotent API requests: the seconds after which the server ends an idle session. Autocommit then
     /// stays off, even after a deadlock.
@@ -182,7 +183,7 @@ impl Database {
                 unit_timeout,
             )),
             time_zone: options.time_zone.clone(),
-            plain: options.encryption == Encryption::Off,
+            tls_disabled_on_purpose: options.encryption == Encryption::Off,
         }
     }
 
@@ -202,10 +203,11 @@ impl Database {
     }
 
     pub(super) fn transport(&self) -> Transport<'_> {
-        transport(&self.pools.connector.address, self.plain)
+        transport(&self.pools.connector.address, self.tls_disabled_on_purpose)
     }
 }
 
+/// Describes the connection for the TLS check. `accepted` means that the config disables TLS on purpose.
 pub(in crate::driver) fn transport(address: &MySqlConnectOptions, accepted: bool) -> Transport<'_> {
     let mode = match address.get_ssl_mode() {
         MySqlSslMode::Disabled => Encryption::Off,
@@ -248,6 +250,8 @@ impl Server for Sessions {
         .boxed()
     }
 
+    /// Claims and settles need no BEGIN, because their connections have autocommit off. Polls and reads run
+    /// outside a transaction.
     fn begin(&self, purpose: Option<Purpose>) -> Option<&str> {
         (purpose == Some(Purpose::General)).then_some("START TRANSACTION")
     }
@@ -258,6 +262,7 @@ impl Server for Sessions {
         Some(if self.wait_timeout.is_some() { "ROLLBACK" } else { "ROLLBACK; SET autocommit = 1" })
     }
 
+    /// The pool closes an idle connection well before the server's `wait_timeout` would.
     fn idle_max(&self) -> Option<Duration> {
         self.wait_timeout.map(|seconds| Duration::from_secs(seconds) / 3)
     }
@@ -348,9 +353,10 @@ impl Driver for Database {
 
 /// Takes the named lock that allows only one migration per database at a time.
 pub(crate) async fn lock_schema(connection: &mut MySqlConnection) -> Result<(), UnitError> {
-    let plain = DIALECT.rendering();
-    raw_sql(AssertSqlSafe(plain.render(SESSION_UNLIMITED))).execute(&mut *connection).await?;
-    let locked = match raw_sql(AssertSqlSafe(plain.render(MIGRATE_LOCK))).fetch_one(connection).await {
+    let rendering = DIALECT.rendering();
+    raw_sql(AssertSqlSafe(rendering.render(SESSION_UNLIMITED))).execute(&mut *connection).await?;
+    let locked = match raw_sql(AssertSqlSafe(rendering.render(MIGRATE_LOCK))).fetch_one(connection).await {
+        // Some clusters have no named locks. The migration then runs without one.
         Err(error) if failure::is_lock_unknown(&error) => return Ok(()),
         locked => locked?,
     };
@@ -387,9 +393,9 @@ pub(crate) async fn begin_operation(
 
 /// Applies consign's session settings and verifies the isolation level.
 pub(crate) async fn prepare_session(connection: &mut MySqlConnection) -> Result<(), sqlx::Error> {
-    let plain = DIALECT.rendering();
-    raw_sql(AssertSqlSafe(plain.render(SESSION))).execute(&mut *connection).await?;
-    let row = raw_sql(AssertSqlSafe(plain.render(SESSION_ISOLATION))).fetch_one(connection).await?;
+    let rendering = DIALECT.rendering();
+    raw_sql(AssertSqlSafe(rendering.render(SESSION))).execute(&mut *connection).await?;
+    let row = raw_sql(AssertSqlSafe(rendering.render(SESSION_ISOLATION))).fetch_one(connection).await?;
     let level: String = row.try_get_unchecked(0)?;
     if level != "READ-COMMITTED" {
         return Err(sqlx::Error::Configuration(

@@ -6,6 +6,9 @@ use sqlx::mysql::MySqlDatabaseError;
 
 const MESSAGE_BYTES_MAX: usize = 300;
 
+/// `ER_SP_DOES_NOT_EXIST`, which the server also reports for a missing savepoint.
+const NO_SUCH_SAVEPOINT: u16 = 1305;
+
 /// Errors that affect the whole server: read-only mode; a lost or killed session; exhausted connections,
 /// prepared statements, memory or locks; a full or failing disk; a rejection by group replication; denied
 /// access.
@@ -21,14 +24,15 @@ pub(crate) fn is_rolled_back(error: &sqlx::Error) -> bool {
         .is_some_and(|server| matches!(server.number(), 1213 | 1205 | 3101 | 1290 | 1792 | 1836))
 }
 
-/// A trigger can raise the same codes, so this checks the text. consign's sessions get errors in English.
+/// Returns whether another session's lock caused the error. A trigger can raise the same codes, so this
+/// checks the text. consign's sessions get errors in English.
 pub(super) fn is_lock_wait(answer: &dyn DatabaseError) -> bool {
     let message = answer.message().to_ascii_lowercase();
     ["lock wait timeout", "deadlock", "nowait", "is locked"].iter().any(|text| message.contains(text))
 }
 
 pub(crate) fn is_savepoint_gone(answer: &dyn DatabaseError) -> bool {
-    answer.try_downcast_ref::<MySqlDatabaseError>().is_some_and(|server| server.number() == 1305)
+    answer.try_downcast_ref::<MySqlDatabaseError>().is_some_and(|server| server.number() == NO_SUCH_SAVEPOINT)
 }
 
 /// Returns whether the server is read-only, as after a failover. Its connections must then be replaced.
@@ -78,6 +82,7 @@ pub(crate) fn classify(server: &MySqlDatabaseError) -> StoreError {
 
 /// Redacts quoted values, which may come from payloads, but keeps the names of columns, keys and tables.
 fn redact_message(message: &str) -> String {
+    // These texts precede a value in the server's messages, as in `Duplicate entry 'x' for key 'PRIMARY'`.
     let opening = [": '", "entry '", "string '"]
         .iter()
         .find_map(|before| message.find(before).map(|at| at + before.len() - 1));
@@ -85,6 +90,8 @@ fn redact_message(message: &str) -> String {
     crate::table::diagnostic::cut(&shown, MESSAGE_BYTES_MAX).to_owned()
 }
 
+/// Replaces the quoted value that starts at the index `opening` with `(value)`. The value may contain quotes
+/// itself, so its end is searched from the right.
 fn redact_quoted(message: &str, opening: usize) -> String {
     let rest = &message[opening + 1..];
     let end =

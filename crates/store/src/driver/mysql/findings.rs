@@ -49,20 +49,20 @@ impl Checks for Link<'_> {
     }
 
     fn storage<'a>(&'a mut self, table: &'a Identifier, _: bool) -> Pending<'a, Vec<Finding>> {
-        engine(self.0, table).boxed()
+        engine_findings(self.0, table).boxed()
     }
 
     /// Preparing the statement has already checked the privileges.
     fn statement<'a>(&'a mut self, statement: &'a CheckedStatement) -> Pending<'a, Vec<Finding>> {
         async move {
             let mut findings = match statement::written_table(&statement.sql) {
-                Some(table) => engine(self.0, &table).await?,
+                Some(table) => engine_findings(self.0, &table).await?,
                 None => Vec::new(),
             };
             for finding in &mut findings {
                 finding.text.push_str(", so a message that is retried changes it twice");
             }
-            let is_miscounted = statement.miscounted_rows.map(|expected| {
+            let row_count_finding = statement.miscounted_rows.map(|expected| {
                 Finding::warning(
                     "statement-row-count",
                     &statement.subject,
@@ -70,7 +70,7 @@ impl Checks for Link<'_> {
                     "write expect_rows = \">=1\"",
                 )
             });
-            findings.extend(is_miscounted);
+            findings.extend(row_count_finding);
             Ok(findings)
         }
         .boxed()
@@ -122,7 +122,7 @@ pub(crate) async fn outbox(
     indexed: bool,
 ) -> Result<Vec<Finding>, UnitError> {
     let table = mapping.table();
-    let mut findings = engine(connection, table).await?;
+    let mut findings = engine_findings(connection, table).await?;
     findings.extend(outbox_columns(mapping, shape));
     if shape.is_complete() {
         findings.push(claim_plan(connection, mapping, shape, indexed).await?);
@@ -136,7 +136,7 @@ pub(crate) async fn markers(
     shape: &TableShape,
     indexes: &[Index],
 ) -> Result<Vec<Finding>, UnitError> {
-    let mut findings = engine(connection, mapping.table()).await?;
+    let mut findings = engine_findings(connection, mapping.table()).await?;
     findings.extend(marker_columns(mapping.table(), shape));
     findings.extend(keys::markers(mapping, shape, indexes));
     findings.extend(Privileges::read(connection).await?.trigger_finding());
@@ -147,7 +147,7 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
     let table = mapping.table();
     let mut findings = Vec::new();
     for name in ["available_at", "locked_until", "created_at", "sent_at"] {
-        findings.extend(shape.column(name).and_then(|column| date(table, column)));
+        findings.extend(shape.column(name).and_then(|column| timestamp_finding(table, column)));
     }
     findings.extend(shape.column("lease_token").and_then(|column| short_token_finding(table, column)));
     findings.extend(columns::missing_status_finding(mapping, shape));
@@ -167,12 +167,13 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
             columns::modify_type(table, column, "INT"),
         ));
     }
-    findings.extend(shape.column("payload").and_then(|column| payload(table, column)));
-    findings.extend(shape.column("payload").and_then(|column| character_set(table, column)));
+    findings.extend(shape.column("payload").and_then(|column| payload_type_finding(table, column)));
+    findings.extend(shape.column("payload").and_then(|column| payload_character_set_finding(table, column)));
     findings
 }
 
-fn character_set(table: &Identifier, column: &Column) -> Option<Finding> {
+/// Reports a payload column whose character set cannot store all of Unicode.
+fn payload_character_set_finding(table: &Identifier, column: &Column) -> Option<Finding> {
     const COMPLETE: [&str; 6] = ["utf8mb4", "utf16", "utf16le", "utf32", "gb18030", "binary"];
     let set = column.character_set.as_deref().filter(|set| !COMPLETE.contains(set))?;
     let converted = Column { collation: None, default: None, ..column.clone() };
@@ -187,7 +188,8 @@ fn character_set(table: &Identifier, column: &Column) -> Option<Finding> {
     ))
 }
 
-fn payload(table: &Identifier, column: &Column) -> Option<Finding> {
+/// Reports a payload column that reformats payloads, or limits them to less than 1 MiB.
+fn payload_type_finding(table: &Identifier, column: &Column) -> Option<Finding> {
     const SMALL_BYTES: u64 = 1 << 20;
     if column.kind == ColumnKind::Json {
         return Some(Finding::warning(
@@ -215,7 +217,8 @@ fn payload(table: &Identifier, column: &Column) -> Option<Finding> {
     None
 }
 
-fn date(table: &Identifier, column: &Column) -> Option<Finding> {
+/// Reports a column that is not a timestamp, or is less precise than a millisecond.
+fn timestamp_finding(table: &Identifier, column: &Column) -> Option<Finding> {
     if column.kind != ColumnKind::DateTime {
         return Some(Finding::error(
             "outbox-date-type",
@@ -241,13 +244,13 @@ fn date(table: &Identifier, column: &Column) -> Option<Finding> {
 
 /// Reports a column that is too short for a lease token.
 fn short_token_finding(table: &Identifier, column: &Column) -> Option<Finding> {
-    const LEAST: u64 = 32;
-    column.length.is_some_and(|length| length < LEAST).then(|| {
+    const LEASE_TOKEN_LENGTH: u64 = 32;
+    column.length.is_some_and(|length| length < LEASE_TOKEN_LENGTH).then(|| {
         Finding::error(
             "outbox-column-short",
             subject(table, column),
             format!(
-                "the type {} is too short for a lease token, which has {LEAST} characters",
+                "the type {} is too short for a lease token, which has {LEASE_TOKEN_LENGTH} characters",
                 column.declared
             ),
             columns::modify_type(table, column, "VARCHAR(64)"),
@@ -255,6 +258,8 @@ fn short_token_finding(table: &Identifier, column: &Column) -> Option<Finding> {
     })
 }
 
+/// Runs EXPLAIN on the claim query, and reports whether it reads an index in order. In the plan, the access
+/// type `ALL` is a table scan, and `filesort` is a sort.
 async fn claim_plan(
     connection: &mut MySqlConnection,
     mapping: &OutboxMapping,
@@ -298,6 +303,7 @@ fn is_at_most(plan: &MySqlRow, name: &str, limit: u32) -> bool {
     plan.try_get::<u64, _>(name).ok().or_else(text).is_some_and(|number| number <= limit.into())
 }
 
+/// Reports key and comparison columns of the marker table that can treat different values as equal.
 fn marker_columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
     let keys = ["consumer_name", "business_key"].into_iter().filter_map(|name| shape.column(name));
     let keys = keys.filter_map(|column| key_column("marker-key-collation", table, column, Finding::error));
@@ -316,7 +322,11 @@ fn marker_columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
     findings
 }
 
-async fn engine(connection: &mut MySqlConnection, table: &Identifier) -> Result<Vec<Finding>, UnitError> {
+/// Reports a table whose storage engine has no transactions.
+async fn engine_findings(
+    connection: &mut MySqlConnection,
+    table: &Identifier,
+) -> Result<Vec<Finding>, UnitError> {
     let engine = introspection::engine(connection, table).await?.unwrap_or_default();
     // A view has no engine, and this account may be unable to see the underlying table.
     if engine.is_empty() || engine.eq_ignore_ascii_case("innodb") {
@@ -354,6 +364,7 @@ pub(crate) fn key_column(
     None
 }
 
+/// Reads a column as text, with NULL as the empty string.
 fn cell(row: &MySqlRow, name: &str) -> Result<String, sqlx::Error> {
     Ok(row.try_get_unchecked::<Option<String>, _>(name)?.unwrap_or_default())
 }

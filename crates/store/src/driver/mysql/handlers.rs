@@ -1,4 +1,4 @@
-//! Runs the statements of handlers on MySQL.
+//! Runs the SQL statements of consumers' handlers on MySQL.
 
 use consign_core::value::Value;
 use futures_util::FutureExt;
@@ -15,6 +15,7 @@ impl Handlers for Link<'_> {
     fn placeholders<'a>(&'a mut self, sql: &'a str) -> Pending<'a, usize> {
         async move {
             let prepared = self.0.prepare(AssertSqlSafe(sql).into_sql_str()).await?;
+            // sqlx reports either a list of the parameters' types or only their number.
             Ok(prepared.parameters().map_or(0, |counted| counted.right_or_else(<[_]>::len)))
         }
         .boxed()
@@ -25,7 +26,8 @@ impl Handlers for Link<'_> {
         async { Ok(statement.execute(&mut Session::new(Link(self.0))).await?) }.boxed()
     }
 
-    /// Also stops a handler that ends the transaction from autocommitting later writes.
+    /// Sets the savepoint that detects a handler's own COMMIT or ROLLBACK. Turning autocommit off also stops
+    /// such a handler from committing its later writes.
     fn watch(&mut self) -> Pending<'_, ()> {
         async { Ok(self.script("SET autocommit = 0; SAVEPOINT consign_unit").await?) }.boxed()
     }

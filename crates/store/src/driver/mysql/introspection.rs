@@ -84,6 +84,8 @@ pub(crate) async fn indexes(
         query(INTROSPECT_INDEXES).bind(table.schema()).bind(table.local()).fetch_all(connection).await?;
     rows.iter()
         .map(|row| {
+            // The row has: name, column names, non-unique flag, prefix lengths, and index type. The names and
+            // the lengths are comma-separated lists in the same order.
             let columns = text(row, 1)?.unwrap_or_default().to_ascii_lowercase();
             let characters = text(row, 3)?.unwrap_or_default();
             let characters = characters.split(',').map(|characters| characters.parse().unwrap_or(0));
@@ -111,7 +113,8 @@ fn text(row: &MySqlRow, index: usize) -> Result<Option<String>, sqlx::Error> {
     row.try_get_unchecked(index)
 }
 
-/// Decodes a row of `introspect_columns.sql`, whose values are read by position.
+/// Decodes a row of `introspect_columns.sql`. Its values are: 0 name, 1 base type, 2 declared type, 3 length,
+/// 4 character set, 5 collation, 6 fractional-second digits, 7 nullable, 8 extra attributes, 9 default.
 fn column(row: &MySqlRow) -> Result<Column, sqlx::Error> {
     let number = |index| Ok::<_, sqlx::Error>(text(row, index)?.and_then(|text| text.parse().ok()));
     let kind = text(row, 1)?.unwrap_or_default().to_ascii_lowercase();

@@ -77,17 +77,18 @@ async fn plan(session: &mut Session<'_>, server: &Row, statement: String) -> Res
     let Some((table, changes)) = parse_alter_table(&statement) else {
         return Ok(Step { statement, rebuild: None });
     };
-    let columns = changes.contains("ADD COLUMN");
-    let keys = changes.contains(" KEY ");
+    let adds_columns = changes.contains("ADD COLUMN");
+    let changes_keys = changes.contains(" KEY ");
     let redefines = ["AUTO_INCREMENT", "MODIFY ", "PRIMARY KEY"].iter().any(|word| changes.contains(word));
-    let obstacle = if redefines || columns && keys {
+    // An obstacle is whether writes are blocked, and why. Columns and keys cannot be added online together.
+    let obstacle = if redefines || adds_columns && changes_keys {
         Some((true, "its keys or the types of its columns change".into()))
     } else {
-        rebuild_reason(session, server, &table, columns).await?
+        rebuild_reason(session, server, &table, adds_columns).await?
     };
     Ok(match obstacle {
         None => Step {
-            statement: statement.replacen(DEFAULT, if columns { INSTANT } else { ONLINE }, 1),
+            statement: statement.replacen(DEFAULT, if adds_columns { INSTANT } else { ONLINE }, 1),
             rebuild: None,
         },
         Some((blocks, why)) => {
@@ -108,12 +109,13 @@ fn parse_alter_table(statement: &str) -> Option<(Identifier, &str)> {
     Some((Identifier::table(table.trim()).ok()?, changes))
 }
 
-/// If adding `columns` (or else an index) needs a rebuild, returns whether it blocks writes, and the reason.
+/// Returns `None` if columns (or else an index) can be added online. Otherwise returns whether the rebuild
+/// blocks writes, and its reason. `server` is the row of `introspect_server.sql`.
 async fn rebuild_reason(
     session: &mut Session<'_>,
     server: &Row,
     table: &Identifier,
-    columns: bool,
+    adds_columns: bool,
 ) -> Result<Option<(bool, String)>, UnitError> {
     let cell = |row: &Row, name| row.get::<Option<String>>(name).map(Option::unwrap_or_default);
     // A table that this migration creates is not in the catalog yet, and has no obstacles.
@@ -125,12 +127,13 @@ async fn rebuild_reason(
     if !engine.is_empty() && !engine.eq_ignore_ascii_case("innodb") {
         return Ok(Some((true, format!("its engine is {engine}"))));
     }
-    if !columns {
+    if !adds_columns {
         return Ok(None);
     }
     let indexes = session.indexes(table).await?;
     let automatic = catalog::automatic_columns(session, table).await?;
     let mut parts = indexes.iter().flat_map(|index| &index.parts);
+    // Each entry has: whether it applies, whether the rebuild blocks writes, and the reason.
     let obstacles = [
         (indexes.iter().any(|index| index.fulltext), true, "it has a FULLTEXT index"),
         (
@@ -144,21 +147,26 @@ async fn rebuild_reason(
     Ok(obstacles.into_iter().find(|(found, ..)| *found).map(|(_, blocks, why)| (blocks, why.into())))
 }
 
+/// Runs one step, and returns the statement that ran. If the server rejects the online algorithm, runs the
+/// step again as a rebuild, provided that `rebuilds` allows it.
 async fn run(
     session: &mut Session<'_>,
     mut statement: String,
     rebuilds: Rebuilds,
 ) -> Result<String, UnitError> {
-    let plain = statement.replacen(INSTANT, DEFAULT, 1).replacen(ONLINE, DEFAULT, 1);
-    let table = parse_alter_table(&plain).map(|(table, _)| table.to_string()).unwrap_or_default();
+    let with_default_algorithm = statement.replacen(INSTANT, DEFAULT, 1).replacen(ONLINE, DEFAULT, 1);
+    let table =
+        parse_alter_table(&with_default_algorithm).map(|(table, _)| table.to_string()).unwrap_or_default();
     // The SQL is safe: it is rendered from this crate's files with validated names.
     let mut result = session.run(statement.as_str()).await;
     // An ordinary account cannot detect some obstacles, such as a dropped FULLTEXT index or too many
     // instant changes. The resulting errors have several codes, but all suggest another algorithm or
     // lock.
-    let suggests =
+    let suggests_other_algorithm =
         |answer: &String| ["ALGORITHM=", "LOCK=", "INPLACE"].iter().any(|word| answer.contains(word));
-    if let Some(answer) = answer(&result).filter(|answer| plain != statement && suggests(answer)) {
+    if let Some(answer) = error_message(&result)
+        .filter(|answer| with_default_algorithm != statement && suggests_other_algorithm(answer))
+    {
         let rebuild = format!(
             "{table} is rebuilt because the server cannot change it online ({answer}), and writes to it may be blocked \
                  meanwhile"
@@ -167,10 +175,10 @@ async fn run(
             return Err(rebuild_not_allowed(&rebuild));
         }
         tracing::warn!("{rebuild}");
-        statement = plain;
+        statement = with_default_algorithm;
         result = session.run(statement.as_str()).await;
     }
-    if answer(&result).is_some_and(|answer| answer.starts_with("Row size too large")) {
+    if error_message(&result).is_some_and(|answer| answer.starts_with("Row size too large")) {
         return Err(StoreError::Schema(format!(
                 "cannot add columns to {table}, because a row would exceed the server's size limit (error 1118). VARCHAR \
                  columns count with their full length, up to 4 bytes per character, against 65,535 bytes: change the \
@@ -183,6 +191,6 @@ async fn run(
 }
 
 /// Returns the server's error message, which is in English in consign's sessions.
-fn answer(result: &Result<(), sqlx::Error>) -> Option<String> {
+fn error_message(result: &Result<(), sqlx::Error>) -> Option<String> {
     Some(result.as_ref().err()?.as_database_error()?.message().to_owned())
 }

@@ -1,4 +1,7 @@
 //! Runs statements on MySQL, and reads their rows.
+//!
+//! The macro, which SQLite's driver also uses, defines `Link`: a borrowed connection that runs statements.
+//! Only MySQL has unsigned 64-bit columns, so it adds a method that reads them.
 
 crate::driver::plain::statements!(
     sqlx::MySqlConnection,

@@ -1,4 +1,4 @@
-//! How table scans read MySQL's types.
+//! How the table scans of `consign reconcile` read MySQL's types.
 
 use crate::operators::walk::{Form, Scanning};
 use crate::table::introspection::ColumnKind;
@@ -12,6 +12,7 @@ pub(super) const SCANNING: Scanning = Scanning {
     has_storage_classes: false,
 };
 
+/// Chooses how to select and decode a column, from its declared type in lower case, such as `decimal(10,2)`.
 fn form(kind: ColumnKind, declared: &str) -> Form {
     match (kind, declared.split(['(', ' ']).next().unwrap_or_default()) {
         _ if declared == "binary(16)" => Form::Uuid,

@@ -53,16 +53,19 @@ pub struct Database {
     pub(super) pools: Arc<Pools<Sessions>>,
 }
 
-/// How connections to one database are used.
+/// PostgreSQL's way to set up connections and begin transactions, for the shared [`Pools`].
 #[derive(Clone)]
 pub(super) struct Sessions {
     pub(super) options: Options,
+    /// The cached parameter types of each statement.
     pub(super) signatures: Arc<Signatures>,
     /// The configured settings, each in the form that follows `SET`.
     pub(super) settings: Vec<String>,
-    /// The scripts that begin a transaction of consign's own, one of a relay, and one with a handler.
+    /// The script that begins a transaction with only consign's own statements.
     pub(super) begin: String,
+    /// The same for claims and settles, with `RELAY_PLANS`.
     begin_relay: String,
+    /// The script that begins a transaction with a handler, whose statements keep the usual query plans.
     begin_handler: String,
     /// Whether a COMMIT has timed out, so that its session may still exist on the server.
     abandoned_commit: Arc<AtomicBool>,
@@ -106,6 +109,7 @@ impl Database {
         let address = &self.pools.connector.address;
         let Sessions { options, .. } = self.pools.server();
         let name = address.get_database().unwrap_or(address.get_username());
+        // CREATE DATABASE needs a connection to another database, so use the default one.
         let server = Self::with(address.clone().database("postgres"), options.clone(), Vec::new());
         // A role that may not connect there can still use a database that exists.
         if let Ok(mut connection) = server.pools.open_dedicated().await {
@@ -297,6 +301,7 @@ impl Driver for Database {
     }
 
     fn begin(&self) -> BoxFuture<'_, Result<(Live, bool), StoreError>> {
+        // The savepoint disappears if the handler ends the transaction. The `true` below says that it is set.
         let script = format!("{}; SAVEPOINT consign_unit", self.pools.server().begin_handler);
         async move { Ok((Box::new((self.clone(), self.pools.begin(&script).await?)) as Live, true)) }.boxed()
     }

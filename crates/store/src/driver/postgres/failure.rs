@@ -18,6 +18,7 @@ pub(super) fn classify(answer: &dyn DatabaseError) -> Option<StoreError> {
     // The error's detail is never shown, because it quotes rows.
     let text = format!("{} ({code})", redact_message(code, server.message()));
     Some(match (code, code.get(..2).unwrap_or_default()) {
+        // A FATAL error ends the session. Only an unknown database (3D000) is a schema error instead.
         _ if server.severity() != PgSeverity::Error && code != "3D000" => StoreError::Unavailable(text),
         // Lock timeout, statement timeout, serialization failure and deadlock.
         ("55P03" | "57014", _) | (_, "40") => StoreError::Contended(text),
@@ -44,13 +45,15 @@ pub(super) fn classify(answer: &dyn DatabaseError) -> Option<StoreError> {
     })
 }
 
-/// A trigger's RAISE can use the same codes.
+/// Returns whether another session caused the error: a lock timeout, deadlock or serialization failure. A
+/// trigger's RAISE can use the same codes, and is excluded.
 pub(super) fn is_lock_wait(answer: &dyn DatabaseError) -> bool {
     answer.try_downcast_ref::<PgDatabaseError>().is_some_and(|server| {
         matches!(server.code(), "55P03" | "40P01" | "40001") && server.routine() != Some("exec_stmt_raise")
     })
 }
 
+/// Returns whether the error says that no transaction is open, or that the savepoint does not exist.
 pub(super) fn is_savepoint_gone(answer: &dyn DatabaseError) -> bool {
     answer
         .try_downcast_ref::<PgDatabaseError>()
@@ -62,7 +65,8 @@ pub(super) fn is_unfit_value(answer: &dyn DatabaseError) -> bool {
     matches!(answer.code().as_deref(), Some("22P02" | "22003" | "22007" | "22008" | "22021" | "22P05"))
 }
 
-/// A server that has become read-only may be an old primary. The other errors concern prepared statements.
+/// Returns whether all open connections must be replaced. A server that has become read-only (25006) may be
+/// an old primary. The other codes concern outdated, missing or duplicate prepared statements.
 pub(super) fn retires_connections(error: &sqlx::Error) -> bool {
     server_error(error).is_some_and(|server| matches!(server.code(), "25006" | "0A000" | "26000" | "42P05"))
 }

@@ -23,10 +23,12 @@ use crate::table::mapping::{Identifier, MarkerMapping, Names, OutboxMapping};
 
 mod statement;
 
+/// The keys under which `storage` passes a table to `check_query`. The relay deletes the sent rows of an
+/// append-only table, and updates those of a marked one.
 const APPEND_ONLY_TABLE: &str = "append_only_table";
 const MARKED_TABLE: &str = "marked_table";
 
-/// The codes that the SQL files return.
+/// The codes that the SQL files return. A finding needs a static string, so each code is looked up here.
 const CODES: [&str; 27] = [
     "account-rights",
     "marker-comparison-float",
@@ -118,8 +120,11 @@ impl Checks for Link<'_> {
             let mut findings = Vec::new();
             for file in [CHECK_TABLE, CHECK_OUTBOX, CHECK_STATUS] {
                 findings.extend(
-                    run(&mut self.session(), check(file, table, mapping.names()).set("indexed", indexed))
-                        .await?,
+                    run(
+                        &mut self.session(),
+                        check_query(file, table, mapping.names()).set("indexed", indexed),
+                    )
+                    .await?,
                 );
             }
             findings.extend(inexact_key_finding(
@@ -156,7 +161,7 @@ impl Checks for Link<'_> {
             let table = mapping.table();
             let mut findings = Vec::new();
             for file in [CHECK_TABLE, CHECK_MARKERS] {
-                findings.extend(run(&mut self.session(), check(file, table, mapping.names())).await?);
+                findings.extend(run(&mut self.session(), check_query(file, table, mapping.names())).await?);
             }
             let keys = ["consumer_name", "business_key"].into_iter().filter_map(|name| shape.column(name));
             findings.extend(
@@ -171,7 +176,7 @@ impl Checks for Link<'_> {
 
     fn storage<'a>(&'a mut self, table: &'a Identifier, is_updated: bool) -> Pending<'a, Vec<Finding>> {
         let names = Names::from([(if is_updated { MARKED_TABLE } else { APPEND_ONLY_TABLE }, table.clone())]);
-        async move { run(&mut self.session(), check(CHECK_TABLE, table, &names)).await }.boxed()
+        async move { run(&mut self.session(), check_query(CHECK_TABLE, table, &names)).await }.boxed()
     }
 
     fn grants<'a>(&'a mut self, tables: &'a [Identifier]) -> Pending<'a, Vec<Finding>> {
@@ -191,7 +196,7 @@ impl Checks for Link<'_> {
     ) -> Pending<'a, Option<String>> {
         async move {
             let found =
-                run(&mut self.session(), check(CHECK_STATUS, mapping.table(), mapping.names())).await?;
+                run(&mut self.session(), check_query(CHECK_STATUS, mapping.table(), mapping.names())).await?;
             Ok(found.first().map(|Finding { subject, text, fix, .. }| format!("{subject}: {text}: {fix}")))
         }
         .boxed()
@@ -202,8 +207,9 @@ impl Checks for Link<'_> {
     }
 }
 
-/// Binds the parameters that the checks of a table share.
-fn check(file: File, table: &Identifier, names: &Names) -> Query {
+/// Builds the query in `file` for one table. Its template flags say which kind of table `names` describes,
+/// and `:names` is a JSON object from standard column names to actual ones.
+fn check_query(file: File, table: &Identifier, names: &Names) -> Query {
     let flags = [
         ("outbox", names.get(OutboxMapping::TABLE).is_some()),
         ("append_only", names.get(APPEND_ONLY_TABLE).or(names.get(MARKED_TABLE)).is_some()),
@@ -223,6 +229,7 @@ fn check(file: File, table: &Identifier, names: &Names) -> Query {
         .set("numbers", status_column::numbers())
 }
 
+/// Runs a query that returns one finding per row.
 async fn run(session: &mut Session<'_>, checks: Query) -> Result<Vec<Finding>, UnitError> {
     let finding = |row: &Row| {
         let code: String = row.get("code")?;

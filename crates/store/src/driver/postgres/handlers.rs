@@ -1,4 +1,7 @@
-//! Runs the statements of handlers on PostgreSQL.
+//! Runs the SQL statements of consumers' handlers on PostgreSQL.
+//!
+//! A statement's *signature* is the list of parameter types that the server infers for it. The driver caches
+//! signatures, because it needs them to bind values.
 
 use consign_core::value::Value;
 use futures_util::FutureExt;

@@ -44,6 +44,7 @@ impl Catalog for Link<'_> {
         async move {
             let session = &mut self.session();
             let rows = introspect_table(session, INTROSPECT_COLUMNS, table).await?;
+            // If the table is missing, look for one whose name differs only in case.
             if rows.is_empty() && let Some(similar) = introspect_table(session, INTROSPECT_SPELLING, table).await?.pop() {
                 let name: String = similar.get("name")?;
                 return Err(StoreError::Schema(format!(
@@ -74,6 +75,7 @@ impl Catalog for Link<'_> {
                 let name: String = row.get("name")?;
                 let column =
                     row.get::<Option<String>>("column_name")?.unwrap_or_default().to_ascii_lowercase();
+                // Each row is one column of an index, and the rows of an index are consecutive.
                 let part = IndexPart { column, ..IndexPart::default() };
                 match indexes.last_mut().filter(|index| index.name == name) {
                     Some(index) => index.parts.push(part),
@@ -104,6 +106,7 @@ impl Catalog for Link<'_> {
     }
 }
 
+/// Decodes a row of `introspect_columns.sql`. The type modifier holds the length or the precision.
 fn column(row: &Row) -> Result<Column, UnitError> {
     let name: String = row.get("type")?;
     let modifier: i64 = row.get("modifier")?;

@@ -49,6 +49,7 @@ impl Migrations for Link<'_> {
                 if lock.fetch_one(&mut *self.connection).await?.try_get(0)? {
                     return Ok(());
                 }
+                // The attempt has begun a transaction, which must end before the next one.
                 self.unlock_schema().await?;
                 tokio::time::sleep(LOCK_INTERVAL).await;
             }
@@ -57,6 +58,7 @@ impl Migrations for Link<'_> {
         .boxed()
     }
 
+    /// The lock is an advisory lock that ends with its transaction.
     fn unlock_schema(&mut self) -> Pending<'_, ()> {
         self.script("ROLLBACK").err_into().boxed()
     }
@@ -76,11 +78,11 @@ impl Migrations for Link<'_> {
             }
             for script in scripts {
                 // A new table gets its indexes in the same transaction.
-                let is_alone = |statement: &&str| {
+                let needs_own_step = |statement: &&str| {
                     statement.starts_with(CREATE_INDEX) && !script.starts_with("CREATE TABLE")
                 };
                 let (indexes, others): (Vec<_>, Vec<_>) =
-                    script.split(";\n").map(str::trim).partition(is_alone);
+                    script.split(";\n").map(str::trim).partition(needs_own_step);
                 if !others.is_empty() {
                     steps.push(online_step(self.in_transaction(&others.join(";\n"))));
                 }
@@ -97,6 +99,7 @@ impl Migrations for Link<'_> {
         async move {
             let Err(error) = self.script(&statement).await else { return Ok(statement) };
             let advice = match error.as_database_error().and_then(DatabaseError::code).as_deref() {
+                // A lock timeout, or else a statement timeout.
                 Some("55P03") => "another transaction is using the table. Run `consign migrate` again when it has ended",
                 Some("57014") => "if the role's statement_timeout is too short, print the plan and run it in psql without a timeout",
                 _ => return Err(error.into()),
@@ -108,6 +111,7 @@ impl Migrations for Link<'_> {
 }
 
 impl Link<'_> {
+    /// Wraps `statements` in a transaction with the migration's timeouts and the configured settings.
     fn in_transaction(&self, statements: &str) -> String {
         let begin =
             self.sessions.settings.iter().fold(BEGIN.to_owned(), |all, one| all + " SET LOCAL " + one + ";");
@@ -123,6 +127,7 @@ impl Link<'_> {
             .pop()
             .ok_or(sqlx::Error::RowNotFound)?;
         let has_rows: bool = storage.get("has_rows")?;
+        // An empty table needs no concurrent build, and a partitioned table cannot have one.
         if !has_rows || storage.get("is_partitioned")? {
             let rebuild = format!(
                 "{table} is partitioned, so its index cannot be built concurrently, and writes to it are blocked meanwhile"
@@ -133,6 +138,7 @@ impl Link<'_> {
             }]);
         }
         let mut steps = Vec::new();
+        // Drop the invalid index that an interrupted concurrent build of the same columns left behind.
         for invalid in introspect_table(&mut self.session(), INTROSPECT_INVALID_INDEXES, &table).await? {
             if columns == format!("({})", invalid.get::<String>("columns")?) {
                 steps

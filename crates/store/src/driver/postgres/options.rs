@@ -1,4 +1,7 @@
 //! Connection settings for PostgreSQL.
+//!
+//! The URL may be the one that the application uses with libpq, JDBC, node-postgres or Prisma. So the
+//! parameters of those clients are translated, and sqlx gets only the ones that it knows.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -13,8 +16,8 @@ use url::Url;
 
 use crate::driver::encryption::Encryption;
 
-/// How many of [`Options::PARAMETERS`] are passed on to sqlx.
-const NATIVE: usize = 8;
+/// How many names at the start of [`Options::PARAMETERS`] are passed on to sqlx.
+const SQLX_PARAMETER_COUNT: usize = 8;
 
 /// Connection settings for a PostgreSQL server. Start with [`Options::new`].
 #[derive(Clone)]
@@ -85,8 +88,9 @@ impl Options {
             || invalid("is not of the form postgres://user:password@host:port/database, with one host");
         let url = Url::parse(&self.url).ok().filter(|url| matches!(url.scheme(), "postgres" | "postgresql"));
         let mut url = url.ok_or_else(malformed)?;
-        let mut given: BTreeMap<String, String> = url.query_pairs().into_owned().collect();
-        let mut take = |names: &[&str]| names.iter().filter_map(|name| given.remove(*name)).next_back();
+        let mut parameters: BTreeMap<String, String> = url.query_pairs().into_owned().collect();
+        // Removes these synonyms from the parameters, and returns the value of the last one that is present.
+        let mut take = |names: &[&str]| names.iter().filter_map(|name| parameters.remove(*name)).next_back();
         let mut resolved = self.clone();
         resolved.schema = resolved.schema.or(take(&["currentSchema", "schema"]));
         resolved.pooled |= take(&["pgbouncer"]).is_some_and(|value| value == "true");
@@ -106,6 +110,7 @@ impl Options {
             ));
         }
         resolved.wants_channel_binding = take(&["channel_binding"]).is_some_and(|value| value == "require");
+        // Decide the TLS mode.
         let authority = take(&["sslrootcert"]);
         let mut mode =
             self.ssl_mode(take(&["sslmode"]).as_deref(), take(&["ssl"]).as_deref(), authority.as_deref())?;
@@ -118,17 +123,22 @@ impl Options {
         } else if resolved.wants_channel_binding || is_strict && !is_off {
             mode = Some(PgSslMode::VerifyFull);
         }
-        // If the URL has no password, sqlx reads ~/.pgpass and logs its malformed lines.
+        // Always give sqlx a password, even an empty one. Otherwise it reads ~/.pgpass and logs its malformed
+        // lines.
         let fallback = || url.password().is_none().then(|| env::var("PGPASSWORD").unwrap_or_default());
-        let own = self.password.as_deref().map(|option| Password::new(option).current());
-        let password = own.or(take(&["password"])).or_else(fallback);
+        let configured = self.password.as_deref().map(|option| Password::new(option).current());
+        let password = configured.or(take(&["password"])).or_else(fallback);
         // sqlx logs the value of a parameter that it does not know.
-        given.retain(|name, _| Self::PARAMETERS[..NATIVE].contains(&name.as_str()));
-        url.query_pairs_mut().clear().extend_pairs(given).extend_pairs(password.map(|it| ("password", it)));
+        parameters.retain(|name, _| Self::PARAMETERS[..SQLX_PARAMETER_COUNT].contains(&name.as_str()));
+        url.query_pairs_mut()
+            .clear()
+            .extend_pairs(parameters)
+            .extend_pairs(password.map(|it| ("password", it)));
         let mut address = PgConnectOptions::from_url(&url).map_err(|_| malformed())?;
         if address.get_host().contains(',') {
             return Err(malformed());
         }
+        // `sslrootcert=system` asks for the system's authorities, and names no file.
         let authority = authority.filter(|file| file != "system").map(PathBuf::from);
         if let Some(file) = self.certificate_authority.clone().or(authority) {
             address = address.ssl_root_cert(file);
@@ -137,7 +147,8 @@ impl Options {
         Ok((address.ssl_mode(mode), resolved))
     }
 
-    /// Combines `encryption` with the URL's `sslmode`, `ssl` and `sslrootcert`.
+    /// Combines `encryption` with the URL's `sslmode`, `ssl` and `sslrootcert`. Returns `None` if none of
+    /// them sets a mode.
     fn ssl_mode(
         &self,
         mode: Option<&str>,

@@ -38,6 +38,7 @@ pub(super) struct Signature {
     pub(super) sql: Arc<str>,
     /// The type of each parameter, as it is written in SQL.
     pub(super) types: Vec<String>,
+    /// The server's id of each parameter's type.
     oids: Vec<i64>,
 }
 
@@ -112,6 +113,7 @@ impl Signatures {
             sqlx::query_scalar(names).bind(&oids).persistent(false).fetch_all(connection).await?
         };
         let cast = |number: usize| {
+            // A `Column` argument is an array that `unnest` turns into one row per item.
             let is_column = matches!(arguments.get(number - 1), Some(Argument::Column(_)));
             let value = if is_column { format!("unnest(${number})") } else { format!("${number}") };
             match types.get(number - 1).map(String::as_str) {

@@ -1,4 +1,5 @@
-//! Makes sure that the values of a marker read back as they were written.
+//! Makes sure that the values in a marker's comparison columns read back as they were written. Otherwise a
+//! duplicate message would look like a conflict.
 
 use consign_core::value::{Timestamp, Value, ValueType};
 use uuid::Uuid;
@@ -26,12 +27,14 @@ pub(super) fn check_value(value: &Value, column: &Column) -> Result<(), String> 
         (_, ColumnKind::Text) if declared.starts_with("character(") || declared == "bpchar" => {
             !text.ends_with(' ')
         }
+        // The type `name` silently truncates to 63 bytes.
         (_, ColumnKind::Text) => declared != "name" || text.len() < 64,
         // A timestamp is truncated to whole seconds or milliseconds before it is stored, and compared likewise.
         (Value::Timestamp(instant), ColumnKind::DateTime) => {
             column.fraction.is_none_or(|digits| matches!(digits, 0 | 3) || instant.fits(digits))
         }
         (Value::Integer(_) | Value::Decimal(_), ColumnKind::Decimal) => {
+            // `numeric(precision, scale)` would round a fraction that is longer than its scale.
             let digits = text.split_once('.').map_or(0, |(_, fraction)| fraction.trim_end_matches('0').len());
             let scale = declared.strip_suffix(')').and_then(|rest| rest.split_once(','));
             scale.is_none_or(|(_, scale)| scale.parse().is_ok_and(|scale: usize| digits <= scale))
@@ -77,6 +80,7 @@ pub(super) fn read_value(text: String, column: &Column) -> String {
     converted.unwrap_or(text)
 }
 
+/// Returns whether the column has a PostgreSQL type that stores every value of this kind exactly.
 pub(super) fn stores_exactly(kind: ValueType, column: &Column) -> bool {
     match kind {
         ValueType::Boolean => column.declared == "boolean",

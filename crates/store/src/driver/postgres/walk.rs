@@ -1,4 +1,4 @@
-//! How table scans read PostgreSQL's types.
+//! How the table scans of `consign reconcile` read PostgreSQL's types.
 
 use crate::operators::walk::{Form, Scanning};
 use crate::table::introspection::ColumnKind;
@@ -6,6 +6,7 @@ use crate::table::introspection::ColumnKind;
 pub(super) const SCANNING: Scanning =
     Scanning { form, is_ordered: |_| true, row_id: None, seeks_by_row: true, has_storage_classes: false };
 
+/// Chooses how to select and decode a column, from its declared type in lower case.
 fn form(kind: ColumnKind, declared: &str) -> Form {
     match (kind, declared) {
         (_, "boolean") => Form::Bits,

@@ -176,12 +176,14 @@ impl Database {
         self.begin_with(BEGIN).await
     }
 
+    /// Like [`Self::begin_in_this_task`], but in a separate task, so that a cancelled caller cannot interrupt
+    /// BEGIN.
     async fn begin_with(
         &self,
         begin: &'static str,
     ) -> Result<sqlx::Transaction<'static, Sqlite>, StoreError> {
         let database = self.clone();
-        run_uncancelled(async move { database.begin_here(begin).await })
+        run_uncancelled(async move { database.begin_in_this_task(begin).await })
             .await
             .unwrap_or_else(|| Err(StoreError::Unavailable("the async runtime shut down".into())))
     }
@@ -195,7 +197,8 @@ impl Database {
         self.shared.writer.close().await;
     }
 
-    /// Runs `work` outside a transaction. An error closes the connection.
+    /// Runs `work` outside a transaction, on a connection that is taken from the readers' pool once and then
+    /// kept. An error closes the connection.
     async fn poll(&self, work: Work) -> Result<(), StoreError> {
         let mut kept = self.shared.poller.lock().await;
         let mut connection = match kept.take() {
@@ -207,7 +210,8 @@ impl Database {
         Ok(())
     }
 
-    async fn begin_here(
+    /// Runs the script `begin` on the writer's connection, and retries while the file is locked.
+    async fn begin_in_this_task(
         &self,
         begin: &'static str,
     ) -> Result<sqlx::Transaction<'static, Sqlite>, StoreError> {
@@ -251,7 +255,7 @@ impl Driver for Database {
             return self.poll(work).boxed();
         }
         async move {
-            let mut tx = self.begin_here(BEGIN).await?;
+            let mut tx = self.begin_in_this_task(BEGIN).await?;
             let result = work(&mut self.session(&mut tx)).await;
             match result {
                 Ok(()) => match tx.commit().await.map_err(|error| failure::commit_error(&error)) {
@@ -292,6 +296,7 @@ impl Driver for Database {
         .boxed()
     }
 
+    /// The file has one writer at a time, so a separate pool would gain nothing.
     fn for_requests(&self, _: u32, _: Duration) -> crate::Database {
         self.clone().into()
     }
@@ -358,6 +363,7 @@ enum Access {
     Inspect,
 }
 
+/// Applies the session settings to a new connection.
 async fn prepare(connection: &mut SqliteConnection, access: Access) -> Result<(), sqlx::Error> {
     if access != Access::Inspect {
         raw_sql(SESSION).execute(&mut *connection).await?;

@@ -70,11 +70,11 @@ async fn file_findings(
     let encoding: String = facts.try_get("encoding")?;
     let now: i64 = facts.try_get("now_micros")?;
     // The last version with the bug is 3.51.2 (sqlite.org/wal.html, "The WAL-Reset Bug").
-    let known = format!(
+    let version_note = format!(
         "SQLite {version}; check the versions of other programs that write this file: before 3.51.3 (except \
          3.50.7 and 3.44.6), two concurrent checkpoints can corrupt it"
     );
-    let mut findings = vec![Finding::fine("server-version", file, known)];
+    let mut findings = vec![Finding::fine("server-version", file, version_note)];
     findings.push(if mode.eq_ignore_ascii_case("wal") {
         Finding::fine("sqlite-journal", file, "the journal mode is WAL")
     } else {
@@ -166,6 +166,7 @@ pub(crate) fn markers(mapping: &MarkerMapping, shape: &TableShape, indexes: &[In
     findings
 }
 
+/// Reports timestamp and payload columns whose declared type makes SQLite convert their values.
 fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
     let table = mapping.table();
     let mut findings = Vec::new();
@@ -199,6 +200,7 @@ fn outbox_columns(mapping: &OutboxMapping, shape: &TableShape) -> Vec<Finding> {
     findings
 }
 
+/// Reports whether the claim query reads an index in order. In the plan, `TEMP B-TREE` is a sort.
 async fn claim_plan(
     connection: &mut SqliteConnection,
     mapping: &OutboxMapping,
@@ -226,6 +228,7 @@ async fn claim_plan(
     ))
 }
 
+/// Reports key and comparison columns of the marker table that can treat different values as equal.
 fn marker_columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
     let mut findings = Vec::new();
     for name in ["consumer_name", "business_key"] {
@@ -257,6 +260,7 @@ fn marker_columns(table: &Identifier, shape: &TableShape) -> Vec<Finding> {
     findings
 }
 
+/// Returns the unique index that has exactly these columns and covers all rows.
 fn exact_key<'i>(indexes: &'i [Index], columns: &[&str]) -> Option<&'i Index> {
     indexes.iter().find(|index| {
         index.unique

@@ -1,4 +1,4 @@
-//! Runs the statements of handlers on SQLite.
+//! Runs the SQL statements of consumers' handlers on SQLite.
 
 use consign_core::value::Value;
 use futures_util::FutureExt;
@@ -12,6 +12,7 @@ impl Handlers for Link<'_> {
     fn placeholders<'a>(&'a mut self, sql: &'a str) -> Pending<'a, usize> {
         async move {
             let prepared = self.0.prepare(AssertSqlSafe(sql).into_sql_str()).await?;
+            // sqlx reports either a list of the parameters' types or only their number.
             Ok(prepared.parameters().map_or(0, |counted| counted.right_or_else(<[_]>::len)))
         }
         .boxed()

@@ -41,6 +41,7 @@ impl Migrations for Link<'_> {
     }
 }
 
+/// Wraps a statement as a step. It counts as a rebuild if it copies, indexes or updates existing rows.
 fn step(statement: String) -> Step {
     let creates = statement.starts_with("CREATE TABLE");
     let reads_rows = statement.contains("INSERT INTO")

@@ -1,3 +1,5 @@
 //! Runs statements on SQLite, and reads their rows.
+//!
+//! The macro, which MySQL's driver also uses, defines `Link`: a borrowed connection that runs statements.
 
 crate::driver::plain::statements!(sqlx::SqliteConnection, sqlx::sqlite::SqliteRow, last_insert_rowid);

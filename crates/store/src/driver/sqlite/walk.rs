@@ -1,4 +1,7 @@
-//! How table scans read SQLite's types. A declared type only refines the storage class of each value.
+//! How the table scans of `consign reconcile` read SQLite's types.
+//!
+//! Each value has its own type, its *storage class*, whatever its column declares. So the declared type only
+//! identifies UUIDs and times. `Form::Bytes` leaves the decoding to the storage class.
 
 use crate::operators::walk::{Form, Scanning};
 use crate::table::introspection::ColumnKind;

@@ -3,6 +3,18 @@
 //!
 //! The leader compares the server's count of deleted rows with the deletes that it has sent itself. A count of
 //! inserts would also grow with each rollback.
+//!
+//! The server's counter starts at an unknown *baseline*, and may count a delete late. So [`DeleteWatch`]
+//! keeps an upper bound on that baseline. If the server's count less the leader's exceeds the bound, another
+//! program has deleted rows:
+//!
+//! ```text
+//! server   leader   difference   reported   new bound
+//!     90        0           90          0          90
+//!    101       10           91          1          91
+//! ```
+//!
+//! A *look* is one such comparison.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -21,8 +33,10 @@ use crate::{Backend, Outbox, SourceOutbox, SourceTable};
 /// The number of looks after which the server has certainly counted a delete that was sent.
 const COUNTED_AFTER: usize = 24;
 
+/// One reading of the server's counter of deleted rows.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Count {
+    /// Identifies the server, because each one has its own counter.
     server: String,
     pub(super) deletes: u64,
     /// How late the server may count a delete.
@@ -56,12 +70,15 @@ pub(super) async fn count(
 /// One relay's comparison of the two counts.
 #[derive(Debug, Default)]
 pub struct DeleteWatch {
-    /// The leader's term, and the server's count at the last look.
-    last: (u128, Count),
+    /// The leader's lease token at the last look. Each term of leadership has a new one.
+    last_term: u128,
+    /// The server's count at the last look.
+    last_count: Count,
     /// The looks at this server in this term.
     looks: u32,
-    /// An upper bound on the server's count less this relay's, unless another program deletes.
-    excess_max: Option<i128>,
+    /// An upper bound on the part of the server's count that is neither this relay's nor reported already. It
+    /// is `None` until the counter can be trusted.
+    baseline_max: Option<i128>,
     /// This relay's count at each of the last looks.
     sent: VecDeque<u64>,
 }
@@ -74,14 +91,15 @@ impl DeleteWatch {
     pub async fn look<D: Backend>(&mut self, outbox: &SourceOutbox<D>) -> Result<u64, StoreError> {
         let database = outbox.outbox().store();
         let table = &outbox.table().table;
-        let (before, _) = outbox.delete_progress();
-        if before.is_none() || !outbox.outbox().can_detect_deletes(outbox.table()) {
+        // Only the leader has a term, and the counts are comparable only within one term.
+        let (term_before, _) = outbox.delete_progress();
+        if term_before.is_none() || !outbox.outbox().can_detect_deletes(outbox.table()) {
             return Ok(0);
         }
         let Ok(count) = count(database, table).await? else { return Ok(0) };
         // Read after the server's count, so that it includes all of this relay's share in that count.
         let (Some(term), sent) = outbox.delete_progress() else { return Ok(0) };
-        let rows = if before == Some(term) { self.compare(term, count, sent) } else { 0 };
+        let rows = if term_before == Some(term) { self.compare(term, count, sent) } else { 0 };
         if rows > 0 {
             let add = query(&Text::own(database.dialect(), FOREIGN_DELETE_ADD));
             let add = add.set("name", table.as_str()).set("rows", i64::try_from(rows).unwrap_or(i64::MAX));
@@ -95,28 +113,38 @@ impl DeleteWatch {
         Ok(rows)
     }
 
+    /// Returns how many more rows other programs have certainly deleted, and updates the bound. `sent` is the
+    /// number of rows that this relay has tried to delete.
     fn compare(&mut self, term: u128, count: Count, sent: u64) -> u64 {
-        if term != self.last.0 || count.server != self.last.1.server || count.deletes < self.last.1.deletes {
+        // Start again after a change of leader, a failover, or a reset of the counter.
+        if term != self.last_term
+            || count.server != self.last_count.server
+            || count.deletes < self.last_count.deletes
+        {
             self.looks = 0;
-            self.excess_max = None;
+            self.baseline_max = None;
         }
         let excess = |sent: u64| i128::from(count.deletes) - i128::from(sent);
-        let foreign = self.excess_max.and_then(|max| u64::try_from(excess(sent) - max).ok()).unwrap_or(0);
+        let foreign = self.baseline_max.and_then(|max| u64::try_from(excess(sent) - max).ok()).unwrap_or(0);
         self.sent.push_back(sent);
-        let counted = if self.sent.len() > COUNTED_AFTER { self.sent.pop_front() } else { None };
-        // Until then, the server may still be counting the previous leader's deletes.
+        let certainly_counted = if self.sent.len() > COUNTED_AFTER { self.sent.pop_front() } else { None };
+        // Wait for the server's delay first, because it may still be counting the previous leader's deletes.
         if Self::EVERY * self.looks >= count.delay {
-            let known = self.excess_max.map_or(i128::MAX, |max| max + i128::from(foreign));
-            self.excess_max = Some(known.min(excess(counted.unwrap_or(0))));
+            // Raise the bound by the rows just reported, and lower it if the deletes that are certainly
+            // counted allow it.
+            let known = self.baseline_max.map_or(i128::MAX, |max| max + i128::from(foreign));
+            self.baseline_max = Some(known.min(excess(certainly_counted.unwrap_or(0))));
         }
-        self.last = (term, count);
+        self.last_term = term;
+        self.last_count = count;
         self.looks = self.looks.saturating_add(1);
         foreign
     }
 }
 
 impl<D: Backend> Outbox<D> {
-    /// A table with a sent marker has a clean-up job, and a file does not count deletes.
+    /// Returns whether a delete by another program is both suspicious and visible. A table with a sent marker
+    /// has a clean-up job that deletes rows, and a SQLite file does not count deletes.
     pub(super) fn can_detect_deletes(&self, table: &SourceTable) -> bool {
         table.is_append_only() && !self.dialect().locks_all
     }

@@ -1,4 +1,8 @@
 //! Reads the values of an application's table without loss, so that different values give different cells.
+//!
+//! A `Form` says how a column is selected and decoded. Each column takes two places in the result. The
+//! second is the value. The first is extra information: the value's storage class on SQLite, the Unix time
+//! of a timestamp, or NULL.
 
 use consign_core::json::Json;
 use serde::{Deserialize, Serialize};
@@ -47,14 +51,19 @@ pub(crate) enum Form {
     Number,
     /// A bit field or a boolean, which is read as a number.
     Bits,
+    /// A 32-bit float.
     Single,
+    /// A 64-bit float.
     Double,
     Text,
     Json,
     /// A type that the server has to print, such as MariaDB's UUID.
     Printed,
+    /// A date or time without a time zone.
     Time,
+    /// An instant, which the server prints in the session's time zone.
     Timestamp,
+    /// `BINARY(16)`.
     Uuid,
     Bytes,
 }
@@ -77,7 +86,10 @@ impl Form {
         dialect.rendering().render(call).replace("'column'", name)
     }
 
+    /// Decodes the two result columns that start at the index `place`.
     pub(super) fn read(self, dialect: Dialect, row: &Row, place: usize) -> Result<Cell, sqlx::Error> {
+        // A value's own storage class overrides its column's form, except for times in text and UUIDs in
+        // blobs.
         let form = if dialect.scanning.has_storage_classes {
             match (StorageClass::read(row, place)?, self) {
                 (StorageClass::Integer, _) => {

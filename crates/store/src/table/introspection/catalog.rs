@@ -150,13 +150,13 @@ pub(crate) fn index_on<'a>(
             session.dialect().indexes_end_with_primary_key
                 && indexes.iter().any(|index| index.name == "PRIMARY" && index.columns() == [id.as_str()])
         };
-        let least = match (columns.last(), wanted.split_last()) {
+        let without_implicit_id = match (columns.last(), wanted.split_last()) {
             (Some(&"event_id"), Some((id, before))) if is_primary(id) => before,
             _ => &wanted[..],
         };
         let mut fitting = indexes.into_iter().filter(|index| {
             let columns = index.columns();
-            !index.partial && (columns.starts_with(&wanted) || columns == least)
+            !index.partial && (columns.starts_with(&wanted) || columns == without_implicit_id)
         });
         Ok(fitting.next().map(|index| index.name))
     })

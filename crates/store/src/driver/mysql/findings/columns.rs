@@ -23,10 +23,11 @@ pub(super) fn missing_status_finding(mapping: &OutboxMapping, shape: &TableShape
     let list = lacking.join(", ");
     let alter = |to: &str| modify_type(mapping.table(), column, to);
     let longest = mapping.statuses().longest();
+    // The fix depends on the column's type: extend an ENUM, widen text or an integer, or configure numbers.
     let (code, text, fix) = if declared(column).is_some() {
-        let all = column.declared.strip_suffix(')').unwrap_or(&column.declared);
+        let unclosed_enum = column.declared.strip_suffix(')').unwrap_or(&column.declared);
         let text = format!("the type {} lacks {list}, so relays cannot write every status", column.declared);
-        ("outbox-status-words", text, alter(&format!("{all},'{}')", lacking.join("','"))))
+        ("outbox-status-words", text, alter(&format!("{unclosed_enum},'{}')", lacking.join("','"))))
     } else if matches!(column.kind, ColumnKind::Text | ColumnKind::Bytes) {
         let text =
             format!("the type {} is too short for {list}: it needs {longest} characters", column.declared);
@@ -58,7 +59,7 @@ fn can_store_status(column: &Column, word: &str) -> bool {
     match column.kind {
         ColumnKind::Text | ColumnKind::Bytes => column.excess(word).is_none(),
         ColumnKind::Integer => {
-            word.parse::<i128>().is_ok_and(|number| numbers_of(&column.declared).contains(&number))
+            word.parse::<i128>().is_ok_and(|number| integer_range(&column.declared).contains(&number))
         }
         ColumnKind::Decimal => word.parse::<i64>().is_ok(),
         ColumnKind::Float | ColumnKind::Json | ColumnKind::DateTime | ColumnKind::Other => false,
@@ -66,7 +67,7 @@ fn can_store_status(column: &Column, word: &str) -> bool {
 }
 
 /// Returns the range of a MySQL integer type.
-fn numbers_of(declared: &str) -> RangeInclusive<i128> {
+fn integer_range(declared: &str) -> RangeInclusive<i128> {
     let declared = declared.to_ascii_lowercase();
     let bits = [("tinyint", 8), ("smallint", 16), ("mediumint", 24), ("bigint", 64)];
     let bits = bits.iter().find(|(kind, _)| declared.starts_with(kind)).map_or(32, |(_, bits)| *bits);
@@ -116,7 +117,7 @@ mod tests {
             ("int", -2_147_483_648, 2_147_483_647),
             ("bigint(20) unsigned", 0, 18_446_744_073_709_551_615),
         ] {
-            assert_eq!(numbers_of(declared), least..=most, "{declared}");
+            assert_eq!(integer_range(declared), least..=most, "{declared}");
         }
     }
 }
