@@ -65,7 +65,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let serving = if arguments.serve { Some(serve::prepare(arguments.listen).await?) } else { None };
     let world = World::create(arguments.dir.as_deref(), arguments.keep).await?;
     let mut processes = Processes::start(&world, arguments.serve)?;
-    let chain = if let Some(serving) = serving {
+    let outcome = if let Some(serving) = serving {
         serve::run(&arguments, serving, &world, &mut processes).await
     } else {
         tokio::select! {
@@ -73,7 +73,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             _ = tokio::signal::ctrl_c() => Err(anyhow::anyhow!("interrupted")),
         }
     };
-    let finished = match chain {
+    let finished = match outcome {
         Ok(finished) => finished,
         Err(error) => {
             processes.kill_all().await;
@@ -151,6 +151,7 @@ async fn produce_and_kill(
         let all_produced = producer.is_finished();
         let seen = world.counts().await?;
         let made = *produced.borrow_and_update();
+        // Kills are planned at fractions of this number. With `--seconds`, the total is not known in advance.
         let goal = if until.is_some() { made.max(1) } else { u64::from(events) };
         processes.replace_killed(world)?;
         for (kind, done) in [(Kind::Relay, seen.sent), (Kind::Consumer, seen.applied)] {

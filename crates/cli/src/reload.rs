@@ -43,7 +43,7 @@ pub fn reload_on_sighup(
     running: &Config,
     trigger: ReloadTrigger,
 ) -> anyhow::Result<Reloads> {
-    let (migrated, tables) = watch::channel(None);
+    let (reloaded, reloads) = watch::channel(None);
     let mut hangup = signal(SignalKind::hangup()).context("cannot watch for SIGHUP")?;
     let mut running = running.written.clone();
     let mut secrets = SecretFiles::read(&arguments.config, &running);
@@ -53,7 +53,7 @@ pub fn reload_on_sighup(
                 Some(()) = hangup.recv() => {}
                 () = secrets.changed() => {
                     if let Some(config) = with_new_secrets(&arguments, &running) {
-                        migrated.send_replace(Some(config));
+                        reloaded.send_replace(Some(config));
                     }
                     continue;
                 }
@@ -72,10 +72,11 @@ pub fn reload_on_sighup(
                     }
                     running = config.written.clone();
                     secrets = SecretFiles::read(&arguments.config, &running);
-                    migrated.send_replace(Some(config));
+                    reloaded.send_replace(Some(config));
                 }
                 Err(error) => {
-                    migrated.send_modify(|_| ());
+                    // Keep the config, but notify the receivers, so that they read the table schemas again.
+                    reloaded.send_modify(|_| ());
                     tracing::error!(
                         error = %format_args!("{error:#}"),
                         "reload rejected; keeping the old config"
@@ -85,7 +86,7 @@ pub fn reload_on_sighup(
             supervisor::report_reloaded();
         }
     });
-    Ok(tables)
+    Ok(reloads)
 }
 
 /// The secret files of HTTP providers, each with its content if it is readable.
@@ -104,6 +105,7 @@ impl SecretFiles {
         )
     }
 
+    /// Polls the files until the content of one has changed.
     async fn changed(&mut self) {
         if self.0.is_empty() {
             return std::future::pending().await;
@@ -134,6 +136,7 @@ fn with_new_secrets(arguments: &ConfigArguments, running: &Written) -> Option<Co
     None
 }
 
+/// Loads the config, and lists its changes. Fails if one of them needs a restart.
 fn reload(arguments: &ConfigArguments, running: &Written) -> anyhow::Result<(Config, Vec<String>)> {
     let config = arguments.load()?;
     match running.difference(&config.written) {

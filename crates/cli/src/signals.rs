@@ -50,6 +50,7 @@ fn watch_with(trigger: ShutdownTrigger, first: &'static str, second: &'static st
         wait_for_either(&mut terminate, &mut interrupt).await;
         tracing::info!("{first}");
         trigger.request();
+        // Discard the signals that arrive within `DEBOUNCE` of the first.
         let again = async {
             loop {
                 wait_for_either(&mut terminate, &mut interrupt).await;

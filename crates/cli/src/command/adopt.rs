@@ -53,6 +53,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         });
         return Ok(Exit::Usage);
     };
+    // The intake is the store's handle on the append-only table. `status(0)` reads its state and counts no rows.
     let intake = parts::open_store(&config).await?.outbox(outbox)?.intake(table.clone());
     let name = &table.table;
     let word = &arguments.existing_rows;
@@ -71,6 +72,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let started = Instant::now();
     let mut progress = Progress::start();
     let mut adopting = Box::pin(intake.adopt(choice, &audit));
+    // The timeout only updates the progress line. `deleted` is `None` if a choice was already recorded.
     let deleted = loop {
         match timeout(Duration::from_millis(100), &mut adopting).await {
             Ok(deleted) => break deleted?,

@@ -189,6 +189,7 @@ async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
     if let Letter::Event { outbox, event, .. } = &letter {
         let outbox = store.outbox(letter::outbox(config, Some(outbox))?)?;
         let id = EventId::stored(event.event_id.as_str());
+        // Whether the broker may have received the event, although no attempt was confirmed.
         let maybe_sent = !outbox.maybe_sent(std::slice::from_ref(&id)).await?.is_empty();
         // The stored reason may only say why a retry is unsafe. The original failure is in the attempt log.
         let mut earlier: Vec<String> = Vec::new();
@@ -211,12 +212,12 @@ async fn show(config: &Config, id: &str, form: Form) -> anyhow::Result<Exit> {
             document.insert("payload".into(), letter.payload().map_or(Value::Null, output::Payload::json));
             output::print_json(&json!({ "dead": document }))?;
         }
-        Form::Lines => output::print(page(&letter, facts))?,
+        Form::Lines => output::print(format_letter(&letter, facts))?,
     }
     Ok(Exit::Fine)
 }
 
-fn page(letter: &Letter, facts: Map<String, Value>) -> String {
+fn format_letter(letter: &Letter, facts: Map<String, Value>) -> String {
     let mut table = Table::new(["DEAD LETTER", &letter.id().to_string()]);
     for (name, fact) in facts.into_iter().filter(|(name, _)| name != "id") {
         let text = match fact {
@@ -250,11 +251,13 @@ impl Selection {
         self.filters.usage_error()
     }
 
+    /// Returns whether the command only prints what it would change.
     const fn only_counts(&self) -> bool {
         self.dry_run || self.all && !self.yes
     }
 }
 
+/// Requeues or discards the selected dead letters, as `verb` says.
 async fn decide(config: &Config, verb: Verb, selection: Selection) -> anyhow::Result<Exit> {
     if let Some(usage_error) = selection.usage_error() {
         output::print_error(usage_error);
@@ -265,12 +268,14 @@ async fn decide(config: &Config, verb: Verb, selection: Selection) -> anyhow::Re
     let store = parts::open_store(config).await?;
     let decider = Decider { store: &store, config, audit: selection.actor.audit() };
     let limit = selection.limit.unwrap_or(u64::MAX);
+    // An external consumer's dead letters may be in a queue of the broker instead of a table.
     if let Some(consumer) = selection.filters.external(config).filter(|_| verb == Verb::Requeue)
         && let Some(queue) = DeadQueue::of(config, consumer)
         && queue::is_selected(&decider, queue, &selection).await?
     {
         return queue::requeue(&decider, queue, &selection).await;
     }
+    // A dead letter that is older than the consumers' markers could be applied twice, so it needs `--force`.
     let refusal = match verb {
         Verb::Requeue | Verb::Renew if !selection.force => {
             too_old(&store, config, &ids, &selection.filters).await?

@@ -121,6 +121,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     })
 }
 
+/// Builds the config section by section, and writes the file only if every step has succeeded.
 async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     let file = &arguments.config.config;
     ensure!(
@@ -129,6 +130,7 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     );
     ensure!(folder(file).is_dir(), "the directory of {} does not exist: create it", file.display());
     let mut draft = Draft::new(file, arguments.yes);
+    // Write `[store]`, and connect with the settings that it gives.
     let question = "What is the database's URL (postgres://…, mysql://… or sqlite:FILE)?";
     let url = draft.ask(arguments.database.as_deref(), question, "--database URL", None)?;
     let url = draft.url(&url, "DATABASE")?;
@@ -154,9 +156,11 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
             (url.path.clone().unwrap_or_default(), Some(opened))
         }
     };
+    // The database's name starts the default names of topics, queues and id prefixes.
     let name: String =
         name.chars().filter(|it| it.is_ascii_alphanumeric() || "_-".contains(*it)).take(48).collect();
     let name = if name.is_empty() { "app" } else { &name };
+    // Write `[[outbox]]`. The block lets the database be closed after an error too.
     let outbox = async {
         schema::offer(&mut draft, arguments, database.as_ref()).await?;
         table::section(&mut draft, arguments, &store.database, database.as_ref(), name).await
@@ -173,6 +177,7 @@ async fn init(arguments: &Arguments) -> anyhow::Result<Exit> {
     let table = outbox.append_only.map_or(outbox.table, |it| it.table.to_string());
     write(file, &draft.text, arguments.force).with_context(|| format!("cannot write {}", file.display()))?;
 
+    // Report the result and the next steps.
     let exit = if errors.is_empty() { Exit::Fine } else { Exit::Findings };
     if arguments.json {
         let errors = errors

@@ -94,13 +94,14 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
         all = Box::pin(reconciler.run(&store.home)) => all?,
         () = stop.requested() => anyhow::bail!("stopped: run the same command with --continue to resume"),
     };
-    let (repairs, of_repairs) =
+    let (repairs, repair_exit) =
         if arguments.repair { arguments.repair(&reconciler, &store, &all).await } else { (Vec::new(), None) };
     report::print(&all, &repairs, grace, form)?;
     let is_consistent =
         all.iter().flat_map(|checked| &checked.outcome).all(|outcome| outcome.counts.discrepancies() == 0);
+    // A failed check decides the exit code first, then a rejected or failed repair, then a discrepancy.
     let failed = all.iter().any(|checked| checked.outcome.is_err()).then_some(Exit::Failed);
-    Ok(failed.or(of_repairs).unwrap_or(if is_consistent { Exit::Fine } else { Exit::Findings }))
+    Ok(failed.or(repair_exit).unwrap_or(if is_consistent { Exit::Fine } else { Exit::Findings }))
 }
 
 impl Arguments {

@@ -1,4 +1,6 @@
 //! `consign replay`: sets SENT events back to NEW, so that a relay publishes them again with the same ids.
+//!
+//! It reads the selected events twice: first to count them and to check that a replay is safe, then to change them.
 
 use consign_store::Outbox;
 use consign_store::diagnostic::counted;
@@ -105,7 +107,9 @@ struct Plan {
 #[derive(Debug, Default)]
 struct Done {
     replayed: u64,
+    /// Selected events that were no longer SENT when their batch ran.
     passed_over: u64,
+    /// The value of `--after` that resumes behind the last batch.
     key: Option<String>,
     finished: bool,
 }
@@ -161,6 +165,7 @@ impl Arguments {
     }
 }
 
+/// Returns the outbox that `--outbox` names, or else the one whose prefix all ids have, or else the only one.
 fn outbox<'a>(config: &'a Config, selection: &Selection) -> anyhow::Result<&'a OutboxConfig> {
     let mut named = selection.ids.iter().map(|id| OutboxConfig::named_by(&config.outboxes, id));
     let by_ids = named.next().flatten().filter(|first| named.all(|other| other == Some(*first)));
@@ -203,6 +208,7 @@ struct Replay {
     outbox: Outbox,
     filter: ReplayFilter,
     window: Window,
+    /// The position in the table behind which a resumed replay starts.
     after: Option<String>,
     rate: Rate,
     pace: Pace,
@@ -373,6 +379,7 @@ fn print_resume_key(done: &Done) {
     }
 }
 
+/// Converts an age to a timestamp by the database's clock. A date is returned as it is.
 async fn date(outbox: &Outbox, moment: &Moment) -> anyhow::Result<String> {
     match moment {
         Moment::Ago(age) => Ok(outbox.moment(*age).await?),

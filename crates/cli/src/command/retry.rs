@@ -61,6 +61,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     let config = config.load()?;
     let store = parts::open_store(&config).await?;
     let mut decisions = Decisions::new(Form::of(json));
+    // Select the events of each outbox, by id or else by the filters. `more` is set if `--limit` cut a list.
     let mut chosen = Vec::new();
     let mut more = false;
     for text in &ids {
@@ -89,6 +90,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
             chosen.push((outbox, ids));
         }
     }
+    // Make the selected events due now.
     let (word, text) =
         if dry_run { ("planned", "nothing was changed") } else { ("retried", "it is due now") };
     for (outbox, ids) in chosen {

@@ -68,14 +68,15 @@ impl Role {
     }
 }
 
+/// Starts the monitoring, opens the databases and brokers, and runs the parts of `role` until a signal arrives.
 pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     let config = Arc::new(arguments.config.load()?);
     check_role(&config, role)?;
     log_findings(&config.findings);
     let (trigger, shutdown) = shutdown();
     signals::watch(trigger)?;
-    let (giver, reload) = reload();
-    let tables = crate::reload::reload_on_sighup(arguments.config, &config, giver)?;
+    let (reload_trigger, reload) = reload();
+    let tables = crate::reload::reload_on_sighup(arguments.config, &config, reload_trigger)?;
     let controls = Controls { shutdown, reload, tables };
     let dashboard = Arc::new(Dashboard::new(&config, role.part(), controls.shutdown.clone()));
     // These tasks stop when the set is dropped, so health checks and metrics stay available during shutdown.
@@ -85,6 +86,7 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
         monitoring.spawn(supervisor::report_health(Arc::clone(&dashboard), controls.shutdown.clone()));
     }
     let clock = ProcessClock::start();
+    // Health checks already answer while this waits for the database. `None` means that a signal came first.
     let opening = opening::open(&config, role, controls.shutdown.clone(), &dashboard);
     let Some(opened) = Box::pin(opening).await? else {
         return Ok(Exit::Fine);
@@ -99,6 +101,7 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     monitoring.spawn(rotate_credentials(broker.providers().clone(), controls.tables.clone()));
     monitoring.spawn(reconfigure_dashboard(Arc::clone(&dashboard), controls.tables.clone()));
     dashboard.join_others(&mut monitoring);
+    // Poll for metrics and health only if something reads them.
     if dashboard.is_exported() || supervisor::expects_notifications() {
         dashboard.follow_pauses(&store, role.part(), &mut monitoring);
         sampler::poll_stores(&config, &opened.outboxes, opened.inbox.as_ref(), &dashboard, &mut monitoring);
@@ -109,10 +112,12 @@ pub async fn run(arguments: Arguments, role: Role) -> anyhow::Result<Exit> {
     if dashboard.is_exported() {
         sampler::poll_other_queues(&broker, &dashboard, &mut monitoring)?;
     }
+    // Delete the expired records of an idempotent API in the background.
     let mut purging = JoinSet::new();
     if let Some(settings) = config.api {
         purging.spawn(once::forget(Once::new(store.home.clone(), settings), controls.shutdown.clone()));
     }
+    // With `[transaction]`, a relay also answers RocketMQ's checks of transaction messages.
     let markers = |transaction: &TransactionConfig| store.transaction_markers(transaction);
     let checker = if role.relays() {
         transactions::start(&config, markers, controls.shutdown.clone()).await?
@@ -169,7 +174,7 @@ fn log_findings(findings: &[Finding]) {
 struct Controls {
     shutdown: Shutdown,
     reload: Reload,
-    /// Changes whenever the table schemas should be read again.
+    /// Changes after every SIGHUP, so that table schemas are read again. It also carries the reloaded config.
     tables: Reloads,
 }
 

@@ -51,6 +51,7 @@ pub struct Arguments {
 struct Step {
     /// The record to store, and the consumer that gets the dead letter. `None` accepts a loss.
     letter: Option<(Message, String)>,
+    /// The offset at which the group continues.
     next: i64,
     text: String,
 }
@@ -83,7 +84,8 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     Ok(decisions.end("skipped", serde_json::Map::new())?)
 }
 
-/// Returns a word for the result, and its description.
+/// Moves the group on in one partition, unless this is a dry run or it has already moved. `id` names the partition in
+/// the audit log. Returns a word for the result, and its description.
 async fn skip(
     config: &Config,
     consumer: &ConsumerConfig,
@@ -97,6 +99,7 @@ async fn skip(
     let lag = partitions.iter().find(|lag| lag.partition == partition);
     let lag =
         lag.context("there is no such partition; `consign status --json` lists the topic's partitions")?;
+    // No offset means `--lost`. There is a loss if the group's committed offset is outside the partition.
     let step = match (arguments.offset, lag.loss()) {
         (None, None) => return Ok(("unchanged", "no records are lost".into())),
         (None, Some(loss)) => Step { letter: None, next: lag.first, text: loss },

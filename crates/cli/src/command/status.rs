@@ -1,4 +1,7 @@
 //! `consign status`: current counts from the databases, and stuck events and messages grouped by their last error.
+//!
+//! The command builds one JSON document. `--json` prints it, and the tables are made from it, so both show the same
+//! values.
 
 use consign_core::transaction::marker::MarkerStore;
 use std::time::Duration;
@@ -65,6 +68,7 @@ pub async fn run(arguments: Arguments) -> anyhow::Result<Exit> {
     }
 }
 
+/// Reads the status of the outboxes, the inbox and the brokers. A count that times out becomes a note.
 async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     let mut outboxes = Vec::new();
     let mut orders = Vec::new();
@@ -88,6 +92,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         let owner = store.outbox(outbox)?.owner().await?;
         notes.extend(leader_note(config.has_leader(outbox), name, owner.as_deref()));
         let append_only = waiting::append_only(store, outbox, &mut notes).await?;
+        // `fenced` counts the results that relays could not record because they had lost the lease.
         outboxes.push(json!({
             "source": append_only, "append_only": append_only,
             "name": name, "new": status.new, "sending": status.sending, "sent": status.sent,
@@ -121,7 +126,8 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
     let inbox = store.inbox(config)?.status().await?;
     notes.extend(timeout_note("inbox", &inbox.gave_up));
     notes.extend(inbox.held.iter().map(held_note));
-    // Messages that are older than a marker purge are stored as dead deliveries.
+    // Group the waiting messages by error only if there may be any. Messages that are older than a marker purge are
+    // stored as dead deliveries.
     let may_wait = inbox.parked.is_some_and(|parked| parked > 0 || inbox.dead_deliveries != Some(0))
         || inbox.gave_up.contains(&"parked_deliveries");
     let waiting_messages =
@@ -133,6 +139,7 @@ async fn document(config: &Config, store: &Store) -> anyhow::Result<Value> {
         })
     });
     let transactions = transaction_documents(config, store).await?;
+    // Ask each broker for its queues and consumer groups.
     let mut queues = Vec::new();
     let mut groups = Vec::new();
     for (name, destination) in &config.destinations {
@@ -198,7 +205,9 @@ fn pause_document(
     })
 }
 
+/// Describes a route on which events keep failing. `paused` means that its circuit breaker is open.
 fn route_document(outbox: &str, stuck: &Stuck) -> Value {
+    // `way` is the route's destination, event type and key, separated by spaces.
     let (destination, rest) = stuck.way.split_once(' ').unwrap_or_default();
     let (event_type, route_key) = rest.rsplit_once(' ').unwrap_or_default();
     json!({
@@ -216,11 +225,12 @@ async fn effect_documents(
     outbox: &OutboxConfig,
     notes: &mut Vec<String>,
 ) -> anyhow::Result<Vec<Value>> {
-    const NAMED: u32 = 5;
+    const DUPLICATES_SHOWN: u32 = 5;
     let mut documents = Vec::new();
     for (name, _) in config.providers() {
         let open =
-            push::open_calls(config, &store.outbox(outbox)?, name.as_str(), Duration::ZERO, NAMED).await?;
+            push::open_calls(config, &store.outbox(outbox)?, name.as_str(), Duration::ZERO, DUPLICATES_SHOWN)
+                .await?;
         notes.extend(
             open.doubles
                 .iter()
@@ -292,6 +302,7 @@ fn order_document(outbox: &str, order: &OrderStatus) -> Value {
     })
 }
 
+/// Prints the document as tables, and then its notes.
 fn print(document: &Value) -> anyhow::Result<()> {
     print_rows(&["paused", "name", "since_utc", "seconds", "actor", "note"], &document["pauses"])?;
     print_rows(&["subject", "error"], &document["problems"])?;
@@ -308,6 +319,7 @@ fn print(document: &Value) -> anyhow::Result<()> {
     ];
     print_rows(&outbox, &document["outbox"])?;
     for outbox in document["outbox"].as_array().into_iter().flatten() {
+        // `passed_by` counts the rows of a source table that cannot be read, moved, marked or deleted.
         if outbox["append_only"].is_object() {
             print_rows(
                 &["table", "waiting", "passed_by", "deleted_by_others"],
@@ -348,6 +360,7 @@ fn print(document: &Value) -> anyhow::Result<()> {
     print_rows(&["destination", "group", "topic", "lag", "lost"], &document["groups"])?;
     for group in document["groups"].as_array().into_iter().flatten() {
         let mut partitions = group["partitions"].as_array().cloned().unwrap_or_default();
+        // Show only the partitions with a problem: an old unread record, or an offset outside the partition.
         partitions.retain(|partition| partition["late"] == true || partition["outside"] == true);
         for partition in &mut partitions {
             partition["group"] = group["group"].clone();
@@ -363,6 +376,8 @@ fn print(document: &Value) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Prints these fields of an array of objects as a table, unless it is empty. Values that need attention get a
+/// colour.
 fn print_rows(columns: &[&str], rows: &Value) -> anyhow::Result<()> {
     let mut table = Table::new(columns);
     for row in rows.as_array().into_iter().flatten() {

@@ -1,4 +1,7 @@
 //! The demo's final audit. Every figure comes from a query on the databases.
+//!
+//! The orders database has two others attached: `queue` is the broker's, and `points` the consumers'. The queue `tap`
+//! has no consumer, and keeps a copy of every published message.
 
 use std::time::Duration;
 
@@ -28,6 +31,7 @@ pub struct Audit {
     pub doubled: i64,
 }
 
+/// The figures of one consumer.
 #[derive(Debug)]
 struct Consumed {
     applied: i64,
@@ -92,6 +96,7 @@ impl Audit {
         })
     }
 
+    /// Prints the figures. `kills` are those of relays and of consumers.
     pub fn print(&self, kills: (u32, u32), elapsed: Duration) -> std::io::Result<()> {
         if self.purged > 0 {
             output::print(format!(
@@ -152,6 +157,7 @@ async fn audit_consumer(connection: &SqlitePool, consumer: &str, effects: &str) 
     let count = async |sql: String| -> anyhow::Result<i64> {
         Ok(sqlx::query_scalar(sqlx::AssertSqlSafe(sql)).bind(consumer).fetch_one(connection).await?)
     };
+    // `count` always binds the consumer's name as `?1`, so this query mentions it too.
     let applied = count(format!("SELECT COUNT(*) FROM points.{effects} WHERE ?1 <> ''")).await?;
     // Messages whose content matches the marker. One per key was applied, and the rest are duplicates.
     let same = count(
@@ -172,6 +178,7 @@ async fn audit_consumer(connection: &SqlitePool, consumer: &str, effects: &str) 
          AND id NOT IN (SELECT order_id FROM dead_order WHERE consumer_name = ?1)"
     ))
     .await?;
+    // An operator who reprocesses a conflict applies an order again on purpose, so that does not count.
     let doubled = count(format!(
         "SELECT COALESCE(SUM(times - 1), 0) FROM
          (SELECT COUNT(*) - (SELECT COUNT(*) FROM reprocessed WHERE consumer_name = ?1 AND order_id = effect.order_id)

@@ -104,9 +104,11 @@ impl OrderService {
 pub struct Purchases {
     rng: Rng,
     produced: u64,
+    /// Whether the sequence is for `--serve`, which runs until it is stopped.
     endless: bool,
     /// The orders that a duplicate or conflict can repeat.
     orders: VecDeque<Purchase>,
+    /// Conflicts that are due, but wait for an order that both consumers have applied.
     conflicts_owed: u64,
 }
 
@@ -134,6 +136,7 @@ impl Purchases {
     pub async fn next(&mut self, service: &mut OrderService) -> anyhow::Result<()> {
         let turn = self.produced + 1;
         let conflict_every = if self.endless { RARER * CONFLICT_EVERY } else { CONFLICT_EVERY };
+        // The first conflict is due at event `CONFLICT_EVERY`, also in an endless sequence.
         if turn % conflict_every == CONFLICT_EVERY % conflict_every {
             self.conflicts_owed += 1;
         }
@@ -158,7 +161,8 @@ impl Purchases {
         Ok(())
     }
 
-    /// If a conflict is due, appends an altered event for a random order that was already applied.
+    /// If a conflict is due, appends an altered event for a random order that was already applied. Returns whether it
+    /// appended one.
     async fn try_conflict(&mut self, service: &OrderService) -> anyhow::Result<bool> {
         if self.conflicts_owed == 0 || self.orders.is_empty() {
             return Ok(false);

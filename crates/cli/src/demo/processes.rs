@@ -44,6 +44,7 @@ pub struct KillPlan {
 
 impl KillPlan {
     pub fn new(seed: u64) -> Self {
+        // The constant is "kill" in ASCII. It makes these numbers differ from those of the purchases.
         let mut rng = Rng::new(seed ^ 0x6b69_6c6c);
         let fractions = |rng: &mut Rng| {
             let mut fractions: Vec<f64> = (0..KILLS).map(|_| 0.02 + 0.85 * rng.fraction()).collect();
@@ -54,7 +55,7 @@ impl KillPlan {
         Self { relays: fractions(&mut rng), consumers: fractions(&mut rng), rng }
     }
 
-    fn of(&mut self, kind: Kind) -> &mut Vec<f64> {
+    fn remaining(&mut self, kind: Kind) -> &mut Vec<f64> {
         match kind {
             Kind::Relay => &mut self.relays,
             Kind::Consumer => &mut self.consumers,
@@ -63,11 +64,11 @@ impl KillPlan {
 
     /// Returns whether a kill is due when `fraction` of the work is done.
     pub fn is_kill_due(&mut self, kind: Kind, fraction: f64) -> bool {
-        self.of(kind).last().is_some_and(|next| fraction >= *next)
+        self.remaining(kind).last().is_some_and(|next| fraction >= *next)
     }
 
     pub fn has_kills_left(&mut self, kind: Kind) -> bool {
-        !self.of(kind).is_empty()
+        !self.remaining(kind).is_empty()
     }
 }
 
@@ -105,7 +106,7 @@ impl Processes {
 
     /// Kills a random process of this kind with SIGKILL and starts a replacement.
     pub async fn kill(&mut self, kind: Kind, plan: &mut KillPlan, world: &World) -> anyhow::Result<()> {
-        plan.of(kind).pop();
+        plan.remaining(kind).pop();
         let of_kind: Vec<usize> =
             (0..self.running.len()).filter(|index| self.running[*index].kind == kind).collect();
         let chosen = of_kind[plan.rng.index(of_kind.len())];
@@ -134,6 +135,7 @@ impl Processes {
     /// Asks every child process to drain, and waits for it to exit.
     pub async fn stop_all(&mut self) -> anyhow::Result<()> {
         const DRAIN: Duration = Duration::from_secs(30);
+        // Closing its standard input makes a child of the demo shut down.
         self.running.iter_mut().for_each(|process| process.child.stdin = None);
         for process in &mut self.running {
             let status = tokio::time::timeout(DRAIN, process.child.wait()).await.with_context(|| {

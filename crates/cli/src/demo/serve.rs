@@ -68,6 +68,7 @@ pub async fn run(
     } else {
         output::print(introduction)?;
     }
+    // The dashboard gets a shutdown that is never requested, so it serves until the backlog is empty.
     let (_serving, end) = shutdown();
     let dashboard = Box::pin(command::dashboard::serve(config, Some(listener), end));
     let traffic = async {
@@ -81,6 +82,7 @@ pub async fn run(
     }
 }
 
+/// Commits one event per interval until `stop`. Each round kills a relay or a consumer, in turn.
 async fn produce(
     arguments: &Arguments,
     world: &World,
@@ -122,6 +124,8 @@ async fn drain(world: &World, processes: &mut Processes) -> anyhow::Result<bool>
     Ok(false)
 }
 
+/// Opens the accounts of new users whose orders have already failed, so that retries succeed. With `all`, opens every
+/// account.
 async fn open_accounts(world: &World, all: bool) -> anyhow::Result<()> {
     sqlx::query(include_str!("open_accounts.sql")).bind(all).execute(world.connection()).await?;
     Ok(())

@@ -47,6 +47,7 @@ pub async fn run(config: &Config, json: bool) -> anyhow::Result<Exit> {
     Ok(if errors { Exit::Findings } else { Exit::Fine })
 }
 
+/// Returns a line for each consumer and each of its statements, and a last one for the tables that they share.
 async fn check_consumers(config: &Config, inbox: &Inbox) -> anyhow::Result<Vec<Line>> {
     let mut lines = Vec::new();
     let shared = inbox.findings().await?;
@@ -75,6 +76,7 @@ async fn check_consumers(config: &Config, inbox: &Inbox) -> anyhow::Result<Vec<L
     Ok(lines)
 }
 
+/// Checks a consumer's queue, and that the marker table can store its keys and compared values.
 async fn consumer_line(
     inbox: &Inbox,
     consumer: &ConsumerConfig,
@@ -131,13 +133,13 @@ fn missing_history(consumer: &DeclaredConsumer) -> Option<Finding> {
 /// Warns if the broker accepts larger messages than fit in one database packet. Brokers do not report their
 /// size limit to clients, so the check needs `message_bytes_max` in the config.
 fn size_finding(config: &Config, source: &DestinationName, largest: u64) -> Option<Finding> {
-    let taken = config.destinations.get(source)?.message_bytes_max();
-    taken.filter(|taken| *taken as u64 > largest).map(|taken| {
+    let broker_max = config.destinations.get(source)?.message_bytes_max();
+    broker_max.filter(|broker_max| *broker_max as u64 > largest).map(|broker_max| {
         Finding::warning(
             MESSAGE_SIZE,
             source.as_str(),
             format!(
-                "the broker accepts messages of {taken} bytes, but the database only {largest} per packet: \
+                "the broker accepts messages of {broker_max} bytes, but the database only {largest} per packet: \
                  a larger message that fails cannot be stored in consign_parked_delivery, and its dead \
                  letter is stored in parts"
             ),

@@ -17,11 +17,14 @@ const PAGE: u32 = 500;
 #[derive(Debug, PartialEq, Eq)]
 enum End {
     Finished,
+    /// A signal arrived.
     Stopped,
+    /// A whole page holds only dead letters that this run has already tried, so it cannot reach the others.
     DeadAgain,
     StoreUnavailable,
 }
 
+/// Requeues or discards the dead letters with these ids.
 pub async fn decide(
     decider: &Decider<'_>,
     verb: Verb,
@@ -57,6 +60,8 @@ pub async fn decide_all(
     let mut progress = Progress::start();
     let mut seen: HashSet<LetterId> = HashSet::new();
     let mut printed_notes = false;
+    // Always read the first page, because changed dead letters leave the list. `seen` keeps those that stay or return
+    // from being changed twice.
     let end = 'pages: loop {
         let page = filters.letters(decider.store, decider.config, PAGE).await?;
         if !std::mem::replace(&mut printed_notes, true) {

@@ -50,6 +50,7 @@ pub async fn is_selected(
     Ok(false)
 }
 
+/// Moves the messages of a dead-letter queue back to the consumer's queue, or only counts them.
 pub async fn requeue(
     decider: &Decider<'_>,
     queue: DeadQueue<'_>,
@@ -70,6 +71,7 @@ pub async fn requeue(
         output::print_note(format_args!("this would be rejected without --force: {refusal}"));
     }
     let mut moved = 0;
+    // `Ok(false)` if a signal stopped the run. An error is returned only after the progress has been printed.
     let mut result = Ok(true);
     if selection.only_counts() {
         let count = counted(planned, "dead letter");

@@ -17,7 +17,8 @@ pub const DUPLICATES: [&str; 2] = ["harmful", "harmless"];
 
 const KINDS: &str = "amqp://…, kafka://…, rocketmq://…, https://… or embedded:FILE";
 
-/// `database` is the database's name, from which the default names are made.
+/// Writes `[destination.main]` for the scheme of the broker's URL, and one route for all events. `database` is the
+/// database's name, from which the default names are made.
 pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -> anyhow::Result<()> {
     let given = draft.ask(
         arguments.broker.as_deref(),
@@ -25,6 +26,7 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
         "--broker URL",
         None,
     )?;
+    // `given` may be `${NAME}`, which the config keeps. `url` is its value.
     let url = draft.resolved(&given).to_owned();
     let ask_name = |draft: &Draft, what: &str| {
         let question = format!("What is the name of the {what}?");
@@ -115,6 +117,7 @@ fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> an
     Ok(())
 }
 
+/// Writes the keys that all destinations with a URL have.
 fn server(draft: &mut Draft, arguments: &Arguments, kind: &str, url: &str) -> anyhow::Result<()> {
     let url = draft.url(url, "BROKER")?;
     draft.set("type", kind);
@@ -129,6 +132,7 @@ fn server(draft: &mut Draft, arguments: &Arguments, kind: &str, url: &str) -> an
     Ok(())
 }
 
+/// Writes the settings under which Kafka records equal those of the user's Debezium connector.
 fn debezium(draft: &mut Draft, arguments: &Arguments) -> anyhow::Result<()> {
     draft.add("\n# Debezium's record format. docs/guides/debezium.md maps your connector's settings to it.\n[destination.main.debezium]");
     for (part, given) in [("key", &arguments.key_converter), ("value", &arguments.value_converter)] {
@@ -173,6 +177,7 @@ async fn kafka_topic(draft: &mut Draft, name: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Writes an HTTP destination. A private or unencrypted endpoint needs its network in `allow_networks`.
 fn http(draft: &mut Draft, arguments: &Arguments, given: &str, url: &str) -> anyhow::Result<()> {
     server(draft, arguments, "http", given)?;
     let origin: Vec<&str> = url.split(['/', '?']).take(3).collect();
@@ -228,6 +233,7 @@ async fn check(draft: &mut Draft) -> anyhow::Result<()> {
             Vec::new()
         }
     };
+    // Missing objects are expected: `consign topology apply` creates them.
     errors.retain(|finding| finding.severity == Severity::Error && !finding.code.ends_with("-missing"));
     let lines: String = errors.iter().map(doctor::lines).collect();
     ensure!(

@@ -57,13 +57,14 @@ pub async fn section(
     if !unused.is_empty() {
         draft.comment(&format!("consign does not use these columns: {unused:?}"));
     }
-    let is_own = column("lease_token").is_some();
-    if !is_own {
+    let is_consign_table = column("lease_token").is_some();
+    if !is_consign_table {
         draft
             .notes
             .push(format!("stop any other program that publishes from {table} before you start consign."));
     }
-    let statuses = statuses::map(draft, arguments, database, &mapping, column("status"), is_own).await?;
+    let statuses =
+        statuses::map(draft, arguments, database, &mapping, column("status"), is_consign_table).await?;
     let is_numeric = column("event_id").is_some_and(|id| id.kind == ColumnKind::Integer);
     let ids = IdSettings {
         prefix: existing.write_id_prefix(draft, arguments, is_numeric)?,
@@ -77,7 +78,8 @@ pub async fn section(
     Ok(errors)
 }
 
-/// Returns the column for each standard column that exists or cannot have its standard name.
+/// Maps standard column names to the table's names. `--column` decides first, then the standard name, then a synonym.
+/// A standard column that the table lacks is left out, so that the migration adds it.
 fn map_columns(
     draft: &Draft,
     arguments: &Arguments,
@@ -103,6 +105,7 @@ fn map_columns(
             synonyms.split_whitespace().any(|synonym| synonym == plain(&column.name))
                 && (standard != "available_at" || !column.nullable)
         };
+        // Narrow down the candidates. Each comes with whether its values are unique.
         let mut found: Vec<&(Column, bool)> = columns.iter().collect();
         found.retain(|(it, _)| {
             (is_exact(it) || is_synonym(it)) && !mapped.values().any(|taken| *taken == it.name)
@@ -122,6 +125,7 @@ fn map_columns(
             let flag = format!("--column {standard}=NAME, or --table for another table");
             draft.insist(&question, &flag, existing)?
         } else if existing(standard).is_ok() {
+            // An unsuitable column has the standard name, so the migration adds one under another name.
             format!("consign_{standard}")
         } else {
             continue;
@@ -131,8 +135,8 @@ fn map_columns(
     Ok(mapped)
 }
 
-/// Returns whether a column can have the meaning of a standard column. `is_own`: the table was made for consign.
-fn fits(standard: &str, column: &Column, is_own: bool) -> bool {
+/// Returns whether a column's type allows it to have the meaning of a standard column.
+fn fits(standard: &str, column: &Column, is_consign_table: bool) -> bool {
     use ColumnKind::{DateTime, Integer, Other, Text};
     match standard {
         "available_at" | "locked_until" | "created_at" | "sent_at" => matches!(column.kind, DateTime | Text),
@@ -144,7 +148,7 @@ fn fits(standard: &str, column: &Column, is_own: bool) -> bool {
                 && !column.declared.starts_with("bit")
         }
         // In other tables, this column names a topic and not a destination of the config.
-        "destination" => is_own,
+        "destination" => is_consign_table,
         _ => true,
     }
 }

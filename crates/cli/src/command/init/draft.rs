@@ -29,6 +29,7 @@ pub fn usage(text: impl fmt::Display) -> anyhow::Error {
     anyhow::Error::msg(Usage(text.to_string()))
 }
 
+/// The text of the new config, and what `init` has learned while writing it.
 pub struct Draft {
     pub text: String,
     /// What the user should know or do afterwards.
@@ -42,6 +43,7 @@ pub struct Draft {
     /// The process's variables, and those of `unset`.
     environment: Environment,
     file: PathBuf,
+    /// `--yes`: take the defaults, and never prompt.
     yes: bool,
 }
 
@@ -93,7 +95,8 @@ impl Draft {
         stdin().is_terminal() && stderr().is_terminal()
     }
 
-    /// Returns the value of a flag if it was `given`. Otherwise asks, or takes the default with `--yes`.
+    /// Returns the value of a flag if it was `given`. Otherwise asks, or takes the default with `--yes`. If it cannot
+    /// ask, the error tells the user to pass `flag`.
     pub fn ask(
         &self,
         given: Option<&str>,
@@ -151,13 +154,16 @@ impl Draft {
     /// `DATABASE` or `BROKER`.
     pub fn url(&mut self, text: &str, owner: &str) -> anyhow::Result<String> {
         let flag = format!("--{}", owner.to_lowercase());
-        if let Some(variable) = self.variable(&["DATABASE_URL", "AMQP_URL", "URL", "URI", "DSN"], text) {
+        if let Some(variable) =
+            self.existing_variable(&["DATABASE_URL", "AMQP_URL", "URL", "URI", "DSN"], text)
+        {
             return Ok(variable);
         }
         if text.starts_with("http") && text.contains('?') {
             // The query of a webhook URL often holds a token.
             return Ok(self.new_variable(format!("CONSIGN_{owner}_URL"), text, format!("the URL of {flag}")));
         }
+        // A file's path, an HTTP URL, and a URL whose password is already a variable stay as they are.
         let is_file = text.split(':').take(2).any(|scheme| scheme.starts_with("sqlite"));
         if is_file || text.starts_with("http") || text.contains("${") && !has_literal_password(text) {
             return Ok(text.into());
@@ -175,16 +181,18 @@ impl Draft {
             url.user = None;
             return Ok(url.expose());
         }
-        let variable = self.variable(&["PASS", "SECRET", "_PWD"], password.expose()).unwrap_or_else(|| {
-            let meaning = format!("the password in {flag}, without percent-encoding");
-            self.new_variable(format!("CONSIGN_{owner}_PASSWORD"), password.expose(), meaning)
-        });
+        let variable =
+            self.existing_variable(&["PASS", "SECRET", "_PWD"], password.expose()).unwrap_or_else(|| {
+                let meaning = format!("the password in {flag}, without percent-encoding");
+                self.new_variable(format!("CONSIGN_{owner}_PASSWORD"), password.expose(), meaning)
+            });
+        // `expose` would percent-encode `${NAME}`, so print an empty password and insert the variable afterwards.
         url.password = Some(Secret::new(""));
         Ok(url.expose().replacen(":@", &format!(":{variable}@"), 1))
     }
 
     /// Returns `${NAME}` for a variable that already has this value, and one of `words` in its name.
-    fn variable(&self, words: &[&str], value: &str) -> Option<String> {
+    fn existing_variable(&self, words: &[&str], value: &str) -> Option<String> {
         let is_usable = |name: &str| {
             name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
                 && !self.unset.contains_key(name)
@@ -197,6 +205,8 @@ impl Draft {
         })
     }
 
+    /// Returns `${NAME}` for a variable that the user must set later. Until then, the draft is validated with
+    /// `value`.
     fn new_variable(&mut self, name: String, value: &str, meaning: String) -> String {
         let placeholder = format!("${{{name}}}");
         self.environment.variables.insert(name.clone(), value.into());
@@ -205,7 +215,7 @@ impl Draft {
     }
 }
 
-/// Also finds the literal part of a password such as `abc${REST}`.
+/// Returns whether the URL has a password outside of variables, even a part of one such as `abc${REST}`.
 fn has_literal_password(url: &str) -> bool {
     let after_variables = url.split("${").skip(1).filter_map(|piece| Some(piece.split_once('}')?.1));
     writes_password(&url.split("${").take(1).chain(after_variables).collect::<String>())

@@ -21,9 +21,11 @@ const TOOLS: [(&str, &str); 10] = [
     ("_sqlx_migrations", "sqlx"),
 ];
 
+/// The answer for "no separate schema".
 const NONE: &str = "none";
 
-/// Adds `schema` to `[store]`, which must be the draft's last section.
+/// Adds `schema` to `[store]`, which must be the draft's last section. A schema that already holds consign's tables
+/// is kept. A new one is offered only if the database has no outbox yet.
 pub async fn offer(
     draft: &mut Draft,
     arguments: &Arguments,
@@ -34,13 +36,15 @@ pub async fn offer(
     let url = config.store.database.postgres_url();
     let has_schema =
         url.is_some_and(|url| url.parameter("schema").or(url.parameter("currentSchema")).is_some());
+    // The names of all tables, or `None` if there is no choice: this is not PostgreSQL, or the URL has a schema.
     let names = match database {
         Some(database) if url.is_some() && !has_schema => Some(database.table_names().await?),
         _ => None,
     };
-    // An earlier migration has put consign's tables into a schema, and the next one must not create them again.
-    let mut own = names.iter().flatten().filter_map(|name| name.strip_suffix("consign_attempt"));
-    if let (Some(schema), None) = (own.next().and_then(|start| start.strip_suffix('.')), own.next())
+    // If exactly one schema has the table `consign_attempt`, an earlier migration has put consign's tables there, and
+    // the next one must not create them again.
+    let mut prefixes = names.iter().flatten().filter_map(|name| name.strip_suffix("consign_attempt"));
+    if let (Some(schema), None) = (prefixes.next().and_then(|start| start.strip_suffix('.')), prefixes.next())
         && given.is_none_or(|name| name == schema)
         && Identifier::column(schema).is_ok()
     {

@@ -3,6 +3,9 @@
 //! `content` finds the columns of a message, and `marker` those that show whether it was sent, with the meanings of
 //! their values from `values`. `name` takes column names apart, `cursor` recognises tables that cannot be published,
 //! and `summary` shows the result.
+//!
+//! A *standard column* is a meaning that consign knows, such as `payload`. `--column payload=body` maps one to a
+//! column of the table.
 
 mod content;
 mod cursor;
@@ -36,12 +39,14 @@ const DEBEZIUM: [(&str, &str); 5] = [
 
 /// What `--column` says about a standard column.
 enum Given<'t> {
+    /// No flag mentions the standard column, so it is inferred.
     Nothing,
     /// The flag names no column, so none gets this meaning.
     Unused,
     Columns(Vec<&'t Column>),
 }
 
+/// Returns what the last `--column STANDARD=…` says about `standard`.
 fn given<'t>(arguments: &Arguments, table: &'t Existing<'_>, standard: &str) -> anyhow::Result<Given<'t>> {
     let Some((_, names)) = arguments.column.iter().rfind(|(name, _)| name == standard) else {
         return Ok(Given::Nothing);
@@ -79,7 +84,9 @@ pub async fn section(
     }
     let marker = Marker::find(draft, arguments, table).await?;
     let content = Content::find(draft, arguments, table, &marker).await?;
+    // Debezium's table has no marker and gets the shorter section `[outbox.append_only]`.
     let is_debezium = marker.pending.is_empty() && !table.is_file && content.is_debeziums(arguments);
+    // Without a marker the relay deletes published rows, so first rule out that the table needs them.
     if marker.pending.is_empty() && !arguments.delete_sent {
         if !is_debezium {
             cursor::reject(table, tables).await?;
@@ -103,6 +110,7 @@ pub async fn section(
         write_source_table(draft, table, &content, &marker);
     }
 
+    // If binary ids turn out to have another byte order, add that to `[[outbox]]` and read the table again.
     let mut survey = run_survey(draft, table).await?;
     if let Some(order) = survey.id_bytes {
         draft.text.insert_str(outbox_end, &format!("id_bytes = \"{}\"\n", order.word()));
@@ -112,6 +120,7 @@ pub async fn section(
     Ok(())
 }
 
+/// Reads the table with the settings in the draft: its rows by state, and the first message.
 async fn run_survey(draft: &Draft, table: &Existing<'_>) -> anyhow::Result<consign_store::SourceSurvey> {
     let source = draft.config()?.outboxes.remove(0).append_only.expect("the section was just written");
     table.database.survey_source(&source).await.map_err(|error| match error {
@@ -120,7 +129,8 @@ async fn run_survey(draft: &Draft, table: &Existing<'_>) -> anyhow::Result<consi
     })
 }
 
-/// Two source tables must not share a retry table, because they would also share its leader.
+/// Returns the name of the outbox table from which failed events are retried. Two source tables must not share one,
+/// because they would also share its leader.
 fn retry_table(table: &Existing<'_>, is_debezium: bool) -> String {
     let name = table.name.as_str().to_ascii_lowercase().replace('`', "").replace(['.', '-'], "_");
     if is_debezium && name == "outboxevent" {

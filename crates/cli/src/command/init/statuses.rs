@@ -20,7 +20,9 @@ const MEANINGS: &str = "NEW, SENDING, SENT, DEAD, DISCARDED or ignore";
 /// The answers so far.
 #[derive(Default)]
 struct Meanings {
+    /// The table's value for each standard status.
     mapped: BTreeMap<&'static str, String>,
+    /// The values of rows that the relay never publishes.
     ignored: Vec<String>,
 }
 
@@ -45,18 +47,20 @@ impl Meanings {
     }
 }
 
+/// Returns the standard status that `word` spells in any case.
 fn standard(word: &str) -> Option<&'static str> {
     STATUSES.into_iter().find(|status| status.eq_ignore_ascii_case(word))
 }
 
-/// Writes `statuses`. `is_own` means that the table was made for consign.
+/// Writes and returns `statuses`: the table's value for each of consign's statuses. `column` is the status column, if
+/// the table has one. `is_consign_table` means that the table was made for consign.
 pub async fn map(
     draft: &mut Draft,
     arguments: &Arguments,
     database: &Database,
     mapping: &OutboxMapping,
     column: Option<&Column>,
-    is_own: bool,
+    is_consign_table: bool,
 ) -> anyhow::Result<Statuses> {
     let subject = format!("{}.{}", mapping.table(), mapping.names()["status"]);
     let Some(column) = column else {
@@ -76,6 +80,7 @@ pub async fn map(
         values => (values?, true),
     };
     values.extend(column.default.clone().filter(|default| !values.contains(default)));
+    // Take the meanings from `--status`, then from the values that leave no doubt, and ask about the rest.
     let mut meanings = Meanings::default();
     for (meaning, value) in &arguments.status {
         meanings.add(meaning, value)?;
@@ -98,9 +103,10 @@ pub async fn map(
         );
         draft.insist(&question, &flag, |meaning| meanings.add(meaning, value))?;
     }
+    // Ask for the values of NEW and SENT if they are still unknown, and the standard words may be wrong for them.
     let is_number = column.kind == ColumnKind::Integer;
     for (status, what, needed) in
-        [("NEW", "new", !is_own || is_number), ("SENT", "published", is_number || !was_read)]
+        [("NEW", "new", !is_consign_table || is_number), ("SENT", "published", is_number || !was_read)]
     {
         if needed && !meanings.mapped.contains_key(status) {
             let question = format!("Which value of {subject} marks a {what} event?");
@@ -108,7 +114,8 @@ pub async fn map(
         }
     }
     if is_number {
-        // The application may use small numbers that no row has now. These still fit a TINYINT.
+        // Give each remaining status a number above 100, because the application may use small numbers that no row
+        // has now. These still fit a TINYINT.
         let free: Vec<String> =
             (101..).map(|number: u32| number.to_string()).filter(|it| !meanings.has(it)).take(5).collect();
         for (status, number) in STATUSES.into_iter().zip(free) {

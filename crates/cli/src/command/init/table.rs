@@ -17,6 +17,7 @@ const OWN_COLUMNS: [&str; 4] = ["lease_token", "locked_until", "last_outcome", "
 /// A table that exists.
 pub struct Existing<'a> {
     pub database: &'a Database,
+    /// Whether the database is SQLite, whose declared column types say little about the values.
     pub is_file: bool,
     pub name: Identifier,
     /// The columns, each with whether its values are unique.
@@ -62,7 +63,12 @@ impl Existing<'_> {
     }
 }
 
-/// Writes the section, and returns the table's errors that a migration does not fix.
+/// Writes `[[outbox]]` for one of three cases: a table that does not exist yet, a table that has or gets consign's
+/// own columns, or an application's table that stays as it is. Returns the table's errors that a migration does not
+/// fix.
+///
+/// `place` is the database's location, and `name` its name. `database` is `None` for a SQLite file that does not
+/// exist yet.
 pub async fn section(
     draft: &mut Draft,
     arguments: &Arguments,
@@ -126,6 +132,7 @@ fn write_new_table(
     Ok(())
 }
 
+/// Fails if a flag is given that applies only to an application's unchanged table.
 fn reject_source_flags(arguments: &Arguments, reason: &str) -> anyhow::Result<()> {
     ensure!(
         !arguments.delete_sent && arguments.event_type.is_none() && arguments.event_type_field.is_none(),
@@ -136,7 +143,8 @@ fn reject_source_flags(arguments: &Arguments, reason: &str) -> anyhow::Result<()
     Ok(())
 }
 
-/// Only a table that is called an outbox is a default: a table of `events` may be an inbox or a log.
+/// Chooses the outbox among the tables in `names`. Only a table that is called an outbox is a default: a table of
+/// `events` may be an inbox or a log.
 fn choose(draft: &mut Draft, arguments: &Arguments, names: &[String]) -> anyhow::Result<Identifier> {
     const SHOWN_MAX: usize = 10;
     let like = |words: &[&str]| -> Vec<&str> {

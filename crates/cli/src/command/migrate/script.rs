@@ -55,7 +55,9 @@ pub fn print(dialect: &str, arguments: &Arguments) -> anyhow::Result<Exit> {
     Ok(Exit::Fine)
 }
 
-/// Resolves the executable comments that tell MySQL from MariaDB, because some tools remove all comments.
+/// Resolves the executable comments that tell MySQL from MariaDB, because some tools remove all comments. Only
+/// MariaDB runs `/*M! sql */`, and only MySQL 8 runs `/*!80000 sql */`. Each becomes plain SQL for its server, and is
+/// removed for the other.
 fn select_variants(script: &str, is_mariadb: bool) -> String {
     let mut pieces = script.split("/*");
     let mut resolved = pieces.next().unwrap_or_default().to_owned();

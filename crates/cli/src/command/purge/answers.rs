@@ -1,4 +1,7 @@
 //! `consign purge --answers`: deletes expired records of an idempotent API written in any language.
+//!
+//! An *answer* is the stored response to a request. A *marker* records that its idempotency key was used. `Once` is
+//! the store of both.
 
 use consign::once::{Forgotten, Once};
 use consign_config::{Config, parts};
@@ -19,6 +22,7 @@ pub async fn run(config: &Config, arguments: &Arguments) -> anyhow::Result<Exit>
     let once = Once::new(parts::open_store(config).await?.home, settings);
     let pace = Pace::new(None)?;
     let mut progress = Progress::start();
+    // Without `--yes`, count the expired records and skip the loop that deletes them.
     let mut all = if arguments.yes { Forgotten::default() } else { once.old().await? };
     let mut finished = !arguments.yes;
     while !finished && !pace.is_stopped() {

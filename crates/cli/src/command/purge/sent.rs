@@ -28,11 +28,14 @@ pub struct Purge {
 #[derive(Debug, Default)]
 struct Totals {
     examined: u64,
+    /// The examined rows that are older than the retention.
     old: u64,
     oldest: Option<String>,
     purged: u64,
     batches: u64,
+    /// The duration of the slowest batch.
     slowest: Duration,
+    /// False if a signal stopped the purge.
     finished: bool,
 }
 

@@ -13,13 +13,14 @@ use serde_json::{Value, json};
 
 /// Maximum number of discrepancies or runs shown per check.
 const SHOWN: u32 = 20;
+/// The counts of a check. `unjudged` keys differ, but are too recent, may have been purged, or are changing.
 const COUNTS: [&str; 6] = ["left", "right", "missing", "extra", "different", "unjudged"];
 
 /// A repair and its result, which is `None` if the repair is only planned.
 pub type Repaired<'r> = (Repair<'r>, Option<anyhow::Result<EventId>>);
 
 pub fn print(all: &[Checked], repairs: &[Repaired<'_>], grace: Duration, form: Form) -> anyhow::Result<()> {
-    let checks: Vec<Value> = all.iter().map(check).collect();
+    let checks: Vec<Value> = all.iter().map(check_json).collect();
     let repairs: Vec<Value> = repairs.iter().map(repair_json).collect();
     if form == Form::Json {
         output::print_json(&json!({ "checks": checks, "repairs": repairs }))?;
@@ -89,7 +90,7 @@ fn counts_json(name: &str, outcome: Result<&Counts, &String>) -> Value {
     line
 }
 
-fn check(Checked { name, outcome }: &Checked) -> Value {
+fn check_json(Checked { name, outcome }: &Checked) -> Value {
     let mut line = counts_json(name, outcome.as_ref().map(|outcome| &outcome.counts));
     let found = outcome.iter().flat_map(|outcome| &outcome.named).map(|found| {
         json!({

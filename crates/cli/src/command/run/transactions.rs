@@ -1,4 +1,8 @@
 //! Answers RocketMQ's transaction checks while the relays run.
+//!
+//! A producer sends a *half message* before its database transaction, and RocketMQ hides it until the producer
+//! reports the result. If no report arrives, the broker asks. The checker answers from the transaction's marker in
+//! the database.
 
 use std::sync::Arc;
 
@@ -16,6 +20,7 @@ use consign_config::{Config, DestinationConfig, TransactionConfig};
 /// The running transaction checker.
 pub struct Checker {
     running: JoinHandle<ServiceTotals>,
+    /// The client that receives the broker's checks.
     halves: Arc<RocketMqHalves>,
 }
 
@@ -33,6 +38,7 @@ pub async fn start<M: MarkerStore + 'static>(
     let halves = rocketmq::halves(cluster, transaction)
         .await
         .context("cannot create the RocketMQ client for transaction messages")?;
+    // The ledger looks up committed messages in their topics, so that lost ones are resent. It needs name servers.
     let ledger = rocketmq::admin(cluster)?.map(RocketMqLedger::new);
     let halves = Arc::new(halves);
     let service = TransactionService {

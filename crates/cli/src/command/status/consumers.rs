@@ -1,4 +1,7 @@
 //! The part of `consign status` about consumers in the user's own service: their pushes, and their queues.
+//!
+//! A *push* is a message that a consumer with `push_to` has stored in the outbox, for the relay to deliver over HTTP.
+//! The status shows it under its consumer, not as an event. An *external* consumer reads its queue itself.
 
 use consign_config::parts::Store;
 use consign_config::{Config, ConsumerConfig};
@@ -72,6 +75,7 @@ async fn move_pushes(
         if let Some(own) = outboxes.find(|row| row["name"] == outbox.name.as_str()) {
             own[outbox_key] = counts.events.into();
         }
+        // A dead push counts as a dead letter of its consumer.
         if let ("DEAD", Some(deliveries)) = (status, document["inbox"]["dead_deliveries"].as_u64()) {
             document["inbox"]["dead_deliveries"] = (deliveries + counts.pushes.values().sum::<u64>()).into();
         }

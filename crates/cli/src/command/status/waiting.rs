@@ -13,6 +13,8 @@ use serde_json::{Value, json};
 /// Timeout for connecting to a destination.
 const CONNECT_WITHIN: Duration = Duration::from_secs(3);
 
+/// Describes the groups of events that wait in an outbox. For events that no relay has claimed, it tries to reach
+/// their destination, to suggest a cause.
 pub async fn events(
     config: &Config,
     store: &Store,
@@ -20,7 +22,7 @@ pub async fn events(
     notes: &mut Vec<String>,
 ) -> anyhow::Result<Vec<Value>> {
     let found = stuck::events(config, &store.outbox(outbox)?, SAMPLED_MAX).await;
-    let mut found = noted(found, &format!("outbox {:?}", outbox.name), notes)?;
+    let mut found = note_omissions(found, &format!("outbox {:?}", outbox.name), notes)?;
     // A relay claims nothing while all its destinations are down, so no row records that error.
     for group in found.groups.iter_mut().filter(|group| group.cause == Cause::Unclaimed) {
         let name = DestinationName::new(group.target.as_deref().unwrap_or_default());
@@ -46,6 +48,8 @@ pub async fn append_only(
 ) -> anyhow::Result<Value> {
     const COUNTED_MAX: u32 = 1_000_000;
     let Some(table) = &outbox.append_only else { return Ok(Value::Null) };
+    // The outbox's own table is the retry table. `passed_by` counts the source rows that stay because they cannot be
+    // read, moved, marked or deleted.
     let retries = store.outbox(outbox)?;
     let status = retries.intake(table.clone()).status(COUNTED_MAX).await?;
     let problems = retries.append_only_findings(table).await?.into_iter().filter(|it| !it.fix.is_empty());
@@ -56,13 +60,14 @@ pub async fn append_only(
     }))
 }
 
+/// Describes the groups of messages that wait in the inbox.
 pub async fn messages(config: &Config, store: &Store, notes: &mut Vec<String>) -> anyhow::Result<Vec<Value>> {
     let found = stuck::messages(&store.inbox(config)?, SAMPLED_MAX).await;
-    Ok(documents(&noted(found, "inbox", notes)?, "consumer"))
+    Ok(documents(&note_omissions(found, "inbox", notes)?, "consumer"))
 }
 
-/// Adds notes about errors and rows that the displayed groups omit.
-fn noted(
+/// Returns the groups, or none after a timeout. Adds notes about the errors and rows that they omit.
+fn note_omissions(
     found: Result<Groups, StoreError>,
     subject: &str,
     notes: &mut Vec<String>,
@@ -85,6 +90,7 @@ fn noted(
     Ok(found)
 }
 
+/// Converts the groups to JSON. `target` is the field's name for a group's destination or consumer.
 fn documents(found: &Groups, target: &str) -> Vec<Value> {
     let documents = found.shown().iter().map(|group| {
         json!({

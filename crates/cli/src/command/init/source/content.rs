@@ -1,4 +1,8 @@
 //! Finds the columns of a source table that make up a message.
+//!
+//! A *standard column* is a meaning that consign knows, such as `event_type`. Each gets the column that `--column`
+//! names, or else one that is inferred from names, types and sampled values. A list of names or words is one string,
+//! separated by spaces.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +36,7 @@ const NAMES: [(&str, &str); 7] = [
     ),
     ("headers", "headers messageheaders eventheaders metadata meta"),
 ];
-/// What timestamps are about; see [`Name::time_subject`].
+/// For each standard timestamp, the words for what it records, such as `created` in `created_at`. The best is first.
 const TIMES: [(&str, &str); 2] = [
     ("created_at", "created creation create inserted enqueued added occurred publication event epoch"),
     (
@@ -43,13 +47,18 @@ const TIMES: [(&str, &str); 2] = [
 ];
 /// The columns that become headers of the same name.
 const HEADER_NAMES: &str = "traceparent tracestate traceid correlationid causationid tenantid aggregateid";
+/// The fields of a JSON payload that may hold the event type.
 const TYPE_FIELDS: [&str; 3] = ["eventType", "event_type", "type"];
 
+/// The columns from which the relay builds a message.
 pub struct Content<'t> {
+    /// The event id: one column, or the columns of a composite key.
     pub id: Vec<&'t Column>,
     /// The payload column, or the columns that form a JSON object.
     payload: Vec<&'t Column>,
+    /// Whether the columns in `payload` become the fields of a JSON object.
     is_payload_object: bool,
+    /// The columns for all other standard columns, by standard name.
     others: BTreeMap<&'static str, &'t Column>,
     header_columns: Vec<&'t Column>,
     /// The key and value that give the event type, if no column does.
@@ -59,6 +68,8 @@ pub struct Content<'t> {
 }
 
 impl<'t> Content<'t> {
+    /// Assigns columns in this order: the id, the other standard columns, the payload and the headers. The payload
+    /// comes late, because it may be made of the columns that are left.
     pub async fn find(
         draft: &mut Draft,
         arguments: &Arguments,
@@ -113,11 +124,12 @@ impl<'t> Content<'t> {
     }
 
     /// Returns the free column with the best of these names.
-    fn named(&self, names: &str) -> Option<&'t Column> {
+    fn free_named(&self, names: &str) -> Option<&'t Column> {
         let with = |name| self.free.iter().find(|column| Name::new(&column.name).joined() == name).copied();
         names.split_whitespace().find_map(with)
     }
 
+    /// Returns the column that most likely has the meaning `standard`, or `None` if no column fits.
     async fn infer(
         &self,
         arguments: &Arguments,
@@ -127,6 +139,7 @@ impl<'t> Content<'t> {
         let mut free = self.free.iter().copied();
         let is_text = |column: &&Column| column.kind == ColumnKind::Text;
         if let Some((_, subjects)) = TIMES.iter().find(|(name, _)| *name == standard) {
+            // The lowest rank wins. A name that is only `timestamp` or `time` is the last choice.
             let rank = |column: &Column| {
                 let name = Name::new(&column.name);
                 let is_plain = standard == "created_at" && is_among(&name.joined(), "timestamp time");
@@ -135,15 +148,16 @@ impl<'t> Content<'t> {
             let times = free.filter(|column| holds_time(column, table.is_file));
             return Ok(times
                 .filter_map(|column| Some((rank(column)?, column)))
-                .min_by_key(|it| it.0)
-                .map(|it| it.1));
+                .min_by_key(|(rank, _)| *rank)
+                .map(|(_, column)| column));
         }
         let names = NAMES.iter().find(|(name, _)| *name == standard).map_or("", |(_, names)| names);
         let is_amqp = arguments.broker.as_ref().is_some_and(|url| url.starts_with("amqp"));
         Ok(match standard {
             "sequence" => {
+                // Prefer an auto-increment column, even if it is also the id.
                 let numbered = table.columns.iter().map(|(column, _)| column).find(|column| column.numbered);
-                let counter = self.named("sequence sequencenumber seq position");
+                let counter = self.free_named("sequence sequencenumber seq position");
                 let counter = counter.filter(|column| column.kind == ColumnKind::Integer && !column.nullable);
                 numbered.or(counter).or(self.others.get("created_at").copied())
             }
@@ -157,9 +171,10 @@ impl<'t> Content<'t> {
                 let name = Name::new(&column.name);
                 name.has("error exception failure lasterror errormessage") && !name.has("code count type at")
             }),
-            "aggregate_version" => self.named(names).filter(|column| column.kind == ColumnKind::Integer),
+            "aggregate_version" => self.free_named(names).filter(|column| column.kind == ColumnKind::Integer),
             "route_key" => {
-                let column = self.named("routingkey").filter(|_| is_amqp).or_else(|| self.named(names));
+                let column =
+                    self.free_named("routingkey").filter(|_| is_amqp).or_else(|| self.free_named(names));
                 // Some tables call an ordering key a topic, and fill it with a placeholder such as `*`.
                 let is_name =
                     |text: &String| text.contains(|next: char| next.is_alphanumeric()) || text.is_empty();
@@ -178,18 +193,19 @@ impl<'t> Content<'t> {
                     text.trim_start().starts_with('{') || headers::read(text.as_bytes()).is_ok()
                 };
                 match self
-                    .named(names)
+                    .free_named(names)
                     .filter(|column| matches!(column.kind, ColumnKind::Json | ColumnKind::Text))
                 {
                     Some(column) if sample(table, column).await?.iter().all(is_object) => Some(column),
                     _ => None,
                 }
             }
-            _ => self.named(names),
+            _ => self.free_named(names),
         })
     }
 
-    /// A wrong payload would mark events as sent that consumers cannot use, so only a sure choice is made unasked.
+    /// Sets `payload`. A wrong payload would mark events as sent that consumers cannot use, so the user is asked if
+    /// several columns could hold it.
     fn find_payload(
         &mut self,
         draft: &Draft,
@@ -208,7 +224,7 @@ impl<'t> Content<'t> {
             large.iter().copied().filter(|column| column.kind == ColumnKind::Json).collect();
         self.payload = match (
             given(arguments, table, "payload")?,
-            self.named(PAYLOAD_NAMES),
+            self.free_named(PAYLOAD_NAMES),
             &large[..],
             &json[..],
         ) {
@@ -216,11 +232,13 @@ impl<'t> Content<'t> {
                 self.is_payload_object = columns.len() > 1 || !can_hold(columns[0]);
                 columns
             }
+            // A usual name decides, or else the only large column, or else the only JSON column.
             (Given::Nothing, Some(column), ..)
             | (Given::Nothing, None, &[column], _)
             | (Given::Nothing, None, _, &[column]) => {
                 vec![column]
             }
+            // No column holds a payload, so publish the row's own data as a JSON object.
             (Given::Unused, ..) | (Given::Nothing, None, [], _) => {
                 self.is_payload_object = true;
                 let is_content = |column: &&Column| {
@@ -244,6 +262,8 @@ impl<'t> Content<'t> {
         Ok(())
     }
 
+    /// Returns the setting that gives the event type, or `None` if a column does. Without a flag, that is a field
+    /// that all sampled payloads have, or else the table's name.
     async fn find_type(
         &self,
         arguments: &Arguments,
@@ -280,10 +300,13 @@ impl<'t> Content<'t> {
         }
     }
 
-    /// Returns whether the table has Debezium's five columns, under its names or because a flag is about Debezium.
+    /// Returns whether this is Debezium's outbox table. It must have Debezium's five columns, and `--column` must
+    /// name no others. Unless a converter flag shows that Debezium is in use, the columns must also have Debezium's
+    /// names, and the table no route key.
     pub fn is_debeziums(&self, arguments: &Arguments) -> bool {
         let names_converter = arguments.key_converter.is_some() || arguments.value_converter.is_some();
-        let is_five = |(standard, _): &(String, String)| DEBEZIUM.iter().any(|(name, _)| name == standard);
+        let is_debezium_column =
+            |(standard, _): &(String, String)| DEBEZIUM.iter().any(|(name, _)| name == standard);
         let has = |(standard, name): &(&str, &str)| {
             self.column(standard).is_some_and(|column| {
                 let joined = Name::new(&column.name).joined();
@@ -291,9 +314,10 @@ impl<'t> Content<'t> {
             })
         };
         let is_routed = self.others.contains_key("route_key") && !names_converter;
-        DEBEZIUM.iter().all(has) && arguments.column.iter().all(is_five) && !is_routed
+        DEBEZIUM.iter().all(has) && arguments.column.iter().all(is_debezium_column) && !is_routed
     }
 
+    /// Returns the names of all columns that have a meaning.
     pub fn used(&self) -> Vec<&'t str> {
         let columns =
             self.id.iter().chain(&self.payload).chain(self.others.values()).chain(&self.header_columns);
@@ -332,6 +356,7 @@ async fn find_id<'t>(arguments: &Arguments, table: &'t Existing<'_>) -> anyhow::
     if let Given::Columns(columns) = given(arguments, table, "event_id")? {
         return Ok(columns);
     }
+    // Prefer a single unique column, and otherwise take a composite key.
     let is_required = |column: &Column| !column.nullable || table.is_file;
     let unique = table.columns.iter().filter(|(column, is_unique)| *is_unique && is_required(column));
     let unique: Vec<&Column> = unique.map(|(column, _)| column).collect();

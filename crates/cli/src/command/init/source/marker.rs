@@ -1,5 +1,16 @@
 //! Finds the sent marker of a source table: the columns that show whether a row was sent. A wrong marker would resend
 //! or skip events, so anything ambiguous is a question.
+//!
+//! A marker has up to three parts, all recognised by their names and types:
+//!
+//! - the *state*: a status column such as `status`, or else a flag such as `is_published`;
+//! - a second *sent flag* beside a status column;
+//! - a *sent time* such as `published_at`, which is the whole marker if the table has no state.
+//!
+//! For example, a table with `status` and `published_at` may get `pending = { status = "new" }` and
+//! `sent = { status = "done", published_at = "NOW" }`.
+//!
+//! A list of words is one string: `name.has("status state")` is true if the name has either word.
 
 use anyhow::{bail, ensure};
 use consign_core::ports::StoreError;
@@ -14,72 +25,86 @@ use crate::command::init::Arguments;
 use crate::command::init::draft::{Draft, Usage};
 use crate::command::init::table::Existing;
 
-/// The words that the name of the delivery's status may have. With any other, it may be the status of an order.
+/// The words that the name of a status column may consist of. A column with any other word, such as `order_status`,
+/// may be business data.
 const STATUS_WORDS: &str = "status state name code id outbox event message msg publish publication processing process \
                             delivery send dispatch relay";
 /// The rows whose values are counted if the database cannot count all in time.
 const SAMPLED_ROWS: u64 = 100_000;
 
-/// The settings `pending`, `sent`, `failed` and `ignored`. All are empty if the table has no marker.
+/// The settings `pending`, `sent`, `failed` and `ignored` of `[outbox.source]`. All are empty if the table has no
+/// marker.
 #[derive(Default)]
 pub struct Marker<'t> {
+    /// A row is pending while each of these columns has one of its values.
     pub pending: Vec<(&'t Column, Vec<Value>)>,
-    /// Empty if sent rows are deleted.
+    /// The values that the relay writes after a publish. Empty if sent rows are deleted.
     sent: Vec<(&'t Column, Value)>,
+    /// The values that the relay writes when an event becomes a dead letter.
     failed: Vec<(&'t Column, Value)>,
+    /// The values of rows that are not pending on purpose, and that `status` and `doctor` do not report.
     ignored: Vec<(&'t Column, Vec<Value>)>,
 }
 
+/// Returns whether the column looks like the status of the event's delivery, such as `status` or `publish_state`.
 fn is_status(column: &Column) -> bool {
     let name = Name::new(&column.name);
-    let is_own = name.has("status state") && name.has_only(STATUS_WORDS);
-    is_own
+    let is_delivery_status = name.has("status state") && name.has_only(STATUS_WORDS);
+    is_delivery_status
         && matches!(
             column.kind,
             ColumnKind::Text | ColumnKind::Integer | ColumnKind::Other | ColumnKind::Decimal
         )
 }
 
-fn is_flag(column: &Column, is_file: bool) -> bool {
+/// Returns whether the column looks like a yes or no for "sent", such as `is_published`, `sent_yn` or `pending`.
+fn is_flag(column: &Column, is_sqlite: bool) -> bool {
     let name = Name::new(&column.name);
-    let is_named_so = name.has_stem(SENT_STEMS) || name.has_stem(NEGATED_STEMS);
+    let mentions_sending = name.has_stem(SENT_STEMS) || name.has_stem(NEGATED_STEMS);
     // A number or a letter can be a flag too, but not in `processed_by` or `sent_count`.
     let is_small = column.kind == ColumnKind::Integer || column.length.is_some_and(|length| length <= 5);
-    let ends_so = name.ends_with(SENT_STEMS) || name.ends_with("flag yn");
-    is_named_so && !holds_time(column, is_file) && (is_boolean(column) || is_small && ends_so)
+    let has_flag_ending = name.ends_with(SENT_STEMS) || name.ends_with("flag yn");
+    mentions_sending && !holds_time(column, is_sqlite) && (is_boolean(column) || is_small && has_flag_ending)
 }
 
-fn is_unset_time(column: &Column, is_file: bool) -> bool {
-    holds_time(column, is_file) && column.nullable && column.default.is_none()
+/// Returns whether the column is a time that stays NULL until a program sets it. SQLite has no type for times, so
+/// more columns qualify there.
+fn is_unset_time(column: &Column, is_sqlite: bool) -> bool {
+    holds_time(column, is_sqlite) && column.nullable && column.default.is_none()
 }
 
 impl<'t> Marker<'t> {
+    /// Infers the marker from the table's columns and rows. `--column` and `--status` override the inference, and the
+    /// user is asked about anything that stays ambiguous.
     pub async fn find(draft: &Draft, arguments: &Arguments, table: &'t Existing<'_>) -> anyhow::Result<Self> {
-        let is_named = |column: &Column| {
+        // Collect the candidates, without the columns to which `--column` has already given a meaning.
+        let is_named_by_user = |column: &Column| {
             let mut names = arguments.column.iter().flat_map(|(_, names)| names.split(','));
             names.any(|name| name.eq_ignore_ascii_case(&column.name))
         };
         let matching = |test: &dyn Fn(&Column) -> bool| -> Vec<&'t Column> {
             let columns = table.columns.iter().map(|(column, _)| column);
-            columns.filter(|column| is_usable(column) && !is_named(column) && test(column)).collect()
+            columns.filter(|column| is_usable(column) && !is_named_by_user(column) && test(column)).collect()
         };
         let statuses = matching(&is_status);
         let flags = matching(&|column| is_flag(column, table.is_file));
-        let times =
+        let sent_times =
             matching(&|it| is_unset_time(it, table.is_file) && Name::new(&it.name).has_stem(SENT_STEMS));
 
+        // A flag is the state only if the table has no status column.
         let state = choose(draft, arguments, table, "status", &[statuses, flags.clone()])?;
-        let time = choose(draft, arguments, table, "sent_at", &[times])?;
-        // A flag beside a status is written too.
-        let flag = match &flags[..] {
+        let time = choose(draft, arguments, table, "sent_at", &[sent_times])?;
+        // If a single boolean such as `is_sent` exists beside the status, the relay sets it to true as well.
+        let sent_flag = match &flags[..] {
             &[flag] if state.is_some_and(|state| state != flag) && is_boolean(flag) => Some(flag),
             _ => None,
         };
-        let flag = flag.filter(|flag| Name::new(&flag.name).has_stem(SENT_STEMS));
+        let sent_flag = sent_flag.filter(|flag| Name::new(&flag.name).has_stem(SENT_STEMS));
 
+        // Decide which rows are pending: by the state, or else by a sent time that is NULL.
         let mut marker = Self::default();
         if let Some(state) = state {
-            marker.add_state(draft, arguments, table, state, flag, time).await?;
+            marker.add_state(draft, arguments, table, state, sent_flag, time).await?;
         } else {
             ensure!(
                 arguments.status.is_empty(),
@@ -88,19 +113,23 @@ impl<'t> Marker<'t> {
             marker.pending.extend(time.map(|time| (time, vec!["NULL".into()])));
         }
         if arguments.delete_sent {
-            // Rows that the earlier poller has marked stay in the table.
+            // The relay writes no values. Rows that the earlier poller has marked as sent stay in the table, so the
+            // state's sent value joins its ignored values.
             let sent = marker.sent.drain(..).map(|(column, value)| (column, vec![value]));
-            marker.ignored = sent.take(1).chain(marker.ignored.drain(..)).reduce(merge).into_iter().collect();
+            marker.ignored =
+                sent.take(1).chain(marker.ignored.drain(..)).reduce(merge_values).into_iter().collect();
             marker.failed.clear();
             return Ok(marker);
         }
         if marker.pending.is_empty() {
             return Ok(marker);
         }
-        marker.sent.extend(flag.map(|flag| (flag, true.into())));
+        // Add the other columns that the relay writes.
+        marker.sent.extend(sent_flag.map(|flag| (flag, true.into())));
         if let Some(time) = time {
             marker.sent.push((time, now(table, time).await?));
         }
+        // A time such as `dead_at` marks a dead letter, so a row that has one is no longer pending.
         if let [dead] =
             matching(&|it| is_unset_time(it, table.is_file) && Name::new(&it.name).has("dead"))[..]
         {
@@ -123,17 +152,20 @@ impl<'t> Marker<'t> {
         Ok(marker)
     }
 
-    /// Adds the status or flag that decides whether a row is pending. `flag` and `time` must agree with it.
+    /// Adds the values of `state` that mean pending, sent, failed and ignored. Asks the user if some rows are pending
+    /// by `state`, although their `sent_flag` or `time` is set.
     async fn add_state(
         &mut self,
         draft: &Draft,
         arguments: &Arguments,
         table: &Existing<'_>,
         state: &'t Column,
-        flag: Option<&Column>,
+        sent_flag: Option<&Column>,
         time: Option<&Column>,
     ) -> anyhow::Result<()> {
-        let read: Vec<&Column> = std::iter::once(state).chain(flag).collect();
+        let read: Vec<&Column> = std::iter::once(state).chain(sent_flag).collect();
+        // Each entry is a combination of values with its number of rows. `values[0]` is the state, and the rest are
+        // those of `sent_flag` and `time`, if the table has them.
         let counts = count_values(table, &read, time.as_slice()).await?;
         let stored: Vec<Option<String>> = counts.iter().map(|(values, _)| values[0].clone()).collect();
         let meanings = Meanings::find(draft, arguments, table, state, &stored).await?;
@@ -141,20 +173,22 @@ impl<'t> Marker<'t> {
             let is_set = |value: &Option<String>| value.as_ref().is_some_and(|it| !values::is_false(it));
             meanings.is_pending(values[0].as_deref()) && values[1..].iter().any(is_set)
         };
-        let contradictions: u64 = counts.iter().filter(|it| is_contradiction(&it.0)).map(|it| it.1).sum();
+        let contradictions: u64 =
+            counts.iter().filter(|(values, _)| is_contradiction(values)).map(|(_, rows)| *rows).sum();
         if contradictions > 0 && matches!(given(arguments, table, "status")?, Given::Nothing) {
-            let others: Vec<&str> = flag.iter().chain(&time).map(|column| column.name.as_str()).collect();
+            let others: Vec<&str> =
+                sent_flag.iter().chain(&time).map(|column| column.name.as_str()).collect();
             let state = &state.name;
             let question = format!(
                 "{contradictions} rows of {} are pending by {state}, but sent by {others:?}. Are they pending (yes)?",
                 table.name
             );
-            let flag = format!(
+            let options = format!(
                 "--column status={state} if they are, or else --column status= to leave {state} unused"
             );
             ensure!(
-                draft.ask(None, &question, &flag, None)? == "yes",
-                Usage(format!("nothing was written: pass {flag}"))
+                draft.ask(None, &question, &options, None)? == "yes",
+                Usage(format!("nothing was written: pass {options}"))
             );
         }
         self.pending.push((state, meanings.pending()));
@@ -164,10 +198,12 @@ impl<'t> Marker<'t> {
         Ok(())
     }
 
+    /// Returns whether the relay marks sent rows instead of deleting them.
     pub const fn keeps_rows(&self) -> bool {
         !self.sent.is_empty()
     }
 
+    /// Returns the names of the columns that decide whether a row is pending, or that the relay writes.
     pub fn used(&self) -> Vec<&'t str> {
         let written = self.sent.iter().chain(&self.failed).map(|(column, _)| *column);
         self.pending
@@ -178,6 +214,7 @@ impl<'t> Marker<'t> {
             .collect()
     }
 
+    /// Writes the settings into the draft's current section.
     pub fn write(&self, draft: &mut Draft) {
         let lists = |conditions: &[(&Column, Vec<Value>)]| -> toml::Table {
             conditions
@@ -203,7 +240,8 @@ impl<'t> Marker<'t> {
     }
 }
 
-fn merge<'t>(
+/// Joins two lists of values of the same column.
+fn merge_values<'t>(
     mut first: (&'t Column, Vec<Value>),
     second: (&'t Column, Vec<Value>),
 ) -> (&'t Column, Vec<Value>) {
@@ -211,7 +249,8 @@ fn merge<'t>(
     first
 }
 
-/// Returns the column that `--column` names, or else the only one of the first kind of `candidates` that the table has.
+/// Chooses the column for the meaning `standard`, which is `status` or `sent_at`. `--column` decides if it is given.
+/// Otherwise the first list in `candidates` that is not empty does, and the user is asked if it has several columns.
 fn choose<'t>(
     draft: &Draft,
     arguments: &Arguments,
@@ -232,6 +271,8 @@ fn choose<'t>(
     }
 }
 
+/// Counts the rows by their values in `columns`, and by whether the columns in `presence` are NULL. Counts a sample
+/// if reading the whole table times out.
 async fn count_values(
     table: &Existing<'_>,
     columns: &[&Column],
@@ -254,12 +295,14 @@ async fn now(table: &Existing<'_>, column: &Column) -> anyhow::Result<Value> {
     }
     let columns = table.columns.iter().map(|(column, _)| column);
     let alike = columns.filter(|it| it.kind == column.kind && holds_time(it, table.is_file) && is_usable(it));
+    // Take the unit from a stored time: of this column, or else of another time column of the same type.
     for column in std::iter::once(column).chain(alike) {
         if let Some(value) = sample(table, column).await?.into_iter().find(|value| value != "0") {
             let unit = |time: u64| if time < MILLIS_MIN { "NOW_UNIX_SECONDS" } else { "NOW_UNIX_MILLIS" };
             return Ok(value.parse::<u64>().map_or("NOW", unit).into());
         }
     }
+    // No time is stored yet. Milliseconds need a 64-bit column.
     let is_wide = column.declared.to_ascii_lowercase().starts_with("bigint");
     let unit = if is_wide { "NOW_UNIX_MILLIS" } else { "NOW_UNIX_SECONDS" };
     Ok(if column.kind == ColumnKind::Integer { unit } else { "NOW" }.into())

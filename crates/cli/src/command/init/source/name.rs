@@ -1,4 +1,6 @@
 //! Takes the name of a column apart, whether it is `is_sent`, `publishedAt` or `PROCESSED_ON_UTC`.
+//!
+//! Every parameter `words`, `stems` or `subjects` is a list of lower-case words in one string, separated by spaces.
 
 use consign_store::introspection::{Column, ColumnKind};
 use consign_store::mapping::Identifier;
@@ -15,6 +17,7 @@ pub fn is_among(word: &str, words: &str) -> bool {
 }
 
 impl Name {
+    /// Splits a name at separators, and where an upper-case letter follows a lower-case one.
     pub fn new(name: &str) -> Self {
         let mut spaced = String::new();
         let mut follows_lower_case = false;
@@ -39,10 +42,12 @@ impl Name {
         self.0.concat()
     }
 
+    /// Returns whether any word of the name is one of `words`.
     pub fn has(&self, words: &str) -> bool {
         self.0.iter().any(|word| is_among(word, words))
     }
 
+    /// Returns whether every word of the name is one of `words`.
     pub fn has_only(&self, words: &str) -> bool {
         self.0.iter().all(|word| is_among(word, words))
     }
@@ -57,7 +62,8 @@ impl Name {
         })
     }
 
-    /// Returns the place in `subjects` of what a timestamp is about: `created` for `date_created` and `CreatedOnUtc`.
+    /// Removes the words for time from the name, and returns the position of the rest in `subjects`. For example, the
+    /// rest of `date_created` and of `CreatedOnUtc` is `created`.
     pub fn time_subject(&self, subjects: &str) -> Option<usize> {
         let subject: String =
             self.0.iter().filter(|word| !is_among(word, TIME_WORDS)).map(String::as_str).collect();
@@ -65,6 +71,7 @@ impl Name {
         subjects.split_whitespace().position(is_it)
     }
 
+    /// Returns whether the last word of the name is one of `words`.
     pub fn ends_with(&self, words: &str) -> bool {
         self.0.last().is_some_and(|word| is_among(word, words))
     }
@@ -74,14 +81,15 @@ fn is_time_suffix(text: &str) -> bool {
     is_among(text, TIME_WORDS) || is_among(text, "atutc onutc")
 }
 
-/// Returns whether a column holds a time, possibly as a Unix time or, in a file, as text.
-pub fn holds_time(column: &Column, is_file: bool) -> bool {
+/// Returns whether a column holds a time. An integer counts if its name suggests a Unix time. SQLite has no type for
+/// times, so there a text or any number with such a name counts too.
+pub fn holds_time(column: &Column, is_sqlite: bool) -> bool {
     let name = Name::new(&column.name);
-    let is_named_so = name.has(TIME_WORDS) || name.has("epoch");
+    let has_time_word = name.has(TIME_WORDS) || name.has("epoch");
     match column.kind {
         ColumnKind::DateTime => true,
-        ColumnKind::Integer => is_named_so && !is_boolean(column),
-        ColumnKind::Text | ColumnKind::Decimal | ColumnKind::Float => is_named_so && is_file,
+        ColumnKind::Integer => has_time_word && !is_boolean(column),
+        ColumnKind::Text | ColumnKind::Decimal | ColumnKind::Float => has_time_word && is_sqlite,
         ColumnKind::Bytes | ColumnKind::Json | ColumnKind::Other => false,
     }
 }

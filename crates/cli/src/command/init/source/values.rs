@@ -1,4 +1,7 @@
 //! Finds out what the values of a status column or a flag mean.
+//!
+//! The meanings come from these sources, and an earlier one wins: `--status`, the two values of a flag, well-known
+//! words such as `pending`, and the user's answers. Values are compared as text, with `"NULL"` for NULL.
 
 use anyhow::ensure;
 use consign_store::introspection::{Column, ColumnKind};
@@ -9,13 +12,14 @@ use crate::command::init::Arguments;
 use crate::command::init::draft::{Draft, Usage, usage};
 use crate::command::init::table::Existing;
 
-/// The words of columns that are set in a sent row, and of those that are set in a pending one.
+/// The words in the names of columns that are set in a sent row, as in `is_published`.
 pub const SENT_STEMS: &str =
     "sent published processed dispatched delivered relayed forwarded completed completion handled done";
+/// The words in the names of flags that are true in a pending row.
 pub const NEGATED_STEMS: &str = "pending unsent unpublished unprocessed";
 
-/// The values that leave no doubt, provided that a column has exactly one of each kind. `failed` is not among them,
-/// because many pollers retry such rows.
+/// The status words that leave no doubt, provided that a column has exactly one of each kind. A word for failure is
+/// accepted only while no row has it, because many pollers retry such rows.
 const PENDING_VALUES: &str =
     "new pending waiting ready created queued unsent unpublished unprocessed notsent notpublished";
 const SENT_VALUES: &str = "sent published processed dispatched delivered completed done succeeded success";
@@ -29,7 +33,7 @@ const NULL: &str = "NULL";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Meaning {
     Pending,
-    /// The earlier poller's own state. Such rows are reported.
+    /// The earlier poller was publishing the row. The value is in no setting, so `doctor` reports such rows.
     InProgress,
     Sent,
     Failed,
@@ -53,8 +57,10 @@ pub fn is_false(value: &str) -> bool {
     TRUTHS.iter().any(|(no, _)| no.eq_ignore_ascii_case(value))
 }
 
-/// The values of one column, in the order in which they got their meanings.
+/// The meanings of the values of one column.
 pub struct Meanings {
+    /// In the order in which the values got their meanings. The relay writes the first sent and the first failed
+    /// value.
     known: Vec<(String, Meaning)>,
     /// Whether the column holds booleans, which are spelled `false` and `true` here.
     is_boolean: bool,
@@ -62,7 +68,8 @@ pub struct Meanings {
 }
 
 impl Meanings {
-    /// `stored` are the values that rows have, with `None` for NULL.
+    /// Gives a meaning to every value that a row has, and to the column's default. `stored` are the values that rows
+    /// have, with `None` for NULL.
     pub async fn find(
         draft: &Draft,
         arguments: &Arguments,
@@ -70,28 +77,32 @@ impl Meanings {
         column: &Column,
         stored: &[Option<String>],
     ) -> anyhow::Result<Self> {
-        // In a file, a column that is declared as a boolean may hold text.
+        // In SQLite, a column that is declared as a boolean may hold text.
         let truths = if table.is_file { "0 1" } else { "0 1 false true" };
         let mut meanings = Self {
             known: Vec::new(),
             is_boolean: is_boolean(column) && stored.iter().flatten().all(|value| is_among(value, truths)),
             is_numeric: column.kind == ColumnKind::Integer || column.kind == ColumnKind::Decimal,
         };
-        let mut stored: Vec<String> = stored.iter().map(|value| meanings.spell(value.as_deref())).collect();
+        // Collect all known values: those of rows, the default, and those that the column's definition allows.
+        let mut stored: Vec<String> =
+            stored.iter().map(|value| meanings.normalize(value.as_deref())).collect();
         stored.sort();
         stored.dedup();
         let allowed = table.database.allowed_values(&table.name, column).await?;
-        let default = column.default.as_deref().map(|value| meanings.spell(Some(value)));
+        let default = column.default.as_deref().map(|value| meanings.normalize(Some(value)));
         let mut values = stored.clone();
-        for value in default.iter().cloned().chain(allowed.iter().map(|value| meanings.spell(Some(value)))) {
+        for value in
+            default.iter().cloned().chain(allowed.iter().map(|value| meanings.normalize(Some(value))))
+        {
             if !values.contains(&value) {
                 values.push(value);
             }
         }
 
         let subject = format!("{}.{}", table.name, column.name);
-        let check = |meanings: &Self, value: &str| {
-            let is_allowed = value == NULL || allowed.iter().any(|it| meanings.spell(Some(it)) == value);
+        let check_allowed = |meanings: &Self, value: &str| {
+            let is_allowed = value == NULL || allowed.iter().any(|it| meanings.normalize(Some(it)) == value);
             ensure!(
                 allowed.is_empty() || is_allowed,
                 Usage(format!("{subject} does not allow {value:?}: use one of {allowed:?}"))
@@ -99,27 +110,28 @@ impl Meanings {
             Ok(())
         };
         for (meaning, value) in &arguments.status {
-            let value = meanings.spell(Some(value));
-            check(&meanings, &value)?;
+            let value = meanings.normalize(Some(value));
+            check_allowed(&meanings, &value)?;
             meanings.add(value, Meaning::parse(meaning)?)?;
         }
         meanings.infer_flag(column, &values, default.as_deref());
         meanings.infer_words(&values, &stored);
 
-        // A value that no row has can wait: `doctor` reports its rows when there are any.
-        let open: Vec<&String> =
-            stored.iter().chain(&default).filter(|value| meanings.of(value).is_none()).collect();
-        let mut open: Vec<String> = open.into_iter().cloned().collect();
-        open.sort();
-        open.dedup();
-        for value in &open {
+        // Ask about the rest. A value that no row has can wait: `doctor` reports its rows when there are any.
+        let unexplained: Vec<&String> =
+            stored.iter().chain(&default).filter(|value| meanings.meaning_of(value).is_none()).collect();
+        let mut unexplained: Vec<String> = unexplained.into_iter().cloned().collect();
+        unexplained.sort();
+        unexplained.dedup();
+        for value in &unexplained {
             let question = format!("What does {value:?} in {subject} mean: {MEANINGS}?");
             let flag = format!(
-                "--status MEANING=VALUE for each of {open:?}; only rows with a NEW value are published"
+                "--status MEANING=VALUE for each of {unexplained:?}; only rows with a NEW value are published"
             );
             draft
                 .insist(&question, &flag, |meaning| meanings.add(value.clone(), Meaning::parse(meaning)?))?;
         }
+        // The config needs a value for pending rows, and one for sent rows unless they are deleted.
         for (meaning, word, state) in
             [(Meaning::Pending, "NEW", "pending"), (Meaning::Sent, "SENT", "published")]
         {
@@ -127,8 +139,8 @@ impl Meanings {
             if is_needed && meanings.with(meaning).next().is_none() {
                 let question = format!("Which value of {subject} marks a {state} event?");
                 draft.insist(&question, &format!("--status {word}=VALUE"), |value| {
-                    let value = meanings.spell(Some(value));
-                    check(&meanings, &value)?;
+                    let value = meanings.normalize(Some(value));
+                    check_allowed(&meanings, &value)?;
                     meanings.add(value, meaning)
                 })?;
             }
@@ -136,7 +148,8 @@ impl Meanings {
         Ok(meanings)
     }
 
-    fn spell(&self, value: Option<&str>) -> String {
+    /// Returns the text by which a value is compared: `NULL`, `true` or `false` for a boolean, or else the value.
+    fn normalize(&self, value: Option<&str>) -> String {
         match value {
             None => NULL.into(),
             // MySQL prints the default of a BIT column as b'0'.
@@ -151,16 +164,17 @@ impl Meanings {
         }
     }
 
-    fn of(&self, value: &str) -> Option<Meaning> {
+    fn meaning_of(&self, value: &str) -> Option<Meaning> {
         self.known.iter().find(|(known, _)| known == value).map(|(_, meaning)| *meaning)
     }
 
+    /// Returns the values that have this meaning.
     fn with(&self, meaning: Meaning) -> impl Iterator<Item = &str> {
         self.known.iter().filter(move |(_, own)| *own == meaning).map(|(value, _)| value.as_str())
     }
 
     fn add(&mut self, value: String, meaning: Meaning) -> anyhow::Result<()> {
-        let other = self.of(&value);
+        let other = self.meaning_of(&value);
         ensure!(
             other.is_none_or(|other| other == meaning),
             Usage(format!("{value:?} cannot have two meanings"))
@@ -171,23 +185,26 @@ impl Meanings {
         Ok(())
     }
 
-    fn add_if_open(&mut self, value: &str, meaning: Meaning) {
-        if self.of(value).is_none() && self.with(meaning).next().is_none() {
+    /// Adds the pair only if the value has no meaning yet, and the meaning has no value yet.
+    fn add_inferred(&mut self, value: &str, meaning: Meaning) {
+        if self.meaning_of(value).is_none() && self.with(meaning).next().is_none() {
             self.known.push((value.into(), meaning));
         }
     }
 
-    /// Gives false and true their meanings, if the column's name, its default or a flag shows which is which.
+    /// If the column is a flag, gives false and true their meanings. `--status`, the column's name or its default
+    /// must show which of the two is pending.
     fn infer_flag(&mut self, column: &Column, values: &[String], default: Option<&str>) {
         let name = Name::new(&column.name);
-        let is_named = name.has_stem(SENT_STEMS) || name.has_stem(NEGATED_STEMS);
+        let mentions_sending = name.has_stem(SENT_STEMS) || name.has_stem(NEGATED_STEMS);
         let constants = || values.iter().filter(|value| *value != NULL);
         let spells_all = |(no, yes): &(&str, &str)| {
             constants().all(|it| it.eq_ignore_ascii_case(no) || it.eq_ignore_ascii_case(yes))
         };
+        // Find the spelling of false and true that all values fit. Without one, the column is not a flag.
         let pair = match constants().next() {
             _ if self.is_boolean => Some(TRUTHS[0]),
-            _ if !is_named => None,
+            _ if !mentions_sending => None,
             None => self.is_numeric.then_some(TRUTHS[1]),
             Some(_) => TRUTHS.into_iter().find(spells_all),
         };
@@ -195,16 +212,16 @@ impl Meanings {
         let is_upper_case = constants().any(|value| value.contains(char::is_uppercase));
         let [no, yes] =
             [no, yes].map(|word| if is_upper_case { word.to_uppercase() } else { word.to_owned() });
-        let false_is_pending = match (self.of(&no), self.of(&yes)) {
+        let false_is_pending = match (self.meaning_of(&no), self.meaning_of(&yes)) {
             (Some(Meaning::Pending), _) | (_, Some(Meaning::Sent)) => true,
             (Some(Meaning::Sent), _) | (_, Some(Meaning::Pending)) => false,
-            _ if is_named => !name.has_stem(NEGATED_STEMS) && !name.has("not"),
+            _ if mentions_sending => !name.has_stem(NEGATED_STEMS) && !name.has("not"),
             _ if default.is_some() => default == Some(&no),
             _ => return,
         };
         let (pending, sent) = if false_is_pending { (no, yes) } else { (yes, no) };
-        self.add_if_open(&pending, Meaning::Pending);
-        self.add_if_open(&sent, Meaning::Sent);
+        self.add_inferred(&pending, Meaning::Pending);
+        self.add_inferred(&sent, Meaning::Sent);
         // Without a default, a producer that leaves the flag out writes NULL. Existing NULLs may predate the column.
         if false_is_pending
             && column.nullable
@@ -215,28 +232,32 @@ impl Meanings {
         }
     }
 
+    /// Gives meanings to well-known words. `values` are all known values, and `stored` those that rows have.
     fn infer_words(&mut self, values: &[String], stored: &[String]) {
+        // Finds the value without a meaning that is one of `words`, unless there are several.
         let only = |meanings: &Self, words: &str| {
-            let is_word =
-                |value: &&String| meanings.of(value).is_none() && is_among(&Name::new(value).joined(), words);
+            let is_word = |value: &&String| {
+                meanings.meaning_of(value).is_none() && is_among(&Name::new(value).joined(), words)
+            };
             match values.iter().filter(is_word).collect::<Vec<_>>()[..] {
                 [only] => Some(only),
                 _ => None,
             }
         };
         if let Some(pending) = only(self, PENDING_VALUES) {
-            self.add_if_open(pending, Meaning::Pending);
+            self.add_inferred(pending, Meaning::Pending);
         }
         // In Spring Modulith, PUBLISHED means pending. So such a word counts only beside a value for pending rows.
         if let Some(sent) = only(self, SENT_VALUES).filter(|_| self.with(Meaning::Pending).next().is_some()) {
-            self.add_if_open(sent, Meaning::Sent);
+            self.add_inferred(sent, Meaning::Sent);
         }
         // No row can be skipped for a value that no row has.
         if let Some(failed) = only(self, FAILED_VALUES).filter(|value| !stored.contains(value)) {
-            self.add_if_open(failed, Meaning::Failed);
+            self.add_inferred(failed, Meaning::Failed);
         }
     }
 
+    /// Converts a value to the TOML type that matches the column.
     fn typed(&self, value: &str) -> Value {
         match (value.parse::<bool>(), value.parse::<i64>()) {
             (Ok(truth), _) if self.is_boolean => truth.into(),
@@ -246,7 +267,7 @@ impl Meanings {
     }
 
     pub fn is_pending(&self, stored: Option<&str>) -> bool {
-        self.of(&self.spell(stored)) == Some(Meaning::Pending)
+        self.meaning_of(&self.normalize(stored)) == Some(Meaning::Pending)
     }
 
     pub fn pending(&self) -> Vec<Value> {
