@@ -43,8 +43,11 @@ pub mod rocketmq;
 use inspection::{AdapterCounter, NOT_SEARCHABLE};
 pub use inspection::{Counter, QueueDepth, QueueInfo};
 
-/// Declares the destination types. A type with `if "feature"` has its keys in every build, but can be used
-/// only in a build with that cargo feature. `window` raises the default of `relay.window`.
+/// Declares the destination types, and generates `DestinationConfig`, `RawBroker`, `TYPES` and `WINDOWS` from them.
+/// Each entry has the value of `type`, the variant with its config, the module, and what its consumers read.
+///
+/// `window` raises the default of `relay.window`. A type with `if "feature"` has its keys in every build, but can be
+/// used only in a build with that cargo feature.
 macro_rules! brokers {
     ($(
         $name:literal => $variant:ident($config:ty) in $module:ident reads $reads:ident
@@ -352,6 +355,7 @@ trait Erased: BrokerConfig + Sized {
 
 impl<T: BrokerConfig> Erased for T {}
 
+/// The future of a [`BrokerConfig`] method, boxed so that the trait can be used as `dyn`.
 pub type Work<'a, T> = Pin<Box<dyn Future<Output = anyhow::Result<T>> + Send + 'a>>;
 
 pub type Destinations = BTreeMap<DestinationName, DestinationConfig>;

@@ -1,4 +1,7 @@
 //! Validates config values and collects every error instead of stopping at the first.
+//!
+//! Throughout this crate, a parameter `key` or `section` is a path in the config, such as `route[0].key`. An error is
+//! reported at that path's line.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -50,6 +53,7 @@ pub struct Checker<'a> {
     pub(crate) syntax: Syntax,
 }
 
+/// Whose config is being validated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Owner {
     /// This process.
@@ -78,6 +82,7 @@ impl<'a> Checker<'a> {
         }
     }
 
+    /// Returns the errors that prevent startup, and the findings that do not.
     pub fn into_reports(self) -> (Vec<Problem>, Vec<Finding>) {
         (self.problems, self.findings)
     }
@@ -117,6 +122,7 @@ impl<'a> Checker<'a> {
         }
     }
 
+    /// Warns if the file at `path`, which holds a secret, is world-readable.
     pub fn check_secret(&mut self, key: &str, path: &Path) {
         if let Some(finding) = file_permissions::check_permissions(key, path) {
             self.add_finding(finding);
@@ -158,6 +164,7 @@ impl<'a> Checker<'a> {
         self.required(key, name, &format!("name = {example:?}")).inspect(|name| self.name(key, name))
     }
 
+    /// Requires `number` to be in `range`. After an error, returns the start of the range.
     pub fn within<N>(&mut self, key: &str, number: u64, range: RangeInclusive<N>) -> N
     where
         N: TryFrom<u64> + PartialOrd + Copy + Display,
@@ -181,6 +188,7 @@ impl<'a> Checker<'a> {
         Duration::from_millis(self.within(key, milliseconds, range))
     }
 
+    /// Returns the value that `choices` has for `word`. The error suggests a similar word, or lists all.
     pub fn choice<T: Clone>(&mut self, key: &str, word: &str, choices: &[(&str, T)]) -> Option<T> {
         let found = choices.iter().find(|(known, _)| *known == word).map(|(_, choice)| choice.clone());
         if found.is_none() {
@@ -285,7 +293,8 @@ impl<'a> Checker<'a> {
         (Path::new(path).canonicalize().ok() != Some(file)).then_some(relative)
     }
 
-    /// Parses a connection URL and adds the password from its password file, if one is set.
+    /// Parses a connection URL. `password` is the key and the value of its `password_file`. If that is set, the
+    /// file's content becomes the URL's password.
     pub fn url(
         &mut self,
         key: &str,
@@ -347,6 +356,7 @@ impl<'a> Checker<'a> {
         Some(Secret::new(whole))
     }
 
+    /// Reads a secret from a file. Another service's file may be missing here, and then gives a stand-in.
     pub fn secret(&mut self, key: &str, path: &str) -> Option<Secret> {
         let path = self.path(path);
         match text::read(&path, Limit::SECRET) {

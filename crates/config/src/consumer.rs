@@ -131,6 +131,7 @@ pub fn consumers(
         .collect()
 }
 
+/// Validates the consumer at `key`. It reads every key before it gives up, so that all errors are reported.
 fn consumer(
     checker: &mut Checker<'_>,
     key: &str,

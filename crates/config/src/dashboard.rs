@@ -71,6 +71,7 @@ pub struct ProxyConfig {
 impl ProxyConfig {
     /// Returns whether `peer` is one of the proxy's addresses.
     pub fn is_at(&self, peer: IpAddr) -> bool {
+        // The leading zeros of the XOR are the bits that both addresses have in common.
         self.from.iter().any(|(first, length)| (first ^ address_bits(peer)).leading_zeros() >= *length)
     }
 }
@@ -155,6 +156,8 @@ fn read_proxy(
     }
 }
 
+/// Parses `address` or `address/length` into an IPv6 address and prefix length. Rejects the length 0, which would
+/// trust every address.
 fn parse_network(text: &str) -> Option<(u128, u32)> {
     let (address, length) =
         text.split_once('/').map_or((text, None), |(address, length)| (address, Some(length)));

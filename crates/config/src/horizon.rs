@@ -44,6 +44,7 @@ impl Horizon {
         inbox: &InboxConfig,
         consumers: &[ConsumerConfig],
     ) -> Self {
+        // The longest time for which one retry policy can keep publishing an event.
         let publishing = |retry: &RetryPolicy| {
             let attempt = retry.cap.max(relay.sweep_delay).saturating_add(relay.lease);
             let attempts = attempt.saturating_mul(retry.attempts_max);

@@ -293,9 +293,11 @@ impl Config {
 
     /// Reports all errors to `checker`. Returns `None` if an invalid section has no stand-in value.
     fn check(checker: &mut Checker<'_>, mut raw: Raw) -> Option<Self> {
+        // Adjust the defaults that depend on other sections, and then record the values for a later reload.
         relay::fit_window(checker, &mut raw);
         push::select_order(checker, &mut raw);
         let written = Written::of(&raw);
+        // The database and its tables.
         let store = store::read_store(checker, raw.store);
         if store.as_ref().is_some_and(|store| store.database.postgres_url().is_some()) {
             checker.syntax = consign_core::declared::Syntax::Postgres;
@@ -304,6 +306,7 @@ impl Config {
         let inbox = store::read_inbox(checker, raw.inbox);
         horizon::check_sent_retention(checker, &outboxes, &inbox);
         outbox::source::check(checker, &outboxes, &raw.relay.mode);
+        // The relay. A source table always has a leader, so with only such tables the mode is exclusive.
         if raw.relay.mode == "competing" && outboxes.iter().all(|outbox| outbox.append_only.is_some()) {
             raw.relay.mode = "exclusive".into();
         }
@@ -320,6 +323,7 @@ impl Config {
                 "\"exclusive\" requires a database server: use \"competing\" with SQLite",
             );
         }
+        // The destinations and their retry policies. Each URL in a consumer's `push_to` adds a destination.
         let with_retry = push::destinations_with_retry(&raw.destination);
         let of_destinations = retry::take_destination_policies(checker, &mut raw.destination, retry);
         let push_retries = push::retry_policies(checker, &raw.consumer, &of_destinations, &with_retry);
@@ -331,6 +335,7 @@ impl Config {
         let mut destinations = destination::read_destinations(checker, raw.destination, &relay.settings);
         destinations.extend(endpoints.clone());
         let transaction = transaction::read_transaction(checker, raw.transaction, &destinations, &names);
+        // The routes. Each destination first checks the keys that lead to it.
         let targets = targets(&raw.route, &raw.consumer);
         for (name, destination) in &destinations {
             let own = targets.iter().filter(|target| target.destination.as_deref() == Some(name.as_str()));
@@ -342,6 +347,7 @@ impl Config {
         let routes = broker::http::check_follow_ups(checker, &destinations, &routes);
         let routes =
             push_retries.iter().fold(routes, |routes, (name, retry)| routes.with_push_retry(name, *retry));
+        // The consumers, and from all retry policies the horizon: how late a duplicate can arrive.
         let context = consumer::Context {
             destinations: &destinations,
             names: &names,
@@ -360,6 +366,7 @@ impl Config {
             .filter_map(|(name, policy)| is_broker(name).then_some(policy));
         let horizon = Horizon::of(&relay.settings, others, transaction.as_ref(), &inbox, &consumers);
         horizon::check_retention(checker, &inbox, horizon);
+        // The optional sections.
         let filter = filter::read_filter(checker, raw.filter, horizon);
         let dashboard = dashboard::read_dashboard(checker, raw.dashboard);
         let neighbours = other_service::read_other_services(checker, raw.database, store.as_ref());
@@ -393,6 +400,7 @@ impl Config {
     }
 }
 
+/// Lists where each route and each consumer's `dead_letter` sends messages.
 fn targets(routes: &[RawRoute], consumers: &[RawConsumer]) -> Vec<Target> {
     let routes = routes.iter().enumerate().map(|(index, route)| Target {
         key: format!("route[{index}].key"),

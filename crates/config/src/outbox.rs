@@ -228,5 +228,6 @@ fn database(
         checker.reject(&format!("{key}.url"), text);
         return None;
     };
+    // A URL that equals the one in `[store]` is not a separate database.
     (database != *home).then_some(database)
 }

@@ -1,4 +1,7 @@
 //! Environment overrides of the form `CONSIGN__SECTION__KEY`. List entries are addressed by index or by name.
+//!
+//! For example, `CONSIGN__OUTBOX__0__TABLE=events` sets `table` in the first `[[outbox]]`. Overrides are merged into
+//! the parsed TOML tree, so they are validated like the file.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,6 +17,7 @@ const PREFIX: &str = "CONSIGN__";
 /// The variable that supplies `store.url` if nothing else does.
 const DATABASE_URL: &str = "DATABASE_URL";
 
+/// One environment variable with its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Override {
     pub name: String,
@@ -30,14 +34,17 @@ impl Override {
         overrides.collect()
     }
 
+    /// Returns an override that sets `store.url` only if nothing else does.
     pub fn default_store(url: String) -> Self {
         Self { name: DATABASE_URL.into(), text: url }
     }
 }
 
-/// Applies the overrides to the parsed TOML tree. So that errors can name the variable, the value of override
-/// `n` gets the empty span at `base + n`. Nested values and newly created parents get unique spans that start
-/// there.
+/// Applies the overrides to the parsed TOML tree.
+///
+/// Errors are located by the span of a value, but a variable has no place in the file. So override `n` gets the empty
+/// span at `base + n`, where `base` is the file's length. Its nested values and newly created parents get unique
+/// spans that start there.
 pub fn apply<'i>(
     root: &mut Spanned<DeValue<'i>>,
     shape: &Shape,
@@ -52,6 +59,7 @@ pub fn apply<'i>(
             |store: &Spanned<DeValue<'_>>| store.get_ref().is_table() && store.get_ref().get("url").is_none();
         let segments: Vec<&str> = match variable.name.strip_prefix(PREFIX) {
             Some(path) => path.split("__").collect(),
+            // The only override without the prefix is `DATABASE_URL`.
             None if root.get_ref().get("store").is_none_or(lacks_url) => vec!["store", "url"],
             None => continue,
         };
@@ -66,15 +74,19 @@ pub fn apply<'i>(
 
 /// Allocates unique spans for values that come from variables.
 struct Spans {
+    /// The start of all spans of the current variable.
     at: usize,
+    /// The end of the last span from `part`. It only grows, which makes each span unique.
     end: usize,
 }
 
 impl Spans {
+    /// Returns the span for the variable's whole value.
     fn whole(&self) -> Range<usize> {
         self.at..self.at
     }
 
+    /// Returns a new span for a nested value or a created parent.
     fn part(&mut self) -> Range<usize> {
         self.end += 1;
         self.at..self.end
@@ -109,6 +121,7 @@ fn assign_spans<'i>(value: DeValue<'i>, spans: &mut Spans) -> DeValue<'i> {
     }
 }
 
+/// Follows `segments` down from `target`, creates the missing tables and list entries, and stores `value` there.
 fn set_value<'i>(
     target: &mut Spanned<DeValue<'i>>,
     shape: &Shape,
@@ -187,6 +200,7 @@ fn find_entry(items: &DeArray<'_>, segment: &str) -> Result<usize, String> {
     }
 }
 
+/// Returns the table's key that `segment` names, if it has one.
 fn existing_key(table: &DeTable<'_>, segment: &str) -> Result<Option<String>, String> {
     let matching: Vec<String> = table
         .keys()

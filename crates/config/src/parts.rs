@@ -37,7 +37,9 @@ pub use store::{
 
 /// The clients for all configured destinations.
 pub struct Broker {
+    /// The publishers that this process has started.
     destinations: BTreeMap<DestinationName, Arc<AnyDestination>>,
+    /// The settings of every broker, from which consumers open their queues.
     brokers: BTreeMap<DestinationName, AnyBroker>,
     providers: Providers,
     clock: ProcessClock,
@@ -88,6 +90,7 @@ impl Broker {
         self.destinations.clone().into_iter().chain(self.providers.destinations(outbox, self.clock)).collect()
     }
 
+    /// Returns the clients for the HTTP destinations.
     pub const fn providers(&self) -> &Providers {
         &self.providers
     }
@@ -116,6 +119,7 @@ impl Broker {
         Ok(consume(consumers, (store, config.inbox.stray_patience), self.clock, pauses, shutdown).await?)
     }
 
+    /// Describes the queue that `consumer` reads. Fails for an external consumer.
     fn reader(&self, consumer: &ConsumerConfig) -> anyhow::Result<Reader> {
         consumer.require_own()?;
         Ok(Reader {

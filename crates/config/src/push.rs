@@ -37,9 +37,11 @@ pub fn destinations_with_retry(destinations: &RawDestinations) -> Vec<String> {
     destinations.iter().filter(|(_, it)| it.retry.is_some()).map(|(name, _)| name.clone()).collect()
 }
 
-/// Returns the retry policy of each consumer's pushes, unless its destination has a `retry` section.
+/// Returns the retry policy of each consumer's pushes, by consumer name. A consumer has none if its destination is in
+/// `with_retry`, the destinations with their own `retry` section.
 ///
-/// A named destination has a policy in `of_destinations`, and the consumer replaces only the keys that it writes.
+/// For a URL, the policy comes from the consumer's retry keys or their defaults. A named destination has a policy in
+/// `of_destinations`, and the consumer replaces only the keys that it writes.
 pub fn retry_policies(
     checker: &Checker<'_>,
     consumers: &[RawConsumer],
@@ -62,6 +64,7 @@ pub fn retry_policies(
         }
         if applies("attempts_max") {
             policy.attempts_max = consumer.attempts_max.try_into().ok()?;
+            // Without this, the default minimum age would keep a push alive after its last attempt.
             if named.is_none() || !checker.has("retry.min_age_before_dead_seconds") {
                 policy.min_age_before_dead = Duration::ZERO;
             }
@@ -131,6 +134,7 @@ impl Config {
     pub fn own_endpoint(&self, consumer: &str) -> Option<&DestinationName> {
         let index = self.consumers.iter().position(|it| it.consumer.name() == consumer)?;
         let written = self.written.text(&format!("consumer[{index}].push_to"))?;
+        // Validation replaces a URL with the name of its destination, so only then do the two differ.
         self.own_destination(consumer).filter(|destination| destination.as_str() != written)
     }
 

@@ -82,6 +82,7 @@ impl Measure {
     }
 }
 
+/// The validated sections that checks refer to: the outboxes, the consumers and the other services.
 type Context<'c> = (&'c [OutboxConfig], &'c [ConsumerConfig], &'c BTreeMap<String, Neighbour>);
 
 pub(crate) fn read_reconcile(
@@ -89,7 +90,8 @@ pub(crate) fn read_reconcile(
     raw: RawReconcile,
     context: Context<'_>,
 ) -> ReconcileConfig {
-    let consumers: Vec<&str> = context.1.iter().map(|consumer| consumer.consumer.name()).collect();
+    let (_, configured_consumers, _) = context;
+    let consumers: Vec<&str> = configured_consumers.iter().map(|consumer| consumer.consumer.name()).collect();
     // Other services' consumers are written DATABASE/CONSUMER. Their configs are not loaded yet.
     let fed = raw.fed_by_others.iter().map(|name| ("reconcile.fed_by_others", name));
     for (key, name) in fed.chain(raw.since.keys().map(|name| ("reconcile.since", name))) {
@@ -150,6 +152,7 @@ fn check(
     context: Context<'_>,
 ) -> Option<DeclaredCheck> {
     let key = |key: &str| format!("{section}.{key}");
+    let (outboxes, ..) = context;
     let name = checker.required_name(&key("name"), raw.name, "paid-orders");
     let left = read_side(checker, &key("left"), raw.left.unwrap_or_default(), context);
     let right = read_side(checker, &key("right"), raw.right.unwrap_or_default(), context);
@@ -158,11 +161,11 @@ fn check(
         checker.reject(section, "only one side has a value or a sum: set one on both sides or on neither");
     }
     for (name, side, other) in [("left", &check.left, &check.right), ("right", &check.right, &check.left)] {
-        if let Some(error) = check_purged_events(side, other, context.0) {
+        if let Some(error) = check_purged_events(side, other, outboxes) {
             checker.reject(&key(name), error);
         }
     }
-    if check.repair.is_some() && !is_repairable(&check, context.0) {
+    if check.repair.is_some() && !is_repairable(&check, outboxes) {
         checker.reject(
             &key("repair"),
             "repair requires a [store] table with `at` on the left, events with key = \"{aggregate_id}\" on \
@@ -189,6 +192,7 @@ fn check_purged_events(side: &Side, other: &Side, outboxes: &[OutboxConfig]) -> 
              with retention_days, or compare with deduplication records",
         );
     }
+    // The remaining problems arise only if an outbox purges its sent events.
     outboxes.iter().find(|outbox| outbox.retention.is_some())?;
     if matches!(side.measure, Measure::Sum(_)) {
         return Some(
@@ -202,6 +206,8 @@ fn check_purged_events(side: &Side, other: &Side, outboxes: &[OutboxConfig]) -> 
     )
 }
 
+/// Returns whether `repair` can append the missing events: the check must compare a local table with the events of
+/// the only outbox, by aggregate id.
 fn is_repairable(DeclaredCheck { left, right, .. }: &DeclaredCheck, outboxes: &[OutboxConfig]) -> bool {
     matches!((&left.source, &right.source), (Source::Table { at: Some(_), .. }, Source::Events(_)))
         && (&left.database, &right.database) == (&None, &None)
@@ -212,7 +218,8 @@ fn is_repairable(DeclaredCheck { left, right, .. }: &DeclaredCheck, outboxes: &[
 fn read_side(checker: &mut Checker<'_>, section: &str, raw: RawSide, context: Context<'_>) -> Option<Side> {
     let key = |key: &str| format!("{section}.{key}");
     if let Some(database) = &raw.database {
-        let known: Vec<&str> = context.2.keys().map(String::as_str).collect();
+        let (.., other_services) = context;
+        let known: Vec<&str> = other_services.keys().map(String::as_str).collect();
         checker.known(&key("database"), database, &known, &format!("add [database.{database}]"));
     }
     let source = match (raw.table, raw.events) {

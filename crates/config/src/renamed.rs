@@ -25,6 +25,7 @@ pub fn apply(value: &mut Spanned<DeValue<'_>>, shape: &Shape, text_end: usize) {
                 KEYS.into_iter().filter(|(old, new)| shape.under(old).is_none() && shape.under(new).is_some())
             {
                 let is_variable = |key: &str| table.get(key).map(|value| value.span().start >= text_end);
+                // `None`: the key is not set. `Some(false)`: the file sets it. `Some(true)`: a variable does.
                 match (is_variable(old), is_variable(new)) {
                     (None, _) | (Some(false), Some(false)) => {}
                     (Some(false), Some(true)) => drop(table.remove(old)),

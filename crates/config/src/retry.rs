@@ -41,6 +41,7 @@ pub fn take_destination_policies(
 /// Returns slower defaults for HTTP providers, which may be down for a weekend. Keys set in `[retry]` still
 /// apply.
 fn provider_defaults(checker: &Checker<'_>, relay: RetryPolicy) -> RetryPolicy {
+    // Takes the relay's value if `[retry]` sets the key, and otherwise the default for providers.
     let either =
         |key: &str, written, usual| if checker.has(&format!("retry.{key}")) { written } else { usual };
     let cap = either("cap_seconds", relay.cap, Duration::from_hours(1));

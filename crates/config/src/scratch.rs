@@ -18,6 +18,7 @@ impl Scratch {
         config.destinations.into_values().next().context("the config has no destination")
     }
 
+    /// Returns a config with only this destination. Its `[store]` is required, but never opened.
     fn config(&self) -> anyhow::Result<Config> {
         let environment = Environment { variables: [(Self::URL.into(), self.url.clone())].into() };
         let text = format!("[store]\nurl = \"sqlite:unused\"\n{}", self.section());
@@ -25,6 +26,7 @@ impl Scratch {
             .map_err(|error| anyhow!("{}", error.problems[0].text))
     }
 
+    /// Runs `work` on the validated destination.
     async fn with<T>(
         &self,
         work: impl for<'a> FnOnce(&'a DestinationConfig, At<'a>) -> crate::broker::Work<'a, T>,

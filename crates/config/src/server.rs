@@ -16,8 +16,9 @@ use super::url::dialect::{MYSQL_KEYS, SSL_MODES};
 /// How the URLs of one kind of server are written.
 struct Syntax {
     example: &'static str,
-    /// All known query parameters, and those that an error message lists.
+    /// All known query parameters.
     keys: &'static [&'static str],
+    /// How many of the first `keys` an error message lists.
     listed: usize,
     /// The parameter for the TLS mode, and two of its values.
     mode: &'static str,
@@ -100,6 +101,7 @@ pub fn server_url(
             checker.reject(&key, problem);
         }
         if *tls != Tls::AsUrl {
+            // `sslrootcert=system` selects a TLS mode by itself, and the keys of `[store]` must decide.
             url.query.retain(|(name, value)| name != "sslrootcert" || value != "system");
         }
     }
@@ -155,7 +157,8 @@ pub fn inherit_from_store(shard: &mut ConnectionUrl, home: &ConnectionUrl) {
     }
 }
 
-/// The driver ignores unknown parameters, and rejects some values without naming the parameter.
+/// Checks the URL's query, because the driver ignores unknown parameters, and rejects some values without naming the
+/// parameter.
 fn check_query(checker: &mut Checker<'_>, key: &str, url: &ConnectionUrl, syntax: &Syntax) {
     // A query that contains `@` may be the rest of a password.
     let is_shown = !url.query.iter().any(|(name, value)| name.contains('@') || value.contains('@'));

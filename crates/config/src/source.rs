@@ -51,6 +51,7 @@ impl<'a> Source<'a> {
             });
             return Err(ConfigError::new(problems.collect()));
         }
+        // Merge the variables into the tree, record where each value came from, and then remove the unknown keys.
         let span = root.span();
         let mut root = Spanned::new(span, DeValue::Table(root.into_inner()));
         let shape = T::shape();
@@ -92,6 +93,7 @@ impl<'a> Source<'a> {
         }
     }
 
+    /// Converts an offset to a line of the file, or to a variable if it is beyond the text.
     fn place_at(&self, at: usize) -> Place {
         if at >= self.text.len()
             && let Some(variable) = self.overrides.get(at - self.text.len())
@@ -128,6 +130,7 @@ impl<'a> Source<'a> {
             {
                 continue;
             }
+            // A value and its parents may start at the same offset. The longest path is the value's.
             let key = self.places.iter().filter(|(_, at)| **at == span.start).map(|(key, _)| key);
             let key = key.max_by_key(|key| key.len()).cloned().unwrap_or_default();
             let text = wrong_type(error.message());
@@ -144,6 +147,7 @@ fn join(path: &str, key: &str) -> String {
     if path.is_empty() { key.to_owned() } else { format!("{path}.{key}") }
 }
 
+/// Records the offset of `value` and of everything in it, by key path.
 fn index_positions(value: &Spanned<DeValue<'_>>, path: String, places: &mut BTreeMap<String, usize>) {
     match value.get_ref() {
         DeValue::Table(table) => {
@@ -232,6 +236,7 @@ fn find_by_span<'v, 'i>(
     }
 }
 
+/// Removes the value with this span from the tree. Returns whether it was found.
 fn remove_by_span(value: &mut Spanned<DeValue<'_>>, span: &Range<usize>) -> bool {
     match value.get_mut() {
         DeValue::Table(table) => {

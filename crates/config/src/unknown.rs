@@ -20,6 +20,7 @@ pub struct Unknown {
     pub is_foreign: bool,
 }
 
+/// The keys that are valid at one position in the tree.
 struct Known<'s> {
     shape: &'s Shape,
     /// The type of the enclosing destination, or empty outside destinations.
@@ -36,6 +37,7 @@ pub fn take(root: &mut Spanned<DeValue<'_>>, shape: &Shape) -> Vec<Unknown> {
 }
 
 impl Known<'_> {
+    /// Moves the unknown keys in and below `value` to `taken`. `path` is the key path of `value`.
     fn take(&self, value: &mut Spanned<DeValue<'_>>, path: &str, taken: &mut Vec<Unknown>) {
         match (self.shape, value.get_mut()) {
             (
@@ -83,11 +85,13 @@ impl Known<'_> {
         own.first().map(|&(kind, shape)| Self { shape, kind, others })
     }
 
+    /// Returns the valid keys one level down, or `None` if `key` is unknown here.
     fn under(&self, key: &str) -> Option<Self> {
         let others = self.others.iter().filter_map(|(kind, shape)| Some((*kind, shape.under(key)?)));
         Some(Self { shape: self.shape.under(key)?, kind: self.kind, others: others.collect() })
     }
 
+    /// Explains an unknown key: it belongs to another destination type, resembles a known key, or neither.
     fn describe(&self, key: &str, at: usize, path: String) -> Unknown {
         let owners = self.others.iter().filter(|(_, shape)| shape.keys().contains(key));
         let owners: Vec<&str> = owners.map(|(kind, _)| *kind).collect();

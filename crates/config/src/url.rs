@@ -83,8 +83,10 @@ impl ConnectionUrl {
     }
 
     fn parse_parts(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<Self, InvalidUrl> {
-        // An `@` that appears only in the query ends a password with an unencoded `?`.
+        // `native` is set for a JDBC or SQLAlchemy URL, and is that URL without its driver.
         let native = dialect::without_driver(text);
+        // An `@` that appears only in the query ends a password with an unencoded `?`. But JDBC puts the user and the
+        // password into the query, and those may contain an `@`.
         let is_credential =
             |pair: &str| native.is_some() && (pair.starts_with("user=") || pair.starts_with("password="));
         let has_at = |query: &str| query.split('&').any(|pair| pair.contains('@') && !is_credential(pair));
@@ -125,6 +127,8 @@ impl ConnectionUrl {
             dialect::translate(&mut url).map_err(InvalidUrl::Dialect)?;
         }
         if url.is_postgres() {
+            // libpq allows a socket's directory as the host, and the password in the query. Move the directory into
+            // the query, and the password into the field that is never printed.
             if url.host.starts_with('/') {
                 url.query.push(("host".into(), std::mem::replace(&mut url.host, "localhost".into())));
             }
@@ -201,12 +205,14 @@ pub fn is_kafka(scheme: &str) -> bool {
     matches!(scheme, "kafka" | "kafkas")
 }
 
+/// Formats `host:port`, with brackets around an IPv6 address, which may end in a `%zone`.
 fn authority(host: &str, port: Option<u16>) -> String {
     let port = port.map(|port| format!(":{port}")).unwrap_or_default();
     let address = host.split('%').next().unwrap_or_default();
     if address.parse::<Ipv6Addr>().is_ok() { format!("[{host}]{port}") } else { format!("{host}{port}") }
 }
 
+/// Returns `NAME` if the whole text is `${NAME}`.
 fn whole_placeholder(text: &str) -> Option<&str> {
     let name = text.trim().strip_prefix("${")?.strip_suffix('}')?;
     is_variable_name(name).then_some(name)

@@ -80,6 +80,7 @@ impl Written {
         let keys: BTreeSet<&String> = self.0.keys().chain(new.0.keys()).collect();
         let mut changed = Vec::new();
         let mut need_restart = Vec::new();
+        // A source table has a leader too, whatever `relay.mode` says.
         let is_exclusive = self.0.get("relay.mode").is_some_and(|mode| mode == "\"exclusive\"")
             || self
                 .0

@@ -23,6 +23,7 @@ use keys::Keys;
 const RESERVED_HEADERS: [&str; 7] =
     ["host", "content-length", "transfer-encoding", "connection", "upgrade", "expect", "accept-encoding"];
 
+/// Validates an HTTP destination. `section` is its path in the config.
 pub fn read(
     checker: &mut Checker<'_>,
     section: &str,
@@ -55,6 +56,7 @@ pub fn read(
     for network in &raw.allow_networks {
         options.allowed.extend(checker.valid(&key("allow_networks"), network.parse::<Network>()));
     }
+    // `None` ignores the proxy variables. Otherwise the value says whether host names are left to the proxy.
     let trust = [("checked", Some(false)), ("trusted", Some(true)), ("none", None)];
     if let Some(Some(trusted)) =
         checker.choice(&key("proxy"), raw.proxy.as_deref().unwrap_or("checked"), &trust)
@@ -121,6 +123,7 @@ fn read_url(checker: &mut Checker<'_>, key: &str, text: Option<String>) -> Optio
     }
 }
 
+/// Returns the timeout of a request, which must end before the relay's lease does.
 fn read_deadline(
     checker: &mut Checker<'_>,
     key: &str,
@@ -143,6 +146,7 @@ fn read_deadline(
     deadline
 }
 
+/// Validates `duplicates`, which says what the provider does with a repeated request, together with `key_hours`.
 fn read_duplicates(
     checker: &mut Checker<'_>,
     section: &str,
@@ -154,6 +158,7 @@ fn read_duplicates(
     let example = "how the provider treats a duplicate request: \"recognised\" (deduplicated by idempotency key), \
          \"harmful\" or \"harmless\"";
     let word = checker.required(&key, raw.duplicates.clone(), example)?;
+    // "recognised" has no value yet, because it needs the duration from `key_hours`.
     let words = [
         ("recognised", None),
         ("harmful", Some(SecondCopy::Harmful)),
@@ -179,6 +184,7 @@ fn read_duplicates(
     None
 }
 
+/// Collects the configured headers, the authorization header and the signing keys.
 fn read_credentials(checker: &mut Checker<'_>, section: &str, raw: &Keys) -> Credentials {
     let key = |key: &str| format!("{section}.{key}");
     let mut credentials = Credentials::default();

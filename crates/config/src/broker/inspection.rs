@@ -20,7 +20,7 @@ pub struct QueueDepth {
     pub messages: u64,
     /// Number of consumers, if the broker reports it.
     pub consumers: Option<u64>,
-    /// The numbers of partitions that are late and that have lost records, if the broker has partitions.
+    /// If the broker has partitions: the number with an old unread record, and the number that have lost records.
     pub partitions: Option<[u64; 2]>,
 }
 

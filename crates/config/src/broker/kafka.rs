@@ -86,6 +86,7 @@ struct Login {
     mechanism: String,
 }
 
+/// Validates the URL, the TLS files and the SASL login, and returns the client's connection options.
 fn connect(
     checker: &mut Checker<'_>,
     key: &str,
@@ -100,6 +101,7 @@ fn connect(
     let url = checker.url(&url_key, &url, &["kafka", "kafkas"], (&password_key, password_file))?;
     check_tls(checker, key, &url, "kafkas", &files);
     let has_password = url.password.as_ref().is_some_and(|password| !password.expose().is_empty());
+    // If `password_file` is set but could not be read, that error is already reported.
     if url.user.is_some() != has_password && (has_password || !checker.has(&password_key)) {
         let text = "SASL needs both a user and a password: write user:password@ before the hosts, or user@ and \
                     password_file";
@@ -137,6 +139,7 @@ fn connect(
     Some(connect)
 }
 
+/// Validates an OAUTHBEARER login, which needs TLS and a token file, and no user in the URL.
 fn token_login(
     checker: &mut Checker<'_>,
     key: &str,

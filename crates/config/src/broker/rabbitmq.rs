@@ -59,6 +59,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         exchanges.extend(read_exchange(checker, &format!("{key}.other_exchange[{index}]"), other));
     }
     let names: Vec<&str> = exchanges.iter().map(|exchange| exchange.name.as_str()).collect();
+    // `exchanges` starts with `exchange`, if there is one, so its indexes differ from those of `other_exchange`.
     let first_other = usize::from(publishes_to_exchange);
     checker.unique(&names, |index| format!("{key}.other_exchange[{}].name", index - first_other));
     let context = binding::Exchanges {
@@ -73,6 +74,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         dead_queues.extend(dead_letters::expand(checker, &key, &mut queue));
         queues.extend(read_queue(checker, &key, queue, &context));
     }
+    // Declare each `dead_letter_queue`, unless the config already lists it.
     for dead in dead_queues {
         if queues.iter().all(|queue: &Queue| queue.name != dead.name) {
             queues.push(dead);
@@ -172,6 +174,7 @@ fn read_queue(
     queue.max_length =
         raw.max_length.map(|length| checker.within(&format!("{key}.max_length"), length, 1..=u64::MAX));
     let arguments_key = format!("{key}.arguments");
+    // Some of RabbitMQ's arguments also have a key of their own. Only one of the two may be set.
     for (argument, value) in read_arguments(checker, &arguments_key, raw.arguments) {
         let same = queue_key(&argument).filter(|same| checker.has(&format!("{key}.{same}")));
         let taken = match same {

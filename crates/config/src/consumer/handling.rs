@@ -42,6 +42,7 @@ pub fn handling(
             checker.reject(&unused, format!("has no effect with {why}: remove it"));
         }
     }
+    // Such a consumer runs no SQL. By default, it deduplicates by event id and compares nothing.
     raw.statement = Vec::new();
     raw.statements = Some("none".into());
     raw.key.get_or_insert_with(|| "{event_id}".into());

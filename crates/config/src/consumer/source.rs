@@ -7,6 +7,7 @@ use crate::broker::{DestinationConfig, Reads, TYPES};
 use crate::checker::Checker;
 use crate::raw::RawConsumer;
 
+/// Validates `source` with `queue` or `group`, whichever its type has. Returns the destination and that name.
 pub fn source(
     checker: &mut Checker<'_>,
     key: &str,
@@ -20,7 +21,7 @@ pub fn source(
     let queue = raw.queue.take();
     let group = raw.group.take();
     let named = |name: &str| context.destinations.get(&DestinationName::new(name));
-    let of_group = match source.as_deref().and_then(named).map(DestinationConfig::reads) {
+    let reads_group = match source.as_deref().and_then(named).map(DestinationConfig::reads) {
         Some(Reads::Groups) => true,
         Some(Reads::Queues) => false,
         Some(Reads::Nothing) => {
@@ -31,11 +32,12 @@ pub fn source(
             );
             return None;
         }
+        // The source is missing or invalid, which is reported elsewhere. Go by the key that is written.
         None => group.is_some(),
     };
     let types = TYPES.iter().filter_map(|(name, reads)| (*reads == Reads::Groups).then_some(*name));
     let types = types.collect::<Vec<_>>().join(" or ");
-    let (name_key, name) = if of_group {
+    let (name_key, name) = if reads_group {
         if queue.is_some() {
             checker.reject(
                 &queue_key,
@@ -60,7 +62,7 @@ pub fn source(
     }
     let source = DestinationName::new(source);
     let destination = context.destinations.get(&source)?;
-    let what = if of_group { "groups" } else { "queues" };
+    let what = if reads_group { "groups" } else { "queues" };
     let fix = format!("add it to the {what} of [destination.{source}]");
     checker.known(&name_key, &name, &destination.queue_names(), &fix);
     Some((source, name))

@@ -93,6 +93,8 @@ fn read_source(checker: &mut Checker<'_>, key: &str, raw: RawSource) -> Option<S
     Some(table)
 }
 
+/// Reads one entry of `columns`. A list is a composite key for `event_id`, and the fields of a JSON object for
+/// `payload`.
 fn read_column(checker: &mut Checker<'_>, key: &str, table: &mut SourceTable, standard: &str, names: &Value) {
     let list = names.as_array().and_then(|names| names.iter().map(Value::as_str).collect::<Option<Vec<_>>>());
     match (names, list.as_deref(), standard) {
@@ -109,6 +111,7 @@ fn read_column(checker: &mut Checker<'_>, key: &str, table: &mut SourceTable, st
     }
 }
 
+/// Gives the column `name` the meaning `standard`, which must be one of `known`.
 fn map_column(
     checker: &mut Checker<'_>,
     key: &str,
@@ -146,6 +149,7 @@ fn read_value(checker: &mut Checker<'_>, key: &str, value: &Value) -> Option<Col
     }
 }
 
+/// Reads the values that the relay writes, such as `{ status = "done" }`.
 fn read_assignments<'v>(
     checker: &mut Checker<'_>,
     key: &str,
@@ -158,6 +162,7 @@ fn read_assignments<'v>(
     values.into_iter().filter_map(read).collect()
 }
 
+/// Reads the values that select rows. Each column has one value or a list.
 fn read_conditions(
     checker: &mut Checker<'_>,
     key: &str,
@@ -192,7 +197,8 @@ fn read_header_columns(
     headers.into_iter().filter_map(read).collect()
 }
 
-/// Rejects a source table without an order in ordered mode, or in another role as well.
+/// Checks each source table against the rest of the config. Ordered mode needs a table with an order, `on_sent` must
+/// not contradict `sent`, and no other outbox may use the table.
 pub fn check(checker: &mut Checker<'_>, outboxes: &[OutboxConfig], mode: &str) {
     for (index, outbox) in outboxes.iter().enumerate() {
         let Some(source @ SourceTable { table, .. }) = &outbox.append_only else { continue };

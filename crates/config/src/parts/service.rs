@@ -83,6 +83,7 @@ pub fn relay_options(config: &Config, outbox: &OutboxConfig) -> RelayOptions {
     options.attempt_log = config.attempts.log;
     options.retention =
         RetentionPeriods { sent: outbox.retention, attempts: Some(config.attempts.retention) };
+    // The outboxes of one database share the attempt log, so only the first purges it.
     options.purges_attempts = first_in_database.is_some_and(|first| first.name == outbox.name);
     options.payload_bytes_max = outbox.payload_bytes_max;
     options

@@ -1,4 +1,14 @@
 //! The configured databases, and the outboxes and inbox in them.
+//!
+//! There are four ways to open an outbox:
+//!
+//! - `Store::outboxes`: for the relay, which claims and settles rows.
+//! - `Store::outbox`: for operator commands, which inspect and repair rows.
+//! - `outbox_to_look`: for commands that only read. It needs no `Store`, and so no other database.
+//! - `outbox_as_relayed`: for `consign sql`, which prints the statements that the relay would run.
+//!
+//! Each passes a `Keeping`: the settings for what an outbox retains about finished publishes, that is, whether it
+//! deletes sent rows and which attempts it logs.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -50,7 +60,7 @@ pub async fn outbox_to_look(config: &Config, outbox: &OutboxConfig) -> anyhow::R
     operator_outbox(database, outbox, Keeping::default())
 }
 
-/// Returns an outbox whose queries include the rows that its source table keeps.
+/// Returns an outbox for operator commands. If it has a source table, its queries include the rows that stay there.
 fn operator_outbox(database: Database, outbox: &OutboxConfig, keeping: Keeping) -> anyhow::Result<Outbox> {
     let opened = Outbox::with_keeping(database, outbox_mapping(outbox)?, OPERATOR, keeping);
     Ok(match &outbox.append_only {
@@ -79,7 +89,7 @@ pub async fn outbox_as_relayed(
 impl Store {
     /// Returns the records of RocketMQ transactional messages.
     pub fn transaction_markers(&self, transaction: &TransactionConfig) -> TransactionMarkers {
-        // These settings matter only to the service that writes the records.
+        // The settings for new records matter only to the service that writes them.
         let keeping = MarkerKeeping::default();
         TransactionMarkers::new(self.home.clone(), transaction.store.clone(), keeping)
     }
@@ -87,7 +97,7 @@ impl Store {
     /// Returns an outbox for operator commands.
     pub fn outbox(&self, outbox: &OutboxConfig) -> anyhow::Result<Outbox> {
         let keeping = Keeping { on_sent: outbox.on_sent, ..Keeping::default() };
-        operator_outbox(self.holding(outbox), outbox, keeping)
+        operator_outbox(self.database_of(outbox), outbox, keeping)
     }
 
     /// Returns the inbox. To show conflicts, it looks up payloads in the first outbox of the same database,
@@ -127,8 +137,9 @@ impl Store {
         let mut unavailable = Vec::new();
         for outbox in &config.outboxes {
             let opened =
-                relay_options(config, outbox).open_outbox(self.holding(outbox), outbox_mapping(outbox)?);
+                relay_options(config, outbox).open_outbox(self.database_of(outbox), outbox_mapping(outbox)?);
             let checking = async {
+                // This query fails if the tables of HTTP calls are missing. Its counts are not needed.
                 effects::open(config, opened.table()).await?;
                 if let Some(table) = &outbox.append_only {
                     for Finding { subject, text, fix, .. } in
@@ -176,7 +187,9 @@ impl Store {
             for outbox in &config.outboxes {
                 match self.outbox_findings(config, outbox).await {
                     Ok(found) => findings.extend(found),
-                    Err(error) if outbox.database.is_some() => findings.push(unreadable(outbox, &error)),
+                    Err(error) if outbox.database.is_some() => {
+                        findings.push(unreadable_finding(outbox, &error));
+                    }
                     Err(error) => return Err(error),
                 }
             }
@@ -190,14 +203,15 @@ impl Store {
         }
         findings.extend(self.grant_findings(config).await?);
         findings.extend(self.problems(config).await.iter().map(Problem::finding));
+        // The tables of an idempotent API and of RocketMQ transactions, each with its backlog.
         if let Some(settings) = config.api {
             findings.extend(self.home.storage_findings(&Identifier::table("consign_idempotency")?).await?);
             findings.push(effects::of_api(&self.home, settings).await?);
         }
         if let Some(transaction) = &config.transaction {
             findings.extend(self.home.storage_findings(&Identifier::table("consign_transaction")?).await?);
-            let standing = self.transaction_markers(transaction).standing().await;
-            findings.push(transactions::judge(transaction, standing));
+            let unconfirmed = self.transaction_markers(transaction).standing().await;
+            findings.push(transactions::judge(transaction, unconfirmed));
         }
         Ok(findings)
     }
@@ -221,7 +235,7 @@ impl Store {
     /// Returns the problems that the running relays and consumers of this config report. There are none if the
     /// account cannot read `consign_process`.
     pub async fn problems(&self, config: &Config) -> Vec<Problem> {
-        let is_own = |problem: &Problem| {
+        let concerns_config = |problem: &Problem| {
             if problem.kind.is_of_outbox() {
                 let mut tables =
                     config.outboxes.iter().filter_map(|outbox| Identifier::table(&outbox.table).ok());
@@ -230,7 +244,7 @@ impl Store {
                 config.consumers.iter().any(|it| it.consumer.name() == problem.subject)
             }
         };
-        self.home.problems().await.unwrap_or_default().into_iter().filter(is_own).collect()
+        self.home.problems().await.unwrap_or_default().into_iter().filter(concerns_config).collect()
     }
 
     /// Returns the statistics of one outbox.
@@ -240,8 +254,9 @@ impl Store {
         outbox: &OutboxConfig,
     ) -> anyhow::Result<OutboxStatus> {
         let outbox = self.outbox(outbox)?;
-        let alone = config.outboxes.len() == 1;
-        Ok(if alone { outbox.status().await? } else { outbox.status_among_several().await? })
+        // Outboxes share the attempt log, so with several, each must count only its own entries.
+        let is_only_outbox = config.outboxes.len() == 1;
+        Ok(if is_only_outbox { outbox.status().await? } else { outbox.status_among_several().await? })
     }
 
     /// Returns the partition assignments and blocked aggregates of an ordered outbox, or `None` in competing
@@ -253,15 +268,19 @@ impl Store {
     ) -> anyhow::Result<Option<OrderStatus>> {
         let Some(mut settings) = order_settings(config) else { return Ok(None) };
         if config.has_leader(outbox) {
+            // The leader publishes every aggregate, so there are no partitions to report.
             settings.partitions = 0;
         }
+        // `as_shared` also turns partitions off if the database lacks their tables.
         Ok(Some(self.outbox(outbox)?.ordered(settings).as_shared().await?.order_status().await?))
     }
 
-    fn holding(&self, outbox: &OutboxConfig) -> Database {
+    /// Returns the database that holds `outbox`.
+    fn database_of(&self, outbox: &OutboxConfig) -> Database {
         self.elsewhere.get(&outbox.name).unwrap_or(&self.home).clone()
     }
 
+    /// Returns the `doctor` findings for one outbox: its database, tables, leader, HTTP calls and order.
     async fn outbox_findings(&self, config: &Config, outbox: &OutboxConfig) -> anyhow::Result<Vec<Finding>> {
         let mut findings = Vec::new();
         if let Some(database) = self.elsewhere.get(&outbox.name) {
@@ -310,8 +329,9 @@ pub fn missing_schema(error: &anyhow::Error) -> Option<String> {
     })
 }
 
-/// Replaces a missing-table error with the default value if the config does not use that side (outbox or
-/// inbox), because `consign migrate` would not create its tables.
+/// Passes on the result of a query on one half of consign's tables, the outbox or the inbox. `used` says whether the
+/// config uses that half. If not, `consign migrate` does not create its tables, so a missing table gives the default
+/// value instead of an error.
 pub fn of_half<T: Default>(used: bool, answer: anyhow::Result<T>) -> anyhow::Result<T> {
     match answer {
         Err(error) if !used && missing_schema(&error).is_some() => Ok(T::default()),
@@ -319,6 +339,7 @@ pub fn of_half<T: Default>(used: bool, answer: anyhow::Result<T>) -> anyhow::Res
     }
 }
 
+/// Returns the settings of ordered mode, or `None` if the relay keeps no order.
 fn order_settings(config: &Config) -> Option<OrderSettings> {
     match config.relay.settings.order {
         Order::Competing => None,
@@ -343,7 +364,7 @@ fn marker_mapping(inbox: &InboxConfig) -> anyhow::Result<MarkerMapping> {
 }
 
 /// Returns the finding for an outbox whose separate database cannot be read.
-fn unreadable(outbox: &OutboxConfig, error: &anyhow::Error) -> Finding {
+fn unreadable_finding(outbox: &OutboxConfig, error: &anyhow::Error) -> Finding {
     Finding::error(
         "store-unavailable",
         format!("outbox {:?}", outbox.name),

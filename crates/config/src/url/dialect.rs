@@ -55,8 +55,10 @@ pub fn without_driver(text: &str) -> Option<String> {
 pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
     let is_postgres = url.is_postgres();
     let known = if is_postgres { postgres::Options::PARAMETERS } else { &MYSQL_KEYS };
-    let mut stated = None;
-    let mut implied = Vec::new();
+    // MySQL's drivers set TLS with a mode or with several switches. A stated mode wins, and otherwise the strictest
+    // mode that a switch implies.
+    let mut stated_mode = None;
+    let mut implied_modes = Vec::new();
     let mut follows_password = false;
     for (name, value) in std::mem::take(&mut url.query) {
         let lower = name.to_ascii_lowercase();
@@ -73,15 +75,19 @@ pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
             (false, "serversslcert", _) => keep("ssl-ca"),
             (false, "ssl_ca" | "ssl_cert" | "ssl_key", _) => {
                 keep(&lower.replace('_', "-"));
-                implied.push(if lower == "ssl_ca" { "verify_identity" } else { "required" });
+                implied_modes.push(if lower == "ssl_ca" { "verify_identity" } else { "required" });
             }
-            (false, "sslmode" | "ssl_mode" | "ssl-mode", _) => stated = Some(mysql_mode(&word).to_owned()),
-            (false, "usessl", "false") | (false, "ssl_disabled", "true") => implied.push("disabled"),
+            (false, "sslmode" | "ssl_mode" | "ssl-mode", _) => {
+                stated_mode = Some(mysql_mode(&word).to_owned());
+            }
+            (false, "usessl", "false") | (false, "ssl_disabled", "true") => implied_modes.push("disabled"),
             // MariaDB's driver verifies the server when it encrypts, and MySQL's does not.
-            (false, "usessl", "true") if url.scheme == "mariadb" => implied.push("verify_identity"),
-            (false, "usessl" | "requiressl", "true") => implied.push("required"),
-            (false, "verifyservercertificate" | "ssl_verify_cert", "true") => implied.push("verify_ca"),
-            (false, "ssl_verify_identity" | "ssl_check_hostname", "true") => implied.push("verify_identity"),
+            (false, "usessl", "true") if url.scheme == "mariadb" => implied_modes.push("verify_identity"),
+            (false, "usessl" | "requiressl", "true") => implied_modes.push("required"),
+            (false, "verifyservercertificate" | "ssl_verify_cert", "true") => implied_modes.push("verify_ca"),
+            (false, "ssl_verify_identity" | "ssl_check_hostname", "true") => {
+                implied_modes.push("verify_identity");
+            }
             (false, "requiressl" | "verifyservercertificate" | "ssl_disabled", "false")
             | (true, "gssencmode", "disable") => {}
             _ if known.contains(&name.as_str()) => keep(&name),
@@ -104,8 +110,8 @@ pub fn translate(url: &mut ConnectionUrl) -> Result<(), String> {
         }
         follows_password = lower == "password";
     }
-    let strictest = SSL_MODES.into_iter().rfind(|mode| implied.contains(mode));
-    url.query.extend(stated.or(strictest.map(Into::into)).map(|mode| ("ssl-mode".into(), mode)));
+    let strictest = SSL_MODES.into_iter().rfind(|mode| implied_modes.contains(mode));
+    url.query.extend(stated_mode.or(strictest.map(Into::into)).map(|mode| ("ssl-mode".into(), mode)));
     // These parts are printed, and would show the password of a URL such as `//host/db;password=…`.
     if [Some(&url.host), url.path.as_ref(), url.user.as_ref()]
         .into_iter()

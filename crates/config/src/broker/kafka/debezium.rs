@@ -87,6 +87,7 @@ fn column_type(checker: &mut Checker<'_>, key: &str, text: &str, part: Part<'_>)
     Some(parsed)
 }
 
+/// Returns whether this part of a record can be made from a column of this type.
 fn can_hold(part: Part<'_>, column: ColumnType) -> bool {
     if part == Part::Payload {
         matches!(column.kind, Kind::Text | Kind::Json | Kind::Bytes)
@@ -113,6 +114,7 @@ pub fn needed_settings(
             Part::Payload => "payload_type".to_owned(),
             _ => "key_type".to_owned(),
         };
+        // `None` reports a column for which no setting gives Debezium's output.
         let setting = match type_of(column).filter(|actual| can_hold(part, *actual)) {
             Some(actual) if !format.needs_type(part, actual) => continue,
             actual => actual.map(|actual| format!("{key} = \"{actual}\"")),

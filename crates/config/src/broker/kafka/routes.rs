@@ -13,6 +13,8 @@ pub fn require_topic(checker: &mut Checker<'_>, key: &str, topic: &str, cluster:
     checker.known(key, topic, &names, "add it to the topics of the destination");
 }
 
+/// Checks the topic of a route or a dead letter. A fixed topic must be declared, and a template must give legal
+/// names.
 pub fn check_target(checker: &mut Checker<'_>, Target { key, topic, .. }: &Target, cluster: &KafkaConfig) {
     let Some(topic) = topic else { return };
     // The key of a dead letter is never a template.
@@ -43,6 +45,7 @@ pub fn check_target(checker: &mut Checker<'_>, Target { key, topic, .. }: &Targe
     checker.reject(key, text);
 }
 
+/// Rejects a topic that would return, drop or change dead letters. `group` is set if the consumer reads this cluster.
 pub fn check_dead_letter(
     checker: &mut Checker<'_>,
     key: &str,

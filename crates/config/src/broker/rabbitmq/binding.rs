@@ -44,6 +44,7 @@ pub fn bind(
     }
 }
 
+/// Validates one binding, which has either `arguments` or a `key`, and adds it to `queue`.
 fn bind_once(
     checker: &mut Checker<'_>,
     key: &str,
@@ -53,6 +54,7 @@ fn bind_once(
 ) {
     let published = exchanges.published.map(|exchange| exchange.name.clone());
     let exchange = raw.exchange.or(published).unwrap_or_default();
+    // The type is known only for an exchange that this config creates.
     let owned = exchanges.all.iter().find(|known| known.name == exchange && !known.external);
     let kind = owned.map(|exchange| &exchange.kind);
     if !raw.arguments.is_empty() {

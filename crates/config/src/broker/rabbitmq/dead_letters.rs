@@ -26,11 +26,13 @@ pub fn expand(checker: &mut Checker<'_>, section: &str, raw: &mut RawQueue) -> O
     if raw.name.as_ref() == Some(&name) {
         checker.reject(&key, "names the queue itself: choose another name");
     }
+    // The empty name is the default exchange, which routes to the queue that the key names.
     raw.dead_letter_exchange = Some(String::new());
     raw.dead_letter_key = Some(name.clone());
     raw.dead_letter_strategy = Some("at-least-once".into());
     raw.overflow.get_or_insert_with(|| "reject-publish".into());
     raw.delivery_limit.get_or_insert(DELIVERY_LIMIT);
+    // The limit -1 means none, so that RabbitMQ never drops a dead letter that is read and returned.
     Some(Queue {
         delivery_limit: Some(-1),
         external: raw.declared_elsewhere,
@@ -38,12 +40,14 @@ pub fn expand(checker: &mut Checker<'_>, section: &str, raw: &mut RawQueue) -> O
     })
 }
 
-/// Follows the dead-letter exchange of `queue` to a queue that holds only dead letters.
+/// Follows the dead-letter exchange of `queue` to a queue that holds only dead letters. Returns `None` if the config
+/// shows no such queue.
 pub fn queue_of<'c>(broker: &'c RabbitMqConfig, queue: &str) -> Option<&'c str> {
     let queues = &broker.topology.queues;
     let declared = queues.iter().find(|declared| declared.name == queue)?;
     let exchange = declared.dead_letter_exchange.as_deref()?;
     let key = declared.dead_letter_key.as_deref();
+    // The default exchange routes to the queue that the key names.
     if exchange.is_empty() {
         return key.filter(|key| *key != queue && !queues.iter().any(|it| it.name == *key && is_delay(it)));
     }
@@ -56,6 +60,7 @@ pub fn queue_of<'c>(broker: &'c RabbitMqConfig, queue: &str) -> Option<&'c str> 
     let matches = |binding: &Binding| {
         binding.exchange == exchange && key.is_none_or(|key| reach::is_match(kind, &binding.key, key))
     };
+    // No real binding has the key "\0", so only a queue that is bound to everything receives it.
     let gets_every_event = |other: &Queue| reach::find_reach(broker, "\0", &other.name) == Reach::Gets;
     let mut bound = queues.iter().filter(|other| other.name != queue && other.bindings.iter().any(matches));
     bound.find(|other| !gets_every_event(other) && !is_delay(other)).map(|other| other.name.as_str())

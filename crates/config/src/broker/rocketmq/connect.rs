@@ -81,7 +81,8 @@ pub(super) fn source_options(connect: &Options, group: &GroupConfig) -> SourceOp
     }
 }
 
-/// Starts the client that receives the broker's status checks for the configured transaction topics.
+/// Starts the client for half messages, which RocketMQ hides until their transaction commits. It receives the
+/// broker's status checks for the configured transaction topics.
 pub async fn halves(
     config: &RocketMqConfig,
     transaction: &TransactionConfig,

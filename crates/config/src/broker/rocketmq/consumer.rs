@@ -15,6 +15,7 @@ const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Rejects a group that would redeliver or dead-letter a message while the consumer is still processing it.
 pub fn check_group(checker: &mut Checker<'_>, key: &str, group: &GroupConfig, load: &Reader<'_>) {
+    // The last prefetched message waits for `turns` rounds of transactions, each of which may run to its timeout.
     let concurrent = load.workers.saturating_mul(load.batch).max(1);
     let turns = usize::from(load.prefetch).div_ceil(concurrent);
     let turns = u32::try_from(turns).unwrap_or(u32::MAX);

@@ -1,4 +1,6 @@
 //! `doctor` findings for the tables of HTTP calls and idempotent API requests.
+//!
+//! An *effect* is an HTTP call to a provider.
 
 use std::time::Duration;
 
@@ -20,6 +22,7 @@ pub async fn open(config: &Config, outbox: &Outbox) -> Result<Vec<(String, u64)>
     Ok(doubled)
 }
 
+/// Reports missing or outdated tables, and each provider that has executed a call twice.
 pub async fn findings(config: &Config, outbox: &Outbox) -> Result<Vec<Finding>, StoreError> {
     let doubled = match open(config, outbox).await {
         Ok(doubled) => doubled,
@@ -50,6 +53,7 @@ pub async fn findings(config: &Config, outbox: &Outbox) -> Result<Vec<Finding>, 
         .collect())
 }
 
+/// Reports how many records of the idempotent API are due to be purged, or that their table is missing.
 pub async fn of_api(database: &Database, settings: OnceSettings) -> Result<Finding, StoreError> {
     const TABLE: &str = "consign_idempotency";
     match Once::new(database.clone(), settings).old().await {
@@ -66,6 +70,7 @@ pub async fn of_api(database: &Database, settings: OnceSettings) -> Result<Findi
     }
 }
 
+/// Turns a schema error into a finding, and returns any other error.
 fn missing(table: &str, error: StoreError) -> Result<Finding, StoreError> {
     let StoreError::Schema(text) = error else { return Err(error) };
     Ok(Finding::error("effect-table-missing", table, text, "run `consign migrate`"))

@@ -25,7 +25,7 @@ impl Store {
     pub async fn migrations(&self, config: &Config) -> anyhow::Result<BTreeMap<DatabaseName, Migration>> {
         let mut migrations = BTreeMap::<DatabaseName, Migration>::new();
         for (database, schema) in self.schemas(config)? {
-            let planned = schema.migration().await.with_context(|| named(database.as_deref()))?;
+            let planned = schema.migration().await.with_context(|| describe_database(database.as_deref()))?;
             let migration = migrations.entry(database).or_default();
             migration.notes.extend(planned.notes);
             for step in planned.steps {
@@ -47,16 +47,19 @@ impl Store {
     pub async fn migrate_with(&self, config: &Config, rebuilds: Rebuilds) -> anyhow::Result<Vec<String>> {
         let mut statements = Vec::new();
         for (database, schema) in self.schemas(config)? {
-            statements.extend(schema.apply_with(rebuilds).await.with_context(|| named(database.as_deref()))?);
+            statements.extend(
+                schema.apply_with(rebuilds).await.with_context(|| describe_database(database.as_deref()))?,
+            );
         }
         Ok(statements)
     }
 
+    /// Returns the sets of tables that the config needs, each with its database. A database can appear several times.
     fn schemas(&self, config: &Config) -> anyhow::Result<Vec<(DatabaseName, Schema)>> {
         let mut schemas = Vec::new();
         if config.produces() {
             for (index, outbox) in config.outboxes.iter().enumerate() {
-                let schema = Schema::new(self.holding(outbox));
+                let schema = Schema::new(self.database_of(outbox));
                 let schema = schema.with_outbox(outbox_mapping(outbox)?, PayloadColumn::default());
                 let payload = config.written.text(&format!("outbox[{index}].payload_type"));
                 let schema =
@@ -82,7 +85,7 @@ impl Store {
     }
 }
 
-fn named(database: Option<&str>) -> String {
+fn describe_database(database: Option<&str>) -> String {
     database.map_or_else(
         || "the database of [store]".into(),
         |outbox| format!("the database of outbox {outbox:?}"),

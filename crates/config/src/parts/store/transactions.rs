@@ -13,6 +13,8 @@ use crate::TransactionConfig;
 /// checking.
 const LATE: Duration = Duration::from_mins(30);
 
+/// Rates the number and age of unconfirmed transactions in `standing`. It is an error once the oldest is too old to
+/// be resent.
 pub fn judge(transaction: &TransactionConfig, standing: Result<Standing, StoreError>) -> Finding {
     let subject = format!("transactions of {:?}", transaction.store.as_str());
     let Standing { unconfirmed, oldest_unconfirmed } = match standing {
