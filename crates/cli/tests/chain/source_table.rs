@@ -175,7 +175,7 @@ async fn trace_replay_reconcile_and_the_dashboard_see_the_kept_rows() {
     deployment.run("CREATE TABLE seen (n INT)").await;
     deployment.replace_in_config("[store]", "reconcile.grace_seconds = 0\n[store]");
     deployment.append_config(
-        "[[consumer]]\nname = 'counter'\nsource = 'main'\nqueue = 'points-events'\nkey = '{event_id}'\n\
+        "[[consumer]]\nname = 'counter'\nsource = 'main'\nqueue = 'points-events'\nkey = '{event_id}'\ncompare = []\n\
          [[consumer.statement]]\nsql = 'INSERT INTO seen VALUES (1)'\n",
     );
     set_up(config);

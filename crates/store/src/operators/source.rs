@@ -129,7 +129,12 @@ impl<D: Backend> Outbox<D> {
         let quote = self.dialect().quote;
         let retries = self.mapping().table();
         let to = retries.quoted(quote);
-        let id = self.mapping().names()["event_id"].quoted(quote);
+        // MariaDB refuses an INSERT that omits a required column, even under EXPLAIN.
+        let written = ["event_id", "aggregate_type", "aggregate_id", "event_type", "payload"].into_iter();
+        let written = written.filter(|standard| shape.has(standard));
+        let written =
+            written.filter_map(|standard| Some(self.mapping().names().get(standard)?.quoted(quote)));
+        let columns = written.collect::<Vec<_>>().join(", ");
         let intake = self.intake(table.clone());
         if let Err(StoreError::Schema(text)) = intake.check_retry_table().await {
             findings.push(Finding::error("append-only-table", retries.as_str(), text, "correct [[outbox]]"));
@@ -146,7 +151,10 @@ impl<D: Backend> Outbox<D> {
             findings.push(Finding::error("append-only-rights", table.table.as_str(), text, fix));
         }
         // EXPLAIN checks the privileges, and fires no trigger.
-        let insert = ("INSERT", format!("EXPLAIN INSERT INTO {to} ({id}) SELECT {id} FROM {to} WHERE 1 = 0"));
+        let insert = (
+            "INSERT",
+            format!("EXPLAIN INSERT INTO {to} ({columns}) SELECT {columns} FROM {to} WHERE 1 = 0"),
+        );
         let delete = table.keeps_rows().then(|| ("DELETE", format!("EXPLAIN DELETE FROM {to} WHERE 1 = 0")));
         for (right, probe) in std::iter::once(insert).chain(delete) {
             let probe = query(&Text::written(self.dialect(), probe)).once();

@@ -133,8 +133,13 @@ async fn finding(relay: &SourceOutbox, code: &str) -> Option<consign_core::findi
 async fn each_kind_of_marker_is_set_only_in_pending_rows(place: Place) {
     use ColumnValue::{Boolean, Integer, Now, NowUnixMillis, Null};
     let site = site(place).await;
+    // SQLite ignores the precision, and compares times as text.
+    let is_past = match place {
+        Place::SQLITE => "datetime(marker) <= CURRENT_TIMESTAMP",
+        _ => "marker <= CURRENT_TIMESTAMP",
+    };
     let mut cases = vec![
-        ("TIMESTAMP(0) NULL", Null, Now, "NULL", "'2020-01-01 00:00:00'", "marker <= CURRENT_TIMESTAMP"),
+        ("TIMESTAMP(0) NULL", Null, Now, "NULL", "'2020-01-01 00:00:00'", is_past),
         ("BIGINT", Null, NowUnixMillis, "NULL", "1", "marker BETWEEN 1700000000000 AND 9700000000000"),
         ("BOOLEAN", Boolean(false), Boolean(true), "FALSE", "TRUE", "marker"),
         ("SMALLINT", Integer(0), Integer(7), "0", "7", "marker = 7"),
@@ -365,7 +370,8 @@ async fn other_columns_may_change_and_a_renamed_marker_is_named(place: Place) {
     let is_named =
         async || relay.claim(request(9)).await.err().filter(|it| it.to_string().contains("no column due_at"));
     poll(PATIENCE, Duration::from_millis(20), is_named).await.expect("the error names the column");
-    site.run("ALTER TABLE jobs RENAME COLUMN due TO due_at").await;
+    // The SELECT makes a pooled SQLite connection read the schema again, which ALTER TABLE does not.
+    site.run("SELECT due FROM jobs; ALTER TABLE jobs RENAME COLUMN due TO due_at").await;
     assert_eq!(send(&relay, 9).await, "b");
 }
 
