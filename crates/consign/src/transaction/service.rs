@@ -17,7 +17,7 @@ use consign_core::transaction::marker::{MarkerStore, Unconfirmed};
 use consign_core::transaction::message::TransactionKey;
 use consign_core::transaction::repair::{Ledger, Looked, Missing, Repaired, look, repair};
 use consign_core::transaction::{Spans, UnknownReason, Verdict};
-use futures_util::{StreamExt, future::ready, stream, stream::FuturesUnordered};
+use futures_util::{FutureExt, StreamExt, future::ready, stream, stream::FuturesUnordered};
 
 use crate::shutdown::Shutdown;
 
@@ -325,7 +325,7 @@ where
                                  found at the broker"
                             );
                         }
-                        if !forgotten.more {
+                        if !forgotten.more || shutdown.requested().now_or_never().is_some() {
                             break;
                         }
                     }

@@ -92,7 +92,7 @@ impl<D: Backend> Outbox<D> {
                 for &status in if indexed { &STATUSES[..1] } else { &STATUSES[..] } {
                     let words = [("by_key", by_key), ("indexed", indexed), (status, true)];
                     let select = outbox.search_query(EVENT_SEARCH, &prepared, words).set("value", &value);
-                    let select = select.set("depth", depth).set("limit", limit + 1);
+                    let select = select.set("depth", depth).set("limit", limit.saturating_add(1));
                     found.add(&select.fetch_all(session).await?, &prepared, depth)?;
                 }
                 Ok(found.keep_newest(limit))

@@ -53,9 +53,8 @@ async fn read_partition_owners(
         query(&session.own(PARTITION_STATUS)).set("outbox", table).set("partition_count", partitions);
     for row in select.fetch_all(session).await.map_err(with_migration_advice)? {
         let partitions = count(row.get(1)?);
-        match row.get(0)? {
-            Some(relay) => status.relays.push(RelayShare { relay, partitions }),
-            None => status.free += partitions,
+        if let Some(relay) = row.get(0)? {
+            status.relays.push(RelayShare { relay, partitions });
         }
     }
     // Partition rows do not exist until the first relay rebalances, so derive the free count from the total.
