@@ -10,7 +10,7 @@ macro_rules! statements {
     ($connection:ty, $row:ty, $inserted_id:ident $(, $cell:item)*) => {
         use futures_util::future::BoxFuture;
         use futures_util::{FutureExt, TryStreamExt};
-        use sqlx::{AssertSqlSafe, Column as _, Row as _};
+        use sqlx::{AssertSqlSafe, Row as _};
 
         use crate::driver::row::{Cells, Row};
         use crate::driver::{Argument, Bound, Done, Statements, Take};
@@ -65,7 +65,7 @@ macro_rules! statements {
         // Unchecked, because statements cast to the wanted type, and SQLite's types vary by row.
         impl Cells for $row {
             fn position(&self, name: &str) -> sqlx::Result<usize> {
-                Ok(self.try_column(name)?.ordinal())
+                crate::driver::row::find_column(self.columns(), name)
             }
 
             fn len(&self) -> usize {

@@ -15,6 +15,12 @@ pub(crate) trait Cells: Send + Sync {
     }
 }
 
+/// Returns the position of the last column with this name. For so few columns, that is faster than sqlx's hash map.
+pub(super) fn find_column(columns: &[impl sqlx::Column], name: &str) -> Result<usize, sqlx::Error> {
+    let position = columns.iter().rposition(|column| column.name() == name);
+    position.ok_or_else(|| sqlx::Error::ColumnNotFound(name.to_owned()))
+}
+
 pub(crate) struct Row(pub(super) Box<dyn Cells>);
 
 #[derive(Clone, Copy)]

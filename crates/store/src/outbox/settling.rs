@@ -71,13 +71,17 @@ impl<'b> From<&'b SettleBatch> for Selection<'b> {
 
 impl Selection<'_> {
     pub(crate) fn orders(&self) -> Vec<Order> {
-        let order = |settlement: &&Settlement| Order {
-            id: settlement.id().as_str().into(),
-            token: settlement.token().to_hex(),
-            change: change(settlement),
-            destined: target_status(settlement.to()),
-        };
-        self.settlements.iter().map(order).collect()
+        let mut orders = Vec::with_capacity(self.settlements.len());
+        for of_claim in self.settlements.chunk_by(|one, next| one.token() == next.token()) {
+            let token = of_claim[0].token().to_hex();
+            orders.extend(of_claim.iter().map(|settlement| Order {
+                id: settlement.id().as_str().into(),
+                token: token.clone(),
+                change: change(settlement),
+                destined: target_status(settlement.to()),
+            }));
+        }
+        orders
     }
 }
 
@@ -86,11 +90,12 @@ pub type Groups<'a> = BTreeMap<(&'a str, &'a Change), BTreeSet<&'a str>>;
 
 /// Groups settlements by the statement that applies them.
 pub fn groups<'a>(orders: impl IntoIterator<Item = &'a Order>) -> Groups<'a> {
-    let mut groups = Groups::new();
+    let mut groups = BTreeMap::<_, Vec<&str>>::new();
     for order in orders {
-        groups.entry((&order.token, &order.change)).or_default().insert(&order.id);
+        groups.entry((order.token.as_str(), &order.change)).or_default().push(&order.id);
     }
-    groups
+    // Building a set at once is cheaper than inserting each id.
+    groups.into_iter().map(|(statement, ids)| (statement, ids.into_iter().collect())).collect()
 }
 
 fn target_status(to: &Transition) -> Destined {

@@ -5,7 +5,8 @@
 //! that were sent, and passes all others to the retry table.
 //!
 //! - The table: `table` has its settings, and `layout` its statements, built from `columns`, `key` and `fragments`.
-//! - The leader: `pass` reads, `row` decodes, `removal` writes, and `copies` follows the retry table.
+//! - The leader: `term` is its state, `pass` plans its reads, `page` runs them, `row` decodes, `removal` writes, and
+//!   `copies` follows the retry table.
 //! - Operators: `intake` has the table's state, `kept` serves their queries, and `survey` serves `consign init`.
 
 mod columns;
@@ -15,11 +16,13 @@ mod intake;
 pub(super) mod kept;
 mod key;
 mod layout;
+mod page;
 mod pass;
 mod removal;
 mod row;
 mod survey;
 mod table;
+mod term;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -45,10 +48,10 @@ use crate::table::introspection::catalog;
 use crate::table::mapping::Identifier;
 pub use intake::{ExistingRows, Intake, IntakeStatus, PassedBy, StrandedRows};
 use key::Key;
-use pass::Term;
 use removal::{Leased, Removal};
 pub use survey::{SourceSurvey, ValueCounts};
 pub use table::{ColumnValue, InvalidSource, SourceTable, TypeSource, WhenSent};
+use term::Term;
 
 /// The interval between claims from the retry table doubles within these bounds while they find nothing.
 const RETRY_POLL: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
@@ -293,8 +296,11 @@ impl<D: Backend> SourceOutbox<D> {
         }
         let held = &mut self.term().held;
         for one in &batch.settlements {
-            if held.get(one.id().as_str()).is_some_and(|held| held.token == one.token().bits()) {
-                held.remove(one.id().as_str());
+            // After its lease has ended, a row may be held again under another token.
+            if let Some((id, row)) = held.remove_entry(one.id().as_str())
+                && row.token != one.token().bits()
+            {
+                held.insert(id, row);
             }
         }
         Ok(answers.into_iter().filter_map(|answer| answer.or_else(|| settled.next())).collect())
@@ -336,7 +342,7 @@ impl<D: Backend> SourceOutbox<D> {
     }
 
     /// Marks or deletes sent rows, or names them in a receipt. The result is that of [`Leased::remove`].
-    async fn confirm(&self, leased: &Leased, keys: &[Key]) -> Result<Option<Vec<String>>, StoreError> {
+    async fn confirm(&self, leased: &Leased, keys: &[Key]) -> Result<Option<Vec<Arc<str>>>, StoreError> {
         let writing = self.shared.writing_receipt.lock().await;
         let receipt = {
             let mut term = self.term();

@@ -16,7 +16,7 @@ use super::DIALECT;
 use super::connection::Sessions;
 use crate::driver::dialect::Dialect;
 use crate::driver::failure::store_error;
-use crate::driver::row::{Cells, Row};
+use crate::driver::row::{Cells, Row, find_column};
 use crate::driver::{Bound, Done, Statements, Take};
 
 /// A borrowed connection.
@@ -142,7 +142,7 @@ fn missing_cast_error(row: &PgRow, column: usize) -> sqlx::Error {
 
 impl Cells for PgRow {
     fn position(&self, name: &str) -> sqlx::Result<usize> {
-        Ok(self.try_column(name)?.ordinal())
+        find_column(self.columns(), name)
     }
 
     fn len(&self) -> usize {

@@ -76,7 +76,7 @@ fn on_retry_table(layout: &Layout, retries: &Prepared, file: File, words: &[(&'s
 
 /// Returns the rows' event ids as the retry table stores them.
 fn ids<'k>(retries: &Prepared, rows: &'k [Key]) -> Vec<Bind<'k>> {
-    retries.ids.bind_all(rows.iter().map(|row| row.id.as_str())).collect()
+    retries.ids.bind_all(rows.iter().map(|row| &*row.id)).collect()
 }
 
 /// Returns the keys under which `consign_copy` lists the source rows.

@@ -109,8 +109,7 @@ impl Intake {
                 for row in &mut found {
                     row.overdue_micros = 0;
                 }
-                let ids: Vec<EventId> =
-                    found.iter().map(|row| EventId::stored(row.key.id.as_str())).collect();
+                let ids: Vec<EventId> = found.iter().map(|row| EventId::stored(&*row.key.id)).collect();
                 if !ids.is_empty() {
                     copies::insert(session, &this, &layout, &retries, found, Arrival::Replayed).await?;
                     let drafts = ids.iter().map(|id| AuditDraft::new(&audit, "event_replay", id.as_str()));

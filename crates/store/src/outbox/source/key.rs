@@ -1,4 +1,9 @@
 //! Converts between the event id of a source row and the values of its id columns.
+//!
+//! An event id is the configured prefix, followed by the column's value as text. The values of a composite id are
+//! joined with colons, with `%3A` for a colon and `%25` for a percent sign inside a value: `7` and `a:b` give `7:a%3Ab`.
+
+use std::sync::Arc;
 
 use consign_core::finding::Finding;
 use consign_core::ports::StoreError;
@@ -14,16 +19,20 @@ use crate::table::mapping::OutboxMapping;
 /// The parameters for the columns of a composite id.
 pub(super) const ID_PARTS: [&str; ID_COLUMNS_MAX] = ["id0", "id1", "id2", "id3", "id4", "id5", "id6", "id7"];
 
+/// The length of the column `row_key` in consign's own tables.
+const ROW_KEY_CHARS_MAX: usize = 255;
+
 const KEEP_DEBEZIUM_IDS: &str =
     "to replace Debezium, set id_prefix = \"\", which keeps its id header; otherwise ";
 
 /// What is needed to mark, copy or delete a row after it was read.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Key {
-    pub(super) id: String,
-    /// See `@intake_checksum`.
+    pub(super) id: Arc<str>,
+    /// A hash of the row's content, by which a write recognises another event under the same id. It is 0 where ids
+    /// never come again (`@intake_checksum`).
     pub(super) checksum: i64,
-    /// How often the row was passed by.
+    /// How often the row was skipped, because it could not be read or written.
     pub(super) tries: i64,
     /// The size of the event in memory.
     pub(super) bytes: usize,
@@ -34,7 +43,7 @@ pub(super) struct Key {
 }
 
 impl Key {
-    pub(super) fn of(id: impl Into<String>) -> Self {
+    pub(super) fn of(id: impl Into<Arc<str>>) -> Self {
         Self { id: id.into(), ..Self::default() }
     }
 }
@@ -54,6 +63,7 @@ impl KeyFormat {
             let parts = table.id_columns().map(|name| columns[name].kind).collect();
             return Ok(Self { ids: Ids::new(IdKind::Text, &table.ids), parts });
         }
+        // The id column gets the checks of an ordinary outbox, as if it were that table's only column.
         let mut shape = TableShape::default();
         shape.columns.insert("event_id".into(), columns[&table.event_id].clone());
         let mapping = OutboxMapping::new(table.table.clone()).with_ids(table.ids.clone());
@@ -71,7 +81,7 @@ impl KeyFormat {
         !self.parts.is_empty()
     }
 
-    /// Returns the value of `@id_value` for an event id.
+    /// Returns the value that the id column has for an event id. Bytes that are no UUID were read as hexadecimal digits.
     pub(super) fn bind<'i>(&self, id: &'i str) -> Bind<'i> {
         match (self.ids.bind(id), self.ids.kind()) {
             (Bind::Null, IdKind::Bytes(_)) => hex::decode(id).ok().into(),
@@ -89,10 +99,10 @@ impl KeyFormat {
         self.parts.iter().map(|kind| bind_text(texts.next().map(unescaped), *kind)).collect()
     }
 
-    /// Returns the value of `@row_key` for an event id.
+    /// Returns the text by which consign's own tables refer to the row. SQL computes the same text as `@row_key`.
     pub(super) fn row_key(&self, id: &str) -> Option<String> {
         match self.bind(id) {
-            Bind::Text(text) => Some(text.chars().take(255).collect()),
+            Bind::Text(text) => Some(text.chars().take(ROW_KEY_CHARS_MAX).collect()),
             Bind::Integer(number) => Some(number.to_string()),
             Bind::Bytes(bytes) => Some(hex::encode(bytes)),
             _ => None,
@@ -107,9 +117,17 @@ impl KeyFormat {
                 .find(row, "event_id")?
                 .map_or_else(|| row.get::<Vec<u8>>("event_id").map(hex::encode), Ok);
         }
-        let text: String = row.get("event_id")?;
-        let number = text.parse::<i128>().ok().filter(|_| matches!(self.ids.kind(), IdKind::Number { .. }));
-        Ok([self.ids.prefix(), &number.map_or(text, |number| number.to_string())].concat())
+        let mut id: String = row.get("event_id")?;
+        // A column with ZEROFILL prints leading zeros, which are no part of the id.
+        if matches!(self.ids.kind(), IdKind::Number { .. })
+            && let Ok(number) = id.parse::<i128>()
+        {
+            id = number.to_string();
+        }
+        if !self.ids.prefix().is_empty() {
+            id.insert_str(0, self.ids.prefix());
+        }
+        Ok(id)
     }
 }
 

@@ -1,7 +1,7 @@
 //! A source table as the database defines it, and the statements for it.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use consign_core::json::Json;
 
@@ -16,11 +16,14 @@ use crate::driver::unit::UnitError;
 use crate::sql::{self, File};
 use crate::statement::padded;
 use crate::statement::text::{Text, enabled_flags};
+use crate::table::ids::IdKind;
 use crate::table::introspection::{ColumnKind, Index, catalog};
 use crate::table::mapping::{Identifier, Names};
 
 /// Maximum number of rows that one statement lists.
 pub(super) const ROWS_MAX: usize = 512;
+/// The same for sent rows, if the list is bound as one array and the server looks each row up by itself.
+const ARRAY_ROWS_MAX: usize = 2048;
 
 /// How a source table is read.
 #[derive(Clone, Copy, Debug)]
@@ -34,7 +37,7 @@ pub(super) struct Reading {
 /// The last row that a pass has read.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cursor {
-    pub(super) id: String,
+    pub(super) id: Arc<str>,
     pub(super) sequence: Option<String>,
 }
 
@@ -50,6 +53,9 @@ pub(super) struct Layout {
     /// False if the table's key has further columns, as that of a partitioned table has.
     pub(super) has_unique_id: bool,
     pub(super) reading: Reading,
+    /// Whether `intake_read.sql` returns the columns `sequence_text` and `copy_failed`.
+    pub(super) reads_sequence: bool,
+    pub(super) reads_copy_failed: bool,
     /// The columns that are read as text, in the order of the result.
     pub(super) fields: Vec<(Field, Identifier)>,
     pub(super) names: Names,
@@ -108,8 +114,30 @@ impl Layout {
         // A validated name contains no quote.
         names.define("source_name", format!("'{name}'"));
         let has_unique_id = has_unique_id(dialect, &table, &columns, &indexes);
+        if !has_unique_id && !flags.contains("sql_checksum") {
+            // Only the checksum keeps a write away from an unsent row with the same id.
+            let problem = format!(
+                "can have several rows with the same {}: name all columns of its primary key in columns.event_id",
+                table.event_id
+            );
+            return Err(unfit(&table, problem).into());
+        }
         let texts = Mutex::default();
-        Ok(Self { dialect, name, table, columns, key, has_unique_id, reading, fields, names, flags, texts })
+        Ok(Self {
+            reads_sequence: flags.contains("sequence"),
+            reads_copy_failed: flags.contains("resettable"),
+            dialect,
+            name,
+            table,
+            columns,
+            key,
+            has_unique_id,
+            reading,
+            fields,
+            names,
+            flags,
+            texts,
+        })
     }
 
     pub(super) fn has_flag(&self, flag: &str) -> bool {
@@ -132,11 +160,33 @@ impl Layout {
 
     /// Begins a statement with these template flags.
     pub(super) fn query(&self, file: File, words: &[(&str, bool)]) -> Query {
-        query(&self.text(file, words)).set("outbox", &self.name).set("bytes_max", self.bytes_max())
+        query(&self.text(file, words))
+            .set("outbox", &self.name)
+            .set("bytes_max", self.bytes_max())
+            .set("cut", self.bytes_max() + 1)
+    }
+
+    /// Returns the flag of `intake_read.sql` that takes payloads without measuring them. SQLite measures cheaply,
+    /// and its checksum depends on how a payload is read.
+    pub(super) fn unmeasured_flag(&self) -> (&'static str, bool) {
+        ("unmeasured", !self.dialect.locks_all && !self.reading.is_ordered)
+    }
+
+    /// Returns how many bytes of each payload a read with that flag takes; `None` if the flag is never set.
+    pub(super) fn unmeasured_bytes(&self, wanted: usize) -> Option<usize> {
+        let first_invalid = usize::try_from(self.bytes_max() + 1).unwrap_or(usize::MAX);
+        self.unmeasured_flag().1.then_some(wanted.min(first_invalid))
+    }
+
+    /// Returns the maximum number of rows that one statement marks or deletes after they were sent.
+    pub(super) fn sent_rows_max(&self) -> usize {
+        // With checksums, the server would compare each row with all of them.
+        let has_no_checksums = self.table.is_append_only() && self.key.ids.kind() == IdKind::Uuid;
+        if self.dialect.arrays && has_no_checksums { ARRAY_ROWS_MAX } else { ROWS_MAX }
     }
 
     fn bytes_max(&self) -> u64 {
-        self.reading.payload_bytes_max.min(i32::MAX as u64)
+        self.reading.payload_bytes_max.min(i32::MAX as u64 - 1)
     }
 
     /// Pads a list that is not empty, so that its statement runs once and has few prepared forms.
@@ -145,7 +195,7 @@ impl Layout {
         padded(items).take(if is_array { items.len() } else { usize::MAX })
     }
 
-    /// Begins a statement on 1 to [`ROWS_MAX`] rows.
+    /// Begins a statement on at least one row, and at most [`ROWS_MAX`] or [`Self::sent_rows_max`].
     pub(super) fn list_query(&self, file: File, rows: &[Key], words: &[(&str, bool)]) -> Query {
         let statement = self.query(file, &[&[("listed", true)], words].concat());
         let statement = statement.cases("checksums", self.pad_list(rows).map(|row| row.checksum));

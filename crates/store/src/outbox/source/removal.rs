@@ -2,6 +2,7 @@
 //! table. A row that allows neither is passed by.
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::fmt::Write;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -60,14 +61,15 @@ pub(super) enum Removal {
 }
 
 /// Splits rows into groups that each fit one transaction.
-fn groups(rows: &[Key], how: Removal) -> VecDeque<Vec<Key>> {
+fn groups(layout: &Layout, rows: &[Key], how: Removal) -> VecDeque<Vec<Key>> {
     let mut groups = VecDeque::<Vec<Key>>::new();
+    let rows_max = if how == Removal::Sent { layout.sent_rows_max() } else { ROWS_MAX };
     let mut bytes = 0;
     for row in rows {
         let weight = if how == Removal::Sent { 0 } else { row.bytes };
         bytes += weight;
         if let Some(group) =
-            groups.back_mut().filter(|group| group.len() < ROWS_MAX && bytes <= MOVE_BYTES_MAX)
+            groups.back_mut().filter(|group| group.len() < rows_max && bytes <= MOVE_BYTES_MAX)
         {
             group.push(row.clone());
         } else {
@@ -92,8 +94,12 @@ impl Leased {
 
     /// Removes the rows that are still unsent and unchanged. Returns the ids of those that were passed by
     /// instead, or `None` if the lease is lost. It is safe to repeat.
-    pub(super) async fn remove(&self, rows: &[Key], how: Removal) -> Result<Option<Vec<String>>, StoreError> {
-        let mut groups = groups(rows, how);
+    pub(super) async fn remove(
+        &self,
+        rows: &[Key],
+        how: Removal,
+    ) -> Result<Option<Vec<Arc<str>>>, StoreError> {
+        let mut groups = groups(&self.layout, rows, how);
         let mut passed: Vec<(Key, String)> = Vec::new();
         // In ordered mode: the aggregates with a row that has stayed behind.
         let mut blocked = HashSet::new();
@@ -136,7 +142,7 @@ impl Leased {
                     if free.len() == group.len() {
                         return Err(error);
                     }
-                    let locked = group.extract_if(.., |row| !free.contains(&row.id));
+                    let locked = group.extract_if(.., |row| free.iter().all(|id| *id != *row.id));
                     passed.extend(locked.map(|row| (row, LOCKED.to_owned())));
                     groups.push_front(group);
                 }
@@ -261,7 +267,7 @@ impl Leased {
         tracing::error!(
             table = self.layout.name,
             rows = rows.len(),
-            event_id,
+            event_id = &**event_id,
             reason,
             "rows stay in the source table and will be tried again; the table consign_passed_by lists them"
         );
@@ -290,8 +296,10 @@ impl Leased {
 
     /// Returns the statement that writes a receipt for the rows, if a receipt can name them.
     pub(super) fn receipt(&self, rows: &[Key]) -> Option<Query> {
-        let lines = rows.iter().flat_map(|row| ["\n".into(), row.id.clone(), format!("\t{}", row.checksum)]);
-        let lines: String = lines.collect();
+        let mut lines = String::new();
+        for row in rows {
+            write!(lines, "\n{}\t{}", row.id, row.checksum).expect("writing to a string cannot fail");
+        }
         let is_plain = |row: &Key| row.tries == 0 && !row.id.contains(['\n', '\t']);
         (lines.len() <= RECEIPT_BYTES_MAX && rows.iter().all(is_plain)).then(|| {
             let insert = self.bind_leader(self.layout.query(sql::RECEIPT_INSERT, &[]));

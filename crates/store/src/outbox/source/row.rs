@@ -39,6 +39,8 @@ pub(super) struct Found {
     pub(super) overdue_micros: i64,
     /// The value of the column `sequence`, as text.
     pub(super) sequence: Option<String>,
+    /// The size of the payload as the query returned it.
+    pub(super) read_bytes: usize,
     /// Whether the payload was only measured, and is still to be read.
     pub(super) is_partial: bool,
 }
@@ -75,10 +77,12 @@ impl Layout {
         let optional =
             |column, is_read: bool| if is_read { row.get::<Option<i64>>(column) } else { Ok(None) };
         let bytes_max = self.reading.payload_bytes_max;
-        let id = self.key.read_id(row)?;
+        let event_id = self.key.read_id(row)?;
+        let id = event_id.as_str().into();
         let payload = row.get::<Option<Vec<u8>>>("payload")?;
         let measured = row.get::<Option<i64>>("payload_bytes")?.map(count);
-        let size = measured.or(payload.as_ref().map(|bytes| bytes.len() as u64)).unwrap_or(0);
+        let read_bytes = payload.as_ref().map_or(0, Vec::len);
+        let size = measured.unwrap_or(read_bytes as u64);
         let texts: Vec<Option<Vec<u8>>> =
             (0..self.fields.len()).map(|place| row.get(place)).collect::<Result<_, _>>()?;
         let checksum = match row.get("checksum")? {
@@ -90,11 +94,11 @@ impl Layout {
             self.fields.iter().position(|it| is_ordering(&it)).and_then(|place| texts[place].clone());
         let has_created_at = self.table.created_at.is_some();
         let stored = if size > bytes_max {
-            StoredRow::too_long(id.clone(), size, bytes_max)
+            StoredRow::too_long(event_id, size, bytes_max)
         } else {
             let payload = payload.map(Into::into);
             let created_at_micros = optional("created_at_micros", has_created_at)?;
-            StoredRow { event_id: id.clone(), payload, created_at_micros, ..StoredRow::default() }
+            StoredRow { event_id, payload, created_at_micros, ..StoredRow::default() }
         };
         let event = self.event(stored, texts, measured.is_some());
         let unread = measured.map_or(0, |bytes| usize::try_from(bytes).unwrap_or(usize::MAX / 2));
@@ -106,13 +110,14 @@ impl Layout {
             tries: row.get::<Option<i64>>("tries")?.unwrap_or(0),
             bytes: event.as_ref().map_or(0, |event| event.weight() + unread),
             aggregate,
-            has_dead_copy: optional("copy_failed", self.has_flag("resettable"))?.is_some(),
+            has_dead_copy: optional("copy_failed", self.reads_copy_failed)?.is_some(),
         };
         Ok(Found {
             key,
             age: Duration::from_micros(count(age_micros)),
             overdue_micros: overdue_micros.map_or(age_micros, |overdue| overdue.min(age_micros)),
-            sequence: if self.has_flag("sequence") { row.get("sequence_text")? } else { None },
+            sequence: if self.reads_sequence { row.get("sequence_text")? } else { None },
+            read_bytes,
             is_partial: measured.is_some() && event.is_ok(),
             event,
         })

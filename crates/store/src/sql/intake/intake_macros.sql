@@ -31,9 +31,19 @@
 -- Whether a payload is read together with its row. A read of `listed` rows takes any payload that may be published.
 
 -- @define is_read
--- ? listed !measured: @payload_size(@payload) <= :bytes_max
--- ? listed measured: FALSE
--- ? !listed: @is_light(@payload)
+-- ? unmeasured: @payload_size(@payload) < :cut
+-- ? !unmeasured listed !measured: @payload_size(@payload) <= :bytes_max
+-- ? !unmeasured listed measured: FALSE
+-- ? !unmeasured !listed: @is_light(@payload)
+-- @define payload_columns
+-- ? unmeasured json: SUBSTR(@json_bytes(@payload), 1, :cut) AS payload, NULL AS payload_bytes
+-- ? unmeasured !json: @payload_or_size
+-- ? !unmeasured: @payload_or_size
+-- @define payload_or_size
+CASE WHEN @is_read THEN @bytes(@payload) END AS payload,
+    CASE WHEN @is_read THEN NULL ELSE @payload_size(@payload) END AS payload_bytes
+-- @define json_bytes(json)
+CAST({json} AS BINARY)
 -- @define is_light(payload)
 @is_small({payload})
 

@@ -5,7 +5,8 @@
 --   row that was read.
 -- Guards: `excluding` leaves out the rows that are in flight; its COALESCE keeps that list away from the index. `passing` leaves
 --   out the rows that were passed by until they are due, and in ordered mode their whole aggregates.
--- Why: MySQL fails to sort large payloads (error 1038), so a `paged` read sorts only the keys.
+-- Why: an `unmeasured` read converts a JSON payload to text only once, and returns its first :cut bytes.
+--   MySQL fails to sort large payloads (error 1038), so a `paged` read sorts only the keys.
 SELECT
     @text_columns
     @intake_id AS event_id,
@@ -18,8 +19,7 @@ SELECT
 -- ? created_at: @epoch_micros(@created_at) AS created_at_micros,
 -- ? created_at: @micros_between(@created_at, @now) AS age_micros,
 -- ? available_at: @micros_between(@available_at, @now) AS overdue_micros,
-    CASE WHEN @is_read THEN @bytes(@payload) END AS payload,
-    CASE WHEN @is_read THEN NULL ELSE @payload_size(@payload) END AS payload_bytes
+    @payload_columns
 -- ? listed: FROM @intake_table WHERE @is_listed
 -- ? listed !any_state !sent: AND @recheck(@is_unsent)
 -- ? listed sent: AND @is_sent AND @copy_failed IS NULL

@@ -216,13 +216,16 @@ impl IdKind {
 
     /// Returns `None` if the column cannot store `text`, or would return it in another form.
     fn key(self, text: &str) -> Option<Key<'_>> {
-        let uuid = || Uuid::try_parse(text).ok().filter(|uuid| uuid.to_string() == text);
+        // Of the forms that the parser accepts, only the hyphenated one has 36 characters.
+        let is_canonical = || text.len() == 36 && !text.bytes().any(|byte| byte.is_ascii_uppercase());
+        let uuid = || Uuid::try_parse(text).ok().filter(|_| is_canonical());
         match self {
             Self::Text => Some(Key::Text(text)),
             Self::Uuid => uuid().map(|_| Key::Text(text)),
             Self::Bytes(order) => uuid().map(|uuid| Key::Bytes(order.write(uuid))),
             Self::Number { .. } => {
-                text.parse().ok().filter(|number: &i128| number.to_string() == text).map(Key::Number)
+                let is_canonical = text == "0" || !text.trim_start_matches('-').starts_with(['0', '+']);
+                text.parse().ok().filter(|_| is_canonical).map(Key::Number)
             }
         }
     }

@@ -1,5 +1,6 @@
 //! Source tables with composite keys, partitions, and no columns for the type or the payload.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use consign_core::event::EventId;
@@ -16,6 +17,7 @@ on_every_database!(
     the_type_and_the_route_come_from_the_row,
     rows_that_share_an_id_are_both_published,
 );
+on_every_server!(payloads_stay_whole_when_their_size_changes);
 on!(mysql, mariadb: binary_uuids_become_text_and_large_payloads_are_not_sorted);
 
 async fn create(place: Place, columns: &str, rest: &str) -> (Site, SourceTable) {
@@ -84,6 +86,31 @@ async fn the_type_and_the_route_come_from_the_row(place: Place) {
     assert_eq!((&*traced.status, &*traced.event.unwrap().event_type), ("SENT", "Paid"));
 }
 
+/// After rows of medium size, the relay reads payloads without measuring them, up to a fixed length.
+async fn payloads_stay_whole_when_their_size_changes(place: Place) {
+    const LENGTHS: [usize; 9] = [9_000, 9_000, 9_000, 2, 140_000, 9_000, 9_000, 131_072, 131_071];
+    let long_text = if place == Place::POSTGRES { "TEXT" } else { "MEDIUMTEXT" };
+    for kind in ["JSON", long_text] {
+        let (site, table) = create(place, &format!("id VARCHAR(9) PRIMARY KEY, payload {kind}"), "").await;
+        let payloads = LENGTHS.map(|length| format!("\"{}\"", "x".repeat(length - 2)));
+        for (id, payload) in payloads.iter().enumerate() {
+            site.run(&format!("INSERT INTO jobs (id, payload) VALUES ('{id}', '{payload}')")).await;
+        }
+        let relay = relay_of(&site, table, Order::Competing).await;
+
+        let mut read = BTreeMap::new();
+        while read.len() < payloads.len() {
+            let claims = take(&relay, 2).await;
+            read.extend(claims.iter().map(|it| (it.event().id.clone(), it.event().payload.clone().unwrap())));
+            settle(&relay, claims.into_iter().map(super::sent)).await;
+        }
+
+        assert_eq!(read.values().map(bytes::Bytes::len).collect::<Vec<_>>(), LENGTHS, "{kind}");
+        assert!(read.values().eq(&payloads), "{kind}");
+        assert_eq!(unsent(&site).await, 0, "{kind}");
+    }
+}
+
 async fn rows_that_share_an_id_are_both_published(place: Place) {
     let partitions = match place {
         Place::POSTGRES => "PARTITION BY RANGE (day); CREATE TABLE all_days PARTITION OF jobs DEFAULT",
@@ -96,6 +123,11 @@ async fn rows_that_share_an_id_are_both_published(place: Place) {
         "INSERT INTO jobs VALUES (FALSE, 'a', 1, 'one'), (FALSE, 'a', 2, 'two'), (FALSE, 'b', 1, 'three')",
     )
     .await;
+    if place == Place::SQLITE {
+        // Its UPDATE would mark both rows, and it has no partitions that call for such a key.
+        let error = site.outbox().await.intake(table).status(1).await.unwrap_err();
+        return assert!(error.to_string().contains("name all columns of its primary key"), "{error}");
+    }
     let relay = relay_of(&site, table, Order::Competing).await;
 
     assert_eq!((send(&relay, 9).await.as_str(), unsent(&site).await), ("ab", 1));

@@ -23,6 +23,8 @@ date_trunc('second', @now)
 
 -- @define hex(bytes)
 encode({bytes}, 'hex')
+-- @define json_bytes(json)
+convert_to(@text({json}), 'UTF8')
 -- @define utf8(bytes)
 convert_from({bytes}, 'UTF8')
 -- @define json_object(pairs)
