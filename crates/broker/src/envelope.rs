@@ -1,6 +1,8 @@
 //! The headers that are published with every event. They are all text, because streams and other protocols
 //! have no nested header values.
 
+use std::borrow::Cow;
+
 use consign_core::event::{Event, Headers, NAME_BYTES_MAX};
 use consign_core::json::unmarked;
 use serde_json::value::RawValue;
@@ -47,34 +49,51 @@ pub fn is_content_type(text: &str) -> bool {
 /// A producer's header with one of consign's names is dropped, because consumers rely on consign's value.
 /// CloudEvents requires a non-empty type, so an event without a type has no CloudEvents attributes.
 pub fn headers(event: &Event, source: &str) -> Headers {
-    let computed = computed_headers(event, source);
-    let free = |name: &str| computed.iter().all(|(taken, _)| *taken != name);
-    let mut headers: Headers = event.headers.iter().filter(|(name, _)| free(name)).cloned().collect();
-    headers.extend(computed.into_iter().map(|(name, value)| (name.to_owned(), value)));
+    let headers = borrowed_headers(event, source).into_iter();
+    headers.map(|(name, value)| (name.to_owned(), value.into_owned())).collect()
+}
+
+/// Like [`headers`], without copying the event's texts.
+pub(crate) fn borrowed_headers<'e>(event: &'e Event, source: &'e str) -> Vec<(&'e str, Cow<'e, str>)> {
+    let Event { aggregate, .. } = event;
+    let attributes = [
+        ("cloudEvents:specversion", Some("1.0".into())),
+        ("cloudEvents:id", Some(event.id.as_str().into())),
+        ("cloudEvents:type", Some(event.event_type.as_str().into())),
+        ("cloudEvents:source", Some(source.into())),
+        ("cloudEvents:subject", aggregate.id.as_deref().filter(|id| !id.is_empty()).map(Cow::from)),
+        ("cloudEvents:time", event.created_at_micros.and_then(rfc3339).map(Cow::from)),
+    ];
+    let described = [
+        (BUSINESS_KEY, event.business_key.as_deref().map(Cow::from)),
+        (AGGREGATE_TYPE, aggregate.kind.as_deref().map(Cow::from)),
+        (AGGREGATE_ID, aggregate.id.as_deref().map(Cow::from)),
+        (AGGREGATE_VERSION, aggregate.version.map(|version| version.to_string().into())),
+        (NULL_PAYLOAD, event.payload.is_none().then_some("1".into())),
+    ];
+    let attribute_count = if event.event_type.is_empty() { 0 } else { attributes.len() };
+    let mut headers = Vec::with_capacity(event.headers.len() + described.len() + attribute_count);
+    let computed = described.into_iter().chain(attributes.into_iter().take(attribute_count));
+    headers.extend(computed.filter_map(|(name, value)| Some((name, value?))));
+    let computed_count = headers.len();
+    for (name, value) in &event.headers {
+        if headers[..computed_count].iter().all(|(taken, _)| taken != name) {
+            headers.push((name, value.into()));
+        }
+    }
+    headers.rotate_left(computed_count);
     headers
 }
 
-fn computed_headers(event: &Event, source: &str) -> Vec<(&'static str, String)> {
-    let mut computed = Vec::with_capacity(11);
-    let mut put = |name, value: Option<String>| {
-        if let Some(value) = value {
-            computed.push((name, value));
-        }
-    };
-    put(BUSINESS_KEY, event.business_key.clone());
-    put(AGGREGATE_TYPE, event.aggregate.kind.clone());
-    put(AGGREGATE_ID, event.aggregate.id.clone());
-    put(AGGREGATE_VERSION, event.aggregate.version.map(|version| version.to_string()));
-    put(NULL_PAYLOAD, event.payload.is_none().then(|| "1".to_owned()));
-    if !event.event_type.is_empty() {
-        put("cloudEvents:specversion", Some("1.0".to_owned()));
-        put("cloudEvents:id", Some(event.id.as_str().to_owned()));
-        put("cloudEvents:type", Some(event.event_type.clone()));
-        put("cloudEvents:source", Some(source.to_owned()));
-        put("cloudEvents:subject", event.aggregate.id.clone().filter(|id| !id.is_empty()));
-        put("cloudEvents:time", event.created_at_micros.and_then(rfc3339));
+/// Returns the event's own headers, and the one that tells a NULL payload from an empty one.
+#[cfg(feature = "rabbitmq")]
+pub(crate) fn lean_headers(event: &Event) -> Headers {
+    let mut headers = event.headers.clone();
+    if event.payload.is_none() {
+        headers.retain(|(name, _)| name != NULL_PAYLOAD);
+        headers.push((NULL_PAYLOAD.to_owned(), "1".to_owned()));
     }
-    computed
+    headers
 }
 
 /// Formats microseconds since the Unix epoch as `2026-12-02T03:54:00.000001Z`; `None` after the year 9999.

@@ -139,7 +139,7 @@ macro_rules! brokers {
 brokers! {
     "rabbitmq" => RabbitMq(Box<rabbitmq::RabbitMqConfig>) in rabbitmq reads Queues,
     "rocketmq" => RocketMq(Box<rocketmq::RocketMqConfig>) in rocketmq reads Groups,
-    "kafka" => Kafka(Box<kafka::KafkaConfig>) in kafka reads Groups window 1000 if "kafka",
+    "kafka" => Kafka(Box<kafka::KafkaConfig>) in kafka reads Groups window 4000 if "kafka",
     "embedded" => Embedded(embedded::EmbeddedConfig) in embedded reads Queues,
     "http" => Http(Box<consign::effects::Options>) in http reads Nothing,
 }

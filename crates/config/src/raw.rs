@@ -261,16 +261,17 @@ sections! {
         /// Ordered and exclusive mode on a database server: how long a relay keeps its partitions or its
         /// leadership after its last renewal, 3 to 3600.
         pub partition_lease_seconds: u64 = partitions::LEASE.as_secs(),
-        /// Maximum rows per claim, 1 to 10000.
+        /// Maximum rows per claim, 1 to 10000. With the default, batches [size themselves](relay.md#batch-sizes) from
+        /// 500 rows up. Any other value is used from the start.
         pub batch_rows: u64 = RelaySettings::default().batch_rows.into(),
         /// Maximum payload bytes per claim. A claim can always take one row.
         pub batch_bytes: u64 = whole(RelaySettings::default().batch_bytes),
-        /// Maximum in-flight publishes per destination. The default is 1000 if a destination is Kafka.
+        /// Maximum in-flight publishes per destination. The default is 4000 if a destination is Kafka.
         pub window: u64 = whole(RelaySettings::default().window),
         /// Maximum in-flight payload bytes per destination.
         pub window_bytes: u64 = whole(RelaySettings::default().window_bytes),
-        /// The relay stops claiming when it has this many rows in memory, but it can always hold two batches.
-        /// Default: 1000 (2000 in ordered mode).
+        /// Maximum rows in memory, and so the most duplicates after a crash. If you set `batch_rows`, two batches
+        /// always fit. Default: 1000, and up to 8000 as batches grow; 2000 in ordered mode.
         pub held_rows: Option<u64>,
         /// The relay stops claiming when it has this many payload bytes in memory. At least `batch_bytes` and
         /// `window_bytes`.

@@ -17,7 +17,7 @@ use consign_broker::rocketmq::{RocketMqDestination, RocketMqReceipt, RocketMqSou
 use consign_core::delivery::{AckPermit, Delivery, Receipt, ReceiptLost};
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, PublishMode, Readiness, Source, SourceFailure};
+use consign_core::ports::{Destination, PublishMode, Readiness, ReportOutcome, Source, SourceFailure};
 
 use crate::consumer::SharedSource;
 
@@ -78,6 +78,12 @@ impl Destination for AnyDestination {
         on_each!(self, destination => Box::pin(destination.publish(lane, publish)).await,
             #[cfg(feature = "http")]
             [Self::Http(effects)] => Box::pin(effects.publish(lane, publish)).await)
+    }
+
+    async fn publish_batch(&self, mode: PublishMode, batch: Vec<Publish>, report: &mut ReportOutcome<'_>) {
+        on_each!(self, destination => Box::pin(destination.publish_batch(mode, batch, report)).await,
+            #[cfg(feature = "http")]
+            [Self::Http(effects)] => Box::pin(effects.publish_batch(mode, batch, report)).await);
     }
 
     async fn readiness_after(&self, known: &Readiness) -> Readiness {

@@ -10,16 +10,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use consign_core::failure::FailureReason;
-use consign_core::outcome::{Outcome, UnknownReason, without_body};
+use consign_core::outcome::without_body;
 use consign_core::ports::Readiness;
 use consign_core::relay::{Command, Input, Relay, Report};
 use consign_failpoint as failpoint;
 use consign_store::status::route_name;
 use consign_store::{Backend, Outbox};
-use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, timeout_at};
 
+use self::pausing::Paused;
+use self::publishing::Publishing;
 use crate::clock::ProcessClock;
 use crate::draw::SystemDraw;
 use crate::pause::Pauses;
@@ -28,6 +30,7 @@ use crate::shutdown::Shutdown;
 use crate::wakeup::Wakeup;
 
 mod pausing;
+mod publishing;
 
 pub use consign_core::lease::PublishLimits;
 pub use consign_core::ports::{Destination, OutboxStore};
@@ -35,13 +38,8 @@ pub use consign_core::relay::{DeadHead, Order, RelaySettings, Totals};
 pub use consign_core::retry::RetryPolicy;
 pub use consign_core::route::{DestinationName, RouteTable, Rule, Template};
 
-/// How long to wait for a publish after its deadline. Destinations should answer by the deadline; this limit
-/// keeps a lost publish from occupying an in-flight slot until the relay restarts.
-const OVERDUE: Duration = Duration::from_secs(1);
 /// How long the first connection to a destination may take before an outage is logged.
 const CONNECTING: Duration = Duration::from_secs(1);
-/// Maximum number of publish results passed to the engine before its commands run again.
-const INPUTS_PER_TURN: usize = 256;
 
 /// A relay for one outbox and its dependencies, ready to [`run`](Self::run).
 pub struct RelayRuntime<S, D> {
@@ -75,6 +73,7 @@ where
     /// Dropping the future loses no events: open transactions run to completion, and claimed rows are
     /// recovered when their lease expires.
     pub async fn run(self, shutdown: Shutdown) -> Totals {
+        // A closed channel means that nothing is ever paused.
         let (_, pauses) = mpsc::channel(1);
         self.drive(shutdown, pauses, &Notify::new()).await
     }
@@ -88,33 +87,39 @@ where
         table: Outbox<B>,
     ) -> Totals {
         let (sender, changes) = mpsc::channel(1);
-        let late = Notify::new();
+        let postponed_after_resume = Notify::new();
         let names = self.destinations.keys().cloned().collect();
-        let following = pausing::follow((pauses, table), names, self.settings.order, sender, &late);
+        let following =
+            pausing::follow(pauses, table, names, self.settings.order, sender, &postponed_after_resume);
         // The relay's loop is polled for every message, and this set polls `following` only when it was woken.
         let mut following = FuturesUnordered::from_iter([following]);
         tokio::select! {
-            totals = self.drive(shutdown, changes, &late) => totals,
+            totals = self.drive(shutdown, changes, &postponed_after_resume) => totals,
             _ = following.next() => unreachable!("pauses are followed for as long as the relay runs"),
         }
     }
 
+    /// Runs the engine. `pauses` delivers each change of the paused destinations. A settle that was under way
+    /// during a resume still postpones its events, and then notifies `postponed_after_resume` to make them due.
     async fn drive(
         mut self,
         mut shutdown: Shutdown,
-        mut pauses: mpsc::Receiver<pausing::Paused>,
-        late: &Notify,
+        mut pauses: mpsc::Receiver<Paused>,
+        postponed_after_resume: &Notify,
     ) -> Totals {
-        let (mut paused, delay) = tokio::select! {
+        let mut paused = tokio::select! {
             biased;
             first = pauses.recv() => first.unwrap_or_default(),
             () = shutdown.requested() => return Totals::default(),
         };
         let mut relay = Relay::new(self.settings.clone(), self.routes.clone(), SystemDraw, self.clock.now());
-        relay.set_paused(self.clock.now(), &paused, delay);
+        if self.store.suits_large_batches() {
+            relay.allow_large_batches();
+        }
+        relay.set_paused(self.clock.now(), &paused.destinations, paused.delay);
         // Database operations, and one readiness watch per destination.
         let mut work: FuturesUnordered<Work> = FuturesUnordered::new();
-        let mut in_flight = FuturesUnordered::new();
+        let mut publishing = Publishing::new(self.destinations.clone(), self.clock);
         for (name, destination) in &self.destinations {
             work.push(first_readiness(name.clone(), Arc::clone(destination)));
         }
@@ -129,15 +134,7 @@ where
                         claiming |= matches!(command, Command::Claim(_));
                         work.push(self.database(command));
                     }
-                    Command::Publish(id, lane, publish) => {
-                        let destination = Arc::clone(&self.destinations[&publish.route.destination]);
-                        failpoint::pass("publish.before_first_byte");
-                        let overdue = self.clock.instant(publish.deadline) + OVERDUE;
-                        in_flight.push(async move {
-                            let answered = timeout_at(overdue, destination.publish(lane, publish)).await;
-                            (id, answered.unwrap_or(Outcome::Unknown(UnknownReason::ConfirmTimedOut)))
-                        });
-                    }
+                    Command::Publish(id, mode, publish) => publishing.add(id, mode, publish),
                     Command::Report(report) => self.log(&report),
                     Command::Stopped => return relay.totals(),
                 }
@@ -155,13 +152,13 @@ where
             }
             let timer = relay.next_timer();
             tokio::select! {
-                Some((id, outcome)) = in_flight.next(), if !in_flight.is_empty() => {
+                outcomes = publishing.next_outcomes() => {
                     failpoint::pass("publish.after_outcome");
-                    relay.handle(self.clock.now(), Input::Outcome(id, outcome));
-                    for _ in 1..INPUTS_PER_TURN {
-                        let Some(Some((id, outcome))) = in_flight.next().now_or_never() else { break };
-                        relay.handle(self.clock.now(), Input::Outcome(id, outcome));
+                    let now = self.clock.now();
+                    for (id, outcome) in outcomes {
+                        relay.record_outcome(now, id, outcome);
                     }
+                    relay.handle(now, Input::Timer);
                 }
                 Some(input) = work.next(), if !work.is_empty() => {
                     claiming &= !matches!(input, Input::Claimed(_) | Input::ClaimFailed(_));
@@ -169,14 +166,14 @@ where
                         let destination = Arc::clone(&self.destinations[name]);
                         work.push(watch_readiness(name.clone(), destination, readiness.clone()));
                     }
-                    if matches!(&input, Input::Settled(batch, _) if pausing::is_late(batch, &paused)) {
-                        late.notify_one();
+                    if matches!(&input, Input::Settled(batch, _) if paused.has_ended_for(batch)) {
+                        postponed_after_resume.notify_one();
                     }
                     relay.handle(self.clock.now(), input);
                 }
-                Some((names, delay)) = pauses.recv() => {
-                    paused = names;
-                    relay.set_paused(self.clock.now(), &paused, delay);
+                Some(changed) = pauses.recv() => {
+                    paused = changed;
+                    relay.set_paused(self.clock.now(), &paused.destinations, paused.delay);
                 }
                 // A running claim may miss the new commit, so the wake-up is saved for the next claim.
                 () = self.wakeup.woken(), if !claiming && !draining => {
@@ -242,6 +239,7 @@ where
                     Err(error) => Input::SweepFailed(error),
                 }
             }),
+            // Exchanges with the other relays which routes are failing for all events.
             Command::ShareTrouble(notes) => Box::pin(async move {
                 match store.share_trouble(&notes).await {
                     Ok(failures) => Input::Trouble(failures),
@@ -358,7 +356,8 @@ where
     }
 }
 
-/// Suggests new credentials only for an open circuit: a firewall can return these statuses for single events.
+/// Suggests new credentials after the HTTP status 401, 403 or 407. Only an open circuit gets this advice, because a
+/// firewall can return these statuses for single events.
 fn circuit_advice(why: &str) -> &'static str {
     if matches!(FailureReason::parse(why).http_status(), Some(401 | 403 | 407)) {
         "; if no event succeeds, correct `auth_file`, or correct `auth` and send SIGHUP"

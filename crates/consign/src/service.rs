@@ -240,7 +240,7 @@ impl<DB: Supported> Consign<DB> {
     }
 
     /// Replaces the default relay settings, for example with [`RelaySettings::ordered`]. They are used as
-    /// given, so set `window` to 1000 for Kafka to keep its default.
+    /// given, so set `window` to 4000 for Kafka to keep its default.
     pub fn relay_settings(self, settings: RelaySettings) -> Self {
         Self { relay: Some(settings), ..self }
     }
@@ -446,7 +446,7 @@ impl<DB: Supported> Consign<DB> {
 
 /// Kafka needs more publishes in flight than the relay's default to fill its batches.
 #[cfg(feature = "kafka")]
-const KAFKA_WINDOW: usize = 1000;
+const KAFKA_WINDOW: usize = 4000;
 
 const NO_SHUTDOWN_YET: &str = "shutdown cannot be requested before `start` returns";
 

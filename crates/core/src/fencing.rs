@@ -28,10 +28,7 @@ impl LeaseToken {
 
     /// Returns the token as it is stored: 32 lower-case hexadecimal digits.
     pub fn to_hex(&self) -> String {
-        const DIGITS: [char; 16] =
-            ['0', '1', '2', '3', '4', '5', '6', '7', '8', '9', 'a', 'b', 'c', 'd', 'e', 'f'];
-        let halves = self.0.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
-        halves.map(|half| DIGITS[usize::from(half)]).collect()
+        format!("{:032x}", self.bits())
     }
 }
 

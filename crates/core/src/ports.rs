@@ -5,6 +5,9 @@ use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+
 use crate::delivery::{Message, Receipt};
 use crate::event::NewEvent;
 use crate::guard::Progress;
@@ -95,6 +98,12 @@ pub trait OutboxStore: Send + Sync {
     fn stand_by(&self, standing_by: bool) {
         let _ = standing_by;
     }
+
+    /// Returns true if the cost of a claim does not grow with the rows that the relay already holds. Only then do
+    /// the relay's batches grow in a backlog.
+    fn suits_large_batches(&self) -> bool {
+        false
+    }
 }
 
 /// How a destination sends a publish.
@@ -115,11 +124,34 @@ pub enum Readiness {
     Unavailable(String),
 }
 
+/// Receives the outcomes of [`Destination::publish_batch`], each with the index of its event.
+pub type ReportOutcome<'a> = dyn FnMut(usize, Outcome) + Send + 'a;
+
 /// A broker or HTTP provider that events are published to.
 pub trait Destination: Send + Sync {
     /// Publishes an event and returns by its deadline. A timeout is [`Outcome::Unknown`], and a message that
     /// was certainly not sent is [`Outcome::Refused`].
     fn publish(&self, mode: PublishMode, publish: Publish) -> impl Future<Output = Outcome> + Send;
+
+    /// Publishes several events that have the same deadline. As soon as an outcome is known, it passes that to
+    /// `report`, once for each event and with the event's index in `batch`.
+    ///
+    /// The default runs [`publish`](Self::publish) for all events concurrently. Override it if the client can do
+    /// that with less work per event.
+    fn publish_batch(
+        &self,
+        mode: PublishMode,
+        batch: Vec<Publish>,
+        report: &mut ReportOutcome<'_>,
+    ) -> impl Future<Output = ()> + Send {
+        async move {
+            let start = |(index, publish)| async move { (index, self.publish(mode, publish).await) };
+            let mut publishes: FuturesUnordered<_> = batch.into_iter().enumerate().map(start).collect();
+            while let Some((index, outcome)) = publishes.next().await {
+                report(index, outcome);
+            }
+        }
+    }
 
     /// Resolves when the destination's readiness differs from `known`.
     fn readiness_after(&self, known: &Readiness) -> impl Future<Output = Readiness> + Send;

@@ -4,6 +4,9 @@
 //! *claims* a batch of rows under a lease, *publishes* them within a window per destination, and *settles*
 //! them (records their results) in batches. It also *sweeps*: it recovers rows whose lease expired. The rows
 //! and bytes that it holds are bounded, so a slow broker stops further claims.
+//!
+//! `is_enabled(Safeguard::…)` is always true in a shipped binary. Mutation tests switch each safeguard off, to show
+//! that the simulator notices.
 
 mod backoff;
 mod chains;
@@ -27,6 +30,7 @@ mod route_circuit;
 mod route_circuits;
 mod settings;
 mod settler;
+mod sizing;
 mod stagger;
 mod sweeper;
 mod unreadable;
@@ -53,6 +57,7 @@ use destination::DestinationState;
 use handover::Handover;
 use log_limiter::LogLimiter;
 use route_circuits::RouteCircuits;
+use sizing::{Load, Sizes, Sizing};
 use stagger::Stagger;
 use unreadable::Unreadable;
 
@@ -144,6 +149,7 @@ pub struct Relay<D> {
     claiming: bool,
     /// Whether the last claim left due rows behind.
     backlog: bool,
+    sizing: Sizing,
     claim_due: Monotonic,
     claim_backoff: Backoff,
     poll: Duration,
@@ -193,6 +199,7 @@ impl<D: RandomSource> Relay<D> {
             settling: 0,
             claiming: false,
             backlog: false,
+            sizing: Sizing::default(),
             claim_due: now,
             claim_backoff: Backoff::default(),
             poll,
@@ -247,6 +254,19 @@ impl<D: RandomSource> Relay<D> {
         self.advance(now);
     }
 
+    /// Records an outcome like [`Input::Outcome`], but starts no further work. After the last of several outcomes,
+    /// pass [`Input::Timer`] to [`handle`](Self::handle), so that the engine takes one step for all of them.
+    pub fn record_outcome(&mut self, now: Monotonic, id: PublishId, outcome: Outcome) {
+        if self.phase != Phase::Stopped {
+            self.handle_outcome(now, id, outcome);
+        }
+    }
+
+    /// Lets batches grow in a backlog, as [`RelaySettings::batch_rows`] describes.
+    pub const fn allow_large_batches(&mut self) {
+        self.sizing.may_grow = true;
+    }
+
     /// Removes and returns the next queued command.
     pub fn next_command(&mut self) -> Option<Command> {
         self.commands.pop_front()
@@ -292,6 +312,10 @@ impl<D: RandomSource> Relay<D> {
         self.publishes_in_flight() + self.settlements.len() + self.settling + self.unsettled_rows()
     }
 
+    fn sizes(&self) -> Sizes {
+        self.sizing.sizes(&self.settings)
+    }
+
     fn unsettled_rows(&self) -> usize {
         self.unsettled.iter().map(|batch| batch.settlements.len()).sum()
     }
@@ -316,6 +340,8 @@ impl<D: RandomSource> Relay<D> {
     }
 
     fn advance(&mut self, now: Monotonic) {
+        let load = Load { has_backlog: self.backlog, held_rows: self.held(), sent_rows: self.totals.sent };
+        self.sizing.update(now, load, &self.settings);
         self.abandon_drain(now);
         self.start_publishes(now);
         self.settle(now);

@@ -301,17 +301,16 @@ impl Template {
         self.0.contains(&Part::AggregateId)
     }
 
-    fn render(&self, event: &Event) -> String {
-        let text = |value: &Option<String>| value.clone().unwrap_or_default();
-        self.0
-            .iter()
-            .map(|part| match part {
-                Part::Literal(literal) => literal.clone(),
-                Part::EventType => event.event_type.clone(),
-                Part::AggregateType => text(&event.aggregate.kind),
-                Part::AggregateId => text(&event.aggregate.id),
-                Part::BusinessKey => text(&event.business_key),
-            })
-            .collect()
+    fn render<'a>(&'a self, event: &'a Event) -> String {
+        let text = |part: &'a Part| match part {
+            Part::Literal(literal) => literal.as_str(),
+            Part::EventType => &event.event_type,
+            Part::AggregateType => event.aggregate.kind.as_deref().unwrap_or_default(),
+            Part::AggregateId => event.aggregate.id.as_deref().unwrap_or_default(),
+            Part::BusinessKey => event.business_key.as_deref().unwrap_or_default(),
+        };
+        let mut key = String::with_capacity(self.0.iter().map(|part| text(part).len()).sum());
+        key.extend(self.0.iter().map(text));
+        key
     }
 }

@@ -288,6 +288,11 @@ impl<D: Backend> Outbox<D> {
 }
 
 impl<D: Backend> OutboxStore for Outbox<D> {
+    fn suits_large_batches(&self) -> bool {
+        // Producers wait for the whole transaction of a database that has only one lock.
+        !self.dialect().locks_all
+    }
+
     async fn claim(&self, request: ClaimRequest) -> Result<Claimed, StoreError> {
         let prepared = self.prepared().await?;
         let bookmark = Arc::clone(&self.shared.bookmark);

@@ -1,4 +1,4 @@
-//! Publishes events as records, and isolates a record that fails its batch.
+//! The Kafka destination and its options. `batch` follows the records until they have an outcome.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,17 +8,16 @@ use std::time::Duration;
 
 use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Destination, PublishMode, Readiness};
-use consign_failpoint as failpoint;
-use rdkafka::error::RDKafkaErrorCode;
+use consign_core::ports::{Destination, PublishMode, Readiness, ReportOutcome};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::Instant;
 
-use self::outcome::{Stage, refused};
+use self::batch::Batch;
 use self::producers::{Producers, Shared};
 use super::{ConnectOptions, KafkaError};
 use crate::envelope;
 
+mod batch;
 mod debezium;
 mod outcome;
 mod producers;
@@ -30,10 +29,6 @@ pub use self::record::check_topic_name;
 
 /// The default of the topic setting `max.message.bytes`.
 const MESSAGE_BYTES_MAX: usize = 1_048_588;
-/// How often a publish that waits for its result checks whether its partition still has a leader.
-const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// How long a publish waits for room in the producer's queue before it tries again.
-const QUEUE_WAIT: Duration = Duration::from_millis(10);
 
 /// Options of a [`KafkaDestination`].
 #[derive(Clone, Debug)]
@@ -165,77 +160,6 @@ impl KafkaDestination {
         self.supervisor.unpark();
         let _ = self.readiness.clone().wait_for(|_| false).await;
     }
-
-    /// Waits until the topic is known. Returns the record's partition, or `None` to let the partitioner choose.
-    async fn admit(
-        &self,
-        publish: &Publish,
-        named: Option<i32>,
-        deadline: Instant,
-    ) -> Result<Option<i32>, Outcome> {
-        let started = std::time::Instant::now();
-        let mut changes = self.readiness.clone();
-        loop {
-            if let Readiness::Unavailable(reason) = &*changes.borrow_and_update() {
-                return Err(refused(reason.as_str()));
-            }
-            if let Some(admission) = self.shared.topics.admit(publish, named, started) {
-                return admission;
-            }
-            self.supervisor.unpark();
-            if !matches!(timeout_at(deadline, changes.changed()).await, Ok(Ok(()))) {
-                return Err(refused("the cluster did not describe the topic before the publish deadline"));
-            }
-        }
-    }
-
-    /// Sends the record once, to the `named` partition if the event names one. Returns `None` if its batch failed,
-    /// perhaps because of another record.
-    async fn send(
-        &self,
-        mode: PublishMode,
-        publish: &Publish,
-        named: Option<i32>,
-        deadline: Instant,
-    ) -> Option<Outcome> {
-        let topic = &publish.route.key;
-        let mut report = loop {
-            let partition = match self.admit(publish, named, deadline).await {
-                Ok(partition) => partition,
-                Err(outcome) => return Some(outcome),
-            };
-            if deadline <= Instant::now() {
-                return Some(refused("the publish deadline passed before the record was sent"));
-            }
-            match self.shared.enqueue(mode, publish, partition) {
-                Ok(report) => break report,
-                Err(RDKafkaErrorCode::QueueFull) => sleep(QUEUE_WAIT).await,
-                Err(code) => return Some(outcome::outcome_of_failure(code, topic, Stage::Unsent)),
-            }
-        };
-        // The failpoint simulates a crash between sending and the broker's response.
-        failpoint::pass("publish.before_confirm");
-        loop {
-            let check = deadline.min(Instant::now() + LEADER_CHECK_INTERVAL);
-            let code = match timeout_at(check, &mut report).await {
-                Ok(Ok(Ok((partition, offset)))) => {
-                    return Some(outcome::outcome_of_delivery(topic, partition, offset));
-                }
-                Ok(Ok(Err(code))) if mode == PublishMode::Window && outcome::is_batch_error(code) => {
-                    return None;
-                }
-                Ok(Ok(Err(code))) => code,
-                Ok(Err(_)) => RDKafkaErrorCode::PurgeInflight,
-                Err(_) if check == deadline => RDKafkaErrorCode::MessageTimedOut,
-                // Give up early, or records without a leader would fill the relay's window.
-                Err(_) => match self.shared.topics.undeliverable_reason(publish, named) {
-                    Some(code) => code,
-                    None => continue,
-                },
-            };
-            return Some(outcome::outcome_of_failure(code, topic, Stage::Sent));
-        }
-    }
 }
 
 impl Drop for KafkaDestination {
@@ -245,29 +169,14 @@ impl Drop for KafkaDestination {
 }
 
 impl Destination for KafkaDestination {
-    async fn publish(&self, mut mode: PublishMode, mut publish: Publish) -> Outcome {
-        if let Err(error) = check_topic_name(&publish.route.key) {
-            return Outcome::Rejected { reason: error.to_string() };
-        }
-        let converted = self
-            .shared
-            .options
-            .debezium
-            .as_ref()
-            .map(|format| format.convert(Arc::make_mut(&mut publish.event)));
-        let named = match converted.transpose() {
-            Ok(partition) => partition.flatten(),
-            Err(reason) => return Outcome::Rejected { reason },
-        };
-        let deadline = self.origin + publish.deadline.since_origin();
-        // A record from a failed batch is sent again alone. The relay's own quarantine would stop all other
-        // publishes meanwhile, and a consumer that publishes a dead letter has no quarantine.
-        loop {
-            match self.send(mode, &publish, named, deadline).await {
-                Some(outcome) => return outcome,
-                None => mode = PublishMode::Quarantine,
-            }
-        }
+    async fn publish(&self, mode: PublishMode, publish: Publish) -> Outcome {
+        let mut reported = None;
+        self.publish_batch(mode, vec![publish], &mut |_, outcome| reported = Some(outcome)).await;
+        reported.expect("a batch reports an outcome for each event")
+    }
+
+    async fn publish_batch(&self, mode: PublishMode, batch: Vec<Publish>, report: &mut ReportOutcome<'_>) {
+        Batch::new(self, mode, batch, report).run().await;
     }
 
     async fn readiness_after(&self, known: &Readiness) -> Readiness {

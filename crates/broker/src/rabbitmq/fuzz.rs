@@ -41,6 +41,7 @@ fn header_mapping() {
             content_type: "application/json".into(),
             source: "consign".into(),
             headers_bytes_max: 131_072,
+            is_lean: false,
         };
         let Ok(publication) = mapping.publication(&event, source.text(4, &["order", "."])) else { return };
         assert_eq!(

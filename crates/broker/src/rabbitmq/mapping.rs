@@ -15,6 +15,8 @@ pub(super) struct Mapping {
     pub source: Arc<str>,
     /// Maximum total size of the headers. All properties must fit in one frame.
     pub headers_bytes_max: usize,
+    /// Whether to omit what consign adds to describe an event, except for its id, type and content type.
+    pub is_lean: bool,
 }
 
 impl Mapping {
@@ -23,7 +25,8 @@ impl Mapping {
     pub fn publication(&self, event: &Event, routing_key: String) -> Result<Publication, String> {
         event.check().map_err(|invalid| invalid.to_string())?;
         self.check_length(&event.headers)?;
-        let headers = envelope::headers(event, &self.source);
+        let headers =
+            if self.is_lean { envelope::lean_headers(event) } else { envelope::headers(event, &self.source) };
         headers.iter().try_for_each(|(name, _)| check_header(name))?;
         let seconds = event.created_at_micros.and_then(|micros| u64::try_from(micros / 1_000_000).ok());
         let properties = Properties {
@@ -31,9 +34,9 @@ impl Mapping {
             headers: headers.into_iter().collect(),
             delivery_mode: Some(2),
             message_id: Some(event.id.as_str().to_owned()),
-            timestamp: seconds,
+            timestamp: seconds.filter(|_| !self.is_lean),
             kind: Some(event.event_type.clone()).filter(|kind| !kind.is_empty()),
-            app_id: Some("consign".to_owned()),
+            app_id: (!self.is_lean).then(|| "consign".to_owned()),
             ..Properties::default()
         };
         Ok(Publication {
@@ -147,14 +150,33 @@ mod tests {
     use super::*;
     use crate::envelope::tests::event;
 
-    fn publication(event: &Event) -> Result<Publication, String> {
-        let mapping = Mapping {
+    fn mapping() -> Mapping {
+        Mapping {
             exchange: "orders".into(),
             content_type: "application/json".into(),
             source: "shop".into(),
             headers_bytes_max: 131_072,
-        };
-        mapping.publication(event, "order.paid".into())
+            is_lean: false,
+        }
+    }
+
+    fn publication(event: &Event) -> Result<Publication, String> {
+        mapping().publication(event, "order.paid".into())
+    }
+
+    #[test]
+    fn lean_properties_keep_the_id_the_type_and_the_producers_headers() {
+        let event = Event { headers: vec![("tenant".into(), "7".into())], payload: None, ..event() };
+
+        let lean =
+            Mapping { is_lean: true, ..mapping() }.publication(&event, String::new()).unwrap().properties;
+
+        let full = publication(&event).unwrap().properties;
+        assert_eq!((lean.message_id, lean.kind, lean.delivery_mode), (full.message_id, full.kind, Some(2)));
+        assert_eq!((lean.timestamp, lean.app_id), (None, None));
+        let names: Vec<&str> = lean.headers.iter().map(|(name, _)| name).collect();
+        assert_eq!(names.len(), 2, "{names:?}");
+        assert!(names.contains(&"tenant") && names.contains(&envelope::NULL_PAYLOAD), "{names:?}");
     }
 
     #[test]

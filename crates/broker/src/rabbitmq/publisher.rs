@@ -91,7 +91,7 @@ impl RabbitMqDestination {
             })
             .collect();
         Self {
-            mapping: Mapping { exchange, content_type, source, headers_bytes_max },
+            mapping: Mapping { exchange, content_type, source, headers_bytes_max, is_lean: false },
             origin,
             supervisor,
             message_bytes_max: limit,
@@ -101,6 +101,14 @@ impl RabbitMqDestination {
             denied_keys: DeniedKeys::default(),
             _channel_tasks: channel_tasks,
         }
+    }
+
+    /// Omits the CloudEvents attributes, the headers for the aggregate and the business key, `timestamp` and
+    /// `app_id`. That saves RabbitMQ about a fifth of its time, but consign's own consumers need those headers.
+    #[must_use]
+    pub fn with_lean_properties(mut self) -> Self {
+        self.mapping.is_lean = true;
+        self
     }
 
     fn message(&self, publish: Publish) -> Result<Publication, Outcome> {

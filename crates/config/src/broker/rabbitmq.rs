@@ -41,6 +41,7 @@ pub struct RabbitMqConfig {
     pub topology: Topology,
     /// Whether the relay publishes to the first exchange in `topology`.
     publishes_to_exchange: bool,
+    lean_properties: bool,
 }
 
 impl RabbitMqConfig {
@@ -102,6 +103,7 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, _: &RelaySettings) 
         message_bytes_max,
         topology: Topology { exchanges, queues },
         publishes_to_exchange,
+        lean_properties: raw.lean_properties,
     })
 }
 

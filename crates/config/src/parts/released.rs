@@ -28,9 +28,11 @@ impl Broker {
         name: &DestinationName,
     ) -> anyhow::Result<Option<AnyQueueCounter>> {
         Ok(match self.brokers.get(name) {
-            Some(AnyBroker::RabbitMq(options)) => Some(AnyQueueCounter::RabbitMq(
-                QueueCounter::new(options.connect.clone(), "consign metrics").into(),
-            )),
+            Some(AnyBroker::RabbitMq(options) | AnyBroker::LeanRabbitMq(options)) => {
+                Some(AnyQueueCounter::RabbitMq(
+                    QueueCounter::new(options.connect.clone(), "consign metrics").into(),
+                ))
+            }
             Some(AnyBroker::Embedded(file)) => Some(AnyQueueCounter::Embedded(file.clone())),
             _ => None,
         })

@@ -51,7 +51,7 @@ fn servers_and_passwords_come_from_the_url_or_from_variables_and_are_not_printed
 fn the_default_window_is_larger_with_kafka() {
     let window = |text: &str| read(text).unwrap().relay.settings.window;
 
-    assert_eq!([WHOLE, CLUSTER, &format!("relay.window = 256\n{CLUSTER}")].map(window), [256, 1000, 256]);
+    assert_eq!([WHOLE, CLUSTER, &format!("relay.window = 256\n{CLUSTER}")].map(window), [256, 4000, 256]);
 }
 
 #[cfg(feature = "kafka")]

@@ -219,3 +219,18 @@ fn a_destination_has_its_own_content_type_or_json() {
     );
     assert!(with("avro").unwrap_err().to_string().contains("content_type: invalid media type"));
 }
+
+#[test]
+fn only_an_external_consumer_reads_messages_with_lean_properties() {
+    let config = |consumer: &str| {
+        read(&format!(
+            "{LEAST}[destination.points]\ntype = 'rabbitmq'\nurl = 'amqp://mq.example'\nlean_properties = true\n\
+             queue = [{{ name = 'q' }}]\n[[consumer]]\nname = 'c'\nsource = 'points'\nqueue = 'q'\n{consumer}"
+        ))
+    };
+
+    let error = config("push_to = 'https://shop.example/events'").map(drop).unwrap_err().to_string();
+
+    assert!(error.contains("consumer[0].source: has lean_properties"), "{error}");
+    config("external = true").unwrap();
+}

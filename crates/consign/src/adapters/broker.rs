@@ -34,6 +34,9 @@ pub enum AnyBroker {
     Embedded(embedded::Queue),
     /// Any other broker.
     Custom(CustomBroker),
+    /// Like `RabbitMq`, with [lean properties](RabbitMqDestination::with_lean_properties).
+    #[cfg(feature = "rabbitmq")]
+    LeanRabbitMq(Box<rabbitmq::DestinationOptions>),
 }
 
 /// Why a broker cannot be used with the given settings.
@@ -57,6 +60,11 @@ impl AnyBroker {
             Self::RabbitMq(options) => {
                 let options = rabbitmq::DestinationOptions { source, ..*options.clone() };
                 AnyDestination::RabbitMq(Box::new(RabbitMqDestination::new(options, origin)))
+            }
+            #[cfg(feature = "rabbitmq")]
+            Self::LeanRabbitMq(options) => {
+                let destination = RabbitMqDestination::new(*options.clone(), origin);
+                AnyDestination::RabbitMq(Box::new(destination.with_lean_properties()))
             }
             #[cfg(feature = "rocketmq")]
             Self::RocketMq(options, ..) => {
@@ -92,7 +100,7 @@ impl AnyBroker {
     ) -> Result<AnySource, OpenError> {
         Ok(match self {
             #[cfg(feature = "rabbitmq")]
-            Self::RabbitMq(options) => {
+            Self::RabbitMq(options) | Self::LeanRabbitMq(options) => {
                 let options = rabbitmq::SourceOptions {
                     connect: options.connect.clone(),
                     queue: queue.into(),

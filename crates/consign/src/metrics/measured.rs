@@ -7,7 +7,9 @@ use std::time::{Duration, Instant};
 
 use consign_core::lease::{Claim, ClaimRequest, Publish};
 use consign_core::outcome::Outcome;
-use consign_core::ports::{Claimed, Destination, OutboxStore, PublishMode, Readiness, StoreError};
+use consign_core::ports::{
+    Claimed, Destination, OutboxStore, PublishMode, Readiness, ReportOutcome, StoreError,
+};
 use consign_core::route::DestinationName;
 use consign_core::settle::{SettleBatch, Settled, SweepRequest, Swept, Transition};
 use consign_core::systemic::{SystemicFailure, SystemicFailureNote};
@@ -148,6 +150,10 @@ impl<S: OutboxStore> OutboxStore for MeasuredStore<S> {
     fn stand_by(&self, standing_by: bool) {
         self.store.stand_by(standing_by);
     }
+
+    fn suits_large_batches(&self) -> bool {
+        self.store.suits_large_batches()
+    }
 }
 
 /// A destination that records metrics for publishes.
@@ -175,20 +181,23 @@ impl<D> MeasuredDestination<D> {
 
 impl<D: Destination> Destination for MeasuredDestination<D> {
     async fn publish(&self, mode: PublishMode, publish: Publish) -> Outcome {
-        let created = publish.event.created_at_micros;
-        let mut in_flight = InFlight::start(self, &publish);
+        let in_flight = InFlight::start(self, &publish, Instant::now());
         let outcome = self.destination.publish(mode, publish).await;
-        in_flight.outcome = match &outcome {
-            Outcome::Confirmed(_) => 0,
-            Outcome::Unroutable { .. } => 1,
-            Outcome::Rejected { .. } | Outcome::Declined { .. } => 2,
-            Outcome::Refused { .. } => 3,
-            Outcome::Unknown(_) | Outcome::Doubtful { .. } => UNKNOWN,
-        };
-        if let (Outcome::Confirmed(_), Some(created)) = (&outcome, created) {
-            self.delay.observe(self.database_clock.age(created));
-        }
+        in_flight.finish(&outcome);
         outcome
+    }
+
+    async fn publish_batch(&self, mode: PublishMode, batch: Vec<Publish>, report: &mut ReportOutcome<'_>) {
+        let started = Instant::now();
+        let mut in_flight: Vec<_> =
+            batch.iter().map(|publish| Some(InFlight::start(self, publish, started))).collect();
+        let mut measure = |index: usize, outcome: Outcome| {
+            if let Some(publish) = in_flight.get_mut(index).and_then(Option::take) {
+                publish.finish(&outcome);
+            }
+            report(index, outcome);
+        };
+        self.destination.publish_batch(mode, batch, &mut measure).await;
     }
 
     async fn readiness_after(&self, known: &Readiness) -> Readiness {
@@ -213,15 +222,16 @@ impl<D: Destination> Destination for MeasuredDestination<D> {
 struct InFlight<'a, D> {
     destination: &'a MeasuredDestination<D>,
     started: Instant,
+    created_at_micros: Option<i64>,
     /// An index in [`OUTCOMES`]. It stays [`UNKNOWN`] if the publish is cancelled.
     outcome: usize,
     span: Option<Box<Span>>,
 }
 
 impl<'a, D> InFlight<'a, D> {
-    fn start(destination: &'a MeasuredDestination<D>, Publish { event, route, .. }: &Publish) -> Self {
+    fn start(destination: &'a MeasuredDestination<D>, publish: &Publish, started: Instant) -> Self {
+        let Publish { event, route, .. } = publish;
         destination.in_flight.change(1.0);
-        let started = Instant::now();
         let span = destination.spans.are_collected().then(|| Span {
             step: Step::Publish,
             name: route.destination.as_str().to_owned(),
@@ -232,7 +242,21 @@ impl<'a, D> InFlight<'a, D> {
             took: Duration::ZERO,
             failure: None,
         });
-        Self { destination, started, outcome: UNKNOWN, span: span.map(Box::new) }
+        let created_at_micros = event.created_at_micros;
+        Self { destination, started, created_at_micros, outcome: UNKNOWN, span: span.map(Box::new) }
+    }
+
+    fn finish(mut self, outcome: &Outcome) {
+        self.outcome = match outcome {
+            Outcome::Confirmed(_) => 0,
+            Outcome::Unroutable { .. } => 1,
+            Outcome::Rejected { .. } | Outcome::Declined { .. } => 2,
+            Outcome::Refused { .. } => 3,
+            Outcome::Unknown(_) | Outcome::Doubtful { .. } => UNKNOWN,
+        };
+        if let (Outcome::Confirmed(_), Some(created)) = (outcome, self.created_at_micros) {
+            self.destination.delay.observe(self.destination.database_clock.age(created));
+        }
     }
 }
 

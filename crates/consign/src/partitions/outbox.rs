@@ -65,7 +65,7 @@ impl<D: Backend> RelayOutbox<D> {
         if settings.order != Order::Competing {
             return Self::new(outbox, settings.order, PARTITIONS, relay);
         }
-        Self::Exclusive(outbox.exclusive(unique_name(relay), lease, settings.held_max()))
+        Self::Exclusive(outbox.exclusive(unique_name(relay), lease, settings.held_at_first()))
     }
 
     /// Like [`exclusive`](Self::exclusive), but the leader also publishes the rows of the source
@@ -241,6 +241,12 @@ impl<D: Backend> OutboxStore for RelayOutbox<D> {
             Self::Ordered(ordered, _) => ordered.stand_by(standing_by),
             Self::Exclusive(exclusive) => of_leader!(exclusive.stand_by(standing_by)),
         }
+    }
+
+    fn suits_large_batches(&self) -> bool {
+        // Without a source table, each read of a leader lists all rows that it holds.
+        let has_cheap_claims = matches!(self, Self::Competing(_)) || self.source_outbox().is_some();
+        has_cheap_claims && self.table().suits_large_batches()
     }
 }
 

@@ -18,16 +18,34 @@ const DELAY: Duration = Duration::from_mins(30);
 const DELAY_UNMARKED: Duration = Duration::from_secs(30);
 const PASSES_MAX: u32 = 16;
 
-/// The paused destinations, and the delay of their events.
-pub(super) type Paused = (Vec<DestinationName>, Duration);
+/// The destinations that an operator has paused.
+#[derive(Default)]
+pub(super) struct Paused {
+    pub(super) destinations: Vec<DestinationName>,
+    /// How long their events are postponed.
+    pub(super) delay: Duration,
+}
 
-/// Sends the first state and every change. Wakes events after each, and whenever `late` is notified.
+impl Paused {
+    /// Returns whether `batch` postponed an event for a pause that has ended in the meantime.
+    pub(super) fn has_ended_for(&self, batch: &SettleBatch) -> bool {
+        batch.settlements.iter().any(|settlement| {
+            matches!(settlement.to(), Transition::Release { why, .. }
+                if matches!(FailureReason::parse(why), FailureReason::Paused(_))
+                    && self.destinations.iter().all(|name| pause_reason(name) != *why))
+        })
+    }
+}
+
+/// Sends the first state and every change. Makes the events of resumed destinations due after each, and whenever
+/// `postponed_after_resume` is notified.
 pub(super) async fn follow<B: Backend>(
-    (pauses, outbox): (Pauses, Outbox<B>),
+    pauses: Pauses,
+    outbox: Outbox<B>,
     names: Vec<DestinationName>,
     order: Order,
     changes: mpsc::Sender<Paused>,
-    late: &Notify,
+    postponed_after_resume: &Notify,
 ) {
     pauses.until(|_| true).await;
     loop {
@@ -35,7 +53,8 @@ pub(super) async fn follow<B: Backend>(
         let all_paused = paused_destinations(&pauses.current());
         let paused: Vec<_> = names.iter().filter(|name| all_paused.contains(name)).cloned().collect();
         let is_marked = !paused.is_empty() && outbox.can_wake(order).await == Ok(true);
-        let _ = changes.send((paused.clone(), if is_marked { DELAY } else { DELAY_UNMARKED })).await;
+        let delay = if is_marked { DELAY } else { DELAY_UNMARKED };
+        let _ = changes.send(Paused { destinations: paused.clone(), delay }).await;
         let changed = |now: &[Pause]| paused_destinations(now) != all_paused;
         // This also runs at startup, because the resume may have come while no relay ran.
         let waking = async {
@@ -43,7 +62,7 @@ pub(super) async fn follow<B: Backend>(
                 if paused.len() < names.len() {
                     wake(&outbox, &all_paused, order).await;
                 }
-                late.notified().await;
+                postponed_after_resume.notified().await;
             }
         };
         tokio::select! {
@@ -66,20 +85,14 @@ async fn wake<B: Backend>(outbox: &Outbox<B>, paused: &[DestinationName], order:
     while passes < PASSES_MAX {
         match outbox.wake_except(paused, order).await {
             Ok(woken) if woken.is_none() && order == Order::Competing || last == Some(woken) => return,
-            Ok(woken) => (passes, last) = (passes + 1, Some(woken)),
+            Ok(woken) => {
+                passes += 1;
+                last = Some(woken);
+            }
             Err(error) => {
                 tracing::debug!(%error, "cannot make the events of resumed destinations due; retrying");
             }
         }
         sleep(CHECK_EVERY).await;
     }
-}
-
-/// Returns whether `batch` postponed an event for a pause that has ended in the meantime.
-pub(super) fn is_late(batch: &SettleBatch, paused: &[DestinationName]) -> bool {
-    batch.settlements.iter().any(|settlement| {
-        matches!(settlement.to(), Transition::Release { why, .. }
-            if matches!(FailureReason::parse(why), FailureReason::Paused(_))
-                && paused.iter().all(|name| pause_reason(name) != *why))
-    })
 }

@@ -1,4 +1,6 @@
 //! Decides when to claim and how many rows, and queues each claimed row for its destination.
+//!
+//! `is_enabled(Safeguard::…)` is always true outside mutation tests.
 
 use std::time::Duration;
 
@@ -12,20 +14,24 @@ use crate::time::{Monotonic, RandomSource};
 
 use super::circuit::Admission;
 use super::destination::DestinationState;
-use super::settings::{DeadHead, Order};
+use super::settings::{DeadHead, Order, RelaySettings};
 use super::{Command, Phase, Relay, Report};
 
 /// Maximum delay of an event that has no route.
 const NO_ROUTE_DELAY: Duration = Duration::from_secs(30);
 /// Delay of an unreadable row when the table or its mapping may be the cause.
 const UNREADABLE_DELAY: Duration = Duration::from_secs(10);
+/// The lease token of every claim in the mutation test that reuses tokens.
+const MUTANT_TOKEN: [u8; 16] = [7; 16];
 
 impl<D: RandomSource> Relay<D> {
     /// Returns whether the relay may claim, and has room for a full batch in both rows and bytes.
     pub(super) fn has_capacity(&self) -> bool {
-        let weight: usize = self.destinations.values().map(DestinationState::held_weight).sum::<usize>()
+        let held_bytes = self.destinations.values().map(DestinationState::held_weight).sum::<usize>()
             + self.chains.weight();
-        let batch_rows = self.settings.batch_rows as usize;
+        let RelaySettings { batch_bytes, held_bytes: held_bytes_max, .. } = self.settings;
+        // A suspected poison message is published while the relay holds no other row.
+        let has_suspect = self.alone.is_some() || self.alone_publish.is_some();
         let draining = self.phase != Phase::Running && is_enabled(Safeguard::NoClaimInDrain);
         let claiming = self.claiming && is_enabled(Safeguard::OneClaim);
         // Do not claim more rows while results cannot be recorded.
@@ -33,11 +39,16 @@ impl<D: RandomSource> Relay<D> {
         !draining
             && !claiming
             && !unsettled
-            && self.alone.is_none()
-            && self.alone_publish.is_none()
-            && (self.held() + batch_rows <= self.settings.held_max()
-                || !is_enabled(Safeguard::RoomBeforeClaim))
-            && weight + self.settings.batch_bytes <= self.settings.held_bytes.max(self.settings.batch_bytes)
+            && !has_suspect
+            && (self.has_room_for_batch(self.held()) || !is_enabled(Safeguard::RoomBeforeClaim))
+            // A relay that holds nothing can always claim.
+            && held_bytes + batch_bytes <= held_bytes_max.max(batch_bytes)
+    }
+
+    /// Returns whether a relay that holds `rows` rows may claim another batch.
+    pub(super) fn has_room_for_batch(&self, rows: usize) -> bool {
+        let sizes = self.sizes();
+        rows + sizes.batch_rows as usize <= sizes.held_rows
     }
 
     /// Returns how many rows to claim now, if any. Probing the only destination needs one row. With several
@@ -47,7 +58,8 @@ impl<D: RandomSource> Relay<D> {
             return None;
         }
         let taking_rows = self.destinations.iter().filter(|(_, destination)| destination.takes_rows());
-        // A provider's best probe may lie behind any number of failing rows, so claims go on while its circuit is open.
+        // Claims go on while the circuit of an HTTP provider is open. It is probed with an event that has not failed
+        // yet, which may lie behind any number of failing ones.
         let mut admissions =
             taking_rows.map(|(name, destination)| match destination.circuit.admission(now) {
                 _ if self.is_provider(name) && !destination.circuit.forbids_probes(now) => Admission::Full,
@@ -56,9 +68,9 @@ impl<D: RandomSource> Relay<D> {
         let probe = admissions.clone().any(|admission| admission == Admission::Probe);
         let has_several_destinations = self.destinations.len() > 1;
         if admissions.any(|admission| admission == Admission::Full) || self.destinations.is_empty() {
-            Some(self.settings.batch_rows)
+            Some(self.sizes().batch_rows)
         } else {
-            probe.then_some(if has_several_destinations { self.settings.batch_rows } else { 1 })
+            probe.then_some(if has_several_destinations { self.sizes().batch_rows } else { 1 })
         }
     }
 
@@ -68,7 +80,7 @@ impl<D: RandomSource> Relay<D> {
             return;
         }
         let Some(limit) = self.claim_size(now) else { return };
-        let bits = if is_enabled(Safeguard::FreshToken) { self.draw.bits() } else { [7; 16] };
+        let bits = if is_enabled(Safeguard::FreshToken) { self.draw.bits() } else { MUTANT_TOKEN };
         let request = ClaimRequest::new(limit, self.settings.batch_bytes, self.settings.lease, bits, now);
         self.claiming = true;
         self.commands.push_back(Command::Claim(request));
@@ -156,7 +168,7 @@ impl<D: RandomSource> Relay<D> {
     fn queue_claim(&mut self, now: Monotonic, claim: Claim, route: Route) {
         const SURPLUS_DELAY: Duration = Duration::from_secs(1);
         let has_several_destinations = self.destinations.len() > 1;
-        let rows = self.settings.batch_rows as usize;
+        let rows = self.sizes().batch_rows as usize;
         let bytes = self.settings.batch_bytes;
         let destination = self.destination(&route.destination);
         if has_several_destinations && destination.is_crowded(rows, bytes) {
@@ -183,8 +195,8 @@ impl<D: RandomSource> Relay<D> {
 }
 
 /// Returns the delay of an event without a route. It is short for a young event, so that a relay with its
-/// route gets it soon after a handover. It grows with age, so that events that no relay can route cost
-/// little.
+/// route gets it soon after a handover. It is a quarter of the age, rounded down to a power of two, so that
+/// events that no relay can route cost little.
 fn unrouted_delay(age: Duration) -> Duration {
     Duration::from_secs(1 << (age.as_secs() / 4).max(1).ilog2()).min(NO_ROUTE_DELAY)
 }

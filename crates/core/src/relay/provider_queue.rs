@@ -118,10 +118,10 @@ impl<D: RandomSource> Relay<D> {
     /// Releases the rows behind an open circuit or hanging calls, so that claims go on and find the new events.
     fn release_blocked(&mut self, now: Monotonic, name: &DestinationName) {
         let lease = self.settings.lease;
-        let batch_rows = self.settings.batch_rows as usize;
+        let batch_rows = self.sizes().batch_rows as usize;
         // Keep half of the row count at which the relay would stop claiming or start releasing new rows.
         let kept =
-            if self.destinations.len() > 1 { batch_rows } else { self.settings.held_max() - batch_rows } / 2;
+            if self.destinations.len() > 1 { batch_rows } else { self.sizes().held_rows - batch_rows } / 2;
         let destination = self.destination(name);
         // While older calls hang, the queued rows beyond `kept` are surplus.
         let mut older_calls =

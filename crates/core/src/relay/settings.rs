@@ -3,10 +3,13 @@ use std::time::Duration;
 use crate::lease::PublishLimits;
 use crate::retry::RetryPolicy;
 
+use super::sizing::{AUTOMATIC_BATCH_ROWS, AUTOMATIC_HELD_ROWS, Sizes};
+
 /// The settings of one relay. Each has a key in the config file.
 #[derive(Clone, Debug)]
 pub struct RelaySettings {
-    /// Maximum rows per claim.
+    /// Maximum rows per claim. With the default, a relay starts with 500 rows, and takes more in a backlog that
+    /// drains quickly. Any other value is used from the start.
     pub batch_rows: u32,
     /// Maximum payload bytes per claim. A larger row is claimed alone.
     pub batch_bytes: usize,
@@ -14,7 +17,9 @@ pub struct RelaySettings {
     pub window: usize,
     /// Maximum in-flight payload bytes per destination. A larger event is published alone.
     pub window_bytes: usize,
-    /// Maximum rows held in memory. Two batches always fit, so that claiming overlaps with publishing.
+    /// Maximum rows held in memory, and so the most duplicates that a crash can cause. With the default, a relay
+    /// starts with 1,000 rows, and holds more as its batches grow. If `batch_rows` is not the default, two batches
+    /// always fit, so that claiming overlaps with publishing.
     pub held_rows: usize,
     /// Maximum payload bytes held in memory.
     pub held_bytes: usize,
@@ -69,11 +74,11 @@ pub enum DeadHead {
 impl Default for RelaySettings {
     fn default() -> Self {
         Self {
-            batch_rows: 500,
+            batch_rows: AUTOMATIC_BATCH_ROWS,
             batch_bytes: 4 << 20,
             window: 256,
             window_bytes: 8 << 20,
-            held_rows: 1000,
+            held_rows: AUTOMATIC_HELD_ROWS,
             held_bytes: 16 << 20,
             lease: Duration::from_secs(30),
             publish: PublishLimits { deadline: Duration::from_secs(15), margin: Duration::from_secs(5) },
@@ -93,7 +98,12 @@ impl Default for RelaySettings {
 impl RelaySettings {
     /// Returns the maximum number of rows that the relay holds.
     pub fn held_max(&self) -> usize {
-        self.held_rows.max(2 * self.batch_rows as usize)
+        Sizes::largest(self).held_rows
+    }
+
+    /// Returns the maximum number of rows that the relay holds while its batches have not grown.
+    pub fn held_at_first(&self) -> usize {
+        Sizes::smallest(self).held_rows
     }
 
     pub(super) fn bounded_poll(&self, interval: Duration) -> Duration {

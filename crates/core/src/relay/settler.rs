@@ -49,9 +49,14 @@ impl<D: RandomSource> Relay<D> {
     /// Returns until when a batch that is not full waits. Each write costs the database a commit, but waiting
     /// must delay neither a claim, nor the next event of an aggregate, nor a successor of this relay.
     pub(super) fn lingers_until(&self) -> Monotonic {
-        let has_room = self.held() + self.settings.batch_rows as usize <= self.settings.held_max();
-        let would_delay_work = self.backlog
-            || !has_room
+        let has_room = self.has_room_for_batch(self.held());
+        let would_delay_claim = if self.sizing.has_grown(&self.settings) {
+            // Several batches are held, so the write can wait until it makes room for one.
+            !has_room && self.has_room_for_batch(self.held() - self.settlements.len())
+        } else {
+            self.backlog || !has_room
+        };
+        let would_delay_work = would_delay_claim
             || self.alone.is_some()
             || self.settle_backoff.is_failing()
             || self.settings.order != Order::Competing;
@@ -85,13 +90,14 @@ impl<D: RandomSource> Relay<D> {
 
     /// Takes a batch of new results if it is full, or if there is no more reason to wait.
     fn fresh_batch(&mut self, now: Monotonic, due: bool) -> Option<SettleBatch> {
-        let full = self.settlements.len() >= self.settings.batch_rows as usize;
+        let batch_rows = self.sizes().batch_rows as usize;
+        let full = self.settlements.len() >= batch_rows;
         // Rows in chains are waiting for this settle, so do not wait for them.
         let idle = self.publishes_in_flight() == self.chains.rows();
         if self.settlements.is_empty() || !(full || (idle || due) && now >= self.lingers_until()) {
             return None;
         }
-        let size = self.settlements.len().min(self.settings.batch_rows as usize);
+        let size = self.settlements.len().min(batch_rows);
         let settlements = self.settlements.drain(..size).collect();
         Some(SettleBatch { settlements, repeat: false })
     }

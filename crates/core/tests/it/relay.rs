@@ -14,5 +14,6 @@ mod reconfiguring;
 mod rejected_status;
 mod route_circuit;
 mod settling;
+mod sizing;
 mod sweeping;
 mod unknown_outcomes;

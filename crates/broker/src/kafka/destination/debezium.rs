@@ -64,10 +64,19 @@ pub struct DebeziumFormat {
     pub schema_prefix: String,
 }
 
+/// What Debezium would write for an event.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Converted<'e> {
+    /// Set if the event names its partition.
+    pub(super) partition: Option<i32>,
+    pub(super) key: Option<Cow<'e, str>>,
+    pub(super) value: Option<Cow<'e, [u8]>>,
+    pub(super) headers: Vec<(&'e str, Cow<'e, str>)>,
+}
+
 impl DebeziumFormat {
-    /// Replaces the event's aggregate id, payload and headers with the record's key, value and headers. Returns
-    /// the partition if the event names one.
-    pub(super) fn convert(&self, event: &mut Event) -> Result<Option<i32>, String> {
+    /// Converts the event's aggregate id, payload and headers to the record's key, value and headers.
+    pub(super) fn convert<'e>(&self, event: &'e Event) -> Result<Converted<'e>, String> {
         let header = |name: &str| event.headers.iter().find(|it| it.0 == name).map(|it| it.1.as_str());
         let partition = self.partition_header.as_deref().and_then(|name| Some((name, header(name)?)));
         let partition = partition.map(|(name, text)| {
@@ -76,50 +85,52 @@ impl DebeziumFormat {
         });
         let partition = partition.transpose()?;
 
+        let mut value = event.payload.as_deref().map(Cow::from);
         if self.mysql_json
             && let Some(text) = event.payload.as_deref().and_then(|bytes| str::from_utf8(bytes).ok())
         {
-            event.payload = Some(json::as_in_binlog(text).into());
+            value = Some(json::as_in_binlog(text).into_bytes().into());
         }
-        for (name, text) in &mut event.headers {
-            let converted = self.header_types.get(name).map(|column| column.convert(text)).transpose();
-            if let Some(Cow::Owned(converted)) =
-                converted.map_err(|problem| format!("the header {name:?} {problem}"))?
-            {
-                *text = converted;
-            }
+        let mut headers = Vec::with_capacity(event.headers.len() + 1);
+        for (name, text) in &event.headers {
+            let converted =
+                self.header_types.get(name).map_or(Ok(text.into()), |column| column.convert(text));
+            headers.push((
+                name.as_str(),
+                converted.map_err(|problem| format!("the header {name:?} {problem}"))?,
+            ));
         }
-        if let Some(id) = &mut event.aggregate.id
-            && let Cow::Owned(converted) =
-                self.key_type().convert(id).map_err(|problem| format!("the aggregate id {problem}"))?
-        {
-            *id = converted;
-        }
+        let key = event.aggregate.id.as_deref().map(|id| self.key_type().convert(id)).transpose();
+        let mut key = key.map_err(|problem| format!("the aggregate id {problem}"))?;
         // Java's `trim` removes spaces and control characters.
-        let is_blank = event.payload.as_ref().is_none_or(|bytes| bytes.iter().all(|byte| *byte <= b' '));
+        let is_blank = value.as_ref().is_none_or(|bytes| bytes.iter().all(|byte| *byte <= b' '));
         if self.tombstone_on_empty_payload && is_blank {
-            event.payload = None;
+            value = None;
         } else if self.value_converter != Converter::String {
-            event.payload = Some(self.json_value(event)?.into());
+            value = Some(self.json_value(event, value.as_deref(), &headers)?.into_bytes().into());
         }
         if self.key_converter != Converter::String {
-            let key = Typed::of(self.key_type(), event.aggregate.id.as_deref(), self.key_converter);
-            event.aggregate.id = Some(key.into_document());
+            key = Some(Typed::of(self.key_type(), key.as_deref(), self.key_converter).into_document().into());
         }
-        let is_placed =
-            |name: &String| self.envelope.contains(name) || self.partition_header.as_ref() == Some(name);
-        event.headers.retain(|(name, _)| name != "id" && !is_placed(name));
-        event.headers.insert(0, ("id".to_owned(), event.id.to_string()));
-        Ok(partition)
+        let is_placed = |name: &str| self.envelope.iter().chain(&self.partition_header).any(|it| it == name);
+        headers.retain(|(name, _)| *name != "id" && !is_placed(name));
+        headers.insert(0, ("id", event.id.as_str().into()));
+        Ok(Converted { partition, key, value, headers })
     }
 
-    fn json_value(&self, event: &Event) -> Result<String, String> {
-        let payload = self.json_payload(event.payload.as_deref())?;
+    /// Returns the value that a JSON converter writes, from the event's converted `payload` and `headers`.
+    fn json_value(
+        &self,
+        event: &Event,
+        payload: Option<&[u8]>,
+        headers: &[(&str, Cow<'_, str>)],
+    ) -> Result<String, String> {
+        let payload = self.json_payload(payload)?;
         if self.envelope.is_empty() {
             return Ok(payload.into_document());
         }
         let field = |name: &String| {
-            let text = event.headers.iter().find(|(known, _)| known == name).map(|(_, text)| text.as_str());
+            let text = headers.iter().find(|(known, _)| known == name).map(|(_, text)| &**text);
             (name.clone(), Typed::of(self.header_type(name), text, self.value_converter))
         };
         let fields: Vec<_> =
@@ -176,8 +187,12 @@ mod tests {
             [("type", "Paid"), ("shard", "7"), ("id", "forged")].map(|(a, b)| (a.into(), b.into())).into();
         event.aggregate.id = key.map(Into::into);
         event.payload = payload.map(|text| text.to_owned().into());
-        format.convert(&mut event).unwrap();
-        event
+        let Converted { key, value, headers, .. } = format.convert(&event).unwrap();
+        let mut record = event.clone();
+        record.aggregate.id = key.map(Cow::into_owned);
+        record.payload = value.map(|bytes| bytes.into_owned().into());
+        record.headers = headers.into_iter().map(|(name, text)| (name.into(), text.into())).collect();
+        record
     }
 
     fn value(format: &DebeziumFormat, payload: Option<&str>) -> Option<String> {
@@ -298,8 +313,10 @@ mod tests {
         assert_eq!(record.headers, [("id".into(), "e-1".into()), ("type".into(), "Paid".into())]);
 
         format.partition_header = Some("p".into());
-        let partition =
-            |text: &str| format.convert(&mut Event { headers: vec![("p".into(), text.into())], ..event() });
+        let partition = |text: &str| {
+            let event = Event { headers: vec![("p".into(), text.into())], ..event() };
+            format.convert(&event).map(|record| record.partition)
+        };
         assert_eq!(partition("3"), Ok(Some(3)));
         assert!(["-1", "", "x", "3000000000"].into_iter().all(|text| partition(text).is_err()));
     }

@@ -7,18 +7,18 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use consign_core::lease::Publish;
 use consign_core::ports::{PublishMode, Readiness};
 use rdkafka::client::OAuthToken;
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::RDKafkaErrorCode as Code;
 use rdkafka::producer::{BaseRecord, DeliveryResult, Producer, ProducerContext, ThreadedProducer};
 use rdkafka::{ClientContext, Message};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{mpsc, watch};
 
+use super::DestinationOptions;
 use super::outcome::{self, Subject};
+use super::record::Record;
 use super::topics::Topics;
-use super::{DestinationOptions, record};
 use crate::kafka::KafkaError;
 use crate::kafka::connection::{ClientLog, read_token};
 
@@ -30,8 +30,20 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 const QUEUE_BYTES: usize = 16 << 20;
 const CONNECT_ADVICE: &str = "start Kafka, or correct the destination's url, login and certificates";
 
-/// The partition and the offset of a stored record, or the error.
-type Report = Result<(i32, i64), Code>;
+/// Goes with a record to librdkafka, and says where its [`Delivery`] belongs.
+pub(super) struct DeliveryTicket {
+    /// The record's index in its batch of publishes.
+    pub(super) index: usize,
+    pub(super) batch: mpsc::UnboundedSender<Delivery>,
+}
+
+/// librdkafka's last word on a record. It also comes when a producer is dropped, which purges its queue.
+#[derive(Clone, Copy)]
+pub(super) struct Delivery {
+    pub(super) index: usize,
+    /// The partition and the offset of the stored record, or the error.
+    pub(super) result: Result<(i32, i64), Code>,
+}
 
 /// The state that publishes, callbacks and the supervisor share.
 pub(super) struct Shared {
@@ -112,25 +124,24 @@ impl Shared {
     pub(super) fn enqueue(
         &self,
         mode: PublishMode,
-        publish: &Publish,
-        partition: Option<i32>,
-    ) -> Result<oneshot::Receiver<Report>, Code> {
-        let (sender, report) = oneshot::channel();
+        record: &Record<'_>,
+        ticket: DeliveryTicket,
+    ) -> Result<(), Code> {
         let record = BaseRecord {
-            topic: &publish.route.key,
-            partition,
-            payload: record::value(publish, &self.options),
-            key: publish.event.aggregate.id.as_deref(),
+            topic: record.topic,
+            partition: record.partition,
+            payload: record.value.as_deref(),
+            key: record.key.as_deref(),
             timestamp: None,
-            headers: Some(record::headers(&publish.event, &self.options)),
-            delivery_opaque: Box::new(sender),
+            headers: Some(record.headers(&self.options)),
+            delivery_opaque: Box::new(ticket),
         };
         let producers = self.producers.read().unwrap_or_else(PoisonError::into_inner);
         let sent = match (producers.as_ref().ok_or(Code::Fatal)?, mode) {
             (producers, PublishMode::Window) => producers.window.send(record),
             (producers, PublishMode::Quarantine) => producers.quarantine.send(record),
         };
-        sent.map(|()| report).map_err(|(error, _)| code_of(&error))
+        sent.map_err(|(error, _)| code_of(&error))
     }
 
     /// Runs until [`Shared::stop`].
@@ -268,9 +279,9 @@ impl ClientContext for Callbacks {
 }
 
 impl ProducerContext for Callbacks {
-    type DeliveryOpaque = Box<oneshot::Sender<Report>>;
+    type DeliveryOpaque = Box<DeliveryTicket>;
 
-    fn delivery(&self, result: &DeliveryResult<'_>, publish: Self::DeliveryOpaque) {
+    fn delivery(&self, result: &DeliveryResult<'_>, ticket: Self::DeliveryOpaque) {
         let (record, error) = match result {
             Ok(record) => (record, None),
             Err((error, record)) => (record, Some(code_of(error))),
@@ -283,8 +294,9 @@ impl ProducerContext for Callbacks {
                 self.0.warn_unavailable(record.topic(), record.partition(), code);
             }
         }
-        // The publish may have ended at its deadline.
-        let _ = publish.send(error.map_or(Ok((record.partition(), record.offset())), Err));
+        let result = error.map_or(Ok((record.partition(), record.offset())), Err);
+        // The batch may have ended at its deadline.
+        let _ = ticket.batch.send(Delivery { index: ticket.index, result });
     }
 }
 

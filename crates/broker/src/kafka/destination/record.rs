@@ -1,10 +1,13 @@
-//! The topic, the value and the headers of an event's record.
+//! The topic, the key, the value and the headers of an event's record.
+
+use std::borrow::Cow;
 
 use consign_core::event::Event;
 use consign_core::lease::Publish;
 use rdkafka::message::{Header, OwnedHeaders};
 
 use super::DestinationOptions;
+use super::debezium::Converted;
 use crate::envelope::{self, CLOUD_EVENTS_PREFIX};
 use crate::kafka::KafkaError;
 
@@ -22,44 +25,93 @@ pub fn check_topic_name(name: &str) -> Result<(), KafkaError> {
     )))
 }
 
-/// Returns the record's value. A null value deletes the key from a compacted topic, so a NULL payload becomes an
-/// empty value unless the options ask for tombstones.
-pub(super) fn value<'p>(publish: &'p Publish, options: &DestinationOptions) -> Option<&'p [u8]> {
-    match publish.event.payload.as_deref() {
-        None if options.debezium.is_some() || options.tombstone_topics.contains(&publish.route.key) => None,
-        payload => Some(payload.unwrap_or_default()),
+/// The record of an event. It borrows from the event wherever it can.
+pub(super) struct Record<'e> {
+    pub(super) event: &'e Event,
+    pub(super) topic: &'e str,
+    /// `None` leaves the choice to the partitioner.
+    pub(super) partition: Option<i32>,
+    pub(super) key: Option<Cow<'e, str>>,
+    /// `None` deletes the key from a compacted topic.
+    pub(super) value: Option<Cow<'e, [u8]>>,
+    /// The headers in Debezium's format. Otherwise the record is a CloudEvent.
+    debezium_headers: Option<Vec<(&'e str, Cow<'e, str>)>>,
+}
+
+impl<'e> Record<'e> {
+    /// Fails with the reason why Kafka can never take the event.
+    pub(super) fn new(publish: &'e Publish, options: &DestinationOptions) -> Result<Self, String> {
+        let event = &*publish.event;
+        let topic = &publish.route.key;
+        check_topic_name(topic).map_err(|error| error.to_string())?;
+        if let Some(format) = &options.debezium {
+            let Converted { partition, key, value, headers } = format.convert(event)?;
+            return Ok(Self { event, topic, partition, key, value, debezium_headers: Some(headers) });
+        }
+        // A NULL payload becomes an empty value, unless the options ask for tombstones.
+        let value = match event.payload.as_deref() {
+            None if options.tombstone_topics.contains(topic) => None,
+            payload => Some(payload.unwrap_or_default().into()),
+        };
+        let key = event.aggregate.id.as_deref().map(Cow::from);
+        Ok(Self { event, topic, partition: None, key, value, debezium_headers: None })
+    }
+
+    pub(super) fn headers(&self, options: &DestinationOptions) -> OwnedHeaders {
+        match &self.debezium_headers {
+            Some(headers) => (headers.iter())
+                .fold(OwnedHeaders::new_with_capacity(headers.len()), |all, (name, value)| {
+                    add(all, name, value)
+                }),
+            None => cloud_event_headers(self.event, options),
+        }
     }
 }
 
-/// Returns the envelope's headers, with the names of the CloudEvents binding for Kafka (binary mode). An event in
-/// Debezium's format already has its final headers.
-pub(super) fn headers(event: &Event, options: &DestinationOptions) -> OwnedHeaders {
-    if options.debezium.is_some() {
-        let add = |record: OwnedHeaders, (key, value): &(String, String)| {
-            record.insert(Header { key, value: Some(value) })
-        };
-        return event.headers.iter().fold(OwnedHeaders::new_with_capacity(event.headers.len()), add);
-    }
-    let mut headers = envelope::headers(event, &options.source);
+fn add(headers: OwnedHeaders, name: &str, value: &str) -> OwnedHeaders {
+    headers.insert(Header { key: name, value: Some(value) })
+}
+
+/// Returns the envelope's headers, with the names of the CloudEvents binding for Kafka (binary mode).
+fn cloud_event_headers(event: &Event, options: &DestinationOptions) -> OwnedHeaders {
+    let mut headers = envelope::borrowed_headers(event, &options.source);
     if event.event_type.is_empty() {
         // Such an event is no CloudEvent, but a record has no other place for its id.
-        headers.push(("ce_id".to_owned(), event.id.to_string()));
-    }
-    for (name, _) in headers.iter_mut().filter(|(name, _)| name.starts_with(CLOUD_EVENTS_PREFIX)) {
-        name.replace_range(..CLOUD_EVENTS_PREFIX.len(), "ce_");
+        headers.push(("ce_id", event.id.as_str().into()));
     }
     let mut record = OwnedHeaders::new_with_capacity(headers.len() + 1);
-    for (at, (name, value)) in headers.iter().enumerate() {
-        // Kafka allows a name twice, and consumers differ in which they read. consign's attributes come last.
-        let is_attribute = name.get(..3).is_some_and(|prefix| prefix.eq_ignore_ascii_case("ce_"));
-        let replaced =
-            is_attribute && headers[at + 1..].iter().any(|(later, _)| later.eq_ignore_ascii_case(name));
-        if !replaced && !name.eq_ignore_ascii_case("content-type") {
-            record = record.insert(Header { key: name, value: Some(value) });
+    let mut renamed = String::with_capacity("ce_specversion".len());
+    for (index, (name, value)) in headers.iter().enumerate() {
+        // Kafka allows a name twice, and consumers differ in which they read. consign's attributes come last, so
+        // only a producer's header can give way.
+        let gives_way = |attribute: &str| {
+            let mut later = headers[index + 1..].iter().filter_map(|(name, _)| attribute_name(name));
+            later.any(|other| other.eq_ignore_ascii_case(attribute))
+        };
+        let may_be_producers = index < event.headers.len();
+        if may_be_producers
+            && (name.eq_ignore_ascii_case("content-type") || attribute_name(name).is_some_and(gives_way))
+        {
+            continue;
         }
+        record = match name.strip_prefix(CLOUD_EVENTS_PREFIX) {
+            Some(attribute) => {
+                renamed.clear();
+                renamed.extend(["ce_", attribute]);
+                add(record, &renamed, value)
+            }
+            None => add(record, name, value),
+        };
     }
     match envelope::content_type(event, &options.content_type) {
-        Some(value) => record.insert(Header { key: "content-type", value: Some(value) }),
+        Some(value) => add(record, "content-type", value),
         None => record,
     }
+}
+
+/// Returns the CloudEvents attribute that a header carries, with the envelope's prefix or with Kafka's.
+fn attribute_name(header: &str) -> Option<&str> {
+    let with_kafka_prefix =
+        || header.split_at_checked(3).filter(|(prefix, _)| prefix.eq_ignore_ascii_case("ce_"));
+    header.strip_prefix(CLOUD_EVENTS_PREFIX).or_else(|| with_kafka_prefix().map(|(_, attribute)| attribute))
 }

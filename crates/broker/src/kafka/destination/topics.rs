@@ -1,16 +1,16 @@
 //! Tracks which topics exist and which of their partitions are unavailable. Records for those are refused at
 //! once, because waiting for their timeouts would fill the relay's window and delay all other partitions.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use consign_core::lease::Publish;
 use consign_core::outcome::Outcome;
 use rdkafka::error::RDKafkaErrorCode as Code;
 use rdkafka::metadata::Metadata;
 
 use super::outcome::{self, Stage};
+use super::record::Record;
 
 /// While a partition is unavailable, its topic is looked up and one record is admitted at this interval.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
@@ -22,7 +22,7 @@ pub(super) struct Topics(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    known: HashMap<String, Topic>,
+    known: BTreeMap<String, Topic>,
     /// The topics that the supervisor must look up.
     wanted: VecDeque<String>,
 }
@@ -47,11 +47,11 @@ impl Topics {
     /// a key if some partitions are unavailable. Returns `None` if the topic must be looked up first.
     pub(super) fn admit(
         &self,
-        publish: &Publish,
-        named: Option<i32>,
+        record: &Record<'_>,
         started: Instant,
     ) -> Option<Result<Option<i32>, Outcome>> {
-        let name = &publish.route.key;
+        let name = record.topic;
+        let named = record.partition;
         let mut state = self.lock();
         let has_partition = |topic: &Topic| topic.partitions.is_ok_and(|count| named < Some(count));
         let known =
@@ -74,10 +74,10 @@ impl Topics {
             if let Some(partition) = named {
                 return topic.enter(partition).map(Some);
             }
-            if let Some(key) = &publish.event.aggregate.id {
+            if let Some(key) = &record.key {
                 return topic.enter(partition_of(key, count)).map(|_| None);
             }
-            let first = partition_of(publish.event.id.as_str(), count);
+            let first = partition_of(record.event.id.as_str(), count);
             let open = (first + 1..count).chain(0..first).find(|next| topic.is_healthy(*next));
             topic.enter(first).or_else(|code| open.ok_or(code)).map(Some)
         });
@@ -88,8 +88,8 @@ impl Topics {
     }
 
     /// Returns the reason if a record that is waiting for its result has no leader, or no topic any more.
-    pub(super) fn undeliverable_reason(&self, publish: &Publish, named: Option<i32>) -> Option<Code> {
-        let name = &publish.route.key;
+    pub(super) fn undeliverable_reason(&self, record: &Record<'_>) -> Option<Code> {
+        let name = record.topic;
         let mut state = self.lock();
         if state.known.get(name)?.checked.elapsed() >= PROBE_INTERVAL {
             state.request_metadata(name);
@@ -99,7 +99,7 @@ impl Topics {
             Ok(count) => count,
             Err(code) => return (!outcome::is_batch_error(code)).then_some(code),
         };
-        let partition = named.or_else(|| Some(partition_of(publish.event.aggregate.id.as_ref()?, count)))?;
+        let partition = record.partition.or_else(|| Some(partition_of(record.key.as_ref()?, count)))?;
         topic.leaderless.contains(&partition).then_some(Code::LeaderNotAvailable)
     }
 

@@ -28,6 +28,9 @@ sections! {
         pub content_type: Option<String>,
         /// The number of channels that publish in parallel, 1 to 4.
         pub channels: u64 = 1,
+        /// `true` omits [the properties and headers](../guides/rabbitmq.md#lean-properties) that describe an event, which
+        /// makes RabbitMQ faster. Only external consumers can read from such a destination.
+        pub lean_properties: bool,
         /// The [exchange](#exchange) to publish to. Default: RabbitMQ's default exchange, where the routing
         /// key names the queue.
         pub exchange: Option<RawExchange>,

@@ -88,6 +88,11 @@ impl BrokerConfig for RabbitMqConfig {
             );
             checker.reject(&format!("{key}.queue"), text);
         }
+        if !reader.external && self.lean_properties {
+            let text = "has lean_properties, which omits the headers from which this consumer reads an event's \
+                aggregate, business key and time: remove lean_properties";
+            checker.reject(&format!("{key}.source"), text.to_owned());
+        }
     }
 
     fn open<'a>(&'a self, At { config, name }: At<'a>) -> Work<'a, Option<AnyBroker>> {
@@ -100,7 +105,8 @@ impl BrokerConfig for RabbitMqConfig {
             options.channels = self.channels;
             options.content_type = config.written.content_type(name.as_str());
             options.message_bytes_max = self.message_bytes_max;
-            Ok(Some(AnyBroker::RabbitMq(Box::new(options))))
+            let broker = if self.lean_properties { AnyBroker::LeanRabbitMq } else { AnyBroker::RabbitMq };
+            Ok(Some(broker(Box::new(options))))
         })
     }
 

@@ -186,7 +186,15 @@ impl World {
             return;
         }
         self.record_outcome(relay, id, &outcome);
-        self.feed(relay, Input::Outcome(id, outcome));
+        // A relay takes one step for all outcomes that arrive together. Odd seeds simulate that by delaying the step.
+        let now = self.log.now;
+        match &mut self.slots[relay].engine {
+            Some(engine) if self.options.seed % 2 == 1 => {
+                engine.record_outcome(now, id, outcome);
+                self.schedule_at(now, Event::Reply(relay, incarnation, Input::Timer));
+            }
+            _ => self.feed(relay, Input::Outcome(id, outcome)),
+        }
     }
 
     /// Updates the simulator's view of a process from a publish outcome that the process receives.

@@ -72,11 +72,7 @@ impl DebeziumFormat {
                 event.headers.push((name.to_owned(), sample));
             }
         }
-        let record = |format: &Self| {
-            let mut event = event.clone();
-            format.convert(&mut event).map(|_| (event.aggregate.id, event.payload, event.headers))
-        };
-        record(self) != record(&corrected)
+        self.convert(&event) != corrected.convert(&event)
     }
 
     /// Returns each way in which this format would write the record differently, with the setting to change.

@@ -1,0 +1,221 @@
+//! Follows the records of one batch of publishes until each has an outcome, with one result queue and one timer.
+//!
+//! A record waits unsent while its topic is looked up or the producer's queue is full. Kafka fails all records that
+//! it received together if one of them is invalid, so such records are sent again one by one. The relay's own
+//! quarantine would stop all other publishes meanwhile, and a consumer that publishes a dead letter has none.
+
+use std::time::Duration;
+
+use consign_core::lease::Publish;
+use consign_core::outcome::Outcome;
+use consign_core::ports::{PublishMode, Readiness, ReportOutcome};
+use consign_failpoint as failpoint;
+use rdkafka::error::RDKafkaErrorCode as Code;
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, sleep_until};
+
+use super::KafkaDestination;
+use super::outcome::{self, Stage, refused};
+use super::producers::{Delivery, DeliveryTicket};
+use super::record::Record;
+
+/// How often the records that wait for their result are checked for a partition without a leader.
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// How long records wait for room in the producer's queue before they try again.
+const QUEUE_WAIT: Duration = Duration::from_millis(10);
+
+/// A publish that has no outcome yet.
+struct Open {
+    publish: Publish,
+    mode: PublishMode,
+    stage: Stage,
+}
+
+/// The result of one try to pass a record to the producer.
+enum Attempt {
+    Sent,
+    Finished(Outcome),
+    AwaitsTopic,
+    AwaitsRoom,
+}
+
+pub(super) struct Batch<'a, 'r> {
+    destination: &'a KafkaDestination,
+    report: &'a mut ReportOutcome<'r>,
+    /// The publishes by their index. `None` once the outcome is reported.
+    open: Vec<Option<Open>>,
+    open_count: usize,
+    /// The indexes of the records that the producer has yet to take, in order.
+    unsent: Vec<usize>,
+    deadline: Instant,
+    /// A missing topic counts as missing only if it was looked up after this time.
+    started: std::time::Instant,
+    /// Also changes after each lookup of a topic.
+    readiness: watch::Receiver<Readiness>,
+    sender: mpsc::UnboundedSender<Delivery>,
+    deliveries: mpsc::UnboundedReceiver<Delivery>,
+}
+
+impl<'a, 'r> Batch<'a, 'r> {
+    pub(super) fn new(
+        destination: &'a KafkaDestination,
+        mode: PublishMode,
+        publishes: Vec<Publish>,
+        report: &'a mut ReportOutcome<'r>,
+    ) -> Self {
+        let deadline = publishes.iter().map(|publish| publish.deadline).min().unwrap_or_default();
+        let open: Vec<_> =
+            publishes.into_iter().map(|publish| Some(Open { publish, mode, stage: Stage::Unsent })).collect();
+        let (sender, deliveries) = mpsc::unbounded_channel();
+        Self {
+            destination,
+            report,
+            open_count: open.len(),
+            unsent: (0..open.len()).collect(),
+            open,
+            deadline: destination.origin + deadline.since_origin(),
+            started: std::time::Instant::now(),
+            readiness: destination.readiness.clone(),
+            sender,
+            deliveries,
+        }
+    }
+
+    pub(super) async fn run(mut self) {
+        let mut leader_check = Instant::now() + LEADER_CHECK_INTERVAL;
+        let mut deliveries = Vec::new();
+        loop {
+            let is_queue_full = self.send_unsent();
+            if self.open_count == 0 {
+                return;
+            }
+            let retry = if is_queue_full { Instant::now() + QUEUE_WAIT } else { self.deadline };
+            let wake = self.deadline.min(leader_check).min(retry);
+            tokio::select! {
+                biased;
+                _ = self.deliveries.recv_many(&mut deliveries, usize::MAX) => {
+                    deliveries.drain(..).for_each(|delivery| self.handle_delivery(delivery));
+                }
+                Ok(()) = self.readiness.changed(), if !self.unsent.is_empty() => {}
+                () = sleep_until(wake) => {
+                    if wake == self.deadline {
+                        self.fail_sent(|_, _| Some(Code::MessageTimedOut));
+                    } else if wake == leader_check {
+                        // Give up early, or records without a leader would fill the relay's window.
+                        self.fail_sent(undeliverable_reason);
+                        leader_check = Instant::now() + LEADER_CHECK_INTERVAL;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Passes the unsent records to the producer, or reports why they are not sent. Returns true if the producer's
+    /// queue is full.
+    fn send_unsent(&mut self) -> bool {
+        if self.unsent.is_empty() {
+            return false;
+        }
+        let unavailable = match &*self.readiness.borrow_and_update() {
+            Readiness::Unavailable(reason) => Some(reason.clone()),
+            Readiness::Accepting => None,
+        };
+        let is_late = self.deadline <= Instant::now();
+        let mut is_queue_full = false;
+        for index in std::mem::take(&mut self.unsent) {
+            let attempt = if is_queue_full {
+                Attempt::AwaitsRoom
+            } else {
+                self.send(index, unavailable.as_deref(), is_late)
+            };
+            match attempt {
+                // The failpoint simulates a crash between sending and the broker's response.
+                Attempt::Sent => failpoint::pass("publish.before_confirm"),
+                Attempt::Finished(outcome) => self.finish(index, outcome),
+                Attempt::AwaitsTopic => {
+                    self.destination.supervisor.unpark();
+                    self.unsent.push(index);
+                }
+                Attempt::AwaitsRoom => {
+                    is_queue_full = true;
+                    self.unsent.push(index);
+                }
+            }
+        }
+        is_queue_full
+    }
+
+    /// Tries to send one record. `unavailable` is the reason why the destination takes no records, if it has one.
+    fn send(&mut self, index: usize, unavailable: Option<&str>, is_late: bool) -> Attempt {
+        let shared = &self.destination.shared;
+        let open = self.open[index].as_mut().expect("an unsent record has no outcome yet");
+        let mut record = match Record::new(&open.publish, &shared.options) {
+            Ok(record) => record,
+            Err(reason) => return Attempt::Finished(Outcome::Rejected { reason }),
+        };
+        if let Some(reason) = unavailable {
+            return Attempt::Finished(refused(reason));
+        }
+        record.partition = match shared.topics.admit(&record, self.started) {
+            None if is_late => {
+                return Attempt::Finished(refused(
+                    "the cluster did not describe the topic before the publish deadline",
+                ));
+            }
+            None => return Attempt::AwaitsTopic,
+            Some(Err(outcome)) => return Attempt::Finished(outcome),
+            Some(Ok(_)) if is_late => {
+                return Attempt::Finished(refused("the publish deadline passed before the record was sent"));
+            }
+            Some(Ok(partition)) => partition,
+        };
+        match shared.enqueue(open.mode, &record, DeliveryTicket { index, batch: self.sender.clone() }) {
+            Ok(()) => {
+                open.stage = Stage::Sent;
+                Attempt::Sent
+            }
+            Err(Code::QueueFull) => Attempt::AwaitsRoom,
+            Err(code) => Attempt::Finished(outcome::outcome_of_failure(code, record.topic, Stage::Unsent)),
+        }
+    }
+
+    fn handle_delivery(&mut self, Delivery { index, result }: Delivery) {
+        // The record may have been given up for lack of a leader.
+        let Some(open) = &mut self.open[index] else { return };
+        let topic = &open.publish.route.key;
+        let outcome = match result {
+            Ok((partition, offset)) => outcome::outcome_of_delivery(topic, partition, offset),
+            Err(code) if open.mode == PublishMode::Window && outcome::is_batch_error(code) => {
+                open.mode = PublishMode::Quarantine;
+                open.stage = Stage::Unsent;
+                self.started = std::time::Instant::now();
+                return self.unsent.push(index);
+            }
+            Err(code) => outcome::outcome_of_failure(code, topic, Stage::Sent),
+        };
+        self.finish(index, outcome);
+    }
+
+    /// Stops waiting for the sent records for which `error_of` returns an error.
+    fn fail_sent(&mut self, error_of: impl Fn(&KafkaDestination, &Publish) -> Option<Code>) {
+        for index in 0..self.open.len() {
+            if let Some(Open { publish, stage: Stage::Sent, .. }) = &self.open[index]
+                && let Some(code) = error_of(self.destination, publish)
+            {
+                let outcome = outcome::outcome_of_failure(code, &publish.route.key, Stage::Sent);
+                self.finish(index, outcome);
+            }
+        }
+    }
+
+    fn finish(&mut self, index: usize, outcome: Outcome) {
+        self.open[index] = None;
+        self.open_count -= 1;
+        (self.report)(index, outcome);
+    }
+}
+
+fn undeliverable_reason(destination: &KafkaDestination, publish: &Publish) -> Option<Code> {
+    let shared = &destination.shared;
+    shared.topics.undeliverable_reason(&Record::new(publish, &shared.options).ok()?)
+}

@@ -1,0 +1,125 @@
+//! Passes the engine's publishes to the destinations in batches, and collects their outcomes in one queue.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use consign_core::lease::{Publish, PublishId};
+use consign_core::outcome::{Outcome, UnknownReason};
+use consign_core::ports::{Destination, PublishMode};
+use consign_core::route::DestinationName;
+use consign_core::time::Monotonic;
+use consign_failpoint as failpoint;
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use tokio::sync::mpsc;
+use tokio::task::unconstrained;
+use tokio::time::{Instant, timeout_at};
+
+use crate::clock::ProcessClock;
+
+/// How long to wait for a publish after its deadline. Destinations should answer by the deadline; this limit
+/// keeps a lost publish from occupying an in-flight slot until the relay restarts.
+const OVERDUE: Duration = Duration::from_secs(1);
+/// Maximum number of outcomes that the engine gets before its commands run again.
+const OUTCOMES_PER_STEP: usize = 4096;
+
+type Outcomes = Vec<(PublishId, Outcome)>;
+
+/// The publishes of one engine step that have the same destination, mode and deadline.
+struct Batch {
+    destination: DestinationName,
+    mode: PublishMode,
+    deadline: Monotonic,
+    ids: Vec<PublishId>,
+    publishes: Vec<Publish>,
+}
+
+/// The publishes of a relay, from the engine's command to their outcome.
+pub(super) struct Publishing<D> {
+    destinations: BTreeMap<DestinationName, Arc<D>>,
+    clock: ProcessClock,
+    unstarted: Vec<Batch>,
+    running: FuturesUnordered<BoxFuture<'static, ()>>,
+    sender: mpsc::UnboundedSender<(PublishId, Outcome)>,
+    /// The engine's windows bound this queue.
+    outcomes: mpsc::UnboundedReceiver<(PublishId, Outcome)>,
+}
+
+impl<D: Destination + 'static> Publishing<D> {
+    pub(super) fn new(destinations: BTreeMap<DestinationName, Arc<D>>, clock: ProcessClock) -> Self {
+        let (sender, outcomes) = mpsc::unbounded_channel();
+        Self {
+            destinations,
+            clock,
+            unstarted: Vec::new(),
+            running: FuturesUnordered::new(),
+            sender,
+            outcomes,
+        }
+    }
+
+    /// Adds a publish to the last batch, or begins a new one, so that publishes keep their order.
+    pub(super) fn add(&mut self, id: PublishId, mode: PublishMode, publish: Publish) {
+        failpoint::pass("publish.before_first_byte");
+        let destination = &publish.route.destination;
+        let deadline = publish.deadline;
+        let fits = |batch: &&mut Batch| {
+            batch.deadline == deadline && batch.mode == mode && batch.destination == *destination
+        };
+        if let Some(batch) = self.unstarted.last_mut().filter(fits) {
+            batch.ids.push(id);
+            batch.publishes.push(publish);
+        } else {
+            let destination = destination.clone();
+            self.unstarted.push(Batch {
+                destination,
+                mode,
+                deadline,
+                ids: vec![id],
+                publishes: vec![publish],
+            });
+        }
+    }
+
+    /// Runs the publishes until at least one has an outcome, and returns the outcomes. Cancelling it loses none.
+    pub(super) async fn next_outcomes(&mut self) -> Outcomes {
+        for batch in self.unstarted.drain(..) {
+            let destination = Arc::clone(&self.destinations[&batch.destination]);
+            let overdue = self.clock.instant(batch.deadline) + OVERDUE;
+            // Once tokio's cooperative budget is spent, every further publish of the batch would be polled in vain.
+            self.running
+                .push(unconstrained(publish(destination, batch, overdue, self.sender.clone())).boxed());
+        }
+        let mut outcomes = Vec::new();
+        loop {
+            tokio::select! {
+                biased;
+                Some(()) = self.running.next() => {}
+                _ = self.outcomes.recv_many(&mut outcomes, OUTCOMES_PER_STEP) => return outcomes,
+            }
+        }
+    }
+}
+
+/// Publishes a batch, and sends exactly one outcome for each of its events.
+async fn publish<D: Destination>(
+    destination: Arc<D>,
+    batch: Batch,
+    overdue: Instant,
+    outcomes: mpsc::UnboundedSender<(PublishId, Outcome)>,
+) {
+    let mut unanswered: Vec<Option<PublishId>> = batch.ids.into_iter().map(Some).collect();
+    // Sending fails only after the relay has stopped.
+    let send = |id, outcome| drop(outcomes.send((id, outcome)));
+    let mut report = |index: usize, outcome| {
+        if let Some(id) = unanswered.get_mut(index).and_then(Option::take) {
+            send(id, outcome);
+        }
+    };
+    let _ = timeout_at(overdue, destination.publish_batch(batch.mode, batch.publishes, &mut report)).await;
+    for id in unanswered.into_iter().flatten() {
+        send(id, Outcome::Unknown(UnknownReason::ConfirmTimedOut));
+    }
+}

@@ -1,0 +1,110 @@
+//! Sizes a relay's batches: small under light load, and large in a backlog that drains quickly.
+//!
+//! Large batches spread the cost of each statement and round trip over more events. But a crash repeats all rows that
+//! the relay holds, and rows that wait for a slow destination use up their lease. So the sizes grow by one step only
+//! after the relay has sent as many rows as it may hold, in a small part of a lease. Limits in bytes always apply.
+
+use crate::time::Monotonic;
+
+use super::settings::{Order, RelaySettings};
+
+/// The sizes that a relay with default settings moves through.
+const STEPS: [Sizes; 4] = [
+    Sizes { batch_rows: 500, held_rows: 1000 },
+    Sizes { batch_rows: 500, held_rows: 2000 },
+    Sizes { batch_rows: 1000, held_rows: 4000 },
+    Sizes { batch_rows: 2000, held_rows: 8000 },
+];
+const LAST_STEP: usize = STEPS.len() - 1;
+
+/// The defaults of the settings `batch_rows` and `held_rows`. They stand for all of [`STEPS`].
+pub(super) const AUTOMATIC_BATCH_ROWS: u32 = STEPS[LAST_STEP].batch_rows;
+pub(super) const AUTOMATIC_HELD_ROWS: usize = STEPS[LAST_STEP].held_rows;
+
+/// The sizes grow if the held rows are sent within the lease divided by this: 1 s by default.
+const QUICK_LEASE_DIVISOR: u32 = 30;
+/// The sizes shrink if that takes longer than the lease divided by this: 3 s by default.
+const SLOW_LEASE_DIVISOR: u32 = 10;
+
+/// The row limits that apply at one moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Sizes {
+    pub(super) batch_rows: u32,
+    pub(super) held_rows: usize,
+}
+
+impl Sizes {
+    pub(super) fn smallest(settings: &RelaySettings) -> Self {
+        Self::at(0, settings)
+    }
+
+    pub(super) fn largest(settings: &RelaySettings) -> Self {
+        Self::at(LAST_STEP, settings)
+    }
+
+    /// Returns the sizes of a step, with the limits that the user has set in place of the automatic ones.
+    fn at(step: usize, settings: &RelaySettings) -> Self {
+        let has_automatic_batches = settings.batch_rows == AUTOMATIC_BATCH_ROWS;
+        // An ordered relay waits for a settle between two events of an aggregate, so it needs short writes.
+        let grows = has_automatic_batches && settings.order == Order::Competing;
+        let automatic = STEPS[if grows { step } else { 0 }];
+        let held_rows =
+            if settings.held_rows == AUTOMATIC_HELD_ROWS { automatic.held_rows } else { settings.held_rows };
+        if has_automatic_batches {
+            let half = u32::try_from(held_rows / 2).unwrap_or(u32::MAX);
+            Self { batch_rows: automatic.batch_rows.min(half.max(1)), held_rows: held_rows.max(1) }
+        } else {
+            let batch_rows = settings.batch_rows;
+            Self { batch_rows, held_rows: held_rows.max(2 * batch_rows as usize) }
+        }
+    }
+}
+
+/// What the sizes depend on.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Load {
+    /// Whether the last claim left due rows behind.
+    pub(super) has_backlog: bool,
+    pub(super) held_rows: usize,
+    /// The number of rows that were marked SENT since the relay started.
+    pub(super) sent_rows: u64,
+}
+
+/// The current step, and the measurement that decides the next one.
+#[derive(Debug, Default)]
+pub(super) struct Sizing {
+    /// Whether the store can use large batches.
+    pub(super) may_grow: bool,
+    step: usize,
+    measured_since: Monotonic,
+    /// [`Load::sent_rows`] at `measured_since`.
+    sent_before: u64,
+}
+
+impl Sizing {
+    pub(super) fn sizes(&self, settings: &RelaySettings) -> Sizes {
+        Sizes::at(self.step, settings)
+    }
+
+    pub(super) fn has_grown(&self, settings: &RelaySettings) -> bool {
+        self.sizes(settings) != Sizes::smallest(settings)
+    }
+
+    /// Ends the measurement if it has a result, and starts the next one.
+    pub(super) fn update(&mut self, now: Monotonic, load: Load, settings: &RelaySettings) {
+        let took = now.since(self.measured_since);
+        let has_sent_enough = load.sent_rows - self.sent_before >= STEPS[self.step].held_rows as u64;
+        let is_light = !load.has_backlog && load.held_rows <= STEPS[0].held_rows;
+        if is_light || !self.may_grow {
+            self.step = 0;
+        } else if took > settings.lease / SLOW_LEASE_DIVISOR {
+            self.step = self.step.saturating_sub(1);
+        } else if !has_sent_enough {
+            return;
+        } else if took <= settings.lease / QUICK_LEASE_DIVISOR {
+            self.step = LAST_STEP.min(self.step + 1);
+        }
+        self.measured_since = now;
+        self.sent_before = load.sent_rows;
+    }
+}
