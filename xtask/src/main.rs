@@ -1,10 +1,10 @@
-//! The task runner of this repository: `cargo xtask services|test|tidy|model|explore|mutants|fuzz|torture|compare|dist`.
+//! The task runner of this repository: `cargo xtask services|test|tidy|model|explore|mutants|fuzz|torture|cost|compare|dist`.
 //!
 //! - [`services`] runs real servers for the tests, from privately unpacked Debian packages.
 //! - [`test`] runs the tests that need servers, and linters such as [`tidy`] (layout and style) and [`dependencies`] (`deny.toml`).
 //! - [`model`], [`simulate`], [`fuzz`] and [`torture`] start the model checker, the simulator, the fuzz
 //!   targets and the crash test.
-//! - [`compare`] measures consign against Debezium.
+//! - [`cost`] counts the relay's work per event, and [`compare`] measures consign against Debezium.
 //! - [`dist`] builds and checks the packages.
 //! - [`workspace`] locates the repository and cargo.
 
@@ -13,6 +13,7 @@
 extern crate anstream;
 
 mod compare;
+mod cost;
 mod dependencies;
 mod dist;
 mod fuzz;
@@ -68,6 +69,10 @@ usage: cargo xtask <command>
         kill relays, consumers and servers under load, then audit the data (100000 events per round)
   torture --list [--json]      list the known faults and the tests that cover each
 
+  cost [--binary FILE] [--only MODE]... [--json]
+        count the relay's instructions and allocations per event with callgrind (FILE, or a release build)
+        MODE: append_only source_table exclusive competing
+
   compare [--binary FILE] [--rounds N] [--events N] [--steady-seconds N] [--debezium-poll-ms N]
           [--only NAME[/NAME...]]... [--json]
         run Debezium and consign (FILE, or a dist build) in turn; print rates, CPU time, latency and memory
@@ -95,9 +100,10 @@ fn main() -> ExitCode {
         ["mutants", rest @ ..] => simulate::mutants(rest),
         ["fuzz", rest @ ..] => fuzz::run(rest),
         ["torture", rest @ ..] => torture::run(rest),
+        ["cost", rest @ ..] if !rest.contains(&"--help") => cost::run(rest),
         ["compare", rest @ ..] if !rest.contains(&"--help") => compare::run(rest),
         ["dist", rest @ ..] => dist::run(rest),
-        [] | ["help" | "--help" | "-h"] | ["compare", ..] => {
+        [] | ["help" | "--help" | "-h"] | ["cost" | "compare", ..] => {
             print!("{USAGE}");
             return ExitCode::SUCCESS;
         }
