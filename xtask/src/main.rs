@@ -73,12 +73,15 @@ usage: cargo xtask <command>
         count the relay's instructions and allocations per event with callgrind (FILE, or a release build)
         MODE: append_only source_table exclusive competing
 
-  compare [--binary FILE] [--rounds N] [--events N] [--steady-seconds N] [--debezium-poll-ms N]
-          [--only NAME[/NAME...]]... [--json]
+  compare [--binary FILE] [--baseline FILE] [--only NAME[/NAME...]]... [--no-debezium] [--no-postponed]
+          [--rounds N] [--backlog-seconds N | --events N] [--steady-seconds N] [--debezium-poll-ms N] [--json]
         run Debezium and consign (FILE, or a dist build) in turn; print rates, CPU time, latency and memory
-        NAME: mysql postgres rabbitmq kafka backlog steady, as in `--only mysql/kafka --only backlog`
-        defaults: 5 rounds (1-100), backlogs of 50000 events (10000-1000000), 3 s of steady load (1-600),
-        and Debezium's poll.interval.ms at 10 under steady load (1-1000)
+        NAME, as in `--only mysql/kafka --only backlog`; those in brackets run only if they are named:
+          mysql postgres, rabbitmq kafka, append_only exclusive competing (lean),
+          backlog bulk steady (large growth delay)
+        --baseline adds an older consign to each round; --no-postponed skips the wait for an empty table
+        defaults: 5 rounds (1-100), backlogs that last 5 s (1-60) unless --events sets a size (10000-1000000),
+        3 s of steady load (1-600), and Debezium's poll.interval.ms at 10 under steady load (1-1000)
   compare --wire [--binary FILE] [--only mysql|postgres] [--json]
         check that Debezium and consign's preset write the same Kafka records for the same rows
 

@@ -38,6 +38,6 @@ interface Broker extends Closeable {
         }
     }
 
-    /** Returns the keys of consign's {@code [destination.NAME]} for this broker. */
-    String consignDestination();
+    /** Returns the keys of consign's {@code [destination.NAME]} for this broker, at the given port. */
+    String consignDestination(int port);
 }

@@ -16,22 +16,21 @@ final class ConsignRelay implements Relay {
     private final Path folder;
     private Process process;
 
-    /** Writes a config with the given further sections, and creates consign's tables. */
-    ConsignRelay(Options options, Servers servers, Database database, Broker broker, String sections)
-            throws Exception {
-        binary = options.binary();
+    /** Writes a config, and creates consign's tables. {@code sections} starts with the keys of the destination. */
+    ConsignRelay(Path binary, Servers servers, String storeUrl, String mode, String sections) throws Exception {
+        this.binary = binary;
         folder = servers.newFolder();
         Files.writeString(folder.resolve("consign.toml"), """
                 [store]
                 url = '%s'
                 [relay]
-                mode = 'exclusive'
+                mode = '%s'
                 [[route]]
                 event_type = '*'
                 destination = 'broker'
                 key = 'outbox.event.{aggregate_type}'
                 [destination.broker]
-                %s%s""".formatted(database.consignUrl(), broker.consignDestination(), sections));
+                %s""".formatted(storeUrl, mode, sections));
         run("migrate");
     }
 

@@ -17,19 +17,22 @@ final class Database implements AutoCloseable {
         POSTGRES
     }
 
-    static final String NAME = "shop";
+    /** The replication slot that Debezium uses by default. */
+    private static final String SLOT = "debezium";
 
     final Kind kind;
     final Servers.Server server;
+    final String name;
     private final Connection connection;
 
-    Database(Kind kind, Servers servers) throws SQLException {
+    Database(Kind kind, Servers servers, String name) throws SQLException {
         this.kind = kind;
+        this.name = name;
         server = servers.get(Options.name(kind));
         try (Connection admin = connect(choose("mysql", "postgres"));
                 Statement statement = admin.createStatement()) {
-            statement.execute("DROP DATABASE IF EXISTS " + NAME + choose("", " WITH (FORCE)"));
-            statement.execute("CREATE DATABASE " + NAME);
+            statement.execute("DROP DATABASE IF EXISTS " + name + choose("", " WITH (FORCE)"));
+            statement.execute("CREATE DATABASE " + name);
         }
         connection = connect();
     }
@@ -39,26 +42,26 @@ final class Database implements AutoCloseable {
     }
 
     Connection connect() throws SQLException {
-        return connect(NAME);
+        return connect(name);
     }
 
-    private Connection connect(String name) throws SQLException {
+    private Connection connect(String database) throws SQLException {
         String url = choose(
                 "jdbc:mysql://127.0.0.1:%d/%s?user=root&sslMode=DISABLED&useServerPrepStmts=true",
                 "jdbc:postgresql://127.0.0.1:%d/%s?user=postgres&sslmode=disable&stringtype=unspecified");
-        return DriverManager.getConnection(url.formatted(server.port(), name));
+        return DriverManager.getConnection(url.formatted(server.port(), database));
     }
 
-    String consignUrl() {
+    String consignUrl(int port) {
         String url = choose(
                 "mysql://root@127.0.0.1:%d/%s?ssl-mode=disabled",
                 "postgres://postgres@127.0.0.1:%d/%s?sslmode=disable");
-        return url.formatted(server.port(), NAME);
+        return url.formatted(port, name);
     }
 
     /** Returns the settings of the Debezium connector that captures {@code tables}. */
     Map<String, String> connector(Path folder, String... tables) {
-        String schema = choose(NAME, "public");
+        String schema = choose(name, "public");
         String included = Stream.of(tables).map(table -> schema + "." + table).collect(Collectors.joining(","));
         String port = String.valueOf(server.port());
         return choose(
@@ -68,7 +71,7 @@ final class Database implements AutoCloseable {
                         "database.user", "root",
                         "database.ssl.mode", "disabled",
                         "database.server.id", "5400",
-                        "database.include.list", NAME,
+                        "database.include.list", name,
                         "table.include.list", included,
                         "schema.history.internal", "io.debezium.storage.file.history.FileSchemaHistory",
                         "schema.history.internal.file.filename", folder.resolve("history").toString(),
@@ -78,19 +81,58 @@ final class Database implements AutoCloseable {
                         "database.port", port,
                         "database.user", "postgres",
                         "database.sslmode", "disable",
-                        "database.dbname", NAME,
+                        "database.dbname", name,
                         "table.include.list", included,
                         "plugin.name", "pgoutput",
                         "publication.autocreate.mode", "filtered"));
     }
 
-    /** Drops what a stopped connector leaves in PostgreSQL, so that the server keeps no WAL for it. */
+    /** Drops the saved slot and the publication, so that PostgreSQL keeps no WAL for the connector. */
+    void dropReplication() throws SQLException {
+        if (kind == Kind.POSTGRES) {
+            dropSlot(savedSlot());
+            execute("DROP PUBLICATION IF EXISTS dbz_publication");
+        }
+    }
+
+    /** Drops the slot of a stopped connector, but not its saved copy. */
     void dropReplicationSlot() throws Exception {
         if (kind == Kind.POSTGRES) {
             Wait.until("the replication slot to become inactive",
                     () -> number("SELECT COUNT(*) FROM pg_replication_slots WHERE active") == 0);
-            execute("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots");
-            execute("DROP PUBLICATION IF EXISTS dbz_publication");
+            dropSlot(SLOT);
+        }
+    }
+
+    /** Copies the slot of a stopped connector. The copy keeps the WAL from that position on. */
+    void saveReplicationSlot() throws SQLException {
+        copySlot(SLOT, savedSlot());
+    }
+
+    void restoreReplicationSlot() throws SQLException {
+        copySlot(savedSlot(), SLOT);
+    }
+
+    private String savedSlot() {
+        return "saved_" + name;
+    }
+
+    private void copySlot(String from, String to) throws SQLException {
+        if (kind == Kind.POSTGRES) {
+            execute("SELECT pg_copy_logical_replication_slot('%s', '%s')".formatted(from, to));
+        }
+    }
+
+    private void dropSlot(String slot) throws SQLException {
+        execute("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '%s'"
+                .formatted(slot));
+    }
+
+    /** Sets whether MySQL's commits wait for the disk. In PostgreSQL, that is a setting of each session. */
+    void setMysqlFlushes(boolean flushes) throws SQLException {
+        if (kind == Kind.MYSQL) {
+            execute("SET GLOBAL sync_binlog = %1$d, GLOBAL innodb_flush_log_at_trx_commit = %1$d"
+                    .formatted(flushes ? 1 : 0));
         }
     }
 

@@ -7,22 +7,24 @@ import java.lang.ProcessBuilder.Redirect;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 
 /** Configures Debezium and controls its JVM, which is idle while no engine runs. */
 final class DebeziumRelay implements Relay, AutoCloseable {
-    private final Database database;
+    /** The files in which Debezium keeps its position. Only MySQL has a history. */
+    private static final List<String> POSITION_FILES = List.of("offsets", "history");
+
     private final Path folder;
     private final Process jvm;
     private final Writer commands;
     private final BufferedReader replies;
     private final Properties settings = new Properties();
+    private Database database;
 
-    DebeziumRelay(Servers servers, Database database, Broker.Kind broker, String... tables) throws IOException {
-        this.database = database;
+    DebeziumRelay(Servers servers, Broker.Kind broker) throws IOException {
         folder = servers.newFolder();
-        settings.putAll(database.connector(folder, tables));
         settings.putAll(Map.of(
                 "name", "outbox",
                 "topic.prefix", "shop",
@@ -48,6 +50,47 @@ final class DebeziumRelay implements Relay, AutoCloseable {
                 .redirectError(Redirect.INHERIT));
         commands = jvm.outputWriter(StandardCharsets.UTF_8);
         replies = jvm.inputReader(StandardCharsets.UTF_8);
+    }
+
+    /** Selects the database and the tables for the following calls. */
+    void capture(Database source, String... tables) {
+        database = source;
+        settings.putAll(source.connector(folder, tables));
+    }
+
+    /** Saves the position of the stopped engine, so that {@link #restorePosition} can return to it. */
+    void savePosition() throws Exception {
+        for (String file : POSITION_FILES) {
+            replace(saved(file), folder.resolve(file));
+        }
+        database.saveReplicationSlot();
+        dropPosition();
+    }
+
+    void restorePosition() throws Exception {
+        for (String file : POSITION_FILES) {
+            replace(folder.resolve(file), saved(file));
+        }
+        database.restoreReplicationSlot();
+    }
+
+    /** Discards the position of the stopped engine, but not the saved one. */
+    void dropPosition() throws Exception {
+        for (String file : POSITION_FILES) {
+            Files.deleteIfExists(folder.resolve(file));
+        }
+        database.dropReplicationSlot();
+    }
+
+    private Path saved(String file) {
+        return folder.resolve(database.name + "." + file);
+    }
+
+    private static void replace(Path target, Path source) throws IOException {
+        Files.deleteIfExists(target);
+        if (Files.exists(source)) {
+            Files.copy(source, target);
+        }
     }
 
     /** Changes a setting for the following starts. {@code null} restores Debezium's default. */
@@ -79,9 +122,8 @@ final class DebeziumRelay implements Relay, AutoCloseable {
 
     @Override
     public void forget() throws Exception {
-        Files.deleteIfExists(folder.resolve("offsets"));
-        Files.deleteIfExists(folder.resolve("history"));
-        database.dropReplicationSlot();
+        dropPosition();
+        database.dropReplication();
     }
 
     @Override

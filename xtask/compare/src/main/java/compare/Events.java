@@ -1,32 +1,75 @@
 package compare;
 
+import java.sql.Connection;
 import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.FutureTask;
+import java.util.function.IntFunction;
 
-/** Writes events in bulk. An event has a random UUID, and a JSON payload of 255 bytes that holds its number. */
+/** Writes backlogs inside the database. An event has a random UUID, and a JSON payload that holds its number. */
 final class Events {
+    static final int PAYLOAD_BYTES = 255;
+    static final int LARGE_PAYLOAD_BYTES = 10_000;
     /** Events with this number or a higher one only show that a relay is ready. */
     static final int PROBE = 90_000_000;
 
     private static final int DIGITS = 8;
     private static final int ROWS_PER_TRANSACTION = 1000;
+    private static final int WRITERS = Math.min(4, Runtime.getRuntime().availableProcessors());
     // Both databases return this spelling unchanged.
     private static final String BEFORE = "{\"n\": \"";
-    private static final String AFTER = "\", \"pad\": \"" + "x".repeat(227) + "\"}";
+    private static final String BEFORE_PAD = "\", \"pad\": \"";
+    private static final String AFTER_PAD = "\"}";
+    private static final int BYTES_WITHOUT_PAD = (BEFORE + BEFORE_PAD + AFTER_PAD).length() + DIGITS;
+    private static final String AFTER = after(PAYLOAD_BYTES);
 
     private Events() {}
 
-    static void createTables(Database database) throws SQLException {
-        String json = database.choose("JSON", "JSONB");
-        for (Contender contender : new Contender[] {Contender.DEBEZIUM, Contender.APPEND_ONLY}) {
-            database.createDebeziumTable(contender.table, "VARCHAR(255) NOT NULL", json, "");
+    static void createTables(Database database, Contender contender) throws SQLException {
+        if (contender.hasDebeziumTable()) {
+            String json = database.choose("JSON", "JSONB");
+            database.createDebeziumTable(contender.table(), "VARCHAR(255) NOT NULL", json, "");
         }
         database.execute(
                 "CREATE TABLE orders (id BIGINT PRIMARY KEY, customer BIGINT NOT NULL, cents BIGINT NOT NULL)");
+        database.execute("CREATE TABLE flushes (n INT PRIMARY KEY)");
+        database.execute("INSERT INTO flushes VALUES (0)");
         database.execute("CREATE TABLE numbers (n INT PRIMARY KEY)");
         database.execute("""
                 INSERT INTO numbers WITH RECURSIVE up (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM up WHERE n < %d)
                 SELECT n FROM up""".formatted(ROWS_PER_TRANSACTION - 1));
+        if (contender == Contender.DEBEZIUM) {
+            createWriter(database, contender);
+        }
+    }
+
+    /** Creates the procedure that commits one order and one event at a time. */
+    private static void createWriter(Database database, Contender contender) throws SQLException {
+        String head = "CREATE PROCEDURE write_orders(n0 INT, n1 INT, step INT, tail TEXT) ";
+        String body = "INSERT INTO orders VALUES (n, 7, 1999); %s VALUES (%s); COMMIT;"
+                .formatted(contender.insert(), values(database, "n", "tail"));
+        String loop = database.choose(
+                """
+                BEGIN DECLARE n INT DEFAULT n0;
+                    WHILE n < n1 DO START TRANSACTION; %s SET n = n + step; END WHILE;
+                END""",
+                "LANGUAGE plpgsql AS $$ BEGIN FOR n IN n0 .. n1 - 1 BY step LOOP %s END LOOP; END $$");
+        database.execute(head + loop.formatted(body));
+    }
+
+    /** Returns the part of a payload that follows the number. */
+    private static String after(int payloadBytes) {
+        return BEFORE_PAD + "x".repeat(payloadBytes - BYTES_WITHOUT_PAD) + AFTER_PAD;
+    }
+
+    /** Returns the values for {@link Contender#insert}. Both arguments are SQL expressions. */
+    private static String values(Database database, String number, String after) {
+        String id = database.choose("BIN_TO_UUID(RANDOM_BYTES(16))", "gen_random_uuid()");
+        String payload = "CONCAT('%s', LPAD(CONCAT(%s), %d, '0'), %s)".formatted(BEFORE, number, DIGITS, after);
+        return "%s, 'order', CONCAT(%s), 'OrderPaid', CAST(%s AS JSON)".formatted(id, number, payload);
     }
 
     static String payload(int number) {
@@ -47,16 +90,53 @@ final class Events {
         return number;
     }
 
-    /** Inserts the events with the numbers below {@code count}. */
-    static void fill(Database database, Contender contender, int count) throws SQLException {
-        String id = database.choose("BIN_TO_UUID(RANDOM_BYTES(16))", "gen_random_uuid()");
-        for (int first = 0; first < count; first += ROWS_PER_TRANSACTION) {
-            String number = "CONCAT(n + " + first + ")";
-            String payload = "CONCAT('%s', LPAD(%s, %d, '0'), '%s')".formatted(BEFORE, number, DIGITS, AFTER);
-            database.execute(contender.insert()
-                    + "SELECT %s, 'order', %s, 'OrderPaid', CAST(%s AS JSON) FROM numbers WHERE n < %d"
-                            .formatted(id, number, payload, count - first));
+    /** Writes the events from {@code first} to below {@code end}, each in a transaction with its order. */
+    static void writeWithOrders(Stage stage, int payloadBytes, int first, int end) throws Exception {
+        write(stage, writer -> List.of(
+                "CALL write_orders(%d, %d, %d, '%s')".formatted(first + writer, end, WRITERS, after(payloadBytes))));
+    }
+
+    /** Writes the events from {@code first} to below {@code end} in large transactions, without orders. */
+    static void writeInBulk(Stage stage, int payloadBytes, int first, int end) throws Exception {
+        String after = "'" + after(payloadBytes) + "'";
+        write(stage, writer -> {
+            List<String> inserts = new ArrayList<>();
+            for (int at = first + writer * ROWS_PER_TRANSACTION; at < end; at += WRITERS * ROWS_PER_TRANSACTION) {
+                inserts.add(stage.contender().insert() + "SELECT %s FROM numbers WHERE n < %d"
+                        .formatted(values(stage.database(), "n + " + at, after), end - at));
+            }
+            return inserts;
+        });
+    }
+
+    /** Runs the statements of all writers in parallel. Their commits do not wait for the disk. */
+    private static void write(Stage stage, IntFunction<List<String>> statementsOfWriter) throws Exception {
+        Database database = stage.database();
+        // Only Debezium needs its backlog in the binary log.
+        String setup = database.choose(
+                "SET sql_log_bin = " + (stage.contender().isDebezium() ? 1 : 0), "SET synchronous_commit = off");
+        database.setMysqlFlushes(false);
+        List<FutureTask<Void>> writers = new ArrayList<>();
+        for (int writer = 0; writer < WRITERS; writer++) {
+            List<String> statements = statementsOfWriter.apply(writer);
+            writers.add(new FutureTask<>(() -> {
+                try (Connection connection = database.connect();
+                        Statement statement = connection.createStatement()) {
+                    statement.execute(setup);
+                    for (String sql : statements) {
+                        statement.execute(sql);
+                    }
+                }
+                return null;
+            }));
         }
+        writers.forEach(writer -> new Thread(writer).start());
+        for (FutureTask<Void> writer : writers) {
+            writer.get();
+        }
+        database.setMysqlFlushes(true);
+        // This commit flushes the logs, which the relay's first commit would otherwise have to do.
+        database.execute("UPDATE flushes SET n = n + 1");
     }
 
     static void insertProbe(Database database, Contender contender, int number) throws SQLException {

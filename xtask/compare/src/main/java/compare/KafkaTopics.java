@@ -3,6 +3,7 @@ package compare;
 import java.io.Closeable;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -11,6 +12,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewTopic;
+import org.apache.kafka.clients.admin.RecordsToDelete;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
@@ -19,21 +21,20 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 /** Kafka topics of twelve partitions, which are read without a consumer group. */
 final class KafkaTopics implements Broker {
     private static final int PARTITIONS = 12;
+    private static final Map<String, String> DELETE_AT_ONCE = Map.of("file.delete.delay.ms", "0");
 
-    private final int port;
+    private final Admin admin;
     private final List<String> names;
     private final List<TopicPartition> partitions = new ArrayList<>();
     private final KafkaConsumer<byte[], byte[]> consumer;
 
     KafkaTopics(int port, List<String> names) throws ExecutionException, InterruptedException {
-        this.port = port;
         this.names = names;
-        Map<String, Object> settings = Map.of("bootstrap.servers", "127.0.0.1:" + port);
-        try (Admin admin = Admin.create(settings)) {
-            var existing = admin.listTopics().names().get();
-            var missing = names.stream().filter(name -> !existing.contains(name));
-            admin.createTopics(missing.map(name -> new NewTopic(name, PARTITIONS, (short) 1)).toList()).all().get();
-        }
+        admin = Admin.create(Map.<String, Object>of("bootstrap.servers", "127.0.0.1:" + port));
+        var existing = admin.listTopics().names().get();
+        var missing = names.stream().filter(name -> !existing.contains(name));
+        var topics = missing.map(name -> new NewTopic(name, PARTITIONS, (short) 1).configs(DELETE_AT_ONCE));
+        admin.createTopics(topics.toList()).all().get();
         for (String name : names) {
             for (int partition = 0; partition < PARTITIONS; partition++) {
                 partitions.add(new TopicPartition(name, partition));
@@ -47,9 +48,15 @@ final class KafkaTopics implements Broker {
         consumer.assign(partitions);
     }
 
+    /** Also deletes the records, because the backlogs of a comparison would fill many gigabytes. */
     @Override
-    public void reset() {
-        consumer.endOffsets(partitions).forEach(consumer::seek);
+    public void reset() throws ExecutionException, InterruptedException {
+        Map<TopicPartition, RecordsToDelete> read = new HashMap<>();
+        consumer.endOffsets(partitions).forEach((partition, end) -> {
+            consumer.seek(partition, end);
+            read.put(partition, RecordsToDelete.beforeOffset(end));
+        });
+        admin.deleteRecords(read).all().get();
     }
 
     @Override
@@ -79,7 +86,7 @@ final class KafkaTopics implements Broker {
     }
 
     @Override
-    public String consignDestination() {
+    public String consignDestination(int port) {
         String topic = "{ name = '%s', partitions = " + PARTITIONS + ", replicas = 1 }";
         String topics = String.join(", ", names.stream().map(topic::formatted).toList());
         return "type = 'kafka'\nurl = 'kafka://127.0.0.1:" + port + "'\ntopic = [" + topics + "]\n";
@@ -88,5 +95,6 @@ final class KafkaTopics implements Broker {
     @Override
     public void close() {
         consumer.close();
+        admin.close();
     }
 }

@@ -65,7 +65,7 @@ final class Load {
                     ? null
                     : connection.prepareStatement(contender.insert() + "VALUES (?, 'order', ?, 'OrderPaid', ?)");
             PreparedStatement delete = contender == Contender.DEBEZIUM
-                    ? connection.prepareStatement("DELETE FROM " + contender.table + " WHERE id = ?")
+                    ? connection.prepareStatement("DELETE FROM " + contender.table() + " WHERE id = ?")
                     : null;
             while (!stopping) {
                 int number = started.getAndIncrement();

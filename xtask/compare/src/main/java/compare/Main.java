@@ -1,6 +1,7 @@
 package compare;
 
 import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.List;
 
 /**
@@ -8,8 +9,10 @@ import java.util.List;
  *
  * <ul>
  *   <li>{@link Options} is the command line, and {@link Servers} starts and removes the servers.
- *   <li>{@link Pair} runs the rounds for one {@link Database} and one {@link Broker}. The workloads
- *       {@link Backlog} and {@link Steady} run on a {@link Stage}, and {@link Report} prints each {@link Figure}.
+ *   <li>{@link Pair} runs the rounds for one {@link Database} and one {@link Broker}, and {@link Lineup} sets up
+ *       a {@link Stage} for each contender. {@link Report} prints each {@link Figure}.
+ *   <li>{@link Backlog}, {@link LoggedBacklog} and {@link Steady} are the measurements. {@link DelayProxy} adds
+ *       round-trip time.
  *   <li>{@link Relay} controls the process of a {@link Contender}. {@link DebeziumEngineMain} is the program
  *       in Debezium's process, and publishes through a {@link Sink}.
  *   <li>{@link Events} and {@link Load} write events, {@link Arrivals} checks that they arrive, and
@@ -18,6 +21,8 @@ import java.util.List;
  * </ul>
  */
 public final class Main {
+    private static final long START_NANOS = System.nanoTime();
+
     private Main() {}
 
     public static void main(String[] arguments) {
@@ -25,7 +30,7 @@ public final class Main {
         try {
             options = Options.parse(List.of(arguments));
         } catch (IllegalArgumentException error) {
-            progress(error.getMessage() + "; `cargo xtask help` lists the options");
+            System.err.println("compare: " + error.getMessage() + "; `cargo xtask help` lists the options");
             System.exit(2);
             return;
         }
@@ -55,11 +60,14 @@ public final class Main {
         try {
             for (Database.Kind database : options.databases()) {
                 for (Broker.Kind broker : options.brokers()) {
-                    results.add(Pair.run(options, servers, database, broker));
+                    Pair.Result result = new Pair.Result(database, broker, new EnumMap<>(Options.Workload.class));
+                    results.add(result);
+                    Pair.run(options, servers, result);
                 }
             }
         } finally {
-            // A failure must not discard the pairs that were already measured.
+            // A failure must not discard the rounds that were already measured.
+            results.removeIf(result -> result.rounds().isEmpty());
             if (!results.isEmpty()) {
                 Report.print(options, servers, results);
             }
@@ -70,7 +78,7 @@ public final class Main {
     /** Prints to stderr, because stdout is reserved for the results. */
     static void progress(String message) {
         if (!Servers.isStopping()) {
-            System.err.println("compare: " + message);
+            System.err.printf("compare: [%d s] %s%n", (System.nanoTime() - START_NANOS) / 1_000_000_000, message);
         }
     }
 }

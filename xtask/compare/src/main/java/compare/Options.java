@@ -7,31 +7,56 @@ import java.util.Arrays;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Locale;
+import java.util.OptionalInt;
 
-/** The command line. The usage text is in xtask/src/main.rs. */
+/** The command line. The usage text is in xtask/src/main.rs. {@code baseline} is null unless it is given. */
 record Options(
         boolean json,
         boolean wire,
         Path binary,
+        Path baseline,
+        boolean debezium,
+        boolean bulk,
+        boolean postponed,
         int rounds,
-        int events,
+        OptionalInt events,
+        int backlogSeconds,
         int steadySeconds,
         int debeziumPollMillis,
         List<Database.Kind> databases,
         List<Broker.Kind> brokers,
-        List<Workload> workloads) {
+        List<Workload> workloads,
+        List<Mode> modes) {
 
+    /** In the order in which they run. */
     enum Workload {
         BACKLOG,
-        STEADY
+        STEADY,
+        GROWTH,
+        DELAY,
+        /** Last, because it raises the peak memory of Debezium's JVM and has warm-up rates of its own. */
+        LARGE
+    }
+
+    enum Mode {
+        /** A table like Debezium's. */
+        APPEND_ONLY,
+        /** The same with lean AMQP properties. */
+        LEAN,
+        EXCLUSIVE,
+        COMPETING
     }
 
     static Options parse(List<String> arguments) {
         boolean json = false;
         boolean wire = false;
         Path binary = null;
+        Path baseline = null;
+        boolean debezium = true;
+        boolean postponed = true;
         int rounds = 5;
-        int events = 50_000;
+        OptionalInt events = OptionalInt.empty();
+        int backlogSeconds = 5;
         int steadySeconds = 3;
         int pollMillis = 10;
         List<String> only = new ArrayList<>();
@@ -40,25 +65,55 @@ record Options(
             switch (option) {
                 case "--json" -> json = true;
                 case "--wire" -> wire = true;
-                case "--binary" -> binary = executable(value(option, words));
+                case "--binary" -> binary = executable(option, words);
+                case "--baseline" -> baseline = executable(option, words);
+                case "--no-debezium" -> debezium = false;
+                case "--no-postponed" -> postponed = false;
                 case "--rounds" -> rounds = number(option, words, 1, 100);
-                case "--events" -> events = number(option, words, 10_000, 1_000_000);
+                case "--events" -> events = OptionalInt.of(number(option, words, 10_000, 1_000_000));
+                case "--backlog-seconds" -> backlogSeconds = number(option, words, 1, 60);
                 case "--steady-seconds" -> steadySeconds = number(option, words, 1, 600);
                 case "--debezium-poll-ms" -> pollMillis = number(option, words, 1, 1000);
                 case "--only" -> only.addAll(List.of(value(option, words).split("[/,]", -1)));
                 default -> throw new IllegalArgumentException("unknown option `" + option + "`");
             }
         }
-        List<Database.Kind> databases = take(only, Database.Kind.values());
-        List<Broker.Kind> brokers =
-                wire ? take(only, new Broker.Kind[] {Broker.Kind.KAFKA}) : take(only, Broker.Kind.values());
-        List<Workload> workloads = wire ? List.of() : take(only, Workload.values());
+        List<Database.Kind> databases = take(only, Database.Kind.values(), List.of(Database.Kind.values()));
+        Broker.Kind[] knownBrokers = wire ? new Broker.Kind[] {Broker.Kind.KAFKA} : Broker.Kind.values();
+        List<Broker.Kind> brokers = take(only, knownBrokers, List.of(knownBrokers));
+        List<Workload> workloads = List.of();
+        List<Mode> modes = List.of();
+        boolean bulk = false;
+        if (!wire) {
+            // The bulk-written case is a further contender in the rounds of the backlog.
+            bulk = only.contains("bulk") || Arrays.stream(Workload.values()).noneMatch(it -> only.contains(name(it)));
+            only.replaceAll(word -> word.equals("bulk") ? name(Workload.BACKLOG) : word);
+            workloads = take(only, Workload.values(), List.of(Workload.BACKLOG, Workload.STEADY));
+            modes = take(only, Mode.values(), List.of(Mode.APPEND_ONLY, Mode.EXCLUSIVE, Mode.COMPETING));
+        }
         if (!only.isEmpty()) {
-            String known = wire ? "mysql or postgres" : "mysql, postgres, rabbitmq, kafka, backlog or steady";
+            String known = wire ? "mysql or postgres" : "the name of a database, broker, workload or mode";
             throw new IllegalArgumentException("--only takes " + known + ", not `" + only.get(0) + "`");
         }
-        return new Options(
-                json, wire, binary, rounds, events, steadySeconds, pollMillis, databases, brokers, workloads);
+        if (modes.equals(List.of(Mode.LEAN))) {
+            if (!brokers.contains(Broker.Kind.RABBITMQ)) {
+                throw new IllegalArgumentException("the mode `lean` needs the broker rabbitmq");
+            }
+            brokers = List.of(Broker.Kind.RABBITMQ);
+        }
+        return new Options(json, wire, binary, baseline, debezium, bulk, postponed, rounds, events, backlogSeconds,
+                steadySeconds, pollMillis, databases, brokers, workloads, modes);
+    }
+
+    List<Contender> contenders(Workload workload, Broker.Kind broker) {
+        return Arrays.stream(Contender.values()).filter(contender -> switch (contender) {
+            case NO_OUTBOX -> workload == Workload.STEADY;
+            // These two workloads compare consign with itself.
+            case DEBEZIUM -> debezium && workload != Workload.GROWTH && workload != Workload.DELAY;
+            case DEBEZIUM_BULK -> debezium && bulk && workload == Workload.BACKLOG;
+            case LEAN -> modes.contains(Mode.LEAN) && broker == Broker.Kind.RABBITMQ;
+            default -> modes.contains(contender.mode) && (baseline != null || !contender.isBaseline);
+        }).toList();
     }
 
     /** Returns the name of a constant on the command line and in the results. */
@@ -66,11 +121,11 @@ record Options(
         return constant.name().toLowerCase(Locale.ROOT);
     }
 
-    /** Removes the names of constants from {@code words}. Returns those constants, or all if none is named. */
-    private static <T extends Enum<T>> List<T> take(List<String> words, T[] all) {
+    /** Removes the names of constants from {@code words}. Returns those constants, or else {@code usual}. */
+    private static <T extends Enum<T>> List<T> take(List<String> words, T[] all, List<T> usual) {
         List<T> named = Arrays.stream(all).filter(constant -> words.contains(name(constant))).toList();
         words.removeAll(named.stream().map(Options::name).toList());
-        return named.isEmpty() ? List.of(all) : named;
+        return named.isEmpty() ? usual : named;
     }
 
     private static String value(String option, Iterator<String> words) {
@@ -90,10 +145,11 @@ record Options(
         return number;
     }
 
-    private static Path executable(String name) {
+    private static Path executable(String option, Iterator<String> words) {
+        String name = value(option, words);
         Path file = Path.of(name).toAbsolutePath();
         if (!Files.isRegularFile(file) || !Files.isExecutable(file)) {
-            throw new IllegalArgumentException("--binary " + name + " is not an executable file");
+            throw new IllegalArgumentException(option + " " + name + " is not an executable file");
         }
         return file;
     }

@@ -1,5 +1,6 @@
 package compare;
 
+import compare.Backlog.After;
 import compare.Options.Workload;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -18,108 +19,217 @@ final class Pair {
         }
     }
 
-    private static final int WARM_UP_BACKLOGS = 2;
+    private interface Measurement {
+        Map<Figure, Double> run(Contender contender, int round) throws Exception;
+    }
+
+    private interface Drain {
+        Map<Figure, Double> run(boolean isReference) throws Exception;
+    }
+
+    static final int GROWTH_EVENTS = 50_000;
+    static final int GROWTH_FACTOR = 10;
+    static final int DELAY_MILLIS = 2;
     /** Debezium waits this long for a full batch, so a longer interval would delay the end of a backlog. */
     private static final int BACKLOG_POLL_MILLIS = 10;
-    private static final List<Figure> ABOVE_BASELINE =
+    private static final List<Figure> ABOVE_NO_OUTBOX =
             List.of(Figure.CPU_US, Figure.DATABASE_CPU_US, Figure.BROKER_CPU_US);
 
     private final Options options;
-    private final DebeziumRelay debezium;
-    private final Map<Contender, Stage> stages = new EnumMap<>(Contender.class);
+    private final Lineup lineup;
+    private final Result result;
+    /** The highest rate of each contender's latest warm-up. */
+    private final Map<Contender, Double> warmRates = new EnumMap<>(Contender.class);
 
-    private Pair(Options options, DebeziumRelay debezium) {
+    private Pair(Options options, Lineup lineup, Result result) {
         this.options = options;
-        this.debezium = debezium;
+        this.lineup = lineup;
+        this.result = result;
     }
 
-    static Result run(Options options, Servers servers, Database.Kind databaseKind, Broker.Kind brokerKind)
-            throws Exception {
-        Result result = new Result(databaseKind, brokerKind, new EnumMap<>(Workload.class));
-        int port = servers.get(brokerKind.service).port();
-        try (Database database = new Database(databaseKind, servers);
-                Broker broker = brokerKind == Broker.Kind.KAFKA
-                        ? new KafkaTopics(port, List.of(Broker.DESTINATION))
-                        : new QuorumQueue(port);
-                DebeziumRelay debezium = new DebeziumRelay(servers, database, brokerKind, Contender.DEBEZIUM.table)) {
-            Pair pair = new Pair(options, debezium);
-            pair.prepare(servers, database, brokerKind, broker);
-            pair.warmUp(result.name());
-            for (int index = 0; index < options.rounds(); index++) {
-                for (Workload workload : options.workloads()) {
-                    Round round = pair.round(workload, index);
-                    result.rounds().computeIfAbsent(workload, unused -> new ArrayList<>()).add(round);
-                    Main.progress("%s, %s, round %d of %d%n%s".formatted(
-                            result.name(), Options.name(workload), index + 1, options.rounds(), Report.table(round)));
+    /** Adds each round to {@code result} as soon as it is complete. */
+    static void run(Options options, Servers servers, Result result) throws Exception {
+        try (Lineup lineup = new Lineup(options, servers, result.database(), result.broker())) {
+            Pair pair = new Pair(options, lineup, result);
+            for (Workload workload : options.workloads()) {
+                switch (workload) {
+                    case BACKLOG -> pair.backlog(workload, Events.PAYLOAD_BYTES);
+                    case LARGE -> pair.backlog(workload, Events.LARGE_PAYLOAD_BYTES);
+                    case STEADY -> pair.steady();
+                    case GROWTH -> pair.growth();
+                    case DELAY -> pair.delay();
                 }
             }
         }
-        return result;
     }
 
-    private void prepare(Servers servers, Database database, Broker.Kind kind, Broker broker) throws Exception {
-        Events.createTables(database);
-        broker.reset();
-        // Debezium's cheapest settings for an outbox: no conversion, no deletes, and no headers but the id.
-        debezium.setConverters("string", "string");
-        debezium.set("skipped.operations", "u,d,t");
-        debezium.set("extended.headers.enabled", false);
-
-        String preset = kind == Broker.Kind.KAFKA ? ConsignRelay.preset("string", "string") : "";
-        String sections = preset + ConsignRelay.appendOnly(Contender.APPEND_ONLY.table);
-        ConsignRelay appendOnly = new ConsignRelay(options, servers, database, broker, sections);
-        appendOnly.adopt();
-        Map<Contender, Relay> relays = Map.of(
-                Contender.DEBEZIUM, debezium,
-                Contender.EXCLUSIVE, new ConsignRelay(options, servers, database, broker, ""),
-                Contender.APPEND_ONLY, appendOnly);
-        long brokerPid = servers.get(kind.service).pid();
-        for (Contender contender : Contender.values()) {
-            stages.put(contender, new Stage(database, broker, brokerPid, contender, relays.get(contender)));
+    private void backlog(Workload workload, int payloadBytes) throws Exception {
+        Map<Contender, Backlog> backlogs = new EnumMap<>(Contender.class);
+        for (Contender contender : contenders(workload)) {
+            Backlog backlog = newBacklog(contender, payloadBytes, contender == Contender.DEBEZIUM_BULK);
+            warmUp(workload, backlog);
+            backlog.resize(size(contender));
+            backlogs.put(contender, backlog);
+        }
+        rounds(workload, (contender, round) -> {
+            // The postponed work can take longer than the drain, so only one round waits for it.
+            boolean waits = workload == Workload.BACKLOG && round == options.rounds() - 1
+                    && options.postponed() && contender != Contender.DEBEZIUM_BULK;
+            return drainSized(backlogs.get(contender), waits ? After.POSTPONED_WORK : After.VERIFY);
+        });
+        for (Backlog backlog : backlogs.values()) {
+            backlog.release();
         }
     }
 
-    /** Lets the JVMs of Debezium and Kafka compile the code of the workloads. */
-    private void warmUp(String name) throws Exception {
-        for (int index = 0; index < WARM_UP_BACKLOGS; index++) {
-            double rate = measure(Workload.BACKLOG, Contender.DEBEZIUM, 0).get(Figure.PER_SECOND);
-            Main.progress("%s, warm-up: Debezium drained %.0f events per second".formatted(name, rate));
+    private void steady() throws Exception {
+        if (options.debezium()) {
+            if (!warmRates.containsKey(Contender.DEBEZIUM)) {
+                Backlog backlog = newBacklog(Contender.DEBEZIUM, Events.PAYLOAD_BYTES, true);
+                warmUp(Workload.STEADY, backlog);
+                backlog.release();
+            }
+            Stage stage = lineup.stage(Contender.DEBEZIUM);
+            lineup.debezium().capture(stage.database(), Contender.DEBEZIUM.table());
+            lineup.debezium().set("poll.interval.ms", options.debeziumPollMillis());
+            Steady.run(stage, Math.min(3 * options.steadySeconds(), 15));
+        } else {
+            warmUpConsign(Workload.STEADY);
         }
-        if (options.workloads().contains(Workload.STEADY)) {
-            measure(Workload.STEADY, Contender.DEBEZIUM, Math.min(3 * options.steadySeconds(), 15));
+        rounds(Workload.STEADY, (contender, round) -> Steady.run(lineup.stage(contender), options.steadySeconds()));
+    }
+
+    private void growth() throws Exception {
+        warmUpConsign(Workload.GROWTH);
+        int small = options.events().orElse(GROWTH_EVENTS);
+        rounds(Workload.GROWTH, (contender, round) -> withReference(round, isReference -> {
+            Backlog backlog = new Backlog(lineup.stage(contender), Events.PAYLOAD_BYTES);
+            backlog.resize(isReference ? small : small * GROWTH_FACTOR);
+            return backlog.drain(After.VERIFY);
+        }));
+    }
+
+    /** The reference also goes through the proxies, so that their CPU time does not count as delay. */
+    private void delay() throws Exception {
+        warmUpConsign(Workload.DELAY);
+        try (DelayProxy toDatabase = new DelayProxy(lineup.databasePort(), false);
+                DelayProxy toBroker = new DelayProxy(lineup.brokerPort(), result.broker() == Broker.Kind.KAFKA)) {
+            rounds(Workload.DELAY, (contender, round) -> {
+                Stage stage = lineup.stageBehind(contender, toDatabase, toBroker);
+                Backlog backlog = new Backlog(stage, Events.PAYLOAD_BYTES);
+                backlog.resize(size(contender));
+                return withReference(round, isReference -> {
+                    toDatabase.setRoundTripMillis(isReference ? 0 : DELAY_MILLIS);
+                    toBroker.setRoundTripMillis(isReference ? 0 : DELAY_MILLIS);
+                    Map<Figure, Double> figures = drainSized(backlog, After.VERIFY);
+                    if (toBroker.takeForwardedBytes() < backlog.events) {
+                        throw new IllegalStateException("consign reached the broker without the proxy that delays it");
+                    }
+                    return figures;
+                });
+            });
         }
     }
 
-    private Round round(Workload workload, int index) throws Exception {
-        List<Contender> order = new ArrayList<>(List.of(Contender.values()));
-        if (workload == Workload.BACKLOG) {
-            order.remove(Contender.NO_OUTBOX);
+    /** Drains a backlog and its reference, in an order that alternates with the rounds. */
+    private static Map<Figure, Double> withReference(int round, Drain drain) throws Exception {
+        boolean referenceFirst = round % 2 == 0;
+        Map<Figure, Double> first = drain.run(referenceFirst);
+        Map<Figure, Double> second = drain.run(!referenceFirst);
+        Map<Figure, Double> figures = referenceFirst ? second : first;
+        double reference = (referenceFirst ? first : second).get(Figure.PER_SECOND);
+        figures.put(Figure.REFERENCE_PER_SECOND, reference);
+        figures.put(Figure.RATIO_TO_REFERENCE, figures.get(Figure.PER_SECOND) / reference);
+        return figures;
+    }
+
+    private Map<Figure, Double> drainSized(Backlog backlog, After after) throws Exception {
+        Map<Figure, Double> figures = backlog.drain(after);
+        if (options.events().isEmpty() && figures.get(Figure.SECONDS) < options.backlogSeconds()) {
+            Main.progress("warning: %s drained its backlog in only %.1f s"
+                    .formatted(Options.name(backlog.stage.contender()), figures.get(Figure.SECONDS)));
         }
-        // Each round starts with the next contender.
-        Collections.rotate(order, -index);
-        Map<Contender, Map<Figure, Double>> all = new EnumMap<>(Contender.class);
-        for (Contender contender : order) {
-            all.put(contender, measure(workload, contender, options.steadySeconds()));
+        return figures;
+    }
+
+    private Backlog newBacklog(Contender contender, int payloadBytes, boolean logInBulk) throws Exception {
+        Stage stage = lineup.stage(contender);
+        if (!contender.isDebezium()) {
+            return new Backlog(stage, payloadBytes);
         }
-        order.remove(Contender.NO_OUTBOX);
-        if (workload == Workload.STEADY) {
-            for (Figure figure : ABOVE_BASELINE) {
-                double baseline = all.get(Contender.NO_OUTBOX).get(figure);
-                order.forEach(contender -> all.get(contender).merge(figure, -baseline, Double::sum));
+        lineup.debezium().set("poll.interval.ms", BACKLOG_POLL_MILLIS);
+        return new LoggedBacklog(stage, lineup.debezium(), payloadBytes, logInBulk);
+    }
+
+    private void warmUpConsign(Workload workload) throws Exception {
+        for (Contender contender : contenders(workload)) {
+            if (contender.mode != null && !warmRates.containsKey(contender)) {
+                warmUp(workload, new Backlog(lineup.stage(contender), Events.PAYLOAD_BYTES));
             }
         }
-        Figure compared = workload == Workload.BACKLOG ? Figure.PER_SECOND : Figure.CPU_US;
-        Figure ratio = workload == Workload.BACKLOG ? Figure.RATIO_TO_DEBEZIUM : Figure.CPU_RATIO;
-        for (Contender contender : order) {
-            all.get(contender).put(ratio, all.get(contender).get(compared) / all.get(Contender.DEBEZIUM).get(compared));
-        }
-        return new Round(all);
     }
 
-    private Map<Figure, Double> measure(Workload workload, Contender contender, int steadySeconds) throws Exception {
-        boolean isBacklog = workload == Workload.BACKLOG;
-        debezium.set("poll.interval.ms", isBacklog ? BACKLOG_POLL_MILLIS : options.debeziumPollMillis());
-        Stage stage = stages.get(contender);
-        return isBacklog ? Backlog.run(stage, options.events()) : Steady.run(stage, steadySeconds);
+    private void warmUp(Workload workload, Backlog backlog) throws Exception {
+        // The first backlog must outlast a few batches of the fastest relay.
+        int eventsMin = result.broker() == Broker.Kind.KAFKA && workload != Workload.LARGE ? 30_000 : 10_000;
+        double rate = backlog.warmUp(title(workload), eventsMin, options.events().orElse(Integer.MAX_VALUE));
+        warmRates.put(backlog.stage.contender(), rate);
+    }
+
+    private int size(Contender contender) {
+        return options.events().orElse(Backlog.sizeFor(warmRates.get(contender), options.backlogSeconds()));
+    }
+
+    private List<Contender> contenders(Workload workload) {
+        return options.contenders(workload, result.broker());
+    }
+
+    private String title(Workload workload) {
+        return result.name() + ", " + Options.name(workload);
+    }
+
+    private void rounds(Workload workload, Measurement measurement) throws Exception {
+        for (int index = 0; index < options.rounds(); index++) {
+            List<Contender> order = new ArrayList<>(contenders(workload));
+            // Each round starts with the next contender.
+            Collections.rotate(order, -index);
+            Round round = new Round(new EnumMap<>(Contender.class));
+            for (Contender contender : order) {
+                round.figures().put(contender, measurement.run(contender, index));
+            }
+            addRatios(workload, round.figures());
+            result.rounds().computeIfAbsent(workload, unused -> new ArrayList<>()).add(round);
+            Main.progress("%s, round %d of %d%n%s"
+                    .formatted(title(workload), index + 1, options.rounds(), Report.table(round)));
+        }
+        if (options.rounds() > 1) {
+            Round medians = Report.medians(result.rounds().get(workload));
+            Main.progress("%s, medians%n%s".formatted(title(workload), Report.table(medians)));
+        }
+    }
+
+    private static void addRatios(Workload workload, Map<Contender, Map<Figure, Double>> all) {
+        boolean isSteady = workload == Workload.STEADY;
+        List<Contender> relays = all.keySet().stream().filter(it -> it != Contender.NO_OUTBOX).toList();
+        if (isSteady) {
+            for (Figure figure : ABOVE_NO_OUTBOX) {
+                double without = all.get(Contender.NO_OUTBOX).get(figure);
+                relays.forEach(contender -> all.get(contender).merge(figure, -without, Double::sum));
+            }
+        }
+        Figure compared = isSteady ? Figure.CPU_US : Figure.PER_SECOND;
+        for (Contender contender : relays) {
+            Map<Figure, Double> own = all.get(contender);
+            for (Contender other : relays) {
+                double ratio = own.get(compared) / all.get(other).get(compared);
+                if (other == Contender.DEBEZIUM) {
+                    own.put(isSteady ? Figure.CPU_RATIO : Figure.RATIO_TO_DEBEZIUM, ratio);
+                } else if (other == Contender.DEBEZIUM_BULK) {
+                    own.put(Figure.RATIO_TO_DEBEZIUM_BULK, ratio);
+                } else if (other.isBaseline && other.mode == contender.mode) {
+                    own.put(isSteady ? Figure.CPU_RATIO_TO_BASELINE : Figure.RATIO_TO_BASELINE, ratio);
+                }
+            }
+        }
     }
 }

@@ -16,12 +16,10 @@ import java.util.function.Consumer;
 final class QuorumQueue implements Broker {
     private static final int PREFETCH = 2000;
 
-    private final int port;
     private final Connection connection;
     private final Channel channel;
 
     QuorumQueue(int port) throws IOException, TimeoutException {
-        this.port = port;
         connection = connect(port);
         channel = connection.createChannel();
     }
@@ -56,7 +54,7 @@ final class QuorumQueue implements Broker {
     }
 
     @Override
-    public String consignDestination() {
+    public String consignDestination(int port) {
         return "type = 'rabbitmq'\nurl = 'amqp://guest:guest@127.0.0.1:" + port + "/%2f'\n";
     }
 

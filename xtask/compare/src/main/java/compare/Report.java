@@ -10,6 +10,8 @@ import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
+import java.util.stream.Stream;
 
 /** Prints the medians over the rounds, as tables or as JSON. */
 final class Report {
@@ -30,10 +32,11 @@ final class Report {
     static String table(Round round) {
         List<Figure> columns =
                 round.figures().values().stream().flatMap(row -> row.keySet().stream()).distinct().sorted().toList();
-        StringBuilder text = new StringBuilder(" ".repeat(13));
+        int width = round.figures().keySet().stream().mapToInt(it -> it.name().length()).max().orElse(1);
+        StringBuilder text = new StringBuilder(" ".repeat(2 + width));
         columns.forEach(figure -> text.append(cell(figure, figure.title)));
         round.figures().forEach((contender, row) -> {
-            text.append("\n  %-11s".formatted(Options.name(contender)));
+            text.append(("\n  %-" + width + "s").formatted(Options.name(contender)));
             columns.forEach(it -> text.append(cell(it, row.containsKey(it) ? it.format(row.get(it)) : "-")));
         });
         return text.toString();
@@ -63,7 +66,8 @@ final class Report {
         }
         document.put("debezium_version", Module.version())
                 .put("rounds", options.rounds())
-                .put("events", options.events())
+                .put("events", options.events().orElse(largestBacklog(results)))
+                .put("backlog_seconds", options.events().isPresent() ? null : (Integer) options.backlogSeconds())
                 .put("steady_seconds", options.steadySeconds())
                 .put("debezium_poll_ms", options.debeziumPollMillis());
         notes(options).forEach(document.putArray("notes")::add);
@@ -77,30 +81,53 @@ final class Report {
         });
     }
 
-    /** Returns the higher median of consign's two modes: the better rate, but the worse CPU time. */
+    private static int largestBacklog(List<Pair.Result> results) {
+        return results.stream()
+                .flatMap(result -> result.rounds().values().stream())
+                .flatMap(rounds -> rounds.get(0).figures().values().stream())
+                .mapToInt(row -> row.getOrDefault(Figure.EVENTS, 0.0).intValue())
+                .max()
+                .orElse(0);
+    }
+
+    /**
+     * Returns the higher median of append-only and exclusive mode: the better rate, but the worse CPU time. Returns
+     * null if the figure was measured for neither.
+     */
     private static Double highest(Pair.Result result, Workload workload, Figure figure) {
         if (!result.rounds().containsKey(workload)) {
             return null;
         }
         var medians = medians(result.rounds().get(workload)).figures();
-        double exclusive = medians.get(Contender.EXCLUSIVE).get(figure);
-        return rounded(Math.max(exclusive, medians.get(Contender.APPEND_ONLY).get(figure)));
+        return Stream.of(Contender.APPEND_ONLY, Contender.EXCLUSIVE)
+                .map(contender -> medians.getOrDefault(contender, Map.of()).get(figure))
+                .filter(Objects::nonNull)
+                .max(Double::compare)
+                .map(Report::rounded)
+                .orElse(null);
     }
 
     private static double rounded(double value) {
         return Math.round(value * 1000) / 1000.0;
     }
 
-    private static Round medians(List<Round> rounds) {
+    /** Returns each figure's median over the rounds that measured it. */
+    static Round medians(List<Round> rounds) {
         Map<Contender, Map<Figure, Double>> medians = new EnumMap<>(Contender.class);
-        rounds.get(0).figures().forEach((contender, first) -> {
-            medians.put(contender, new EnumMap<>(Figure.class));
-            for (Figure figure : first.keySet()) {
-                double[] sorted =
-                        rounds.stream().mapToDouble(it -> it.figures().get(contender).get(figure)).sorted().toArray();
-                medians.get(contender).put(figure, (sorted[(sorted.length - 1) / 2] + sorted[sorted.length / 2]) / 2);
+        for (Contender contender : rounds.get(0).figures().keySet()) {
+            Map<Figure, Double> row = new EnumMap<>(Figure.class);
+            for (Figure figure : Figure.values()) {
+                List<Double> sorted = rounds.stream()
+                        .map(round -> round.figures().get(contender).get(figure))
+                        .filter(Objects::nonNull)
+                        .sorted()
+                        .toList();
+                if (!sorted.isEmpty()) {
+                    row.put(figure, (sorted.get((sorted.size() - 1) / 2) + sorted.get(sorted.size() / 2)) / 2);
+                }
             }
-        });
+            medians.put(contender, row);
+        }
         return new Round(medians);
     }
 
@@ -109,12 +136,20 @@ final class Report {
                 "Medians of %d rounds against Debezium %s. Ratios are taken within a round."
                         .formatted(options.rounds(), Module.version()),
                 "CPU time is in µs per event. It excludes the JIT compilers, the producers and the observer.",
-                "Postponed: the work of database and relay after a backlog's last arrival, until the table is empty.",
-                "Under steady load, CPU time is the excess over no_outbox. Exclusive mode keeps its sent rows there.",
+                "Debezium's backlog has one order and one event per transaction; debezium_bulk has 1,000 events.",
+                "Postponed: the work of database and relay after the last round's backlog, until the table is empty.",
+                "Under steady load, CPU time is the excess over no_outbox. consign's own table keeps its sent rows.",
                 "Under steady load, Debezium has poll.interval.ms = %d. Its default of 500 trades latency for CPU time."
                         .formatted(options.debeziumPollMillis()),
                 "consign needs neither MySQL's binary log nor wal_level = logical, but pays for both here.",
                 "Others: the share of the machine that the kernel and other processes took."));
+        if (options.workloads().contains(Workload.GROWTH)) {
+            notes.add("Growth: the reference is a backlog that is " + Pair.GROWTH_FACTOR + " times smaller.");
+        }
+        if (options.workloads().contains(Workload.DELAY)) {
+            notes.add("Delay: proxies add %d ms to each round trip. The reference uses them without the delay."
+                    .formatted(Pair.DELAY_MILLIS));
+        }
         System.getenv().forEach((name, value) -> {
             if (name.startsWith(ConsignRelay.TUNING)) {
                 notes.add("consign ran with " + name + "=" + value + ".");

@@ -1,9 +1,10 @@
 package compare;
 
 import java.io.IOException;
+import java.sql.SQLException;
 import java.util.concurrent.atomic.AtomicBoolean;
 
-/** A contender with its servers, and the steps that both workloads share. The baseline has no relay. */
+/** A contender with its servers, and the steps that the workloads share. {@code NO_OUTBOX} has no relay. */
 record Stage(Database database, Broker broker, long brokerPid, Contender contender, Relay relay) {
     private static final int QUIET_MILLIS = 150;
     /** The share of one core below which the processes count as idle. */
@@ -45,8 +46,19 @@ record Stage(Database database, Broker broker, long brokerPid, Contender contend
         if (relay != null) {
             relay.stop();
             relay.forget();
-            database.execute("TRUNCATE TABLE " + contender.table);
         }
+        truncate();
         broker.reset();
+    }
+
+    void truncate() throws SQLException {
+        database.execute("TRUNCATE TABLE orders");
+        if (relay != null) {
+            database.execute("TRUNCATE TABLE " + contender.table());
+        }
+        if (contender.isAppendOnly() && database.kind == Database.Kind.MYSQL) {
+            // A relay that is stopped right after a backlog has not cleared its receipts.
+            database.execute("TRUNCATE TABLE consign_receipt");
+        }
     }
 }

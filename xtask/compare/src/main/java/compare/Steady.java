@@ -55,7 +55,6 @@ final class Steady {
             figures.put(Figure.MEMORY_MIB, Usage.peakMebibytes(relay.process()));
         }
         stage.clear();
-        stage.database().execute("TRUNCATE TABLE orders");
         return figures;
     }
 

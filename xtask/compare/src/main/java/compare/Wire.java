@@ -125,8 +125,9 @@ final class Wire {
         String[] tables = WireRows.TABLES.stream().map(WireRows.Table::name).toArray(String[]::new);
         try (KafkaTopics topics = new KafkaTopics(servers.get("kafka").port(), WireRows.TOPICS)) {
             for (Database.Kind kind : options.databases()) {
-                try (Database database = new Database(kind, servers);
-                        DebeziumRelay debezium = new DebeziumRelay(servers, database, Broker.Kind.KAFKA, tables)) {
+                try (Database database = new Database(kind, servers, "shop");
+                        DebeziumRelay debezium = new DebeziumRelay(servers, Broker.Kind.KAFKA)) {
+                    debezium.capture(database, tables);
                     WireRows.createTables(database);
                     for (Format format : FORMATS) {
                         compare(database, topics, debezium, format);
@@ -156,8 +157,10 @@ final class Wire {
         // The preset depends on the column types, so each table needs its own config.
         for (WireRows.Table table : format.tables()) {
             List<WireRows.Row> own = rows.stream().filter(row -> row.table().equals(table)).toList();
-            String sections = consignSections(database, table, format);
-            ConsignRelay consign = new ConsignRelay(options, servers, database, topics, sections);
+            String sections =
+                    topics.consignDestination(servers.get("kafka").port()) + consignSections(database, table, format);
+            String storeUrl = database.consignUrl(database.server.port());
+            ConsignRelay consign = new ConsignRelay(options.binary(), servers, storeUrl, "exclusive", sections);
             consign.adopt();
             consign.start();
             Map<String, Seen> actual = read(topics, consign, own);
@@ -192,7 +195,7 @@ final class Wire {
         String names = eachExtra(extra -> ", '" + extra.name() + "'");
         String columns = eachExtra(extra -> ", %1$s = '%1$s'".formatted(extra.name()));
         String types = eachExtra(extra -> ", %s = '%s'".formatted(extra.name(), extra.setting(database)));
-        String prefix = "shop.%s.%s".formatted(database.choose(Database.NAME, "public"), table.name());
+        String prefix = "shop.%s.%s".formatted(database.choose(database.name, "public"), table.name());
         return ConsignRelay.preset(format.key(), format.value())
                 + "key_type = '" + (table.hasNumericId() ? "bigint" : "text") + "'\n"
                 + "payload_type = '" + table.payloadSetting() + "'\n"

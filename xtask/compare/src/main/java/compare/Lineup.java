@@ -1,0 +1,107 @@
+package compare;
+
+import compare.Options.Mode;
+import java.io.Closeable;
+import java.io.IOException;
+import java.sql.SQLException;
+import java.util.EnumMap;
+import java.util.List;
+import java.util.Map;
+
+/** The stages of all contenders for one database server and one broker. Each is set up at its first use. */
+final class Lineup implements Closeable {
+    private final Options options;
+    private final Servers servers;
+    private final Database.Kind databaseKind;
+    private final Broker.Kind brokerKind;
+    private final Broker broker;
+    private final Map<Contender, Stage> stages = new EnumMap<>(Contender.class);
+    private DebeziumRelay debezium;
+
+    Lineup(Options options, Servers servers, Database.Kind databaseKind, Broker.Kind brokerKind) throws Exception {
+        this.options = options;
+        this.servers = servers;
+        this.databaseKind = databaseKind;
+        this.brokerKind = brokerKind;
+        broker = brokerKind == Broker.Kind.KAFKA
+                ? new KafkaTopics(brokerPort(), List.of(Broker.DESTINATION))
+                : new QuorumQueue(brokerPort());
+        broker.reset();
+    }
+
+    int databasePort() {
+        return servers.get(Options.name(databaseKind)).port();
+    }
+
+    int brokerPort() {
+        return servers.get(brokerKind.service).port();
+    }
+
+    /** Returns the process that Debezium's contenders share. */
+    DebeziumRelay debezium() throws IOException {
+        if (debezium == null) {
+            debezium = new DebeziumRelay(servers, brokerKind);
+            // Debezium's cheapest settings for an outbox: no conversion, no deletes, and no headers but the id.
+            debezium.setConverters("string", "string");
+            debezium.set("skipped.operations", "u,d,t");
+            debezium.set("extended.headers.enabled", false);
+        }
+        return debezium;
+    }
+
+    Stage stage(Contender contender) throws Exception {
+        if (!stages.containsKey(contender)) {
+            Database database = new Database(databaseKind, servers, Options.name(contender));
+            Events.createTables(database, contender);
+            Relay relay = contender.isDebezium() ? debezium() : null;
+            if (contender.mode != null) {
+                ConsignRelay consign = consign(contender, database, databasePort(), brokerPort());
+                if (contender.isAppendOnly()) {
+                    consign.adopt();
+                }
+                relay = consign;
+            }
+            stages.put(contender, new Stage(database, broker, servers.get(brokerKind.service).pid(), contender, relay));
+        }
+        return stages.get(contender);
+    }
+
+    /** Returns the stage of one of consign's contenders, with a relay that connects through the proxies. */
+    Stage stageBehind(Contender contender, DelayProxy toDatabase, DelayProxy toBroker) throws Exception {
+        Stage direct = stage(contender);
+        Relay relay = consign(contender, direct.database(), toDatabase.port(), toBroker.port());
+        return new Stage(direct.database(), broker, direct.brokerPid(), contender, relay);
+    }
+
+    private ConsignRelay consign(Contender contender, Database database, int databasePort, int brokerPort)
+            throws Exception {
+        String sections = broker.consignDestination(brokerPort);
+        if (contender.mode == Mode.LEAN) {
+            sections += "lean_properties = true\n";
+        }
+        if (contender.isAppendOnly()) {
+            sections += brokerKind == Broker.Kind.KAFKA ? ConsignRelay.preset("string", "string") : "";
+            sections += ConsignRelay.appendOnly(contender.table());
+        }
+        return new ConsignRelay(
+                contender.isBaseline ? options.baseline() : options.binary(),
+                servers,
+                database.consignUrl(databasePort),
+                contender.mode == Mode.COMPETING ? "competing" : "exclusive",
+                sections);
+    }
+
+    @Override
+    public void close() throws IOException {
+        if (debezium != null) {
+            debezium.close();
+        }
+        try (broker) {
+            for (Stage stage : stages.values()) {
+                stage.database().close();
+            }
+        } catch (SQLException error) {
+            throw new IOException("cannot close a database connection", error);
+        }
+    }
+}
