@@ -103,15 +103,16 @@ def check_in_parallel(chains: Iterable[Sequence[Project]]) -> dict[str, Future[N
         return {chain[-1].path: threads.submit(check, chain) for chain in chains}
 
 
+def run_ruff(*paths: str) -> list[Command]:
+    sources = [str(ROOT / path) for path in paths]
+    ruff = [sys.executable, "-m", "ruff"]
+    return [[*ruff, "check", "--no-cache", *sources], [*ruff, "format", "--no-cache", "--diff", *sources]]
+
+
 def lint_python(*paths: str) -> list[Command]:
     sources = [str(ROOT / path) for path in paths]
-    module = [sys.executable, "-m"]
-    search_path = f"MYPYPATH={ROOT / 'clients/conformance'}"
-    return [
-        [*module, "ruff", "check", "--no-cache", *sources],
-        [*module, "ruff", "format", "--no-cache", "--diff", *sources],
-        ["env", search_path, *module, "mypy", "--strict", f"--cache-dir={WORK / 'mypy'}", *sources],
-    ]
+    mypy = ["env", f"MYPYPATH={ROOT / 'clients/conformance'}", sys.executable, "-m", "mypy"]
+    return [*run_ruff(*paths), [*mypy, "--strict", f"--cache-dir={WORK / 'mypy'}", *sources]]
 
 
 def lint_node(path: str) -> list[Command]:

@@ -33,7 +33,10 @@ PYTHON = Language(
     "python",
     Project(
         "examples/python",
-        lint=projects.lint_python("examples/python", "examples/tests", "examples/idempotency/order.py"),
+        lint=[
+            *projects.lint_python("examples/python", "examples/tests", "examples/idempotency/order.py"),
+            *projects.run_ruff("examples/migrations"),
+        ],
         package=projects.PYTHON,
     ),
     projects.sqlalchemy_url,

@@ -3,7 +3,8 @@ import os
 from alembic import context
 from sqlalchemy import JSON, Column, MetaData, String, Table, create_engine
 
-url = os.environ["DATABASE_URL"].replace("postgres:", "postgresql+psycopg:").replace("mysql:", "mysql+pymysql:")
+url = os.environ["DATABASE_URL"]
+url = url.replace("postgres:", "postgresql+psycopg:").replace("mysql:", "mysql+pymysql:")
 
 # The application maps only the columns that it writes.
 metadata = MetaData()

@@ -54,7 +54,7 @@ fn ask(toolchain: &str, url: &str, requests: &str) -> String {
             "Order.java",
         ]),
         // Go compiles its standard library first, which is quicker without optimisation. The flags and the
-        // cache are the same as in examples/tests/languages.py, so that this happens once.
+        // cache are the same as in clients/conformance/projects.py, so that this happens once.
         "go" => command.args(["run", "-gcflags=all=-N -l -dwarf=false", "order.go"]).envs([
             ("GO111MODULE", "off"),
             ("GOPATH", "/usr/share/gocode"),
