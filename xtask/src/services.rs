@@ -2,16 +2,19 @@
 //! services.
 //!
 //! A private apt downloads the packages, which then run from a folder with their own C library. This needs no
-//! containers, no system services and, after the download, no root. Only RocketMQ and Kafka use the host's
-//! Java, which is installed if it is missing.
+//! containers, no system services and, after the download, no root. Only RocketMQ, Kafka and the AWS emulators
+//! use the host's Java or Python, which is installed if it is missing.
 //!
 //! - [`catalog`] lists the services, ports, URLs and package pins. [`site`] manages folders, the account and
 //!   locks.
-//! - [`archive`], [`maven`], [`cache`], [`program`] and [`relocation`] turn packages into runnable programs.
+//! - [`archive`], [`maven`], [`python`], [`cache`], [`program`] and [`relocation`] turn packages into runnable
+//!   programs.
 //! - [`server`] starts and stops servers, using [`process`] and [`probe`] to check their state.
-//! - [`database`], [`postgres`], [`rabbitmq`], [`rocketmq`], [`kafka`] and [`certificate`] configure them.
+//! - [`database`], [`postgres`], [`rabbitmq`], [`rocketmq`], [`kafka`], [`aws`] and [`certificate`] configure
+//!   them.
 
 pub mod archive;
+mod aws;
 mod cache;
 pub mod catalog;
 mod certificate;
@@ -23,6 +26,7 @@ mod postgres;
 mod probe;
 pub mod process;
 pub mod program;
+mod python;
 mod rabbitmq;
 mod relocation;
 mod rocketmq;
@@ -87,6 +91,13 @@ pub fn variables(site: &Site, service: Service) -> Vec<(String, String)> {
     if let Some(ports) = service.rocketmq_ports(site.port_base) {
         let name = format!("CONSIGN_TEST_{}_NAMESRV", service.name().to_uppercase());
         variables.push((name, format!("127.0.0.1:{}", ports.name_server)));
+    }
+    if matches!(service, Service::Sqs | Service::Sns) {
+        variables.extend(aws::CLIENT_VARIABLES.map(|(name, value)| (name.into(), value.into())));
+    }
+    if service == Service::Sns {
+        let python = python::interpreter(&site.program(service.package().name));
+        variables.push(("CONSIGN_TEST_BOTO3_PYTHON".into(), python.display().to_string()));
     }
     if service.backend().is_some() {
         let name = format!("CONSIGN_TEST_{}_REMOTING", service.name().to_uppercase());

@@ -44,6 +44,10 @@ pub enum Service {
     Kafkac1,
     Kafkac2,
     Kafkac3,
+    /// ElasticMQ, an emulator of Amazon SQS.
+    Sqs,
+    /// moto, an emulator of Amazon SNS. It has its own SQS for the subscribed queues.
+    Sns,
 }
 
 /// The names that select all three nodes of a cluster.
@@ -67,6 +71,8 @@ pub struct Package {
 pub enum Origin {
     Debian(Debian),
     Maven(Maven),
+    /// Requirements for pip. The first one determines the reported version.
+    Python(&'static [&'static str]),
 }
 
 /// Java artifacts of one project and version, which are fetched with their run-time dependencies.
@@ -141,6 +147,18 @@ static KAFKA: Package = Package {
         others: &[("org.slf4j", "slf4j-simple", "1.7.36")],
     }),
 };
+static ELASTICMQ: Package = Package {
+    name: "elasticmq",
+    origin: Origin::Maven(Maven {
+        group: "org.elasticmq",
+        artifacts: &["elasticmq-server_2.13"],
+        version: "1.7.1",
+        others: &[],
+    }),
+};
+// moto's extra `server` would install the dependencies of every AWS service.
+static MOTO: Package =
+    Package { name: "moto", origin: Origin::Python(&["moto[sqs,sns]==5.2.7", "flask", "flask-cors"]) };
 /// Provides `promtool` for testing alert rules. The server is never started.
 pub static PROMETHEUS: Package = unpinned("prometheus", "bookworm", &["prometheus"]);
 /// Rewrites loader and library paths in unpacked programs.
@@ -167,7 +185,7 @@ impl RocketmqPorts {
 }
 
 impl Service {
-    pub const ALL: [Self; 22] = [
+    pub const ALL: [Self; 24] = [
         Self::Mysql,
         Self::Mariadb,
         Self::Postgres,
@@ -190,6 +208,8 @@ impl Service {
         Self::Kafkac1,
         Self::Kafkac2,
         Self::Kafkac3,
+        Self::Sqs,
+        Self::Sns,
     ];
 
     pub const KAFKA_CLUSTER: [Self; 3] = [Self::Kafkac1, Self::Kafkac2, Self::Kafkac3];
@@ -232,6 +252,8 @@ impl Service {
             Self::Kafkac1 => "kafkac1",
             Self::Kafkac2 => "kafkac2",
             Self::Kafkac3 => "kafkac3",
+            Self::Sqs => "sqs",
+            Self::Sns => "sns",
         }
     }
 
@@ -250,6 +272,8 @@ impl Service {
             Self::Rabbitmq43 => &RABBITMQ43,
             Self::Rocketmq | Self::Rocketmqsync | Self::Rocketmqflush | Self::Rocketmqproxy => &ROCKETMQ,
             Self::Kafka | Self::Kafkac1 | Self::Kafkac2 | Self::Kafkac3 => &KAFKA,
+            Self::Sqs => &ELASTICMQ,
+            Self::Sns => &MOTO,
         }
     }
 
@@ -291,6 +315,8 @@ impl Service {
             Self::Mysql => 6,
             Self::Mariadb => 7,
             Self::Nats => 22,
+            Self::Sqs => 24,
+            Self::Sns => 25,
             Self::Postgres => 32,
             Self::Pgbouncer => 33,
             Self::PostgresReplica => 34,
@@ -371,6 +397,7 @@ impl Service {
                 format!("postgres://postgres@127.0.0.1:{port}/postgres")
             }
             Self::Redis => format!("redis://127.0.0.1:{port}/"),
+            Self::Sqs | Self::Sns => format!("http://127.0.0.1:{port}"),
             Self::Nats => format!("nats://127.0.0.1:{port}"),
             Self::Rabbitmq
             | Self::Rabbitmq4

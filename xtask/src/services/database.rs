@@ -54,7 +54,9 @@ pub fn initialisation(site: &Site, service: Service, program: &Program) -> Optio
         | Service::Kafka
         | Service::Kafkac1
         | Service::Kafkac2
-        | Service::Kafkac3 => None,
+        | Service::Kafkac3
+        | Service::Sqs
+        | Service::Sns => None,
     }
 }
 

@@ -38,6 +38,8 @@ pub fn answers(service: Service, base: u16) -> bool {
             exchange(port, b"AMQP\x00\x00\x09\x01", 1).is_some_and(|bytes| bytes == [1])
                 && service.tls_port(base).is_none_or(|port| connect(port).is_some())
         }
+        Service::Sqs => answers_http(port, "/health"),
+        Service::Sns => answers_http(port, "/moto-api/data.json"),
         Service::Rocketmqproxy => speaks_http2(port),
         // The proxy accepts clients before the broker has registered its topics with the name server.
         Service::Rocketmq | Service::Rocketmqsync | Service::Rocketmqflush => {
@@ -58,6 +60,11 @@ const KAFKA_FIND_COORDINATOR: &[u8] = b"\0\0\0\x0e\0\x0a\0\x01\0\0\0\x01\xff\xff
 const HTTP2_START: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 /// The type of the first frame that an HTTP/2 server sends.
 const HTTP2_SETTINGS: u8 = 4;
+
+fn answers_http(port: u16, path: &str) -> bool {
+    let request = format!("GET {path} HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nConnection: close\r\n\r\n");
+    exchange(port, request.as_bytes(), 12).is_some_and(|bytes| bytes.ends_with(b" 200"))
+}
 
 fn speaks_http2(port: u16) -> bool {
     exchange(port, HTTP2_START, 4).is_some_and(|bytes| bytes[3] == HTTP2_SETTINGS)

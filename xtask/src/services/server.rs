@@ -14,7 +14,7 @@ use super::catalog::Service;
 use super::process::{Leader, POLL_INTERVAL, until};
 use super::program::{self, Program};
 use super::site::Site;
-use super::{certificate, database, kafka, postgres, probe, progress, rabbitmq, rocketmq};
+use super::{aws, certificate, database, kafka, postgres, probe, progress, rabbitmq, rocketmq};
 
 /// Maximum wait for a server to exit or for a port to become free.
 const END_LIMIT: Duration = Duration::from_secs(30);
@@ -301,6 +301,8 @@ fn command(site: &Site, service: Service, program: &Program) -> Result<Command> 
         Service::Postgres | Service::PostgresReplica => postgres::server(site, service, program)?,
         Service::Pgbouncer => postgres::pgbouncer(site, program)?,
         Service::Redis => database::redis(site, program),
+        Service::Sqs => aws::elasticmq(site, program)?,
+        Service::Sns => aws::moto(site, program),
         Service::Nats => database::nats(site, program),
         Service::Rabbitmq
         | Service::Rabbitmq4

@@ -12,7 +12,7 @@ use crate::services::site::{FLUSH, Site};
 use crate::{services, workspace};
 
 /// One server of each supported product.
-const ONE_OF_EACH: [Service; 8] = [
+const ONE_OF_EACH: [Service; 10] = [
     Service::Mysql,
     Service::Mariadb,
     Service::Postgres,
@@ -21,6 +21,8 @@ const ONE_OF_EACH: [Service; 8] = [
     Service::Rabbitmq4,
     Service::Rocketmq,
     Service::Kafka,
+    Service::Sqs,
+    Service::Sns,
 ];
 const FOR_FULL_RUN: [Service; 3] = [Service::Rabbitmq, Service::Rabbitmq43, Service::Rocketmqproxy];
 const FOR_PYTEST: [Service; 3] = [Service::Mysql, Service::Postgres, Service::Rabbitmq4];
