@@ -14,7 +14,7 @@ use crate::test::succeeds;
 use crate::{dependencies, workspace};
 
 /// The cargo arguments that select the packaged binary.
-const SELECTION: [&str; 5] = ["--locked", "--package", "consign-cli", "--features", "kafka,otel"];
+const SELECTION: [&str; 5] = ["--locked", "--package", "consign-cli", "--features", "aws,kafka,otel"];
 
 pub fn run(arguments: &[&str]) -> Result<ExitCode> {
     let metadata = dependencies::metadata()?;

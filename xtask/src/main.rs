@@ -44,7 +44,7 @@ usage: cargo xtask <command>
         rabbitmq-cluster (the nodes rabbitmqc1 rabbitmqc2 rabbitmqc3)
         rocketmq rocketmqsync (replication always times out) rocketmqflush (disk flushes time out)
         rocketmqproxy (an additional proxy for rocketmq, in cluster mode)
-        kafka kafka-cluster (the nodes kafkac1 kafkac2 kafkac3)
+        kafka kafka-cluster (the nodes kafkac1 kafkac2 kafkac3) sqs sns
         `up` and `fetch` default to: mysql mariadb postgres pgbouncer rabbitmq rabbitmq4
 
   test [--full] [--only STEP]... [--keep]
@@ -63,7 +63,7 @@ usage: cargo xtask <command>
   tidy                         check crate dependencies, file length, banned names and words, and SQL files
   fuzz [--target T] [--seconds N] [--seed N] [--json]
         run each fuzz target whose name starts with T for N seconds (default 600; `test --full` uses 2)
-  torture [--database mysql|postgres] [--broker rabbitmq|kafka] [--short] [--rounds N] [--events N]
+  torture [--database mysql|postgres] [--broker rabbitmq|kafka|sqs] [--short] [--rounds N] [--events N]
           [--only FAULT]... [--seed N] [--json]
         kill relays, consumers and servers under load, then audit the data (100000 events per round)
   torture --list [--json]      list the known faults and the tests that cover each

@@ -117,6 +117,9 @@ impl Depth {
     }
 }
 
+/// The number of `consumers` in [`Lookup::Depth`] if the broker does not report it.
+pub const CONSUMERS_UNKNOWN: u32 = u32::MAX;
+
 /// The result of looking for an event in a queue.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]

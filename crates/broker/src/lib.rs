@@ -3,6 +3,7 @@
 //! - [`envelope`]: the headers that every broker sends with an event's payload.
 //! - [`admin`]: the traits for topology and inspection, which the adapters also implement.
 //! - [`custom`]: boxed destinations and sources, for brokers without an enum variant.
+//! - [`aws`] (feature `aws`): Amazon SQS and SNS, and IAM logins for RDS and MSK.
 //! - [`embedded`] (feature `embedded`): a queue in a SQLite file, shared by any number of processes.
 //! - [`http`] (feature `http`): HTTP providers, which receive each event as a POST.
 //! - [`kafka`] (feature `kafka`): Apache Kafka, through librdkafka.
@@ -10,6 +11,8 @@
 //! - [`rocketmq`] (feature `rocketmq`): RocketMQ 5.
 
 pub mod admin;
+#[cfg(feature = "aws")]
+pub mod aws;
 pub mod custom;
 #[cfg(feature = "embedded")]
 pub mod embedded;

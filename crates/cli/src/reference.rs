@@ -10,7 +10,7 @@ use clap::{Arg, Command, CommandFactory};
 use crate::Cli;
 use crate::help::GROUPS;
 
-const REWRITE: &str = "CONSIGN_WRITE_REFERENCE=1 cargo test --features kafka --bin consign reference";
+const REWRITE: &str = "CONSIGN_WRITE_REFERENCE=1 cargo test --features aws,kafka --bin consign reference";
 const PART_START: &str = "<!-- generated from ";
 const PART_END: &str = "<!-- end -->";
 /// The options that the page lists once, instead of under each command.

@@ -39,6 +39,18 @@ pub mod kafka {
 }
 pub mod rabbitmq;
 pub mod rocketmq;
+#[cfg(feature = "aws")]
+pub mod sns;
+#[cfg(not(feature = "aws"))]
+pub mod sns {
+    pub mod keys;
+}
+#[cfg(feature = "aws")]
+pub mod sqs;
+#[cfg(not(feature = "aws"))]
+pub mod sqs {
+    pub mod keys;
+}
 
 use inspection::{AdapterCounter, NOT_SEARCHABLE};
 pub use inspection::{Counter, QueueDepth, QueueInfo};
@@ -56,7 +68,7 @@ macro_rules! brokers {
         /// A validated `[destination.NAME]`. It dereferences to [`BrokerConfig`].
         #[derive(Clone, Debug)]
         // Programs that were written before the feature existed match on all other variants.
-        #[cfg_attr(feature = "kafka", non_exhaustive)]
+        #[cfg_attr(any(feature = "aws", feature = "kafka"), non_exhaustive)]
         pub enum DestinationConfig {
             $($(#[cfg(feature = $feature)])? #[doc = concat!("`type = \"", $name, "\"`")] $variant($config),)*
         }
@@ -140,6 +152,8 @@ brokers! {
     "rabbitmq" => RabbitMq(Box<rabbitmq::RabbitMqConfig>) in rabbitmq reads Queues,
     "rocketmq" => RocketMq(Box<rocketmq::RocketMqConfig>) in rocketmq reads Groups,
     "kafka" => Kafka(Box<kafka::KafkaConfig>) in kafka reads Groups window 1000 if "kafka",
+    "sqs" => Sqs(Box<sqs::AwsConfig>) in sqs reads Queues if "aws",
+    "sns" => Sns(Box<sqs::AwsConfig>) in sns reads Queues if "aws",
     "embedded" => Embedded(embedded::EmbeddedConfig) in embedded reads Queues,
     "http" => Http(Box<consign::effects::Options>) in http reads Nothing,
 }
@@ -162,6 +176,11 @@ pub trait BrokerConfig: Send + Sync + 'static {
     /// Deletes everything that the result of `scratch` declares under this name.
     fn delete_scratch<'a>(&'a self, _name: &'a str) -> Work<'a, ()> {
         Box::pin(async { Ok(()) })
+    }
+
+    /// Returns a function that counts this process's requests to the broker, if the broker charges for each.
+    fn request_counter(&self) -> Option<fn() -> u64> {
+        None
     }
 
     /// Returns the configured limit on payload bytes.

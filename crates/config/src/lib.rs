@@ -42,6 +42,7 @@ mod filter;
 #[cfg(test)]
 mod fuzz;
 mod horizon;
+mod iam;
 mod other_service;
 mod outbox;
 mod overlay;

@@ -134,6 +134,9 @@ sections! {
         pub url: Option<String>,
         /// A file with the password, instead of a password in the URL.
         pub password_file: Option<String>,
+        /// Logs in to RDS or Aurora in this region [with IAM](../guides/aws.md#log-in-to-rds), instead of with
+        /// a password. Needs verified TLS.
+        pub aws_iam_region: Option<String>,
         /// The session time zone, such as `+09:00` or `Asia/Tokyo`. It must match the zone in which producers
         /// write columns without a zone (`DATETIME`, `timestamp`). Default: the server's global zone on
         /// MySQL, and UTC on PostgreSQL.
@@ -354,8 +357,8 @@ sections! {
     /// The keys common to all destination types.
     pub struct RawDestination {
         /// Required. [`"rabbitmq"`](#type--rabbitmq), [`"rocketmq"`](#type--rocketmq),
-        /// [`"kafka"`](#type--kafka), [`"embedded"`](#type--embedded) or [`"http"`](#type--http). Each type
-        /// has further keys.
+        /// [`"kafka"`](#type--kafka), [`"sqs"`](#type--sqs), [`"sns"`](#type--sns),
+        /// [`"embedded"`](#type--embedded) or [`"http"`](#type--http). Each type has further keys.
         #[serde(rename = "type")]
         pub kind: Option<String>,
         /// [Overrides](#destinationnameretry) of `[retry]` for this destination.

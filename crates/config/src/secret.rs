@@ -11,17 +11,29 @@ pub struct Secret {
     text: String,
     /// The file that the secret came from, if it can be read again.
     file: Option<PathBuf>,
+    /// The client option of a password that is generated for each login. `text` is then empty.
+    generated: Option<String>,
 }
 
 impl Secret {
     /// Wraps `text` as a secret.
     pub fn new(text: impl Into<String>) -> Self {
-        Self { text: text.into(), file: None }
+        Self { text: text.into(), file: None, generated: None }
     }
 
     pub(crate) fn of_file(text: &str, file: PathBuf) -> Self {
         // A pipe can be read only once.
-        Self { text: text.into(), file: file.is_file().then_some(file) }
+        Self { text: text.into(), file: file.is_file().then_some(file), generated: None }
+    }
+
+    /// Takes the result of [`password::from_generator`].
+    #[cfg(feature = "aws")]
+    pub(crate) const fn generated(option: String) -> Self {
+        Self { text: String::new(), file: None, generated: Some(option) }
+    }
+
+    pub(crate) const fn is_generated(&self) -> bool {
+        self.generated.is_some()
     }
 
     /// Returns the secret. Call this only where the secret is sent.
@@ -32,6 +44,9 @@ impl Secret {
     /// Returns the value for a client's password option. If the secret came from a file, the client then reads
     /// that file again for new connections.
     pub fn for_client(&self) -> String {
+        if let Some(option) = &self.generated {
+            return option.clone();
+        }
         self.file.as_ref().map_or_else(|| self.text.clone(), |file| password::from_file(file, &self.text))
     }
 }

@@ -42,6 +42,10 @@ pub async fn set_up(config: &Config) -> anyhow::Result<()> {
 }
 
 async fn create_database(url: &ConnectionUrl) -> anyhow::Result<()> {
+    // An account with an IAM login is created by an administrator, and so is its database.
+    if url.password.as_ref().is_some_and(crate::Secret::is_generated) {
+        return Ok(());
+    }
     if url.is_postgres() {
         let database = postgres::Database::open(&postgres::Options::new(url.expose()))?;
         let created = database.create().await;

@@ -21,8 +21,9 @@ pub const INBOX_COLUMNS: [&str; 7] = [
     "aggregate_version",
 ];
 
-const SERVER_KEYS: [&str; 8] = [
+const SERVER_KEYS: [&str; 9] = [
     "password_file",
+    "aws_iam_region",
     "time_zone",
     "schema",
     "pooled",
@@ -83,6 +84,9 @@ pub fn read_store(checker: &mut Checker<'_>, raw: Option<RawStore>) -> Option<St
     let tls = server::read_tls(checker, &mut raw);
     let mut database = server(checker, "store", &url, raw.password_file, raw.time_zone, &tls)?;
     add_postgres_keys(checker, "store", &mut database, raw.schema, raw.pooled);
+    if let (Some(region), Database::MySql { url, .. }) = (raw.aws_iam_region, &mut database) {
+        super::iam::log_in_to_rds(checker, url, &tls, region);
+    }
     Some(StoreConfig { database, tls, connections })
 }
 

@@ -7,6 +7,7 @@ use consign_core::route::DestinationName;
 
 use super::*;
 
+mod aws;
 mod dashboard;
 mod editor;
 mod environment;

@@ -168,6 +168,8 @@ pub mod testing;
 pub mod transaction;
 pub mod wakeup;
 
+#[cfg(feature = "aws")]
+pub use consign_broker::aws;
 #[cfg(feature = "embedded")]
 pub use consign_broker::embedded;
 #[cfg(feature = "kafka")]

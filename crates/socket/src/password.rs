@@ -1,8 +1,9 @@
-//! Passwords that follow a file, so that a new connection uses a rotated password.
+//! Passwords that follow a file or a generator, so that a new connection uses a rotated password.
 //!
 //! Every client takes its password as a `String` in an options struct, and those structs cannot gain a field
 //! without breaking programs that build them. [`from_file`] therefore encodes the file's path in that string,
 //! between two NUL characters, which no server accepts in a password. A client decodes it with [`Password`].
+//! [`from_generator`] encodes an empty path and the generator's name.
 //!
 //! ```
 //! use consign_socket::password::{Password, from_file};
@@ -11,11 +12,12 @@
 //! assert_eq!(Password::new(&option).current(), "initial");
 //! ```
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The size limit of a file with a secret.
@@ -31,6 +33,20 @@ pub fn from_file(file: &Path, initial: &str) -> String {
         Some(path) => format!("\0{path}\0{initial}"),
         None => initial.to_owned(),
     }
+}
+
+type Generator = Arc<dyn Fn() -> io::Result<String> + Send + Sync>;
+
+static GENERATORS: Mutex<BTreeMap<String, Generator>> = Mutex::new(BTreeMap::new());
+
+/// Returns the value for a client's password option that makes the client call `generate` for new connections, at
+/// most once a second. The generator is kept until the process ends, or until another one takes its `name`.
+pub fn from_generator(
+    name: &str,
+    generate: impl Fn() -> io::Result<String> + Send + Sync + 'static,
+) -> String {
+    GENERATORS.lock().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned(), Arc::new(generate));
+    format!("\0\0{name}")
 }
 
 /// Removes the byte-order mark and the final line break that editors and `echo` add to a secret.
@@ -51,9 +67,10 @@ pub fn read(file: &Path) -> io::Result<String> {
     }
 }
 
-/// A client's password, which is either fixed or follows a file. `Debug` does not show it.
+/// A client's password, which is fixed, follows a file, or is generated. `Debug` does not show it.
 pub struct Password {
     file: Option<PathBuf>,
+    generator: Option<String>,
     latest: Mutex<Latest>,
 }
 
@@ -63,34 +80,49 @@ struct Latest {
 }
 
 impl Password {
-    /// Takes the value of a password option: a plain password, or the result of [`from_file`].
+    /// Takes the value of a password option: a plain password, or the result of [`from_file`] or
+    /// [`from_generator`].
     pub fn new(option: &str) -> Self {
+        if let Some(name) = option.strip_prefix("\0\0") {
+            let latest = Mutex::new(Latest { password: String::new(), read_at: None });
+            return Self { file: None, generator: Some(name.to_owned()), latest };
+        }
         let encoded = option.strip_prefix('\0').and_then(|rest| rest.split_once('\0'));
         let password = encoded.map_or(option, |(_, initial)| initial).to_owned();
         Self {
             file: encoded.map(|(path, _)| path.into()),
+            generator: None,
             latest: Mutex::new(Latest { password, read_at: None }),
         }
     }
 
     /// Returns whether the password can change.
     pub fn follows_file(&self) -> bool {
-        self.file.is_some()
+        self.file.is_some() || self.is_generated()
+    }
+
+    /// Returns whether the password is a token from a generator.
+    pub fn is_generated(&self) -> bool {
+        self.generator.is_some()
     }
 
     /// Returns the password for the next login. While the file is missing or empty, as it may be in the middle
-    /// of a rotation, this is the last password that it held.
+    /// of a rotation, this is the last password that it held. The same goes for a generator that fails.
     pub fn current(&self) -> String {
         let mut latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(file) = &self.file
-            && latest.read_at.is_none_or(|at| at.elapsed() >= READ_INTERVAL)
-        {
+        if self.follows_file() && latest.read_at.is_none_or(|at| at.elapsed() >= READ_INTERVAL) {
             latest.read_at = Some(Instant::now());
-            if let Ok(password) = read(file) {
+            if let Some(password) = self.load() {
                 latest.password = password;
             }
         }
         latest.password.clone()
+    }
+
+    fn load(&self) -> Option<String> {
+        let Some(name) = &self.generator else { return read(self.file.as_ref()?).ok() };
+        let generate = GENERATORS.lock().unwrap_or_else(PoisonError::into_inner).get(name).cloned()?;
+        generate().ok()
     }
 }
 
@@ -121,6 +153,20 @@ mod tests {
             assert_eq!(after_writing(unusable), " new ");
         }
         assert!(!format!("{password:?}").contains("new"));
+    }
+
+    #[test]
+    fn a_generated_password_is_renewed_and_outlasts_a_failure() {
+        let tokens = Mutex::new(vec![Ok("second".into()), Err(io::Error::other("down")), Ok("first".into())]);
+        let password = Password::new(&from_generator("test", move || tokens.lock().unwrap().pop().unwrap()));
+
+        let seen = [(); 3].map(|()| {
+            password.latest.lock().unwrap().read_at = None;
+            password.current()
+        });
+
+        assert_eq!(seen, ["first", "first", "second"]);
+        assert!(password.follows_file() && password.is_generated());
     }
 
     #[test]

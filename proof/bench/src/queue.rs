@@ -1,4 +1,4 @@
-//! A benchmark's own quorum queue on RabbitMQ, or its own topic on Kafka or RocketMQ.
+//! A benchmark's own quorum queue on RabbitMQ, its own topic on Kafka or RocketMQ, or its own SQS queue.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -52,6 +52,8 @@ pub struct Queue {
     pub scratch: Scratch,
     /// Kafka runs in a JVM, which is slow until it has compiled its code.
     pub is_kafka: bool,
+    /// Counts this process's requests, if the broker charges for each.
+    pub request_counter: Option<fn() -> u64>,
     rocketmq: Option<std::sync::Arc<(Admin, RocketMqConfig)>>,
 }
 
@@ -73,7 +75,7 @@ impl Queue {
                 );
                 let rocketmq = (topic::admin(destination, cluster, bench)?, cluster.as_ref().clone());
                 let scratch = Scratch::new(name, cluster.url.expose(), &cluster.tls, keys);
-                Ok(Self { scratch, is_kafka: false, rocketmq: Some(rocketmq.into()) })
+                Ok(Self { scratch, is_kafka: false, request_counter: None, rocketmq: Some(rocketmq.into()) })
             }
             (Some((_, destination)), _) => Self::on(destination, name),
             (None, Some((destination, other))) => bail!(
@@ -88,7 +90,8 @@ impl Queue {
     fn on(destination: &DestinationConfig, name: &str) -> anyhow::Result<Self> {
         let scratch =
             destination.scratch(name, None).context("this type of destination cannot be measured")?;
-        Ok(Self { scratch, is_kafka: destination.kind() == "kafka", rocketmq: None })
+        let request_counter = destination.request_counter();
+        Ok(Self { scratch, is_kafka: destination.kind() == "kafka", request_counter, rocketmq: None })
     }
 
     /// Creates the queue or topic and waits until it accepts messages.
@@ -109,9 +112,10 @@ impl Queue {
         }
     }
 
-    /// Empties the queue, so that one round does not affect the next. Nothing reads a RocketMQ topic.
+    /// Empties the queue, so that one round does not affect the next. Nothing reads a RocketMQ topic
+    /// or an SQS queue, and SQS refuses the name of a deleted queue for a minute.
     pub async fn renew(&self) -> anyhow::Result<()> {
-        if self.rocketmq.is_none() {
+        if self.rocketmq.is_none() && self.request_counter.is_none() {
             self.delete().await?;
             self.create().await?;
         }

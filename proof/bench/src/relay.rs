@@ -31,7 +31,7 @@ use scratch::Scratch;
      drains a table that marks its rows with a timestamp, and has the index that `consign doctor` suggests.\n\nCosts per event cover \
      the whole database server, and CPU covers all brokers and all databases of the store's kind on this \
      machine, so measure on an otherwise idle machine. Costs that only MySQL reports are null on \
-     PostgreSQL.\n\nNeeds a MySQL or PostgreSQL store and a RabbitMQ, RocketMQ or Kafka destination, and uses \
+     PostgreSQL. On SQS, requests_per_event counts the requests of one more round.\n\nNeeds a MySQL or PostgreSQL store and a RabbitMQ, RocketMQ, Kafka or SQS destination, and uses \
      the first by name. Creates its own tables and queue or topic (consign_bench*) and removes them afterwards."
 )]
 pub struct Arguments {
@@ -99,6 +99,9 @@ fn report(arguments: &Arguments, figures: &Figures) -> Report {
         .figure("attempt_log_cost", rounded(1.0 - median_ratio(logged, unlogged)))
         .figure("relay_peak_rss_mib", rounded(memory))
         .against("exclusive", &exclusive, &figures.against_per_second);
+    if let Some(requests) = figures.requests_per_event {
+        report = report.figure("requests_per_event", rounded(requests));
+    }
     let mut costs = Table::new(std::iter::once("per event").chain(MODES.map(|(name, ..)| name)));
     for &name in figures.drains[0].iter().take(1).flat_map(|drain| drain.per_event.keys()) {
         let each = figures.drains.each_ref().map(|drains| cost(drains, name));

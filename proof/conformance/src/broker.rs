@@ -102,6 +102,16 @@ pub trait BrokerFixture: Send + Sync + Sized + 'static {
 
     fn capabilities(&self) -> BrokerCapabilities;
 
+    /// Returns the size of the largest payload that the tests send. It must exceed 100 kB.
+    fn payload_bytes_max(&self) -> usize {
+        4 << 20
+    }
+
+    /// Returns whether the broker drops the retry of a publish that it has already stored.
+    fn deduplicates(&self) -> bool {
+        false
+    }
+
     /// Returns the same destination for the lifetime of the fixture.
     fn destination(&self) -> &Self::Destination;
 

@@ -1,4 +1,4 @@
-//! Builds and lints the workspace. The build is that of `cargo test --features kafka`, and reuses its output.
+//! Builds and lints the workspace. The build is that of `cargo test --features aws,kafka`, and reuses its output.
 
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -9,8 +9,8 @@ use serde_json::Value;
 
 use crate::workspace;
 
-/// Kafka is the only feature that `cargo test` leaves out, because it needs CMake and OpenSSL.
-pub const FEATURES: &str = "consign-cli/kafka";
+/// The features that `cargo test` leaves out: the AWS SDK is slow to compile, and Kafka needs CMake and OpenSSL.
+pub const FEATURES: &str = "consign-cli/aws,consign-cli/kafka";
 
 #[derive(Debug, Default)]
 pub struct Build {

@@ -8,7 +8,7 @@ use crate::workspace;
 
 /// The library is compiled with each of these sets alone.
 const LIBRARY_FEATURES: &str =
-    "mysql,http,api mysql postgres sqlite rabbitmq rocketmq kafka embedded mysql,rabbitmq";
+    "mysql,http,api mysql postgres sqlite rabbitmq rocketmq kafka embedded aws,embedded mysql,rabbitmq";
 /// C libraries, by the `links` key of their crate, that a check does not need to compile.
 const UNLINKED: [&str; 2] = ["rdkafka", "zstd"];
 

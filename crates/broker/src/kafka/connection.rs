@@ -24,6 +24,10 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(30);
 /// broker judges the token's real lifetime.
 const TOKEN_LIFETIME: Duration = Duration::from_secs(10);
 
+/// Begins a `token_file` that names the region of an MSK cluster instead of a file.
+#[cfg(feature = "aws")]
+const MSK_PREFIX: &str = "aws-msk-iam://";
+
 /// How to reach a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -91,6 +95,12 @@ impl Sasl {
     /// Returns an OAUTHBEARER login with the token in `file`, which clients read again every few seconds.
     pub fn with_token_file(file: impl Into<PathBuf>) -> Self {
         Self { mechanism: SaslMechanism::OAuthBearer, token_file: Some(file.into()), ..Self::new("", "") }
+    }
+
+    /// Returns an IAM login for Amazon MSK in `region`, with the credentials of the AWS SDK's default chain.
+    #[cfg(feature = "aws")]
+    pub fn with_aws_iam(region: &str) -> Self {
+        Self::with_token_file(format!("{MSK_PREFIX}{region}"))
     }
 }
 
@@ -234,8 +244,14 @@ impl ConnectOptions {
 /// Reads a token file. Every client context calls this from `generate_oauth_token`.
 pub(crate) fn read_token(file: Option<&str>) -> Result<OAuthToken, Box<dyn Error>> {
     let file = file.ok_or("OAUTHBEARER needs a token file")?;
-    let token =
-        password::read(file.as_ref()).map_err(|error| format!("cannot read the token in {file}: {error}"))?;
+    let token = match file {
+        #[cfg(feature = "aws")]
+        _ if let Some(region) = file.strip_prefix(MSK_PREFIX) => {
+            crate::aws::login::Login::Msk { region: region.into() }.token()?
+        }
+        _ => password::read(file.as_ref())
+            .map_err(|error| format!("cannot read the token in {file}: {error}"))?,
+    };
     #[expect(clippy::disallowed_methods, reason = "librdkafka compares the expiry with the wall clock")]
     let expiry = SystemTime::now().duration_since(UNIX_EPOCH)? + TOKEN_LIFETIME;
     // The broker takes the principal from the token.

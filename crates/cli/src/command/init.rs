@@ -42,7 +42,7 @@ pub struct Arguments {
     /// The database: postgres://…, mysql://… or sqlite:FILE. JDBC and SQLAlchemy URLs work too.
     #[arg(long, env = "DATABASE_URL", hide_env_values = true, value_name = "URL")]
     database: Option<String>,
-    /// Where events go: amqp://…, kafka://…, rocketmq://…, https://… or embedded:FILE.
+    /// Where events go: amqp://…, kafka://…, rocketmq://…, sqs://…, sns://…, https://… or embedded:FILE.
     #[arg(long, env = "AMQP_URL", hide_env_values = true, value_name = "URL")]
     broker: Option<String>,
     /// The name of the exchange or topic, and of the first queue [default: DATABASE-events].

@@ -9,11 +9,13 @@
 //! - Operator tools: `commands`, `operations`, `replaying`, `browser`, `metrics`, `telemetry`, `security`,
 //!   `rotation`, `lab`
 //! - PostgreSQL: `postgres` (poolers, TLS and notifications)
-//! - Brokers: `brokers` (the fixes of topology findings), `kafka`, `rocketmq`
+//! - Brokers: `brokers` (the fixes of topology findings), `aws`, `kafka`, `rocketmq`
 //! - Documentation: `manual` (the README and the tutorial)
 //! - Support: `harness` (the fixture `Deployment`), `web` (an HTTP client)
 
 mod append_only;
+#[cfg(feature = "aws")]
+mod aws;
 mod brokers;
 mod browser;
 mod clock;

@@ -14,7 +14,8 @@ const EVERYTHING: &str = "api = {}\ntransaction = { destination = 'mq', topics =
     destination.mq = { type = 'rocketmq', url = 'rocketmq://localhost:8081', topic = [{ name = 't', type = 'transaction' }] }\n";
 const ORDERED: &str = "relay.mode = 'ordered'\n";
 const APPEND_ONLY: &str = "outbox = [{ append_only = {} }]\n";
-const SOURCE_TABLE: &str = "outbox = [{ source = { table = 'jobs', pending.at = 'NULL', sent.at = 'NOW' } }]\n";
+const SOURCE_TABLE: &str =
+    "outbox = [{ source = { table = 'jobs', pending.at = 'NULL', sent.at = 'NOW' } }]\n";
 
 fn print_script(flags: &[&str]) -> String {
     let printed = run_without_config(&[&["migrate", "--print", "--dialect"], flags].concat());

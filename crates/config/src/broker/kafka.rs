@@ -50,8 +50,11 @@ pub fn read(checker: &mut Checker<'_>, key: &str, raw: Keys, relay: &RelaySettin
     // After an invalid URL, a stand-in lets the groups, routes and consumers be validated too.
     let login =
         Login { password_file: raw.password_file, token_file: raw.token_file, mechanism: raw.sasl_mechanism };
-    let connect = connect(checker, key, raw.url, login, tls)
+    let mut connect = connect(checker, key, raw.url, login, tls)
         .or_else(|| ConnectOptions::parse(&format!("kafka://{key}")).ok())?;
+    if let Some(region) = raw.aws_iam_region {
+        crate::iam::log_in_to_msk(checker, key, &mut connect, &region);
+    }
     let mut options = DestinationOptions::new(connect);
     options.compression =
         checker.valid(&format!("{key}.compression"), raw.compression.parse()).unwrap_or_default();

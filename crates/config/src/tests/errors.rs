@@ -223,7 +223,7 @@ fn invalid_destinations_are_rejected() {
             "type = \"rabbitmq\"\n",
             "",
             "5: destination.points.type: required key is missing: write type = \"rabbitmq\", \"rocketmq\", \
-             \"kafka\", \"embedded\" or \"http\"",
+             \"kafka\", \"sqs\", \"sns\", \"embedded\" or \"http\"",
         ),
         (
             "url = \"amqp:",

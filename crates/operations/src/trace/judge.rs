@@ -380,6 +380,7 @@ pub fn whereabouts(lines: &mut Lines<'_>, to: Addressee<'_>, look: &Answer<Queue
     let describe_consumers = |consumers: u32| match consumers {
         0 => "no consumer is connected".to_owned(),
         1 => "1 consumer is connected".to_owned(),
+        consign_broker::admin::CONSUMERS_UNKNOWN => "the broker does not report its consumers".to_owned(),
         consumers => format!("{consumers} consumers are connected"),
     };
     match look {

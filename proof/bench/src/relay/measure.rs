@@ -54,6 +54,8 @@ pub struct Figures {
     pub one_by_one_per_second: Vec<f64>,
     /// Median claim time with many SENT rows, divided by the median with none.
     pub claim_ratio: f64,
+    /// Requests to the broker per event of a backlog, if the broker charges for each.
+    pub requests_per_event: Option<f64>,
 }
 
 pub async fn relay(
@@ -116,6 +118,16 @@ pub async fn relay(
         }
         scratch.database.sql(format!("TRUNCATE TABLE {OUTBOX}")).await?;
     }
+    if let Some(count_requests) = scratch.queue.request_counter {
+        eprintln!("bench: {per_round} rows to the broker, counting the requests");
+        let backlog = scratch.fill(OUTBOX, per_round).await?;
+        let clock = ProcessClock::start();
+        let before = count_requests();
+        let destination = scratch.queue.destination(clock).await?;
+        run_engine(config, scratch, AttemptLog::default(), &backlog, destination, clock).await?;
+        let requests = u32::try_from(count_requests() - before)?;
+        figures.requests_per_event = Some(f64::from(requests) / f64::from(per_round));
+    }
     eprintln!("bench: claims with {sent_rows} SENT rows and with none");
     figures.claim_ratio = claim_ratio(scratch, sent_rows).await?;
     Ok(figures)
@@ -139,7 +151,7 @@ impl Destination for NullDestination {
 
 fn routes() -> anyhow::Result<RouteTable> {
     let destination = DestinationName::new(NAME);
-    let key = Template::parse("{event_type}")?;
+    let key = Template::parse(NAME)?;
     let rule = Rule { event_type: "*".into(), destination: destination.clone(), key, retry: None };
     Ok(RouteTable::new(vec![rule], vec![destination]))
 }
@@ -178,14 +190,26 @@ async fn pipelined(
     log: AttemptLog,
     backlog: &Backlog,
 ) -> anyhow::Result<Duration> {
+    run_engine(config, scratch, log, backlog, NullDestination, ProcessClock::start()).await
+}
+
+/// Drains the backlog with the relay engine in this process, and returns the elapsed time.
+async fn run_engine(
+    config: &Config,
+    scratch: &Scratch,
+    log: AttemptLog,
+    backlog: &Backlog,
+    destination: impl Destination + 'static,
+    clock: ProcessClock,
+) -> anyhow::Result<Duration> {
     let (trigger, asked) = shutdown();
     let runtime = RelayRuntime {
         name: "bench".into(),
         store: Arc::new(scratch.outbox_with_log(OUTBOX, log)?),
-        destinations: BTreeMap::from([(DestinationName::new(NAME), Arc::new(NullDestination))]),
+        destinations: BTreeMap::from([(DestinationName::new(NAME), Arc::new(destination))]),
         routes: routes()?,
         settings: config.relay.settings.clone(),
-        clock: ProcessClock::start(),
+        clock,
         wakeup: Wakeup::default(),
         reload: Reload::default(),
     };

@@ -41,7 +41,7 @@ impl Scratch {
     /// Creates the tables and the queue or topic, replacing any left by an interrupted run.
     pub async fn create(config: &Config, payload_bytes: u32) -> anyhow::Result<Self> {
         let database = Database::open(config, config.store.connections, "bench relay").await?;
-        let queue = Queue::of(config, NAME, "bench relay", &["RabbitMQ", "RocketMQ", "Kafka"])?;
+        let queue = Queue::of(config, NAME, "bench relay", &["RabbitMQ", "RocketMQ", "Kafka", "SQS"])?;
         let scratch = Self { config: config.clone(), database, queue, payload_bytes };
         scratch.remove().await?;
         scratch.database.create_outboxes(&[OUTBOX, HISTORY, FRESH]).await?;

@@ -95,7 +95,8 @@ pub async fn swallowed_confirms_leave_the_outcome_unknown<F: BrokerFixture>(kind
     eventually(TIMEOUT, || async { fixture.ready().await == 1 }).await;
     heal(proxy);
     publish_until_confirmed(&fixture, event("unconfirmed", "{}")).await;
-    eventually(TIMEOUT, || async { fixture.ready().await == 2 }).await;
+    let copies = if fixture.deduplicates() { 1 } else { 2 };
+    eventually(TIMEOUT, || async { fixture.ready().await == copies }).await;
 }
 
 pub async fn swallowed_publishes_are_never_confirmed<F: BrokerFixture>(kind: F::Kind) {
@@ -152,7 +153,7 @@ pub async fn a_connection_cut_in_the_middle_of_a_message_is_never_confirmed<F: B
     let budget = 100_000;
     proxy.set(Direction::ToServer, Flow::CutAfter(budget));
 
-    let body = Bytes::from(vec![b'x'; 1024 * 1024]);
+    let body = Bytes::from(vec![b'x'; fixture.payload_bytes_max().min(1 << 20)]);
     let outcome = publish_by(&fixture, event("half", body.clone()), fixture.bound_route(), SHORT_WAIT).await;
 
     assert_unconfirmed(&outcome);

@@ -138,25 +138,25 @@ pub async fn many_publishes_at_once_are_each_confirmed<F: BrokerFixture>(kind: F
     assert_eq!(seen.len(), MESSAGES);
 }
 
-async fn delivered_body<F: BrokerFixture>(kind: F::Kind, body: Bytes) -> Bytes {
-    let fixture = F::fresh(kind).await;
-    assert_confirmed(&publish(&fixture, event("body", body)).await);
+async fn delivered_body<F: BrokerFixture>(fixture: &F, body: Bytes) -> Bytes {
+    assert_confirmed(&publish(fixture, event("body", body)).await);
     let mut source = fixture.source().await;
     take(&mut source).await.body
 }
 
 /// The body spans many protocol frames.
 pub async fn a_large_body_is_delivered_unchanged<F: BrokerFixture>(kind: F::Kind) {
-    let body: Bytes = (0..4 * 1024 * 1024_u32).map(|at| at.to_le_bytes()[at as usize % 4]).collect();
+    let fixture = F::fresh(kind).await;
+    let body: Bytes = (0..fixture.payload_bytes_max()).map(|at| at.to_le_bytes()[at % 4]).collect();
 
-    assert!(delivered_body::<F>(kind, body.clone()).await == body, "the body was changed");
+    assert!(delivered_body(&fixture, body.clone()).await == body, "the body was changed");
 }
 
 /// The body is not valid text and contains the AMQP frame-end octet.
 pub async fn a_binary_body_is_delivered_unchanged<F: BrokerFixture>(kind: F::Kind) {
     let body: Bytes = (0..=255).chain([0xce, 0x00, 0xce]).collect();
 
-    assert_eq!(delivered_body::<F>(kind, body.clone()).await, body);
+    assert_eq!(delivered_body(&F::fresh(kind).await, body.clone()).await, body);
 }
 
 /// Both have an empty body, and a header marks NULL (`debezium/debezium.github.io#328`). A broker that does

@@ -15,7 +15,7 @@ use crate::command::doctor;
 
 pub const DUPLICATES: [&str; 2] = ["harmful", "harmless"];
 
-const KINDS: &str = "amqp://…, kafka://…, rocketmq://…, https://… or embedded:FILE";
+const KINDS: &str = "amqp://…, kafka://…, rocketmq://…, sqs://…, sns://…, https://… or embedded:FILE";
 
 /// Writes `[destination.main]` for the scheme of the broker's URL, and one route for all events. `database` is the
 /// database's name, from which the default names are made.
@@ -80,6 +80,12 @@ pub async fn section(draft: &mut Draft, arguments: &Arguments, database: &str) -
             kafka_topic(draft, &name).await?;
             topic = Some(name);
         }
+        (kind @ ("sqs" | "sns"), _) => {
+            let name = ask_name(draft, if kind == "sqs" { "queue" } else { "topic and its first queue" })?;
+            server(draft, arguments, kind, &given)?;
+            draft.add(&aws_topology(kind, &quoted(&name)));
+            topic = Some(name);
+        }
         ("http" | "https", _) => http(draft, arguments, &given, &url)?,
         ("embedded", path) => {
             let name = quoted(&ask_name(draft, "first queue")?);
@@ -108,7 +114,7 @@ fn reject_unused_flags(draft: &Draft, arguments: &Arguments, scheme: &str) -> an
         ("--sasl-mechanism", &arguments.sasl_mechanism, is_kafka, "Kafka"),
         ("--key-converter", &arguments.key_converter, imitates_debezium, debezium),
         ("--value-converter", &arguments.value_converter, imitates_debezium, debezium),
-        ("--tls-ca-file", &arguments.tls_ca_file, scheme != "embedded", "a server"),
+        ("--tls-ca-file", &arguments.tls_ca_file, !matches!(scheme, "embedded" | "sqs" | "sns"), "a server"),
         ("--allow-network", &arguments.allow_network, is_http, "an HTTP endpoint"),
         ("--duplicates", &arguments.duplicates, is_http, "an HTTP endpoint"),
     ] {
@@ -177,6 +183,15 @@ async fn kafka_topic(draft: &mut Draft, name: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Returns the keys for one queue, or for one topic with a subscribed queue. `name` is quoted.
+fn aws_topology(kind: &str, name: &str) -> String {
+    let keys = match kind {
+        "sns" => format!("topic = [{{ name = {name} }}]\nqueue = [{{ name = {name}, topics = [{name}] }}]"),
+        _ => format!("queue = [{{ name = {name} }}]"),
+    };
+    format!("# To keep the order of each aggregate's events, end the names in .fifo.\n{keys}")
+}
+
 /// Writes an HTTP destination. A private or unencrypted endpoint needs its network in `allow_networks`.
 fn http(draft: &mut Draft, arguments: &Arguments, given: &str, url: &str) -> anyhow::Result<()> {
     server(draft, arguments, "http", given)?;
@@ -213,7 +228,7 @@ async fn check(draft: &mut Draft) -> anyhow::Result<()> {
     let (name, destination) = config.destinations.first_key_value().expect("the section was just written");
     let mut errors = match destination {
         DestinationConfig::RabbitMq(_) => topology::check(&config).await?,
-        _ if destination.kind() == "kafka" => topology::check(&config).await?,
+        _ if matches!(destination.kind(), "kafka" | "sqs" | "sns") => topology::check(&config).await?,
         DestinationConfig::RocketMq(cluster) => {
             // The topology's check reaches only the name server and the brokers.
             let proxy = timeout(CONNECT_TIMEOUT, TcpStream::connect(cluster.proxies[0].to_string()));

@@ -14,6 +14,9 @@ sections! {
         /// For `"oauthbearer"`: a file with the token, which another program keeps valid. The URL then has no
         /// user.
         pub token_file: Option<String>,
+        /// Logs in to Amazon MSK in this region [with IAM](../guides/aws.md#log-in-to-msk). Needs `kafkas://`,
+        /// and no other login.
+        pub aws_iam_region: Option<String>,
         /// Certificate authorities to trust instead of the system's (PEM). Needs `kafkas://`.
         pub tls_ca_file: Option<String>,
         /// The client certificate chain (PEM).

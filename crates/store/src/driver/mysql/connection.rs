@@ -100,6 +100,11 @@ impl Options {
         if let Some(file) = &self.certificate_authority {
             options = options.ssl_ca(file);
         }
+        // RDS asks for an IAM token as clear text, which only a verified server may get.
+        let is_token = self.password.as_deref().is_some_and(|option| Password::new(option).is_generated());
+        if is_token && matches!(options.get_ssl_mode(), MySqlSslMode::VerifyIdentity) {
+            options = options.enable_cleartext_plugin(true);
+        }
         Ok(options)
     }
 }

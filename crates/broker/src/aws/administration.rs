@@ -1,0 +1,394 @@
+//! Checks and creates queues, topics and subscriptions, and reads the depth of queues.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use aws_sdk_sns::types::Subscription;
+use aws_sdk_sqs::types::QueueAttributeName as Attribute;
+use consign_core::finding::{Finding, counted};
+use consign_core::route::DestinationName;
+use serde_json::{Value, json};
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
+
+use super::connection::{Client, REQUEST_TIMEOUT, request};
+use super::failure::{Failure, Kind};
+use super::{AwsBroker, Queue, Service, is_fifo};
+use crate::admin::{BrokerAdmin, CONSUMERS_UNKNOWN, Depth, DepthCounter, Inspector, Lookup, Request};
+
+/// The longest retention that SQS allows, in seconds. It deletes older messages even if they are unread.
+const RETENTION_SECONDS: u32 = 14 * 24 * 60 * 60;
+/// SQS refuses the name of a deleted queue for a minute.
+const RECREATE_WAIT: Duration = Duration::from_secs(75);
+const RECREATE_INTERVAL: Duration = Duration::from_secs(5);
+/// The documentation of CreateQueue says that a new queue can be used after this time.
+const NEW_QUEUE_DELAY: Duration = Duration::from_secs(1);
+const APPLY: &str = "run `consign topology apply`";
+
+/// The client for the operator's commands. Clones share its connections.
+#[derive(Clone, Debug)]
+pub struct Administration {
+    broker: AwsBroker,
+    client: Arc<OnceCell<Client>>,
+    /// The URLs that the depth counter has looked up.
+    urls: HashMap<String, String>,
+}
+
+struct QueueState {
+    url: String,
+    attributes: HashMap<Attribute, String>,
+}
+
+impl QueueState {
+    /// Returns the approximate numbers of ready, delayed and hidden messages.
+    fn counts(&self) -> [u64; 3] {
+        [
+            Attribute::ApproximateNumberOfMessages,
+            Attribute::ApproximateNumberOfMessagesDelayed,
+            Attribute::ApproximateNumberOfMessagesNotVisible,
+        ]
+        .map(|name| self.attributes.get(&name).and_then(|count| count.parse().ok()).unwrap_or(0))
+    }
+
+    fn policy(&self) -> Option<&str> {
+        self.attributes.get(&Attribute::Policy).map(String::as_str).filter(|policy| !policy.is_empty())
+    }
+
+    fn policy_names(&self, arn: &str) -> bool {
+        self.policy().is_some_and(|policy| policy.contains(&format!("\"{arn}\"")))
+    }
+}
+
+/// Turns the failure for a missing queue or topic into `None`.
+fn if_exists<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match result {
+        Err(failure) if failure.kind == Kind::Missing => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+impl Administration {
+    /// Describes the topology. Does not connect.
+    pub fn new(broker: AwsBroker) -> Self {
+        Self { broker, client: Arc::default(), urls: HashMap::new() }
+    }
+
+    /// Deletes a queue with its messages, if it exists.
+    pub async fn delete_queue(&self, name: &str) -> anyhow::Result<()> {
+        let client = self.client().await;
+        if let Some(url) = if_exists(client.queue_url(name).await)? {
+            if_exists(request(REQUEST_TIMEOUT, client.sqs.delete_queue().queue_url(url).send()).await)?;
+        }
+        Ok(())
+    }
+
+    async fn client(&self) -> &Client {
+        self.client.get_or_init(|| Client::new(&self.broker.connect)).await
+    }
+
+    fn arn(&self, service: Service, name: &str) -> String {
+        self.broker.connect.arn(service, name)
+    }
+
+    async fn read_queue(&self, name: &str) -> Result<QueueState, Failure> {
+        let client = self.client().await;
+        let url = match self.urls.get(name) {
+            Some(url) => url.clone(),
+            None => client.queue_url(name).await?,
+        };
+        let read = client.sqs.get_queue_attributes().queue_url(&url).attribute_names(Attribute::All);
+        let attributes = request(REQUEST_TIMEOUT, read.send()).await?.attributes.unwrap_or_default();
+        Ok(QueueState { url, attributes })
+    }
+
+    async fn check_queue(&self, queue: &Queue, subject: &str) -> Result<Vec<Finding>, Failure> {
+        let Some(state) = if_exists(self.read_queue(&queue.name).await)? else {
+            return Ok(vec![Finding::error("queue-missing", subject, "the queue does not exist", APPLY)]);
+        };
+        let retention =
+            state.attributes.get(&Attribute::MessageRetentionPeriod).and_then(|it| it.parse::<u64>().ok());
+        let text = retention.map_or_else(
+            || "exists".to_owned(),
+            |seconds| format!("exists, and keeps unread messages for {}", counted(seconds / 3600, "hour")),
+        );
+        let mut findings = vec![Finding::fine("queue-as-configured", subject, text)];
+        for topic in queue.topics.iter().filter(|topic| !state.policy_names(&self.arn(Service::Sns, topic))) {
+            findings.push(Finding::warning(
+                "queue-policy-missing",
+                subject,
+                format!(
+                    "its access policy does not name topic {topic:?}, and SNS drops what it may not deliver"
+                ),
+                format!("{APPLY}, unless a wildcard in the policy covers the topic"),
+            ));
+        }
+        Ok(findings)
+    }
+
+    async fn check_topic(&self, topic: &str, subject: &str) -> Result<Vec<Finding>, Failure> {
+        let client = self.client().await;
+        let Some(subscriptions) = if_exists(client.subscriptions(topic, |_| false).await)? else {
+            return Ok(vec![Finding::error("topic-missing", subject, "the topic does not exist", APPLY)]);
+        };
+        let unsubscribed = self.subscribers(topic).filter(|queue| !self.is_subscribed(queue, &subscriptions));
+        let missing = |text: String, fix: &str| Finding::error("subscription-missing", subject, text, fix);
+        let mut findings: Vec<_> = unsubscribed
+            .map(|queue| missing(format!("queue {:?} is not subscribed", queue.name), APPLY))
+            .collect();
+        if !findings.is_empty() {
+            return Ok(findings);
+        }
+        if subscriptions.is_empty() {
+            let text = "the topic has no confirmed subscription, so the relay holds back its events".into();
+            return Ok(vec![missing(text, &format!("add a queue with topics = [{topic:?}], and {APPLY}"))]);
+        }
+        findings.push(Finding::fine(
+            "topic-subscribed",
+            subject,
+            format!("has {}", counted(subscriptions.len(), "subscription")),
+        ));
+        for arn in subscriptions.iter().filter_map(Subscription::subscription_arn) {
+            let read = client.sns.get_subscription_attributes().subscription_arn(arn);
+            let attributes = request(REQUEST_TIMEOUT, read.send()).await?.attributes.unwrap_or_default();
+            if attributes.get("FilterPolicy").is_none_or(|policy| matches!(policy.trim(), "" | "{}")) {
+                return Ok(findings);
+            }
+        }
+        findings.push(Finding::warning(
+            "subscriptions-filtered",
+            subject,
+            "every subscription has a filter policy, so an event that matches none becomes SENT and is dropped",
+            format!("add a queue with topics = [{topic:?}] and {APPLY}, unless the filters cover all events"),
+        ));
+        Ok(findings)
+    }
+
+    fn subscribers<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a Queue> {
+        self.broker.queues.iter().filter(move |queue| queue.topics.iter().any(|name| name == topic))
+    }
+
+    fn is_subscribed(&self, queue: &Queue, subscriptions: &[Subscription]) -> bool {
+        let arn = self.arn(Service::Sqs, &queue.name);
+        subscriptions.iter().any(|subscription| subscription.endpoint() == Some(&arn))
+    }
+
+    /// Returns the number of changes.
+    async fn apply_queue(&self, queue: &Queue) -> anyhow::Result<usize> {
+        let existing = if_exists(self.read_queue(&queue.name).await)?;
+        let created = usize::from(existing.is_none());
+        let state = match existing {
+            Some(state) => state,
+            None => self.create_queue(&queue.name).await?,
+        };
+        let topics = queue.topics.iter().map(|topic| self.arn(Service::Sns, topic));
+        let topics: Vec<_> = topics.filter(|arn| !state.policy_names(arn)).collect();
+        if topics.is_empty() {
+            return Ok(created);
+        }
+        let policy = extend_policy(state.policy(), &self.arn(Service::Sqs, &queue.name), &topics)?;
+        let set = self.client().await.sqs.set_queue_attributes().queue_url(state.url);
+        request(REQUEST_TIMEOUT, set.attributes(Attribute::Policy, policy).send()).await?;
+        Ok(created + 1)
+    }
+
+    async fn create_queue(&self, name: &str) -> anyhow::Result<QueueState> {
+        let mut create = self.client().await.sqs.create_queue().queue_name(name);
+        create = create.attributes(Attribute::MessageRetentionPeriod, RETENTION_SECONDS.to_string());
+        if is_fifo(name) {
+            create = create.attributes(Attribute::FifoQueue, "true");
+        }
+        let deadline = Instant::now() + RECREATE_WAIT;
+        while let Err(failure) = request(REQUEST_TIMEOUT, create.clone().send()).await {
+            if !failure.text.contains("QueueDeletedRecently") || Instant::now() >= deadline {
+                return Err(failure.into());
+            }
+            tokio::time::sleep(RECREATE_INTERVAL).await;
+        }
+        if let Some(state) = if_exists(self.read_queue(name).await)? {
+            return Ok(state);
+        }
+        tokio::time::sleep(NEW_QUEUE_DELAY).await;
+        let account = &self.broker.connect.account;
+        if_exists(self.read_queue(name).await)?.with_context(|| {
+            format!("the queue was created, but not in account {account}: use that account's credentials")
+        })
+    }
+
+    /// Returns the number of changes.
+    async fn apply_topic(&self, topic: &str) -> anyhow::Result<usize> {
+        let client = self.client().await;
+        let arn = self.arn(Service::Sns, topic);
+        let existing = if_exists(client.subscriptions(topic, |_| false).await)?;
+        let mut changes = usize::from(existing.is_none());
+        if existing.is_none() {
+            let fifo = is_fifo(topic).then(|| HashMap::from([("FifoTopic".into(), "true".into())]));
+            let create = client.sns.create_topic().name(topic).set_attributes(fifo);
+            let created = request(REQUEST_TIMEOUT, create.send()).await?.topic_arn.unwrap_or_default();
+            anyhow::ensure!(
+                created == arn,
+                "created {created} instead of {arn}: use that account's credentials"
+            );
+        }
+        let subscriptions = existing.unwrap_or_default();
+        for queue in self.subscribers(topic).filter(|queue| !self.is_subscribed(queue, &subscriptions)) {
+            let subscribe = (client.sns.subscribe().topic_arn(&arn).protocol("sqs"))
+                .endpoint(self.arn(Service::Sqs, &queue.name))
+                .attributes("RawMessageDelivery", "true");
+            request(REQUEST_TIMEOUT, subscribe.send()).await?;
+            changes += 1;
+        }
+        Ok(changes)
+    }
+}
+
+/// Returns a queue's access policy with a further statement that lets the topics send to it.
+fn extend_policy(policy: Option<&str>, queue_arn: &str, topic_arns: &[String]) -> anyhow::Result<String> {
+    let mut policy: serde_json::Map<String, Value> =
+        serde_json::from_str(policy.unwrap_or(r#"{"Version": "2012-10-17"}"#))
+            .context("its access policy is not a JSON object: correct or remove the policy")?;
+    let mut statements = match policy.remove("Statement") {
+        Some(Value::Array(statements)) => statements,
+        single => single.into_iter().collect(),
+    };
+    statements.push(json!({
+        "Effect": "Allow",
+        "Principal": { "Service": "sns.amazonaws.com" },
+        "Action": "sqs:SendMessage",
+        "Resource": queue_arn,
+        "Condition": { "ArnEquals": { "aws:SourceArn": topic_arns } },
+    }));
+    policy.insert("Statement".into(), statements.into());
+    Ok(Value::from(policy).to_string())
+}
+
+/// Adds the findings of one queue or topic. Returns false if the others cannot be checked either.
+fn record(
+    findings: &mut Vec<Finding>,
+    name: &DestinationName,
+    subject: &str,
+    result: Result<Vec<Finding>, Failure>,
+) -> bool {
+    match result {
+        Ok(found) => findings.extend(found),
+        Err(failure) if failure.kind == Kind::Denied => findings.push(Finding::warning(
+            "inspection-denied",
+            subject,
+            format!("cannot be checked: {failure}"),
+            "allow the action in the IAM policy of this process; docs/guides/aws.md lists the actions",
+        )),
+        Err(failure) => {
+            findings.push(Finding::error(
+                "broker-unreachable",
+                format!("destination {name}"),
+                failure.text,
+                format!("check the network, the credentials, and url in [destination.{name}]"),
+            ));
+            return false;
+        }
+    }
+    true
+}
+
+impl BrokerAdmin for Administration {
+    fn check_topology<'a>(&'a self, name: &'a DestinationName) -> Request<'a, Vec<Finding>> {
+        Box::pin(async move {
+            let mut findings = Vec::new();
+            for queue in &self.broker.queues {
+                let subject = format!("queue {:?}", queue.name);
+                if !record(&mut findings, name, &subject, self.check_queue(queue, &subject).await) {
+                    return Ok(findings);
+                }
+            }
+            for topic in &self.broker.topics {
+                let subject = format!("topic {topic:?}");
+                if !record(&mut findings, name, &subject, self.check_topic(topic, &subject).await) {
+                    break;
+                }
+            }
+            Ok(findings)
+        })
+    }
+
+    fn apply_topology<'a>(&'a self, _: &'a DestinationName) -> Request<'a, Option<String>> {
+        Box::pin(async move {
+            let AwsBroker { queues, topics, .. } = &self.broker;
+            let mut changes = 0;
+            // A queue's policy must exist before its subscription, or SNS drops the first messages.
+            for queue in queues {
+                changes += self
+                    .apply_queue(queue)
+                    .await
+                    .with_context(|| format!("cannot set up queue {:?}", queue.name))?;
+            }
+            for topic in topics {
+                changes += self
+                    .apply_topic(topic)
+                    .await
+                    .with_context(|| format!("cannot set up topic {topic:?}"))?;
+            }
+            let [queues, topics, changes] =
+                [(queues.len(), "queue"), (topics.len(), "topic"), (changes, "change")]
+                    .map(|(count, noun)| counted(count, noun));
+            Ok(Some(format!("{queues} and {topics}, {changes}")))
+        })
+    }
+
+    fn probe_connection<'a>(&'a self, _: &'a DestinationName) -> Request<'a, Option<String>> {
+        Box::pin(async move {
+            let client = self.client().await;
+            let name = self.broker.route_keys().first().copied().unwrap_or("consign");
+            let failure = match self.broker.connect.service {
+                Service::Sqs => client.queue_url(name).await.err(),
+                Service::Sns => client.subscriptions(name, |_| true).await.err(),
+            };
+            Ok(failure.filter(Failure::is_outage).map(|failure| failure.text))
+        })
+    }
+}
+
+impl Inspector for Administration {
+    fn create_counter(&self) -> Option<Box<dyn DepthCounter>> {
+        Some(Box::new(self.clone()))
+    }
+
+    /// A queue that cannot be read is left out, so that `status` still shows the rest. `doctor` says why.
+    fn describe_queues<'a>(&'a self, name: &'a DestinationName) -> Request<'a, Vec<Value>> {
+        Box::pin(async move {
+            let mut rows = Vec::new();
+            for Queue { name: queue, .. } in &self.broker.queues {
+                let [ready, delayed, leased] = match self.read_queue(queue).await {
+                    Ok(state) => state.counts(),
+                    Err(failure) if failure.is_outage() => break,
+                    Err(_) => continue,
+                };
+                let destination = name.as_str();
+                rows.push(json!({
+                    "destination": destination, "queue": queue, "ready": ready, "delayed": delayed, "leased": leased,
+                }));
+            }
+            Ok(rows)
+        })
+    }
+
+    /// SQS cannot be searched without receiving, which would hide messages and raise their receive count.
+    fn find_event<'a>(&'a self, queue: &'a str, _: &'a str) -> Request<'a, Lookup> {
+        Box::pin(async move {
+            let Some(state) = if_exists(self.read_queue(queue).await)? else { return Ok(Lookup::Hidden) };
+            let messages = state.counts().iter().sum::<u64>().try_into().unwrap_or(u32::MAX);
+            Ok(Lookup::Depth { messages, consumers: CONSUMERS_UNKNOWN })
+        })
+    }
+}
+
+impl DepthCounter for Administration {
+    fn read_depth<'a>(&'a mut self, queue: &'a str) -> Request<'a, Option<Depth>> {
+        Box::pin(async move {
+            let Some(state) = if_exists(self.read_queue(queue).await)? else { return Ok(None) };
+            let [ready, ..] = state.counts();
+            self.urls.insert(queue.to_owned(), state.url);
+            Ok(Some(Depth::new(ready)))
+        })
+    }
+}

@@ -1,0 +1,199 @@
+//! Publishes to SQS queues or SNS topics.
+//!
+//! A publish looks up its queue or topic (`addresses`), gets a deduplication id if that is a FIFO one
+//! (`deduplication`), and joins a batch (`batches`). The relay's ordered mode publishes one event of an aggregate
+//! at a time, so a batch that fails in part cannot reorder an aggregate.
+
+mod addresses;
+mod batches;
+mod deduplication;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use consign_core::lease::Publish;
+use consign_core::outcome::{Outcome, Proof, UnknownReason};
+use consign_core::ports::{Destination, PublishMode, Readiness};
+use tokio::sync::{Notify, watch};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, timeout, timeout_at};
+
+use self::addresses::Addresses;
+use self::batches::Batches;
+use self::deduplication::DeduplicationIds;
+use super::connection::Client;
+use super::failure::{Failure, Kind};
+use super::message::{self, Outgoing};
+use super::{AwsBroker, check_name, is_fifo};
+
+/// The interval between probes while the service is unavailable.
+const RECOVERY_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A destination whose route keys are the names of SQS queues or SNS topics.
+#[derive(Debug)]
+pub struct AwsDestination {
+    broker: AwsBroker,
+    sender: String,
+    origin: Instant,
+    addresses: Arc<Addresses>,
+    batches: Arc<Batches>,
+    deduplication_ids: DeduplicationIds,
+    health: Arc<Health>,
+    prober: JoinHandle<()>,
+}
+
+#[derive(Debug)]
+struct Health {
+    /// `None` until the first probe has ended.
+    readiness: watch::Sender<Option<Readiness>>,
+    /// Set by each confirmed publish, which makes the next periodic probe unnecessary.
+    has_confirmed: AtomicBool,
+    /// Asks for a probe after a failure that suggests an outage.
+    suspicion: Notify,
+}
+
+impl AwsDestination {
+    /// Starts a destination, which connects in the background. `sender` is the source of each message, and `origin`
+    /// is the zero point of the deadlines.
+    pub async fn start(broker: AwsBroker, sender: &str, origin: Instant) -> Self {
+        let client = Client::new(&broker.connect).await;
+        let addresses = Arc::new(Addresses::new(client.clone()));
+        let health = Arc::new(Health {
+            readiness: watch::Sender::new(None),
+            has_confirmed: AtomicBool::new(false),
+            suspicion: Notify::new(),
+        });
+        // Any response proves that the service is reachable, even one that says that the name is unknown.
+        let name = broker.route_keys().first().copied().unwrap_or("consign").to_owned();
+        Self {
+            prober: tokio::spawn(probe(
+                Arc::clone(&health),
+                Arc::clone(&addresses),
+                name,
+                broker.probe_interval,
+            )),
+            batches: Arc::new(Batches::new(client, broker.linger, broker.message_bytes_max)),
+            deduplication_ids: DeduplicationIds::default(),
+            sender: sender.to_owned(),
+            broker,
+            origin,
+            addresses,
+            health,
+        }
+    }
+
+    /// Returns the URL or ARN for a route key, once the destination is known to be available.
+    async fn find_address(&self, key: &str) -> Result<Arc<str>, Outcome> {
+        let mut readiness = self.health.readiness.subscribe();
+        let known = readiness.wait_for(Option::is_some).await.ok().and_then(|known| known.clone());
+        if let Some(Readiness::Unavailable(reason)) = known {
+            return Err(refused(reason));
+        }
+        self.addresses.find(key).await.map_err(|failure| match self.outcome_of(failure) {
+            // Only the lookup is in doubt.
+            Outcome::Unknown(reason) => refused(reason.to_string()),
+            Outcome::Rejected { reason } => Outcome::Unroutable { code: 400, text: reason },
+            outcome => outcome,
+        })
+    }
+
+    fn outcome_of(&self, failure: Failure) -> Outcome {
+        if failure.is_outage() {
+            self.health.suspicion.notify_one();
+        }
+        let Failure { kind, text } = failure;
+        match kind {
+            // These open the circuit of one route, so other queues and topics continue.
+            Kind::Missing => Outcome::Unroutable { code: 404, text },
+            Kind::Denied => Outcome::Unroutable { code: 403, text },
+            Kind::Throttled | Kind::Credentials | Kind::NotSent => refused(text),
+            Kind::Invalid => Outcome::Rejected { reason: text },
+            Kind::Server => Outcome::Unknown(UnknownReason::Inconclusive(text)),
+            Kind::Lost => Outcome::Unknown(UnknownReason::ConnectionLost(text)),
+            Kind::TimedOut => Outcome::Unknown(UnknownReason::ConfirmTimedOut),
+        }
+    }
+}
+
+fn refused(reason: impl Into<String>) -> Outcome {
+    Outcome::Refused { reason: reason.into(), retry_after: None }
+}
+
+impl Destination for AwsDestination {
+    /// Both modes are alike, because each entry of a batch has its own result.
+    async fn publish(&self, _: PublishMode, Publish { event, route, deadline }: Publish) -> Outcome {
+        let deadline = self.origin + deadline.since_origin();
+        let service = self.broker.connect.service;
+        if let Err(error) = check_name(service, &route.key) {
+            return Outcome::Unroutable { code: 400, text: error.to_string() };
+        }
+        let mut message = Outgoing::new(&event, &self.sender, &self.broker.content_type);
+        let size = message.size();
+        let limit = self.broker.message_bytes_max;
+        if size > limit {
+            let reason = format!(
+                "the encoded message has {size} bytes with its attributes, but the limit (message_bytes_max) is \
+                 {limit}: store the content elsewhere, and send a reference"
+            );
+            return Outcome::Rejected { reason };
+        }
+        let address = match timeout_at(deadline, self.find_address(&route.key)).await {
+            Ok(Ok(address)) if Instant::now() < deadline => address,
+            Ok(Err(outcome)) => return outcome,
+            _ => return refused(format!("the deadline passed before the {} was looked up", service.noun())),
+        };
+        let fingerprint = is_fifo(&route.key).then(|| message::fingerprint(&route.key, &event));
+        if let Some(fingerprint) = fingerprint {
+            message.group_id = Some(message::group_id(&event));
+            match self.deduplication_ids.assign(fingerprint) {
+                Ok(id) => message.deduplication_id = Some(id),
+                Err(error) => return refused(format!("cannot generate a deduplication id: {error}")),
+            }
+        }
+        match timeout_at(deadline, self.batches.add(&address, message, deadline)).await {
+            Ok(Ok(Ok(()))) => {
+                self.health.has_confirmed.store(true, Ordering::Relaxed);
+                if let Some(fingerprint) = fingerprint {
+                    self.deduplication_ids.forget(&fingerprint);
+                }
+                // Neither service has offsets.
+                Outcome::Confirmed(Proof::Stored { endpoint: address.to_string(), offset: 0 })
+            }
+            Ok(Ok(Err(failure))) => self.outcome_of(failure),
+            Ok(Err(_)) | Err(_) => self.outcome_of(Failure::new(Kind::TimedOut, "")),
+        }
+    }
+
+    async fn readiness_after(&self, known: &Readiness) -> Readiness {
+        let mut readiness = self.health.readiness.subscribe();
+        let changed = readiness.wait_for(|now| now.as_ref().is_some_and(|now| now != known)).await;
+        changed.ok().and_then(|now| now.clone()).expect("the destination holds the sender")
+    }
+}
+
+impl Drop for AwsDestination {
+    fn drop(&mut self) {
+        self.prober.abort();
+    }
+}
+
+/// Keeps the readiness current. HTTP has no lasting connection whose loss would show an outage.
+async fn probe(health: Arc<Health>, addresses: Arc<Addresses>, name: String, interval: Duration) {
+    loop {
+        let mut result = addresses.refresh(&name).await;
+        if result.as_ref().is_err_and(|failure| failure.kind == Kind::Lost) {
+            // The request may have used a pooled connection that was already broken.
+            result = addresses.refresh(&name).await;
+        }
+        let outage = result.err().filter(Failure::is_outage);
+        let is_available = outage.is_none();
+        let readiness = outage.map_or(Readiness::Accepting, |failure| Readiness::Unavailable(failure.text));
+        health.readiness.send_replace(Some(readiness));
+        tokio::time::sleep(RECOVERY_INTERVAL).await;
+        while is_available
+            && timeout(interval, health.suspicion.notified()).await.is_err()
+            && health.has_confirmed.swap(false, Ordering::Relaxed)
+        {}
+    }
+}

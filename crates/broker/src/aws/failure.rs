@@ -1,0 +1,115 @@
+//! Classifies the error of a request, or of one entry of a batch.
+
+use std::error::Error;
+
+use aws_credential_types::provider::error::CredentialsError;
+use aws_sdk_sqs::error::{ProvideErrorMetadata, SdkError};
+use hyper_util::client::legacy::Error as HttpError;
+
+const TEXT_CHARS_MAX: usize = 400;
+const CREDENTIALS_ADVICE: &str = "check the role of this process, its AWS_* variables and its clock";
+
+/// The codes for invalid credentials, from the "Common errors" pages of both services.
+const CREDENTIALS_CODES: [&str; 12] = [
+    "ExpiredToken",
+    "IncompleteSignature",
+    "InvalidAccessKeyId",
+    "InvalidClientTokenId",
+    "InvalidSecurity",
+    "InvalidSignature",
+    "MissingAuthenticationToken",
+    "OptInRequired",
+    "RequestExpired",
+    "RequestTimeTooSkewed",
+    "SignatureDoesNotMatch",
+    "UnrecognizedClient",
+];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    /// The queue or topic does not exist, or the topic has no subscription.
+    Missing,
+    /// A policy forbids this queue or topic, or its encryption key cannot be used.
+    Denied,
+    Throttled,
+    /// There are no credentials, or the service rejects them.
+    Credentials,
+    /// The service blames the request for any other reason.
+    Invalid,
+    /// The service blames itself, so the request may have had its effect.
+    Server,
+    /// No connection could be opened.
+    NotSent,
+    /// The connection ended before a complete response.
+    Lost,
+    TimedOut,
+}
+
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{text}")]
+pub(super) struct Failure {
+    pub kind: Kind,
+    pub text: String,
+}
+
+impl Failure {
+    pub fn new(kind: Kind, text: impl Into<String>) -> Self {
+        let printable = |character: char| if character.is_control() { ' ' } else { character };
+        Self { kind, text: text.into().chars().map(printable).take(TEXT_CHARS_MAX).collect() }
+    }
+
+    pub fn of_request<E: ProvideErrorMetadata + Error + 'static>(error: &SdkError<E>) -> Self {
+        if let SdkError::ServiceError(response) = error {
+            let status = response.raw().status().as_u16();
+            return match (error.code(), status) {
+                (Some(code), _) => Self::of_code(code, error.message(), (400..500).contains(&status)),
+                (None, 429) => Self::new(Kind::Throttled, "HTTP status 429"),
+                // Such a response comes from a proxy or from a wrong endpoint, and says nothing about a message.
+                (None, _) => {
+                    Self::new(Kind::Server, format!("HTTP status {status} without an AWS error code"))
+                }
+            };
+        }
+        let causes: Vec<_> = std::iter::successors(error.source(), |&cause| cause.source()).collect();
+        let root = causes.last().map_or_else(|| error.to_string(), ToString::to_string);
+        if causes.iter().any(|cause| cause.is::<CredentialsError>()) {
+            return Self::new(Kind::Credentials, format!("no AWS credentials; {CREDENTIALS_ADVICE}: {root}"));
+        }
+        if causes.iter().any(|cause| cause.downcast_ref().is_some_and(HttpError::is_connect)) {
+            return Self::new(Kind::NotSent, format!("cannot connect: {root}"));
+        }
+        Self::new(Kind::Lost, root)
+    }
+
+    /// Classifies an error code of the service. SQS has two spellings of most codes, one for each protocol.
+    pub fn of_code(code: &str, message: Option<&str>, is_sender_fault: bool) -> Self {
+        let name = code.trim_start_matches("AWS.SimpleQueueService.").trim_end_matches("Exception");
+        if CREDENTIALS_CODES.contains(&name) {
+            // The message for a wrong signature quotes the signed headers, which include the session token.
+            return Self::new(
+                Kind::Credentials,
+                format!("AWS rejects the credentials ({code}): {CREDENTIALS_ADVICE}"),
+            );
+        }
+        let kind = match name {
+            "NonExistentQueue" | "QueueDoesNotExist" | "NotFound" => Kind::Missing,
+            _ if name.contains("Throttl") || name == "OverLimit" => Kind::Throttled,
+            "AccessDenied" | "AuthorizationError" | "NotAuthorized" => Kind::Denied,
+            _ if name.to_ascii_lowercase().starts_with("kms") => Kind::Denied,
+            "RequestTimeout" => Kind::Server,
+            _ if is_sender_fault => Kind::Invalid,
+            _ => Kind::Server,
+        };
+        Self::new(kind, message.map_or_else(|| code.to_owned(), |message| format!("{code}: {message}")))
+    }
+
+    /// Returns whether every request would fail in this way, whatever its queue or topic.
+    pub const fn is_outage(&self) -> bool {
+        matches!(self.kind, Kind::Credentials | Kind::NotSent | Kind::Lost | Kind::TimedOut)
+    }
+
+    /// Returns whether the same request may succeed soon.
+    pub const fn is_transient(&self) -> bool {
+        !matches!(self.kind, Kind::Missing | Kind::Denied | Kind::Invalid)
+    }
+}

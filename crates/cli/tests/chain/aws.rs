@@ -1,0 +1,85 @@
+//! `examples/aws` and `consign init` from end to end, on the emulators of SQS and SNS.
+
+use consign_testkit::waiting::{PATIENCE, wait_until};
+
+use crate::commands::statements_of;
+use crate::harness::command::{run_command, run_json};
+use crate::harness::{Broker, Child, Database, Deployment, environment};
+
+const EXAMPLE: &str = include_str!("../../../../examples/aws/consign.toml");
+const POINTS: &str = "SELECT points FROM points_account WHERE user_id = 7";
+
+/// Returns an emulator's URL, after checking that consign inherits dummy credentials.
+fn endpoint(variable: &str) -> String {
+    assert!(["AWS_ACCESS_KEY_ID", "AWS_EC2_METADATA_DISABLED"].map(environment) == ["test", "true"]);
+    environment(variable)
+}
+
+/// The emulators keep queues only in memory, so the deployment has no broker to clean up.
+async fn example() -> Deployment {
+    const RELAY: &str =
+        "[relay]\nlease_seconds = 60\npublish_deadline_seconds = 40\npoll_max_milliseconds = 100\n[setup]\n";
+    let deployment = Deployment::new(Database::Postgres, Broker::Embedded).await;
+    let text = EXAMPLE
+        .replace("[setup]\n", RELAY)
+        .replace("postgres://postgres@127.0.0.1:23032/points_aws", &deployment.store_url())
+        .replace("http://127.0.0.1:23024", &endpoint("CONSIGN_TEST_SQS_URL"))
+        .replace("\"../", concat!("\"", env!("CARGO_MANIFEST_DIR"), "/../../examples/"))
+        .replace(":9185", ":0")
+        .replace("points.fifo", &format!("{}.fifo", deployment.name));
+    deployment.write_config(&text);
+    deployment
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs PostgreSQL and SQS"]
+async fn the_example_awards_points_once_and_a_replay_reaches_the_fifo_queue() {
+    let deployment = example().await;
+    let config = &deployment.config;
+    let mut program = Child::monitored("run", config, &[]);
+    program.until_started().await;
+    deployment.run(&statements_of("examples/aws/README.md")).await;
+    deployment.until(PATIENCE, POINTS, 100).await;
+    deployment.until_sent(PATIENCE, 1).await;
+    run_command(&["doctor"], config).assert_stdout(0, &[]);
+    program.drain(PATIENCE).await;
+
+    // Without a consumer, the replayed message stays in the queue.
+    run_command(&["replay", "--id", "order-1001-paid"], config).assert_success();
+    let mut relay = Child::start("relay", config, &[]);
+    wait_until("status shows the replayed message", async || {
+        let queue = &run_json(&["status"], config, 0)["queues"][0];
+        // The abandoned long poll of the stopped consumer may have hidden it.
+        queue["ready"] == 1 || queue["leased"] == 1
+    })
+    .await;
+    relay.drain(PATIENCE).await;
+    assert_eq!(deployment.number(POINTS).await, 100);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs SNS"]
+async fn init_writes_a_topic_whose_events_wait_until_it_has_a_subscription() {
+    let deployment = Deployment::on_sqlite(Broker::Embedded);
+    let config = &deployment.config;
+    let database = format!("sqlite:{}", deployment.folder.path().join("points.db").display());
+    let broker = format!("sns://us-east-1/123456789012?endpoint={}", endpoint("CONSIGN_TEST_SNS_URL"));
+    let name = &deployment.name;
+    run_command(&["init", "--database", &database, "--broker", &broker, "--name", name, "--yes"], config)
+        .assert_success();
+    let whole = std::fs::read_to_string(config).unwrap();
+    let without_queue: Vec<_> = whole.lines().filter(|line| !line.starts_with("queue = ")).collect();
+    let unsubscribed = deployment.write_file("unsubscribed.toml", &without_queue.join("\n"));
+    run_command(&["migrate"], config).assert_success();
+    run_command(&["topology", "apply"], &unsubscribed);
+    let _relay = Child::start("relay", config, &[]);
+
+    deployment.insert_event("e-1", "OrderPaid", "{}").await;
+
+    let waiting = "SELECT COUNT(*) FROM outbox_event WHERE last_error LIKE '%no confirmed subscription%'";
+    deployment.until(PATIENCE, waiting, 1).await;
+    run_command(&["topology", "check"], config).assert_stdout(3, &["is not subscribed"]);
+    run_command(&["topology", "apply"], config).assert_success();
+    deployment.until_sent(PATIENCE, 1).await;
+    assert_eq!(run_json(&["status"], config, 0)["queues"][0]["ready"], 1);
+}

@@ -1,0 +1,143 @@
+//! SQS and SNS behind [`BrokerConfig`].
+
+use consign::adapters::AnyBroker;
+use consign_broker::admin::{BrokerAdmin, Inspector};
+use consign_broker::aws::{self, Administration, Service, check_name, is_fifo};
+use consign_broker::custom::CustomBroker;
+use consign_core::finding::Finding;
+use consign_core::relay::Order;
+use consign_core::route::{DestinationName, Route, Template};
+
+use super::AwsConfig;
+use crate::TlsFiles;
+use crate::broker::{At, BrokerConfig, Destinations, Reach, Target, Work};
+use crate::checker::Checker;
+use crate::scratch::description::Scratch;
+
+impl AwsConfig {
+    fn administration(&self) -> Administration {
+        Administration::new(self.broker.clone())
+    }
+
+    fn check_target(&self, checker: &mut Checker<'_>, key: &str, name: &str) {
+        let service = self.broker.connect.service;
+        let noun = service.noun();
+        // The key of a dead letter is never a template.
+        if !name.contains('{') || !key.starts_with("route") {
+            checker.known(
+                key,
+                name,
+                &self.broker.route_keys(),
+                &format!("add it to the {noun}s of the destination"),
+            );
+        } else if !checker.has(key) {
+            let text = format!(
+                "the route must name its {noun}: write key = \"orders\", or key = \"{{event_type}}\" for one {noun} \
+                 per event type"
+            );
+            checker.reject(key, text);
+        } else if Template::parse(name).is_ok()
+            && check_name(service, &name.replace("{event_type}", "x").replace("{aggregate_type}", "x"))
+                .is_err()
+        {
+            let text = format!(
+                "{name:?} does not give a legal {noun} name: use letters, digits, hyphens, underscores, \
+                 {{event_type}} and {{aggregate_type}}"
+            );
+            checker.reject(key, text);
+        }
+    }
+}
+
+impl BrokerConfig for AwsConfig {
+    fn queue_names(&self) -> Vec<&str> {
+        self.broker.queues.iter().map(|queue| queue.name.as_str()).collect()
+    }
+
+    fn scratch(&self, name: &str, _: Option<u32>) -> Option<Scratch> {
+        let keys = format!(
+            "type = \"sqs\"\nlinger_milliseconds = {}\nqueue = [{{ name = {name:?} }}]",
+            self.broker.linger.as_millis()
+        );
+        let connect = &self.broker.connect;
+        (connect.service == Service::Sqs)
+            .then(|| Scratch::new(name, connect.url(), &TlsFiles::default(), keys))
+    }
+
+    fn delete_scratch<'a>(&'a self, name: &'a str) -> Work<'a, ()> {
+        Box::pin(async move { self.administration().delete_queue(name).await })
+    }
+
+    fn request_counter(&self) -> Option<fn() -> u64> {
+        Some(aws::requests_sent)
+    }
+
+    fn message_bytes_max(&self) -> Option<usize> {
+        Some(self.broker.message_bytes_max)
+    }
+
+    fn address(&self) -> Option<String> {
+        Some(self.broker.connect.url())
+    }
+
+    fn reach(&self, key: &str, _: &str, queue: &str) -> Reach {
+        match (self.broker.connect.service, self.broker.queue(queue)) {
+            (Service::Sqs, _) => Reach::gets(key == queue),
+            (Service::Sns, Some(queue)) if !queue.topics.is_empty() => {
+                Reach::gets(queue.topics.iter().any(|topic| topic == key))
+            }
+            (Service::Sns, _) => Reach::Unknown,
+        }
+    }
+
+    fn check_routes(
+        &self,
+        checker: &mut Checker<'_>,
+        _: &DestinationName,
+        _: &Destinations,
+        order: Order,
+        targets: &[Target],
+    ) {
+        for Target { key, topic, .. } in targets {
+            let Some(name) = topic else { continue };
+            self.check_target(checker, key, name);
+            if order != Order::Competing && key.starts_with("route") && !is_fifo(name) {
+                let noun = self.broker.connect.service.noun();
+                checker.add_finding(Finding::warning(
+                    "order-lost",
+                    key,
+                    format!(
+                        "relay.mode is \"ordered\", but the standard {noun} {name:?} does not keep the order"
+                    ),
+                    format!(
+                        "use a FIFO {noun}, whose name ends in .fifo, or give the consumers a version guard"
+                    ),
+                ));
+            }
+        }
+    }
+
+    fn check_dead_letter(&self, checker: &mut Checker<'_>, key: &str, letter: &Route, queue: Option<&str>) {
+        if queue.is_some_and(|queue| self.reach(&letter.key, "", queue) == Reach::Gets) {
+            let text = format!(
+                "{:?} leads to the queue that this consumer reads, so its dead letters would return forever: use \
+                 another {}, or remove dead_letter",
+                letter.key,
+                self.broker.connect.service.noun()
+            );
+            checker.reject(&format!("{key}.dead_letter.key"), text);
+        }
+    }
+
+    fn open<'a>(&'a self, _: At<'a>) -> Work<'a, Option<AnyBroker>> {
+        Box::pin(async { Ok(Some(AnyBroker::Custom(CustomBroker::new(self.broker.clone())))) })
+    }
+
+    fn create_admin(&self, _: At<'_>) -> anyhow::Result<Option<Box<dyn BrokerAdmin>>> {
+        Ok(Some(Box::new(self.administration())))
+    }
+
+    fn create_inspector(&self) -> anyhow::Result<Option<Box<dyn Inspector>>> {
+        Ok(Some(Box::new(self.administration())))
+    }
+}

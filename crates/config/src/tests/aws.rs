@@ -1,0 +1,113 @@
+//! Validation of SQS and SNS destinations, and of IAM logins.
+
+use super::*;
+
+const TOPICS: &str = r#"store.url = "sqlite:points.db"
+route = [{ event_type = "*", destination = "bus", key = "orders" }]
+
+[destination.bus]
+type = "sns"
+url = "sns://eu-west-1/123456789012"
+topic = [{ name = "orders" }, { name = "dead" }]
+queue = [{ name = "points", topics = ["orders"] }]
+
+[[consumer]]
+name = "points"
+source = "bus"
+queue = "points"
+dead_letter = { destination = "bus", key = "dead" }
+key = "{event_id}"
+compare = []
+statements = "none"
+"#;
+
+const RDS: &str = r#"[store]
+url = "postgres://app@shop.example/shop"
+tls = "verified"
+aws_iam_region = "eu-west-1"
+"#;
+
+#[cfg(not(feature = "aws"))]
+#[test]
+fn a_build_without_aws_names_the_feature() {
+    for text in [TOPICS, RDS] {
+        let found = error_messages(text);
+
+        assert!(found.len() == 1 && found[0].contains("--features aws"), "{found:?}");
+    }
+}
+
+#[cfg(feature = "aws")]
+fn assert_one_error(text: &str, (from, to, expected): (&str, &str, &str)) {
+    let found = error_messages(&replaced(text, from, to));
+
+    assert!(
+        found.len() == 1 && found[0].contains(expected) && !found[0].contains("s3cr3t"),
+        "{to}: {found:?}"
+    );
+}
+
+#[cfg(feature = "aws")]
+#[test]
+fn each_mistake_in_a_destination_has_one_error() {
+    read(TOPICS).unwrap();
+    for case in [
+        ("sns://", "sqs://", "unsupported URL scheme"),
+        ("sns://", "sns://key:s3cr3t@", "it takes no credentials"),
+        ("/123456789012", "/1234", "12 digits"),
+        ("eu-west-1", "sns.amazonaws.com", "write sqs://REGION/ACCOUNT"),
+        ("789012", "789012?endpoint=ftp://host", "the only parameter is endpoint"),
+        ("{ name = \"dead\" }", "{ name = \"dead\" }, { name = \"dead\" }", "used twice"),
+        ("{ name = \"dead\" }", "{ name = \"dead\" }, { name = \"a.b\" }", "not a legal topic name"),
+        ("topics = [\"orders\"]", "topics = [\"order\"]", "did you mean \"orders\""),
+        ("queue = [", "queue = [{ name = \"a.fifo\", topics = [\"orders\"] }, ", "cannot subscribe"),
+        ("queue = [", "queue = [{ name = \"a\", visibility_seconds = 0 }, ", "out of range"),
+        (", key = \"orders\"", "", "must name its topic"),
+        ("key = \"orders\"", "key = \"{aggregate_id}\"", "does not give a legal topic name"),
+        ("key = \"orders\"", "key = \"invoices\"", "add it to the topics"),
+        ("key = \"dead\"", "key = \"orders\"", "would return forever"),
+    ] {
+        assert_one_error(TOPICS, case);
+    }
+}
+
+#[cfg(feature = "aws")]
+#[test]
+fn ordered_mode_warns_of_a_standard_topic() {
+    let warns = |text: &str| read(text).unwrap().findings.iter().any(|finding| finding.code == "order-lost");
+    let ordered = format!("relay.mode = \"ordered\"\n{TOPICS}");
+
+    assert_eq!(
+        [TOPICS, &ordered, &ordered.replace("orders\"", "orders.fifo\"")].map(warns),
+        [false, true, false]
+    );
+}
+
+#[cfg(feature = "aws")]
+#[test]
+fn a_login_to_rds_needs_verified_tls_and_a_user_without_a_password() {
+    let crate::Database::MySql { url, .. } = read(RDS).unwrap().store.database else { panic!() };
+    assert!(consign_socket::password::Password::new(&url.client_password().unwrap()).is_generated());
+    for case in [
+        ("tls = \"verified\"", "", "needs verified TLS"),
+        ("\"verified\"", "\"off\"", "needs verified TLS"),
+        ("app@", "app:s3cr3t@", "has no password"),
+        ("app@", "", "needs a database account"),
+        ("eu-west-1", "Ireland", "invalid AWS region"),
+    ] {
+        assert_one_error(RDS, case);
+    }
+}
+
+#[cfg(all(feature = "aws", feature = "kafka"))]
+#[test]
+fn a_login_to_msk_needs_tls_and_excludes_other_logins() {
+    const MSK: &str = "store.url = 'sqlite:a.db'\n[destination.bus]\ntype = 'kafka'\nurl = 'kafkas://b-1:9098'\n\
+                       aws_iam_region = 'eu-west-1'\n";
+    let Some(DestinationConfig::Kafka(cluster)) = read(MSK).unwrap().destinations.into_values().next() else {
+        panic!()
+    };
+    assert_eq!(cluster.options.connect.sasl, Some(consign_broker::kafka::Sasl::with_aws_iam("eu-west-1")));
+    assert_one_error(MSK, ("kafkas", "kafka", "needs TLS"));
+    assert_one_error(MSK, ("b-1", "app:s3cr3t@b-1", "has another login"));
+}
