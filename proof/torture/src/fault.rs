@@ -221,7 +221,7 @@ impl Fault {
             | Self::KillLeader
             | Self::FreezeLeader => broker == Broker::Rabbitmq,
             // Kafka's clients connect to the nodes directly.
-            Self::Network(fault) => fault.is_of_database() || broker == Broker::Rabbitmq,
+            Self::Network(fault) => fault.is_of_database() || broker != Broker::Kafka,
             Self::KillNodes(_) | Self::FreezeNodes(_) | Self::ReplaceConsumers => broker == Broker::Kafka,
             _ => true,
         }

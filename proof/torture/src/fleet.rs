@@ -125,6 +125,7 @@ impl Fleet {
         let log = self.paths.folder.join(format!("{name}.log"));
         let mut command = Command::new(&self.paths.program);
         command.arg(role.command()).arg("--config").arg(config).env("CONSIGN__RELAY__NAME", &name);
+        command.envs(crate::sqs::CLIENT_VARIABLES);
         if let Some(point) = failpoint {
             command.env("CONSIGN_FAILPOINTS", point);
         }

@@ -18,6 +18,7 @@ mod load;
 mod round;
 mod servers;
 mod setup;
+mod sqs;
 mod stage;
 
 use std::collections::BTreeMap;
@@ -64,10 +65,10 @@ struct Arguments {
     /// The database [default: mysql; with --short, postgres in exclusive mode].
     #[arg(long, value_enum)]
     database: Option<Kind>,
-    /// The broker. Kafka runs as a cluster of three nodes.
+    /// The broker. Kafka runs as a cluster of three nodes, and SQS is an emulator.
     #[arg(long, value_enum, default_value = "rabbitmq")]
     broker: Broker,
-    /// Run only this relay mode. May be repeated [default: all for Kafka; all but ordered for RabbitMQ].
+    /// Run only this relay mode. May be repeated [default: all for Kafka and SQS; all but ordered for RabbitMQ].
     #[arg(long, value_enum)]
     mode: Vec<Mode>,
     /// Inject only the failpoints and a kill of each process and server.
@@ -100,7 +101,7 @@ async fn run(arguments: &Arguments) -> Result<bool> {
     let database = arguments.database.unwrap_or(Kind::Mysql);
     let modes: &[Mode] = match (arguments.mode.as_slice(), arguments.broker) {
         ([], Broker::Rabbitmq) => &[Mode::Competing, Mode::Exclusive, Mode::AppendOnly, Mode::SourceTable],
-        ([], Broker::Kafka) => {
+        ([], Broker::Kafka | Broker::Sqs) => {
             &[Mode::Competing, Mode::Exclusive, Mode::AppendOnly, Mode::SourceTable, Mode::Ordered]
         }
         (chosen, _) => chosen,

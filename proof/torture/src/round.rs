@@ -165,6 +165,7 @@ async fn conclude(stage: &mut Stage) -> Result<Findings> {
         match stage.broker {
             Broker::Rabbitmq => audit::read_queue(&stage.broker_url, &format!("{}-audit", stage.name)).await,
             Broker::Kafka => Cluster::of(&stage.scenery.broker).await?.read(&stage.name).await,
+            Broker::Sqs => stage.tap.take().context("the round has no tap")?.finish().await,
         }
     };
     let copies = timeout(READ_LIMIT, reading).await.context("timed out reading the messages")??;

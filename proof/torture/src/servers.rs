@@ -17,6 +17,8 @@ pub const RABBITMQ: &str = "rabbitmq4";
 pub const CLUSTER: [&str; 3] = ["rabbitmqc1", "rabbitmqc2", "rabbitmqc3"];
 /// The nodes of the Kafka cluster, in the order of their ids.
 pub const KAFKA_CLUSTER: [&str; 3] = ["kafkac1", "kafkac2", "kafkac3"];
+/// The emulator of Amazon SQS.
+pub const SQS: &str = "sqs";
 
 /// The kind of broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, clap::ValueEnum)]
@@ -24,6 +26,7 @@ pub const KAFKA_CLUSTER: [&str; 3] = ["kafkac1", "kafkac2", "kafkac3"];
 pub enum Broker {
     Rabbitmq,
     Kafka,
+    Sqs,
 }
 
 impl Broker {

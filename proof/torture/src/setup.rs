@@ -9,7 +9,7 @@ use consign_testkit::process::output;
 use tempfile::TempDir;
 
 use crate::fault::Setup;
-use crate::servers::{Broker, CLUSTER, KAFKA_CLUSTER, RABBITMQ, Servers};
+use crate::servers::{Broker, CLUSTER, KAFKA_CLUSTER, RABBITMQ, SQS, Servers};
 use crate::stage::Scenery;
 
 /// A running server setup. Call [`Ready::leave`] to stop it.
@@ -35,6 +35,7 @@ impl Ready {
             async |names: &[&'static str]| Servers::raise(runner.to_owned(), names).await.map(Arc::new);
         let (brokers, nodes): (&[_], _) = match (broker, place) {
             (Broker::Kafka, _) => (&KAFKA_CLUSTER, [KAFKA_CLUSTER[0]; 2]),
+            (Broker::Sqs, _) => (&[SQS], [SQS; 2]),
             // Connect to two different nodes, so that killing the leader cannot break both sets of connections.
             (Broker::Rabbitmq, Setup::Cluster) => (&CLUSTER, [CLUSTER[1], CLUSTER[2]]),
             (Broker::Rabbitmq, _) => (&[RABBITMQ], [RABBITMQ; 2]),

@@ -20,6 +20,7 @@ use crate::kafka::Cluster;
 use crate::load::Load;
 use crate::round::Plan;
 use crate::servers::{Broker, Servers};
+use crate::sqs::{self, Tap};
 
 /// The time limit for one database query.
 pub const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
@@ -118,6 +119,8 @@ pub struct Stage {
     pub mode: Mode,
     pub broker: Broker,
     pub broker_url: String,
+    /// On SQS, the task that records the messages for the audit.
+    pub tap: Option<Tap>,
     pub network: Network,
     pub fleet: Fleet,
     pub load: Load,
@@ -146,7 +149,7 @@ impl Stage {
         let relays_url = scenery.broker.url(relays).await?;
         let broker_url = scenery.broker.url(consumers).await?;
         let cluster = match plan.broker {
-            Broker::Rabbitmq => None,
+            Broker::Rabbitmq | Broker::Sqs => None,
             Broker::Kafka => Some(Cluster::of(&scenery.broker).await?),
         };
         let server = Database::open(kind, &store_url)?;
@@ -160,6 +163,7 @@ impl Stage {
         let config = |file: &str, store: &Proxy, broker: &Proxy| {
             let store = with_address(&store_url, store.address());
             let broker = match &cluster {
+                None if plan.broker == Broker::Sqs => sqs::sections(&name, mode, broker.address()),
                 None => rabbitmq(&name, &with_address(&broker_url, broker.address()), plan.place),
                 Some(cluster) => kafka(&name, &cluster.addresses(), plan.place),
             };
@@ -183,6 +187,7 @@ impl Stage {
         }
         run(program, &["topology", "apply"], &paths.relay_config).await?;
         let declared = Instant::now();
+        let tap = (plan.broker == Broker::Sqs).then(|| Tap::start(address(&broker_url), &name, mode));
         let fleet = Fleet::start(paths, RELAYS, CONSUMERS)?;
         let load = Load::start(database.clone(), mode, &mut random);
         Ok(Self {
@@ -193,6 +198,7 @@ impl Stage {
             mode,
             broker: plan.broker,
             broker_url,
+            tap,
             network,
             fleet,
             load,
@@ -265,7 +271,7 @@ impl Stage {
 /// Runs a short command of the program.
 async fn run(program: &Path, words: &[&str], config: &Path) -> Result<()> {
     let mut command = std::process::Command::new(program);
-    command.args(words).arg("--config").arg(config);
+    command.args(words).arg("--config").arg(config).envs(sqs::CLIENT_VARIABLES);
     tokio::task::spawn_blocking(move || output(&mut command)).await??;
     Ok(())
 }
