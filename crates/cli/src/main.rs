@@ -29,6 +29,11 @@ use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use consign_config::ConfigError;
 use consign_operations::output::{self, Exit};
 
+/// A relay allocates each event on one thread and frees it on another, which costs glibc's allocator a quarter of
+/// the relay's instructions.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// Transactional outbox and idempotent consumer for PostgreSQL, MySQL, MariaDB and SQLite.
 ///
 /// Publishes events from your database to Kafka, RabbitMQ, RocketMQ or a webhook at least once, and
