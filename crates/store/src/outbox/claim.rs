@@ -273,30 +273,30 @@ async fn fetch(
 
 /// Returns the delay that the producer requested; zero if the table does not store it.
 pub(crate) fn delay(row: &Row, prepared: &Prepared) -> Result<Duration, sqlx::Error> {
-    let micros = if prepared.shape.saves_delays() { row.get("delay_micros")? } else { 0 };
+    let micros = if prepared.optional.delay { row.get("delay_micros")? } else { 0 };
     Ok(Duration::from_micros(count(micros)))
 }
 
 pub(crate) fn decode_row(row: &Row, prepared: &Prepared) -> Result<StoredRow, sqlx::Error> {
-    let shape = &prepared.shape;
-    let optional = |column: &'static str| {
-        if shape.has(column) { row.get::<Option<Vec<u8>>>(column) } else { Ok(None) }
+    let has = prepared.optional;
+    let optional = |column: &'static str, exists: bool| {
+        if exists { row.get::<Option<Vec<u8>>>(column) } else { Ok(None) }
     };
     Ok(StoredRow {
         event_id: prepared.ids.read(row, "event_id")?,
-        aggregate_type: optional("aggregate_type")?,
+        aggregate_type: optional("aggregate_type", has.aggregate_type)?,
         aggregate_id: row.get("aggregate_id")?,
-        aggregate_version: if shape.has("aggregate_version") { row.get("aggregate_version")? } else { None },
+        aggregate_version: if has.aggregate_version { row.get("aggregate_version")? } else { None },
         event_type: row.get("event_type")?,
         payload: row.get::<Option<Vec<u8>>>("payload")?.map(Bytes::from),
-        business_key: optional("business_key")?,
-        headers: optional("headers")?,
-        destination: optional("destination")?,
-        route_key: optional("route_key")?,
+        business_key: optional("business_key", has.business_key)?,
+        headers: optional("headers", has.headers)?,
+        destination: optional("destination", has.destination)?,
+        route_key: optional("route_key", has.route_key)?,
         attempts: row.get("attempts")?,
         created_at_micros: row.get("created_at_micros")?,
         age_micros: row.get("age_micros")?,
-        repeated: shape.has("last_outcome") && row.get("repeated")?,
+        repeated: has.last_outcome && row.get("repeated")?,
         suspect: false,
         unread: None,
     })

@@ -31,6 +31,7 @@ pub(crate) const PADDING_COLUMN: &str = "consign_room";
 #[derive(Debug)]
 pub(crate) struct Prepared {
     pub(crate) shape: TableShape,
+    pub(crate) optional: OptionalColumns,
     pub(crate) names: Names,
     /// The configured time zone of the table's timestamps, if any.
     pub(crate) time_zone: Option<String>,
@@ -72,6 +73,35 @@ pub(crate) struct Prepared {
     pub(crate) effect_layout: Layout,
     /// `None` if the database does not support exclusive mode.
     pub(super) leader_lease: Option<LeaderLease>,
+}
+
+/// The optional columns that a claim reads. They are looked up once, and not for each row.
+#[derive(Clone, Copy, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "one for each column")]
+pub(crate) struct OptionalColumns {
+    pub(crate) aggregate_type: bool,
+    pub(crate) aggregate_version: bool,
+    pub(crate) business_key: bool,
+    pub(crate) headers: bool,
+    pub(crate) destination: bool,
+    pub(crate) route_key: bool,
+    pub(crate) last_outcome: bool,
+    pub(crate) delay: bool,
+}
+
+impl OptionalColumns {
+    fn of(shape: &TableShape) -> Self {
+        Self {
+            aggregate_type: shape.has("aggregate_type"),
+            aggregate_version: shape.has("aggregate_version"),
+            business_key: shape.has("business_key"),
+            headers: shape.has("headers"),
+            destination: shape.has("destination"),
+            route_key: shape.has("route_key"),
+            last_outcome: shape.has("last_outcome"),
+            delay: shape.saves_delays(),
+        }
+    }
 }
 
 impl Prepared {
@@ -130,9 +160,11 @@ impl Prepared {
         ];
         own_words.extend(preserved_timestamps(session, mapping, &shape, is_view).await?);
         let text = |file| Text::with_words(dialect, file, names, &shape, own_words.iter().copied());
+        let optional = OptionalColumns::of(&shape);
         Ok(Self {
             packet_bytes_max: session.packet_bytes_max().await?,
             payload_bytes_max: u64::MAX,
+            optional,
             idle_poll: text(sql::IDLE_POLL),
             claim_select: text(sql::CLAIM_SELECT),
             claim_resume: text(sql::CLAIM_RESUME),

@@ -216,13 +216,13 @@ impl IdKind {
 
     /// Returns `None` if the column cannot store `text`, or would return it in another form.
     fn key(self, text: &str) -> Option<Key<'_>> {
-        // Of the forms that the parser accepts, only the hyphenated one has 36 characters.
-        let is_canonical = || text.len() == 36 && !text.bytes().any(|byte| byte.is_ascii_uppercase());
-        let uuid = || Uuid::try_parse(text).ok().filter(|_| is_canonical());
         match self {
             Self::Text => Some(Key::Text(text)),
-            Self::Uuid => uuid().map(|_| Key::Text(text)),
-            Self::Bytes(order) => uuid().map(|uuid| Key::Bytes(order.write(uuid))),
+            Self::Uuid => is_canonical_uuid(text).then_some(Key::Text(text)),
+            Self::Bytes(order) => {
+                let uuid = Uuid::try_parse(text).ok().filter(|_| is_canonical_uuid(text));
+                uuid.map(|uuid| Key::Bytes(order.write(uuid)))
+            }
             Self::Number { .. } => {
                 let is_canonical = text == "0" || !text.trim_start_matches('-').starts_with(['0', '+']);
                 text.parse().ok().filter(|_| is_canonical).map(Key::Number)
@@ -261,6 +261,17 @@ impl UuidBytes {
             Self::LittleEndian => Uuid::from_bytes_le(bytes),
         }
     }
+}
+
+/// Returns whether `text` is a UUID as databases print it: in lower case, with hyphens. The relay asks several times
+/// for each event, and this is much cheaper than parsing.
+fn is_canonical_uuid(text: &str) -> bool {
+    const PATTERN: &[u8; 36] = b"xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
+    let fits = |(byte, expected): (&u8, &u8)| match expected {
+        b'-' => *byte == b'-',
+        _ => matches!(byte, b'0'..=b'9' | b'a'..=b'f'),
+    };
+    text.len() == PATTERN.len() && text.as_bytes().iter().zip(PATTERN).all(fits)
 }
 
 fn moved(bytes: [u8; 16], order: [usize; 8]) -> [u8; 16] {
