@@ -60,7 +60,8 @@ pub(super) fn pushed(
         let (_, value) = message.headers.iter().find(|(found, _)| is_source(found))?;
         Some(((*name).to_owned(), value.clone()))
     });
-    // A dead push blocks its aggregate, so the consumer has to ask for an order by key.
+    // A dead push blocks the later pushes of its aggregate. consign's own header always names an aggregate, but a
+    // Kafka record's key counts as one only if the consumer has asked for order (`is_ordered`).
     let key_as_aggregate = message.key().filter(|_| is_ordered);
     NewEvent {
         id: Some(EventId::stored(id)),
@@ -74,8 +75,8 @@ pub(super) fn pushed(
         payload: Some(message.body.clone()).filter(|body| !body.is_empty()),
         business_key: Some(key.clone()),
         headers: copied.chain([(PUSHED_HEADER.to_owned(), consumer.clone())]).collect(),
-        // A row that names its destination bypasses all routes. The key keeps the event away from the
-        // original's queues even in a relay that has a broker of the same name.
+        // A row that names its destination bypasses all routes. A relay with another config may have a broker
+        // under this name. No binding matches the route key, so the event cannot reach the original's queues again.
         destination: Some(destination.to_string()),
         route_key: Some(format!("{PUSH_ROUTE_PREFIX}{consumer}")),
         delay: Duration::ZERO,

@@ -5,6 +5,10 @@
 //! an event while others succeeded. Where a function takes `lease`, the length of a claim's lease, it uses it
 //! to work out when the event was created.
 //!
+//! A provider has two circuits: the destination's own for [`Group::New`], and `backlog_circuit` for the other groups,
+//! so that old events that fail cannot stop new ones. Rows behind an open circuit are released and claimed again
+//! later. The relay remembers the best of them, and a due probe waits a little for it to come back.
+//!
 //! `is_enabled(Safeguard::..)` is always true in production. Mutation tests switch such checks off.
 
 use std::cmp::Reverse;
@@ -31,7 +35,8 @@ pub(super) enum Group {
     /// Not tried yet, and not part of the backlog. Every event for a broker is in this group.
     #[default]
     New,
-    /// Not tried yet, and already waiting when the circuit opened: it may be part of a batch of failing events.
+    /// Not tried yet, and already waiting when the circuit for new events was last probed: it may be part of a batch
+    /// of failing events.
     Backlog,
     /// The event has failed before.
     Retry,
@@ -97,8 +102,9 @@ impl ProviderState {
     }
 
     /// Returns true if a failed first attempt in the backlog should not count towards its circuit, so that
-    /// healthy events are found quickly. Never after a recent recovery, which suggests rate limiting, and
-    /// never for an in-doubt call that would dead-letter its event.
+    /// healthy events are found quickly. Never if a failed event has recently succeeded: then failures are
+    /// temporary, as under a rate limit, and more calls would do harm. And never for an in-doubt call that would
+    /// dead-letter its event.
     pub(super) fn tolerate_failure(&mut self, now: Monotonic, in_doubt: bool) -> bool {
         let harmless = (!in_doubt || self.evidence.retries_in_doubt_calls())
             && self.evidence.recovered_after(now).is_none();

@@ -34,15 +34,19 @@ static DEFINITION: Definition = Definition {
     placeholder: |_| "?".into(),
     arrays: false,
     errors_abort: false,
+    // InnoDB locks rows, not the whole database.
     locks_all: false,
     classify: |answer| answer.try_downcast_ref().map(failure::classify),
     is_savepoint_gone: failure::is_savepoint_gone,
 
     // Relays.
+    // A sort without an index copies the payloads into its buffer, and fails if they are large.
     sorts_payloads: true,
+    // A value that no row can have is no error in a comparison; it just matches nothing.
     rejects_unstorable: false,
     returns_ids: false,
     autocommits: true,
+    // A DELETE is slower than a publish, so in a backlog the relay lists sent rows and deletes them later.
     receipts: true,
 
     // Consumers.
@@ -56,6 +60,7 @@ static DEFINITION: Definition = Definition {
     marker_time_type: "DATETIME(6)",
     execute_each: |open, statement, values| Box::pin(each::in_sets(open, statement, values)),
     is_lock_wait: failure::is_lock_wait,
+    // After a statement was cancelled, its connection cannot roll back any more.
     survives_cancellation: false,
 
     // Operator commands.
@@ -67,6 +72,7 @@ static DEFINITION: Definition = Definition {
     exact_names: false,
     name_bytes_max: 64,
     indexes_end_with_primary_key: true,
+    // An AUTO_INCREMENT column is unique only with a unique index.
     numbered_is_unique: false,
     partitioned_tables: true,
 };

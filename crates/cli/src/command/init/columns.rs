@@ -71,8 +71,9 @@ pub async fn section(
         ..IdSettings::default()
     };
     let review = database.review_outbox(mapping.with_statuses(statuses).with_ids(ids)).await;
-    let (errors, order) = review.with_context(|| format!("cannot inspect {table}"))?;
-    if let Some(order) = order {
+    let (errors, corrected_byte_order) = review.with_context(|| format!("cannot inspect {table}"))?;
+    // It is set if the stored binary UUIDs make sense only in another byte order.
+    if let Some(order) = corrected_byte_order {
         draft.set("id_bytes", order.word());
     }
     Ok(errors)

@@ -52,10 +52,13 @@ pub async fn append_only(
     // read, moved, marked or deleted.
     let retries = store.outbox(outbox)?;
     let status = retries.intake(table.clone()).status(COUNTED_MAX).await?;
+    // Only a table without a sent marker waits for `consign adopt` to decide about its existing rows.
+    let is_adopted = status.adopted.is_some() || !table.is_append_only();
+    // A finding without a fix says that all is well.
     let problems = retries.append_only_findings(table).await?.into_iter().filter(|it| !it.fix.is_empty());
     notes.extend(problems.map(|it| format!("{}: {}; {}", it.subject, it.text, it.fix)));
     Ok(json!({
-        "table": table.table.as_str(), "adopted": status.adopted.is_some() || !table.is_append_only(), "waiting": status.waiting,
+        "table": table.table.as_str(), "adopted": is_adopted, "waiting": status.waiting,
         "passed_by": status.passed_by, "deleted_by_others": retries.deleted_by_others(table).await?,
     }))
 }
