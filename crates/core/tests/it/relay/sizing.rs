@@ -14,8 +14,9 @@ struct Backlog {
 }
 
 impl Backlog {
-    fn new(settings: RelaySettings) -> Self {
-        let mut harness = Harness::new(RelaySettings { window: 10_000, ..settings }, &["a"]);
+    fn new(mut settings: RelaySettings) -> Self {
+        settings.window = 10_000;
+        let mut harness = Harness::new(settings, &["a"]);
         harness.relay.allow_large_batches();
         Self { harness, claims: 0 }
     }
