@@ -77,7 +77,7 @@ pub(super) struct Sizing {
     pub(super) may_grow: bool,
     step: usize,
     measured_since: Monotonic,
-    /// [`Load::sent_rows`] at `measured_since`.
+    /// The value of [`Load::sent_rows`] from which the measurement counts.
     sent_before: u64,
 }
 
@@ -93,18 +93,21 @@ impl Sizing {
     /// Ends the measurement if it has a result, and starts the next one.
     pub(super) fn update(&mut self, now: Monotonic, load: Load, settings: &RelaySettings) {
         let took = now.since(self.measured_since);
-        let has_sent_enough = load.sent_rows - self.sent_before >= STEPS[self.step].held_rows as u64;
+        let has_sent_enough = load.sent_rows >= self.sent_before + STEPS[self.step].held_rows as u64;
+        let mut uncounted_rows = 0;
         let is_light = !load.has_backlog && load.held_rows <= STEPS[0].held_rows;
         if is_light || !self.may_grow {
             self.step = 0;
         } else if took > settings.lease / SLOW_LEASE_DIVISOR {
             self.step = self.step.saturating_sub(1);
+            // A slow destination may confirm these rows all at once, which would look quick.
+            uncounted_rows = load.held_rows as u64;
         } else if !has_sent_enough {
             return;
         } else if took <= settings.lease / QUICK_LEASE_DIVISOR {
             self.step = LAST_STEP.min(self.step + 1);
         }
         self.measured_since = now;
-        self.sent_before = load.sent_rows;
+        self.sent_before = load.sent_rows + uncounted_rows;
     }
 }
