@@ -90,7 +90,7 @@ pub(crate) struct OptionalColumns {
 }
 
 impl OptionalColumns {
-    fn of(shape: &TableShape) -> Self {
+    pub(crate) fn of(shape: &TableShape) -> Self {
         Self {
             aggregate_type: shape.has("aggregate_type"),
             aggregate_version: shape.has("aggregate_version"),

@@ -32,7 +32,7 @@ use crate::operators::status::{OutboxStatus, PENDING_MAX};
 use crate::operators::trace::{Searched, Sought, TracedEvent};
 use crate::operators::walk::{self, OutboxRow};
 use crate::outbox::Outbox;
-use crate::outbox::prepared::Prepared;
+use crate::outbox::prepared::{OptionalColumns, Prepared};
 use crate::outbox::settling::count;
 use crate::sql;
 use crate::table::introspection::{Column, ColumnKind, TableShape};
@@ -88,7 +88,9 @@ impl Intake {
             let mut names = layout.names.clone();
             names.define(OutboxMapping::TABLE, "@kept_rows".into());
             let ids = layout.key.ids.clone();
-            Ok(Prepared { shape: view_shape(&layout), names, ids, statuses: Statuses::default(), ..retries })
+            let shape = view_shape(&layout);
+            let optional = OptionalColumns::of(&shape);
+            Ok(Prepared { shape, optional, names, ids, statuses: Statuses::default(), ..retries })
         })
     }
 
