@@ -97,7 +97,7 @@ async fn exclusive_mode_explains_one_unlogged_duplicate_with_the_repeat_header()
 #[ignore = "needs MySQL and PostgreSQL"]
 async fn append_only_mode_finds_rows_that_are_left_and_rows_that_were_deleted_without_a_copy() {
     let damage = "DELETE FROM outbox_event; DELETE FROM copy WHERE event_id = 'e-2';
-        INSERT INTO outboxevent VALUES ('e-1', 'Order', '1', 'OrderPaid', '{}')";
+        INSERT INTO outboxevent VALUES ('e-1', 'Order', '1', 'OrderPaid', '{}', NULL)";
 
     let found = findings_in(Mode::AppendOnly, damage).await;
 
