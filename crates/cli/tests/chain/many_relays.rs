@@ -186,18 +186,20 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
     deployment.assert_sent_and_applied_once(ROWS).await;
 }
 
-/// The payloads of the backlog exceed the memory limit, so the relay must not load them all.
+/// The backlog is more than twice as large as the memory limit, so the relay must not load it all.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
-async fn a_large_backlog_needs_less_than_18_mebibytes_of_heap() {
+async fn a_large_backlog_needs_less_than_18_mebibytes_of_heap_besides_the_held_payloads() {
     /// The query below generates every five-digit number.
     const ROWS: u32 = 100_000;
     const PAYLOAD_BYTES: u32 = 800;
     const SENT: i64 = 20_000;
-    const LIMIT_KIB: u64 = 18 * 1024;
+    /// In a backlog, batches may grow until the payloads reach the default of `held_bytes`.
+    const HELD_KIB: u64 = 16 * 1024;
+    const LIMIT_KIB: u64 = 18 * 1024 + HELD_KIB;
     assert!(
-        u64::from(ROWS * PAYLOAD_BYTES) > LIMIT_KIB * 1024,
-        "the backlog must be larger than the memory limit"
+        u64::from(ROWS * PAYLOAD_BYTES) > 2 * LIMIT_KIB * 1024,
+        "the backlog must be much larger than the memory limit"
     );
     let deployment = Deployment::migrated().await;
     let config = deployment.prepare(deployment.config_builder().without_consumer_queues());

@@ -111,6 +111,7 @@ async fn a_backlog_of_long_messages_fits_into_the_memory() {
         deployment.until(3 * WAIT_LIMIT, "SELECT points FROM points_account WHERE user_id = 7", points);
 
     let peak = consumer.peak_heap_kib(applied).await / 1024;
+    println!("{peak} MiB at most");
     assert!(peak < 40, "{peak} MiB for a backlog of {MESSAGES} MiB");
 }
 
