@@ -7,27 +7,12 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-/// A call of one of these functions is an allocation, unless another of them is the caller.
-const ALLOCATORS: &[&str] = &[
-    // The C library, or an allocator that replaces it.
-    "malloc",
-    "calloc",
-    "realloc",
-    "posix_memalign",
-    "aligned_alloc",
-    "memalign",
-    // jemalloc.
-    "mallocx",
-    "rallocx",
-    // mimalloc.
-    "malloc_aligned",
-    "zalloc",
-    "zalloc_aligned",
-    "realloc_aligned",
-];
+/// The allocating functions of the C library.
+const LIBC_ALLOCATORS: [&str; 6] =
+    ["malloc", "calloc", "realloc", "posix_memalign", "aligned_alloc", "memalign"];
 
-/// The prefixes that jemalloc and mimalloc may give to those names.
-const PREFIXES: [&str; 3] = ["_rjem_", "je_", "mi_"];
+/// The prefixes of mimalloc's functions. It has many that allocate, and its releases add more.
+const MIMALLOC_PREFIXES: [&str; 2] = ["mi_", "_mi_"];
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Counts {
@@ -69,7 +54,7 @@ fn parse(profile: &str) -> Result<Counts> {
         } else if let Some(name) = line.strip_prefix("cfn=") {
             callee = name;
         } else if let Some(calls) = line.strip_prefix("calls=") {
-            if is_allocator(callee) && !is_allocator(caller) {
+            if allocates(callee) && !allocates(caller) && !is_in_mimalloc(caller) {
                 counts.allocations += first_number(calls)?;
             }
         } else if let Some(totals) = line.strip_prefix("totals:") {
@@ -81,10 +66,14 @@ fn parse(profile: &str) -> Result<Counts> {
     Ok(counts)
 }
 
-fn is_allocator(function: &str) -> bool {
+fn allocates(function: &str) -> bool {
     // A name may end in a symbol version (`@@GLIBC_2.2.5`) or a recursion depth (`'2`).
     let name = function.split(['@', '\'']).next().unwrap_or(function);
-    ALLOCATORS.contains(&PREFIXES.iter().find_map(|prefix| name.strip_prefix(prefix)).unwrap_or(name))
+    LIBC_ALLOCATORS.contains(&name) || (is_in_mimalloc(name) && name.contains("alloc"))
+}
+
+fn is_in_mimalloc(function: &str) -> bool {
+    MIMALLOC_PREFIXES.iter().any(|prefix| function.starts_with(prefix))
 }
 
 fn first_number(text: &str) -> Result<u64> {
@@ -98,8 +87,8 @@ mod tests {
 
     #[test]
     fn an_allocation_inside_an_allocator_is_counted_once() {
-        let profile = "fn=main\ncfn=realloc\ncalls=3 0\ncfn=_rjem_mallocx'2\ncalls=4 0\ncfn=free\ncalls=7 0\n\
-            fn=realloc\ncfn=malloc\ncalls=3 0\ntotals: 900\n";
+        let profile = "fn=main\ncfn=realloc\ncalls=3 0\ncfn=mi_wmalloc_small'2\ncalls=4 0\ncfn=free\ncalls=7 0\n\
+            fn=realloc\ncfn=malloc\ncalls=3 0\nfn=mi_free\ncfn=_mi_os_alloc\ncalls=1 0\ntotals: 900\n";
         assert_eq!(parse(profile).unwrap(), Counts { instructions: 900, allocations: 7 });
     }
 
