@@ -90,8 +90,9 @@ impl Statuses {
 
     /// Converts a column value to its standard status. An unknown value is returned unchanged.
     pub(crate) fn read(&self, word: Option<Vec<u8>>) -> String {
-        let word = String::from_utf8_lossy(&word.unwrap_or_default()).into_owned();
-        self.status(&word).map_or(word, str::to_owned)
+        let bytes = word.unwrap_or_default();
+        let word = String::from_utf8_lossy(&bytes);
+        self.status(&word).unwrap_or(&word).to_owned()
     }
 
     /// Returns the standard status for a column value; `None` if the value is unknown.
@@ -107,6 +108,9 @@ fn is_word(word: &str) -> bool {
 
 /// Compares without case, as most collations and every ENUM do.
 fn is_same(one: &str, other: &str) -> bool {
+    if one.is_ascii() && other.is_ascii() {
+        return one.eq_ignore_ascii_case(other);
+    }
     one.to_lowercase() == other.to_lowercase()
 }
 
