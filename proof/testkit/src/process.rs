@@ -74,22 +74,37 @@ impl Process {
 
     /// Samples the resident heap and stacks until `work` ends, and returns their peak. Linux only.
     ///
-    /// Mapped files do not count: a test build's own code takes over 50 MiB, and grows with every feature.
+    /// Mapped files do not count: a test build's own code takes over 50 MiB, and grows with every feature. So do
+    /// the 4 MiB of its tables that the loader relocates, which `RssAnon` would include.
     pub async fn peak_heap_kib(&self, work: impl Future<Output = ()>) -> u64 {
         let mut work = Box::pin(work);
         let mut peak = 0;
         loop {
             let ended = tokio::time::timeout(QUICKLY, &mut work).await.is_ok();
-            let status =
-                std::fs::read_to_string(format!("/proc/{}/status", self.child.id())).unwrap_or_default();
-            let now = status.lines().find_map(|line| line.strip_prefix("RssAnon:")?.strip_suffix(" kB"));
-            peak = peak
-                .max(now.and_then(|kib| kib.trim().parse().ok()).expect("cannot read RssAnon from /proc"));
+            let mappings = std::fs::read_to_string(format!("/proc/{}/smaps", self.child.id()));
+            peak = peak.max(heap_kib(&mappings.expect("cannot read the memory mappings from /proc")));
             if ended {
                 return peak;
             }
         }
     }
+}
+
+/// Adds up the resident memory of the mappings without a file. The format is in `proc_pid_smaps(5)`.
+fn heap_kib(smaps: &str) -> u64 {
+    let mut has_file = false;
+    let mut total = 0;
+    for line in smaps.lines() {
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            ["Anonymous:", kib, "kB"] if !has_file => {
+                total += kib.parse::<u64>().expect("a size is a number");
+            }
+            [addresses, _, _, _, inode, ..] if !addresses.ends_with(':') => has_file = inode != "0",
+            _ => {}
+        }
+    }
+    assert!(total > 0, "the process has exited");
+    total
 }
 
 impl Drop for Process {

@@ -186,23 +186,38 @@ async fn second_signal_ends_the_relay_at_once_and_loses_nothing() {
     deployment.assert_sent_and_applied_once(ROWS).await;
 }
 
-/// The backlog is more than twice as large as the memory limit, so the relay must not load it all.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs MySQL and RabbitMQ"]
-async fn a_large_backlog_needs_less_than_18_mebibytes_of_heap_besides_the_held_payloads() {
+async fn a_large_backlog_needs_less_than_15_mebibytes_of_heap() {
+    // This is as many rows as a relay holds before its batches grow.
+    assert_heap_limit(Some(1000), &[], 15 * 1024).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs MySQL and RabbitMQ"]
+async fn growing_batches_add_less_than_two_kibibytes_of_heap_for_each_held_row() {
+    // The allocator keeps freed memory for a second, and with large batches its amount depends on the machine's load.
+    let without_freed_memory = [("MIMALLOC_PURGE_DELAY", "0")];
+    // By default, a relay holds up to 8,000 rows. Each takes its payload, and about as much again.
+    assert_heap_limit(None, &without_freed_memory, 15 * 1024 + 2 * (8000 - 1000)).await;
+}
+
+/// The backlog is more than twice as large as the memory limit, so the relay must not load it all.
+async fn assert_heap_limit(held_rows: Option<u32>, environment: &[(&str, &str)], limit_kib: u64) {
     /// The query below generates every five-digit number.
     const ROWS: u32 = 100_000;
     const PAYLOAD_BYTES: u32 = 800;
     const SENT: i64 = 20_000;
-    /// In a backlog, batches may grow until the payloads reach the default of `held_bytes`.
-    const HELD_KIB: u64 = 16 * 1024;
-    const LIMIT_KIB: u64 = 18 * 1024 + HELD_KIB;
     assert!(
-        u64::from(ROWS * PAYLOAD_BYTES) > 2 * LIMIT_KIB * 1024,
+        u64::from(ROWS * PAYLOAD_BYTES) > 2 * limit_kib * 1024,
         "the backlog must be much larger than the memory limit"
     );
     let deployment = Deployment::migrated().await;
-    let config = deployment.prepare(deployment.config_builder().without_consumer_queues());
+    let mut config = deployment.config_builder().without_consumer_queues();
+    if let Some(rows) = held_rows {
+        config = config.set("relay.held_rows", &rows.to_string());
+    }
+    let config = deployment.prepare(config);
     deployment
         .run(&format!(
             "INSERT INTO outbox_event (event_id, aggregate_id, event_type, payload, status, available_at, created_at)
@@ -213,13 +228,13 @@ async fn a_large_backlog_needs_less_than_18_mebibytes_of_heap_besides_the_held_p
                    FROM ten e, ten d, ten c, ten b, ten a) AS numbers"
         ))
         .await;
-    let mut relay = Child::start("relay", &config, &[]);
+    let mut relay = Child::start("relay", &config, environment);
 
     let sent = "SELECT COUNT(*) FROM outbox_event WHERE status = 'SENT'";
     let peak = relay.peak_heap_kib(deployment.until_at_least(2 * DEADLINE, sent, SENT)).await;
 
     println!("{} of {ROWS} rows sent, {peak} KiB at most", deployment.number(sent).await);
-    assert!(peak < LIMIT_KIB, "the relay used {peak} KiB");
+    assert!(peak < limit_kib, "the relay used {peak} KiB");
     relay.drain(DEADLINE).await;
     let sent = deployment.count_status("SENT").await;
     let left = deployment.count_status("NEW").await;
