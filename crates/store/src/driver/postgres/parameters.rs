@@ -244,7 +244,7 @@ pub(super) fn replace_placeholders(sql: &str, placeholder: impl Fn(usize) -> Str
                 }
             }
             '-' if rest.starts_with("--") => length_through(2, "\n"),
-            '/' if rest.starts_with("/*") => length_through(2, "*/"),
+            '/' if rest.starts_with("/*") => block_comment_length(rest),
             // A dollar-quoted string ends with the same `$tag$` that starts it.
             '$' => match rest[1..].split_once('$') {
                 Some((tag, _)) if tag.chars().all(is_name_character) => {
@@ -263,6 +263,26 @@ pub(super) fn replace_placeholders(sql: &str, placeholder: impl Fn(usize) -> Str
     out
 }
 
+/// Returns the length of the block comment that `sql` starts with. Unlike in other databases, block comments nest.
+fn block_comment_length(sql: &str) -> usize {
+    let mut depth = 1;
+    let mut at = 2;
+    while depth > 0 && at < sql.len() {
+        match sql.as_bytes()[at..] {
+            [b'/', b'*', ..] => {
+                depth += 1;
+                at += 2;
+            }
+            [b'*', b'/', ..] => {
+                depth -= 1;
+                at += 2;
+            }
+            _ => at += 1,
+        }
+    }
+    at
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -275,5 +295,13 @@ mod tests {
             replace_placeholders(sql, |number| format!("${number}")),
             r#"$1 '?''?' "?" E'''\'?' date'\' $2 $$?$$ $a$ $$? $a$ a$b$ $3 /* ? */ é$4 -- ?"#
         );
+    }
+
+    #[test]
+    fn block_comments_nest() {
+        let numbered =
+            replace_placeholders("/* é /* ? */ it's ? */ ? /*/ ? é", |number| format!("${number}"));
+
+        assert_eq!(numbered, "/* é /* ? */ it's ? */ $1 /*/ ? é");
     }
 }
